@@ -53,7 +53,7 @@ compare_object(struct conf_changes *changes, const char *where, const struct obj
     for (size_t i = 0; i < object->count; i++) {
         const struct key *key = &object->keys[i];
 
-        if (key->into != NOWHERE)
+        if (key->into != NOT_STORED)
             note(changes, memory_print("%s%s%s", where, *where ? "." : "", key->name),
                 text_of(key, was), text_of(key, is), key->needs_restart);
     }

@@ -199,7 +199,7 @@ conf_take_role(struct conf *conf, enum node_role role, unsigned own)
 
 /* Report the message of the JSON library without the quoted input, which may be a secret. */
 static void
-report_syntax(struct reader *reader, const json_error_t *error)
+report_syntax(struct conf_reader *reader, const json_error_t *error)
 {
     const char *near = strstr(error->text, " near ");
 
@@ -209,7 +209,7 @@ report_syntax(struct reader *reader, const json_error_t *error)
 }
 
 static json_t *
-parse_json(struct reader *reader)
+parse_json(struct conf_reader *reader)
 {
     struct view text = reader->text;
     json_error_t error;
@@ -226,7 +226,7 @@ parse_json(struct reader *reader)
 }
 
 static void
-read_json(struct reader *reader)
+read_json(struct conf_reader *reader)
 {
     json_t *json = parse_json(reader);
 
@@ -237,7 +237,7 @@ read_json(struct reader *reader)
 }
 
 static void
-read_plain(struct reader *reader, struct view text)
+read_plain(struct conf_reader *reader, struct view text)
 {
     size_t length = 0;
     char *plain = comments_blank(reader, text, &length), *expanded = NULL;
@@ -253,7 +253,7 @@ read_plain(struct reader *reader, struct view text)
 }
 
 static void
-read_text(struct reader *reader, struct view text)
+read_text(struct conf_reader *reader, struct view text)
 {
     const char *nul = text.length ? memchr(text.at, '\0', text.length) : NULL;
 
@@ -288,7 +288,7 @@ is_there(const char *file)
 }
 
 static char *
-find_usual(struct reader *reader)
+find_usual(struct conf_reader *reader)
 {
     for (size_t i = 0; i < USUAL_FILES; i++) {
         char *file = places_absolute(usual_files[i]);
@@ -306,7 +306,7 @@ find_usual(struct reader *reader)
 
 /* Return the path on the heap, or NULL after a complaint. `named` may be NULL. */
 static char *
-find_file(struct reader *reader, const char *named)
+find_file(struct conf_reader *reader, const char *named)
 {
     const char *from = "--config", *file = named;
     char *expanded;
@@ -326,7 +326,7 @@ find_file(struct reader *reader, const char *named)
 }
 
 static char *
-read_open_file(struct reader *reader, int fd, size_t *length)
+read_open_file(struct conf_reader *reader, int fd, size_t *length)
 {
     struct stat stat;
     char *bytes;
@@ -354,7 +354,7 @@ read_open_file(struct reader *reader, int fd, size_t *length)
 
 /* Return the content on the heap, at most 1 MiB, or NULL after a complaint. */
 static char *
-read_file(struct reader *reader, const char *file, size_t *length)
+read_file(struct conf_reader *reader, const char *file, size_t *length)
 {
     int fd = disk->openat(AT_FDCWD, file, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0);
     char *bytes;
@@ -419,7 +419,7 @@ conf_replace(const char *file, const char *text, struct report *report)
  * configuration is freed.
  */
 static enum outcome
-finish(struct reader *reader, const char *file, struct conf **into)
+finish(struct conf_reader *reader, const char *file, struct conf **into)
 {
     problems_finish(reader);
     reader->problems->file = memory_print("%s", file);
@@ -430,11 +430,11 @@ finish(struct reader *reader, const char *file, struct conf **into)
     return REFUSED;
 }
 
-static struct reader
-begin(struct conf_problems *problems, void (*top)(struct reader *, json_t *))
+static struct conf_reader
+begin(struct conf_problems *problems, void (*top)(struct conf_reader *, json_t *))
 {
     *problems = (struct conf_problems){ 0 };
-    return (struct reader){ .conf = memory_new(sizeof(struct conf)),
+    return (struct conf_reader){ .conf = memory_new(sizeof(struct conf)),
         .problems = problems,
         .read_top = top };
 }
@@ -443,7 +443,7 @@ enum outcome
 conf_parse(struct conf **self, const char *text, size_t length, const char *file,
     struct conf_problems *problems)
 {
-    struct reader reader = begin(problems, read_top);
+    struct conf_reader reader = begin(problems, read_top);
 
     reader.conf->file = memory_print("%s", file);
     read_text(&reader, (struct view){ text, length });
@@ -452,9 +452,9 @@ conf_parse(struct conf **self, const char *text, size_t length, const char *file
 
 static enum outcome
 load(struct conf **self, const char *named, struct conf_problems *problems,
-    void (*top)(struct reader *, json_t *))
+    void (*top)(struct conf_reader *, json_t *))
 {
-    struct reader reader = begin(problems, top);
+    struct conf_reader reader = begin(problems, top);
     size_t length = 0;
     char *file = find_file(&reader, named);
     char *text = file ? read_file(&reader, file, &length) : NULL;

@@ -9,12 +9,12 @@
 enum { SOCKET_PATH_MAX = sizeof(((struct sockaddr_un *) 0)->sun_path) - 1 };
 
 static char *
-settle_ipc(struct reader *reader, const struct spot *spot, char *take_path)
+resolve_ipc(struct conf_reader *reader, const struct json_path *where, char *take_path)
 {
     char *endpoint = NULL;
 
     if (strlen(take_path) > SOCKET_PATH_MAX)
-        complain(reader, spot,
+        complain(reader, where,
             "the socket's path %s is %zu bytes long, and a socket's path has at most %d; set a "
             "shorter one, for instance 'ipc:///run/knarr/knarr.sock'",
             take_path, strlen(take_path), (int) SOCKET_PATH_MAX);
@@ -25,21 +25,21 @@ settle_ipc(struct reader *reader, const struct spot *spot, char *take_path)
 }
 
 static char *
-given_ipc(struct reader *reader, const struct spot *spot, const char *given)
+given_ipc(struct conf_reader *reader, const struct json_path *where, const char *given)
 {
     const char *path = given + strlen("ipc://");
     struct shown shown;
     char *absolute;
 
     if (*path == '@' || *path == '\0') {
-        complain(reader, spot, "%s: a socket needs a path; an abstract one has no owner",
+        complain(reader, where, "%s: a socket needs a path; an abstract one has no owner",
             show_text(given, &shown));
         return NULL;
     }
     absolute = places_given(reader->conf->file, path);
     if (absolute)
-        return settle_ipc(reader, spot, absolute);
-    complain(reader, spot, "%s: that user has no home directory", show_text(given, &shown));
+        return resolve_ipc(reader, where, absolute);
+    complain(reader, where, "%s: that user has no home directory", show_text(given, &shown));
     return NULL;
 }
 
@@ -90,8 +90,8 @@ is_address(const char *host)
 }
 
 static char *
-given_tcp(struct reader *reader, const struct spot *spot, const char *given,
-    const struct endpoint_terms *terms)
+given_tcp(struct conf_reader *reader, const struct json_path *where, const char *given,
+    const struct endpoint_options *options)
 {
     char *host = memory_print("%s", given + strlen("tcp://"));
     char *colon = strrchr(host, ':'), *endpoint = NULL;
@@ -100,15 +100,15 @@ given_tcp(struct reader *reader, const struct spot *spot, const char *given,
     if (colon)
         *colon = '\0';
     if (!colon || !is_port(colon + 1))
-        complain(reader, spot, "%s has no port; for instance 'tcp://127.0.0.1:%s'",
-            show_text(given, &shown), terms->port);
-    else if (!is_loopback(host) && !terms->keys)
-        complain(reader, spot,
+        complain(reader, where, "%s has no port; for instance 'tcp://127.0.0.1:%s'",
+            show_text(given, &shown), options->port);
+    else if (!is_loopback(host) && !options->keys)
+        complain(reader, where,
             "%s: only the loopback is served (tcp://127.0.0.1:%s) without encryption; set "
             "'%s', too",
-            show_text(given, &shown), colon + 1, terms->keys_key);
+            show_text(given, &shown), colon + 1, options->keys_key);
     else if (!is_address(address_of(host)))
-        complain(reader, spot, "%s: no address of this machine; for instance 'tcp://*:%s'",
+        complain(reader, where, "%s: no address of this machine; for instance 'tcp://*:%s'",
             show_text(given, &shown), colon + 1);
     else
         endpoint = memory_print("tcp://%s:%s", address_of(host), colon + 1);
@@ -117,18 +117,18 @@ given_tcp(struct reader *reader, const struct spot *spot, const char *given,
 }
 
 char *
-endpoint_settle(struct reader *reader, const struct spot *spot, const char *given,
-    const struct endpoint_terms *terms)
+endpoint_resolve(struct conf_reader *reader, const struct json_path *where, const char *given,
+    const struct endpoint_options *options)
 {
     struct shown shown;
 
     if (!given)
-        return settle_ipc(reader, spot, places_below(reader->conf->workspace, terms->socket));
+        return resolve_ipc(reader, where, places_below(reader->conf->workspace, options->socket));
     if (strncmp(given, "ipc://", 6) == 0)
-        return given_ipc(reader, spot, given);
+        return given_ipc(reader, where, given);
     if (strncmp(given, "tcp://", 6) == 0)
-        return given_tcp(reader, spot, given, terms);
-    complain(reader, spot, "%s is not an endpoint; 'ipc:///path' or 'tcp://127.0.0.1:port'",
+        return given_tcp(reader, where, given, options);
+    complain(reader, where, "%s is not an endpoint; 'ipc:///path' or 'tcp://127.0.0.1:port'",
         show_text(given, &shown));
     return NULL;
 }

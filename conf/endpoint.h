@@ -10,7 +10,7 @@
 
 #include "conf/text/problems.h"
 
-struct endpoint_terms {
+struct endpoint_options {
     const char *socket;   /* the default path, below the workspace */
     const char *keys_key; /* the name of the setting for the directory of keys */
     const char *keys;     /* the value of this setting, or NULL */
@@ -18,7 +18,7 @@ struct endpoint_terms {
 };
 
 /* Return the checked endpoint, or the default for `given` NULL. NULL after a complaint. */
-char *endpoint_settle(struct reader *, const struct spot *, const char *given,
-    const struct endpoint_terms *);
+char *endpoint_resolve(struct conf_reader *, const struct json_path *, const char *given,
+    const struct endpoint_options *);
 
 #endif

@@ -32,7 +32,7 @@ fail(struct parsing *self, const char *at, const char *why)
     if (self->has_failed)
         return;
     self->has_failed = true;
-    self->flaw->place = (size_t) (at - self->pattern) + 1;
+    self->flaw->position = (size_t) (at - self->pattern) + 1;
     if (*at && isgraph((unsigned char) *at))
         snprintf(self->flaw->why, sizeof self->flaw->why, "'%c' %s", *at, why);
     else
@@ -275,9 +275,9 @@ parse_alternatives(struct parsing *self, struct extensions *list)
 
 /* Remove a leading dot. Other dots are errors, because an extension never contains a dot. */
 static void
-settle(struct parsing *self, struct extensions *list)
+normalise(struct parsing *self, struct extensions *list)
 {
-    struct extensions settled = { 0 };
+    struct extensions normalised = { 0 };
 
     for (size_t i = 0; i < list->count && !self->has_failed; i++) {
         const char *text = list->at[i] + (list->at[i][0] == '.');
@@ -288,11 +288,11 @@ settle(struct parsing *self, struct extensions *list)
             fail(self, self->pattern,
                 "begins what has a '.' or '/' in it, which no extension has: that of 'x.tar.gz' "
                 "is 'gz'");
-        else if (!has(&settled, text))
-            add(&settled, memory_copy(text, strlen(text)));
+        else if (!has(&normalised, text))
+            add(&normalised, memory_copy(text, strlen(text)));
     }
     extensions_free(list);
-    *list = settled;
+    *list = normalised;
 }
 
 bool
@@ -306,7 +306,7 @@ extensions_parse(const char *pattern, struct extensions *list, struct pattern_fl
     parse_alternatives(&self, list);
     if (*self.at == ')')
         fail(&self, self.at, "closes nothing");
-    settle(&self, list);
+    normalise(&self, list);
     if (self.has_failed)
         extensions_free(list);
     return !self.has_failed;

@@ -27,7 +27,7 @@ struct extensions {
 };
 
 struct pattern_flaw {
-    size_t place; /* the position in the pattern, from 1 */
+    size_t position; /* the position in the pattern, from 1 */
     char why[128];
 };
 

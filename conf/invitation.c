@@ -37,11 +37,11 @@ invitation_print(const struct invitation *self)
 
 /* Copy the leading `allowed` characters, and skip the `separator` after them. */
 static bool
-parse_part(const char **line, const char *allowed, char separator, char *into, size_t room)
+parse_part(const char **line, const char *allowed, char separator, char *into, size_t capacity)
 {
     const size_t length = strspn(*line, allowed);
 
-    if (length == 0 || length >= room || (*line)[length] != separator)
+    if (length == 0 || length >= capacity || (*line)[length] != separator)
         return false;
     memcpy(into, *line, length);
     *line += length + 1;

@@ -156,22 +156,22 @@ home_of(struct view user)
 
 /* Remove "." and empty parts. Only the file system can resolve "..". */
 static char *
-tidy(const char *path)
+normalise(const char *path)
 {
     struct view rest = view_of(path), part;
-    char *tidied = memory_new(rest.length + 2);
+    char *normalised = memory_new(rest.length + 2);
     size_t length = 0;
 
     while (path_next(&rest, &part)) {
         if (part.length == 0 || view_is(part, "."))
             continue;
-        tidied[length++] = '/';
-        memcpy(tidied + length, part.at, part.length);
+        normalised[length++] = '/';
+        memcpy(normalised + length, part.at, part.length);
         length += part.length;
     }
     if (length == 0)
-        tidied[0] = '/';
-    return tidied;
+        normalised[0] = '/';
+    return normalised;
 }
 
 static bool
@@ -205,7 +205,7 @@ char *
 places_absolute(const char *path)
 {
     size_t user = path[0] == '~' ? strcspn(path, "/") - 1 : 0;
-    char *base, *joined, *tidied;
+    char *base, *joined, *normalised;
 
     if (path[0] == '~')
         base = home_of((struct view){ path + 1, user });
@@ -214,10 +214,10 @@ places_absolute(const char *path)
     if (!base)
         return NULL;
     joined = memory_print("%s/%s", base, path[0] == '~' ? path + 1 + user : path);
-    tidied = has_parent_part(joined) ? without_parents(joined, base) : tidy(joined);
+    normalised = has_parent_part(joined) ? without_parents(joined, base) : normalise(joined);
     free(base);
     free(joined);
-    return tidied;
+    return normalised;
 }
 
 char *
@@ -337,10 +337,10 @@ static bool
 is_partition(const char *device)
 {
     char *file = memory_print("/sys/dev/block/%s/partition", device);
-    const bool is_so = access(file, F_OK) == 0;
+    const bool exists = access(file, F_OK) == 0;
 
     free(file);
-    return is_so;
+    return exists;
 }
 
 /* Replace an encrypted device or an LVM volume by the first device below.  False: there is none. */
@@ -403,7 +403,7 @@ resolved_path_shares_disk(const struct resolved_path *a, const struct resolved_p
 }
 
 static bool
-is_closed(const char *path)
+is_write_denied(const char *path)
 {
     return access(path, W_OK) != 0 && errno == EACCES;
 }
@@ -419,7 +419,7 @@ places_has_other_owner(const char *workspace)
     struct stat found;
     const bool is_foreign = stat(workspace, &found) == 0 && found.st_uid != getuid();
     const bool is_locked_out =
-        is_foreign && (is_closed(lock) || (found.st_uid != 0 && is_closed(workspace)));
+        is_foreign && (is_write_denied(lock) || (found.st_uid != 0 && is_write_denied(workspace)));
 
     free(lock);
     return is_locked_out;

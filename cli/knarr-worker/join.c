@@ -137,7 +137,7 @@ prepare(struct joining *self, struct report *report)
 #define MONITOR "inproc://knarr-join"
 
 enum {
-    PATIENCE_MS = 30000,
+    TIMEOUT_MS = 30000,
     REFUSALS_MAX = 2,  /* closed connections; the server closes each after 5 s */
     ATTEMPTS_MAX = 20, /* libzmq tries every 0.1 to 0.2 s */
     FRAME_MAX = HEADER_BYTES_MAX,
@@ -213,7 +213,7 @@ read_answer(struct enrolment *self, struct report *report)
 static enum outcome
 await_answer(struct enrolment *self, struct report *report)
 {
-    const uint64_t end_ms = clock_ms() + PATIENCE_MS;
+    const uint64_t end_ms = clock_ms() + TIMEOUT_MS;
     zmq_pollitem_t items[] = { { zsock_resolve(self->server), -1, ZMQ_POLLIN, 0 },
         { zsock_resolve(self->monitor), -1, ZMQ_POLLIN, 0 } };
 

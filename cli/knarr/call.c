@@ -43,12 +43,12 @@ call_usage(const struct call *call, const char *format, ...)
     return EXIT_USAGE;
 }
 
-static _Thread_local struct report *diverted;
+static _Thread_local struct report *captured;
 
 void
-call_divert(struct report *report)
+call_capture_errors(struct report *report)
 {
-    diverted = report;
+    captured = report;
 }
 
 enum exit_code
@@ -57,8 +57,8 @@ call_failed(const char *format, ...)
     va_list args;
 
     va_start(args, format);
-    if (diverted)
-        vsnprintf(diverted->text, sizeof diverted->text, format, args);
+    if (captured)
+        vsnprintf(captured->text, sizeof captured->text, format, args);
     else
         print_line(LEVEL_ERROR, format, args);
     va_end(args);
@@ -118,16 +118,16 @@ call_end(struct knarr_result *result)
 }
 
 bool
-call_keep_entry(void *kept, const struct knarr_entry *entry)
+call_copy_entry(void *into, const struct knarr_entry *entry)
 {
-    *(struct knarr_entry *) kept = *entry;
+    *(struct knarr_entry *) into = *entry;
     return true;
 }
 
 bool
-call_keep_named(void *kept, const struct knarr_entry *entry)
+call_copy_entry_and_uri(void *into, const struct knarr_entry *entry)
 {
-    struct knarr_entry *copy = kept;
+    struct knarr_entry *copy = into;
 
     *copy = *entry;
     copy->uri = memory_print("%s", entry->uri);
@@ -152,13 +152,13 @@ call_path(const char *uri, char path[PATH_BYTES_MAX + 1], struct report *report)
 }
 
 struct conf *
-call_conf(bool is_loud)
+call_conf(bool prints_problems)
 {
     struct conf_problems problems = { 0 };
     struct conf *conf = NULL;
 
     conf_load(&conf, options.config, &problems);
-    for (size_t i = 0; i < problems.count && is_loud && !conf; i++) {
+    for (size_t i = 0; i < problems.count && prints_problems && !conf; i++) {
         char *line = conf_problem_line(&problems.at[i], problems.file);
 
         call_failed("%s", line);
@@ -170,7 +170,7 @@ call_conf(bool is_loud)
 
 /* Use the server's own key pair, unless an option names a key. */
 static void
-keys_from(const struct conf *conf)
+use_server_keys(const struct conf *conf)
 {
     if (!conf->curve_dir || options.server_key || options.key)
         return;
@@ -189,9 +189,9 @@ cluster_endpoints(const struct conf *conf)
 {
     const struct conf_cluster *cluster = &conf->cluster;
     struct bytes list = { NULL, 0, 0 };
-    struct report untold;
+    struct report ignored;
 
-    if (!cluster->name || conf_read_cluster_key(cluster, &node_key, &untold) != DONE)
+    if (!cluster->name || conf_read_cluster_key(cluster, &node_key, &ignored) != DONE)
         return NULL;
     if (view_begins(view_of(conf->endpoint), "ipc://"))
         bytes_add_text(&list, conf->endpoint);
@@ -220,7 +220,7 @@ configured_endpoint(const struct call *call)
         : cluster_endpoints(conf);
     if (!endpoint) {
         endpoint = strdup(conf->endpoint);
-        keys_from(conf);
+        use_server_keys(conf);
     }
     if (!options.account)
         options.account = strdup(conf->default_account);
@@ -279,7 +279,7 @@ is_locked(const struct conf *conf)
 }
 
 bool
-call_is_served(void)
+call_has_server(void)
 {
     struct conf *conf = options.endpoint ? NULL : call_conf(false);
     const bool is_served = options.endpoint || (conf && is_locked(conf));
@@ -306,7 +306,7 @@ bool
 call_open(struct call *call, struct knarr_result *result)
 {
     struct knarr_identity identity = { .client = "knarr " KNARR_VERSION };
-    struct keys keys = { NULL, NULL };
+    struct client_keys keys = { NULL, NULL };
 
     if (!options.endpoint)
         options.endpoint = configured_endpoint(call);
@@ -314,10 +314,10 @@ call_open(struct call *call, struct knarr_result *result)
         call->status = EXIT_USAGE;
         return false;
     }
-    identity.timeout_ms = call->patience_ms;
+    identity.timeout_ms = call->timeout_ms;
     identity.account = options.account;
     identity.user = options.user;
-    call->status = keys_load(call, &keys, &identity);
+    call->status = client_keys_load(call, &keys, &identity);
     if (node_key.secret[0]) {
         identity.server_key = identity.public_key = node_key.public;
         identity.secret_key = node_key.secret;
@@ -326,7 +326,7 @@ call_open(struct call *call, struct knarr_result *result)
         watch_delay(call, &identity);
     if (call->status == EXIT_DONE)
         call->knarr = knarr_open(options.endpoint, &identity, result);
-    keys_forget(&keys);
+    client_keys_fini(&keys);
     return call->status == EXIT_DONE;
 }
 

@@ -40,14 +40,14 @@ struct call {
     int count;
     bool is_wait; /* the command only waits, for `delay` */
     struct delay delay;
-    uint64_t patience_ms; /* silence after which the server counts as gone; 0: the default */
-    struct knarr *knarr;  /* NULL until connected */
+    uint64_t timeout_ms; /* silence after which the server counts as gone; 0: the default */
+    struct knarr *knarr; /* NULL until connected */
     enum exit_code status;
 };
 
 /* The last row of a table has no name. */
 extern const struct command copy_commands[], share_commands[], access_commands[];
-extern const struct command file_commands[], transfer_commands[], list_commands[], tree_commands[],
+extern const struct command file_commands[], transfer_commands[], list_commands[], name_commands[],
     search_commands[], sync_commands[], prune_commands[], policy_commands[], server_commands[];
 
 /* Connect, unless connected.  False: the reason is printed, and call->status is set. */
@@ -63,7 +63,7 @@ bool call_connect_for(struct call *, const char *path, char uri[URI_BYTES_MAX + 
  * Return true if a server runs with this configuration, or if --endpoint names a server.  Does not
  * connect.
  */
-bool call_is_served(void);
+bool call_has_server(void);
 
 /* Print the mistake in the arguments, and the usage. */
 enum exit_code call_usage(const struct call *, const char *format, ...)
@@ -73,7 +73,7 @@ enum exit_code call_usage(const struct call *, const char *format, ...)
 enum exit_code call_failed(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Make call_failed() in this thread write to the report.  NULL: print again. */
-void call_divert(struct report *);
+void call_capture_errors(struct report *);
 
 /* Print like call_failed(), for a notice that is no error. */
 void call_notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -86,21 +86,21 @@ enum exit_code call_end(struct knarr_result *);
 
 /*
  * Return the server's configuration; conf_free() it. NULL: there are problems, printed if
- * `is_loud`.
+ * `prints_problems`.
  */
-struct conf *call_conf(bool is_loud);
+struct conf *call_conf(bool prints_problems);
 
 /* Write the path of a URI in the places, for the account and the user of the options. */
 enum outcome call_path(const char *uri, char path[PATH_BYTES_MAX + 1], struct report *);
 
 /* Copy the entry to `into`, a struct knarr_entry.  Both are callbacks of type knarr_found. */
-bool call_keep_entry(void *kept, const struct knarr_entry *); /* without the texts */
-bool call_keep_named(void *kept, const struct knarr_entry *); /* with `uri`, on the heap */
+bool call_copy_entry(void *into, const struct knarr_entry *);         /* without the texts */
+bool call_copy_entry_and_uri(void *into, const struct knarr_entry *); /* with `uri`, on the heap */
 
 /*
  * Execute the server's program with the command's name and arguments; returns only after an error.
  */
-enum exit_code become_server(struct call *);
+enum exit_code exec_server(struct call *);
 /* Return the server's program, on the heap: a path beside this program, or a bare name. */
 char *call_find_server(void);
 

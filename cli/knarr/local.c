@@ -116,15 +116,15 @@ local_stamp(const struct stat *found)
 
 /* ---- interrupts ------------------------------------------------------------------------------ */
 
-static const char *volatile temporary, *volatile farewell;
+static const char *volatile temporary, *volatile last_message;
 
 static void
 on_interrupt(int number)
 {
     if (temporary)
         unlink(temporary);
-    if (farewell && write(STDERR_FILENO, farewell, strlen(farewell)) < 0)
-        farewell = NULL;
+    if (last_message && write(STDERR_FILENO, last_message, strlen(last_message)) < 0)
+        last_message = NULL;
     signal(number, SIG_DFL);
     raise(number);
 }
@@ -152,6 +152,6 @@ interrupt_remove(const char *path)
 void
 interrupt_print(const char *text)
 {
-    farewell = text;
+    last_message = text;
     catch_signals();
 }

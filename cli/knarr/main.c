@@ -24,7 +24,7 @@ const struct section sections[] = {
     { "Files", file_commands },
     { "Transfers", transfer_commands },
     { "Listings", list_commands },
-    { "Names", tree_commands },
+    { "Names", name_commands },
     { "Copies", copy_commands },
     { "Links", share_commands },
     { "Keys for HTTP and S3", access_commands },
@@ -58,7 +58,7 @@ refuse_option(const struct call *call, const char *word, int problem)
 
 /* Parse the options.  With POPT_CONTEXT_POSIXMEHARDER, popt stops at the first other word. */
 static bool
-read_options(poptContext context, const struct call *call)
+parse_options(poptContext context, const struct call *call)
 {
     int got = poptGetNextOpt(context);
 
@@ -109,7 +109,7 @@ run_command(struct call *call, const char **words)
     memcpy(line + 1, words, (size_t) count * sizeof *line);
     context = poptGetContext(NULL, count + 1, line, table, 0);
     poptSetOtherOptionHelp(context, call->command->arguments);
-    if (read_options(context, call)) {
+    if (parse_options(context, call)) {
         const char **arguments = poptGetArgs(context);
 
         call->arguments = arguments ? arguments : (const char **) (uintptr_t) none;
@@ -168,7 +168,7 @@ run(poptContext context)
     code = call.command->most < 0 ? arguments_pass_on(&call) : run_command(&call, words + named);
     delay_end();
     knarr_close(&call.knarr);
-    return past_verdict(code);
+    return past_exit_code(code);
 }
 
 int
@@ -180,7 +180,7 @@ main(int argc, char **argv)
     enum exit_code code = EXIT_USAGE;
 
     poptSetOtherOptionHelp(context, "[OPTION...] COMMAND [ARGUMENT...]");
-    if (read_options(context, &no_call))
+    if (parse_options(context, &no_call))
         code = run(context);
     poptFreeContext(context);
     if ((fflush(stdout) || ferror(stdout)) && code == EXIT_DONE)

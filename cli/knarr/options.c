@@ -43,7 +43,7 @@ const struct poptOption change_options[] = {
     POPT_TABLEEND,
 };
 
-const struct poptOption need_options[] = {
+const struct poptOption consistency_options[] = {
     { "consistency", 0, POPT_ARG_STRING, &options.consistency, 0,
         "the source of the answer: fresh, any, primary, or backups that lack no change older than "
         "so many milliseconds; default: as configured",
@@ -126,15 +126,16 @@ option_mode(const struct call *call, const char *text, uint32_t *mode)
 }
 
 bool
-option_wish(const struct call *call, struct knarr_write_options *wish)
+options_for_write(const struct call *call, struct knarr_write_options *write_options)
 {
-    *wish = (struct knarr_write_options){ .wait = options.wait };
-    return option_number(call, "--acks", options.acks, KNARR_ACKS_CONFIGURED, &wish->acks) &&
-        option_seconds(call, "--timeout", options.timeout, &wish->timeout_ms);
+    *write_options = (struct knarr_write_options){ .wait = options.wait };
+    return option_number(call, "--acks", options.acks, KNARR_ACKS_CONFIGURED,
+               &write_options->acks) &&
+        option_seconds(call, "--timeout", options.timeout, &write_options->timeout_ms);
 }
 
 bool
-option_need(const struct call *call, struct knarr_read_options *need)
+options_for_read(const struct call *call, struct knarr_read_options *read_options)
 {
     static const struct {
         const char *name;
@@ -146,16 +147,16 @@ option_need(const struct call *call, struct knarr_read_options *need)
     };
     const char *text = options.consistency;
 
-    *need = (struct knarr_read_options){ .consistency = KNARR_CONFIGURED };
-    if (!option_number(call, "--min-seq", options.min_seq, 0, &need->min_seq))
+    *read_options = (struct knarr_read_options){ .consistency = KNARR_CONFIGURED };
+    if (!option_number(call, "--min-seq", options.min_seq, 0, &read_options->min_seq))
         return false;
     for (size_t i = 0; text && i < sizeof names / sizeof *names; i++)
         if (strcmp(text, names[i].name) == 0)
-            need->consistency = names[i].consistency;
-    if (!text || need->consistency != KNARR_CONFIGURED)
+            read_options->consistency = names[i].consistency;
+    if (!text || read_options->consistency != KNARR_CONFIGURED)
         return true;
-    need->consistency = KNARR_NO_OLDER;
-    if (parse(text, 10, &need->stale_ms))
+    read_options->consistency = KNARR_NO_OLDER;
+    if (parse(text, 10, &read_options->stale_ms))
         return true;
     call_usage(call, "--consistency: '%s' is none of fresh, any, primary and a number", text);
     return false;

@@ -31,7 +31,8 @@ struct options {
 extern struct options options;
 
 /* For inclusion in a command's table. */
-extern const struct poptOption global_options[], change_options[], need_options[], json_option[];
+extern const struct poptOption global_options[], change_options[], consistency_options[],
+    json_option[];
 
 /* Parse a number; take `otherwise` if `text` is NULL.  False: the mistake is printed. */
 bool option_number(const struct call *, const char *name, const char *text, uint64_t otherwise,
@@ -43,7 +44,7 @@ bool option_moment(const struct call *, const char *text,
 bool option_mode(const struct call *, const char *text, uint32_t *mode);
 
 /* Parse the common options of changes, and of reads. */
-bool option_wish(const struct call *, struct knarr_write_options *);
-bool option_need(const struct call *, struct knarr_read_options *);
+bool options_for_write(const struct call *, struct knarr_write_options *);
+bool options_for_read(const struct call *, struct knarr_read_options *);
 
 #endif

@@ -29,7 +29,7 @@ enum {
 
 /* Return true if the next write changes the stamp. Only a file without a writer grants a lease. */
 static bool
-is_at_rest(int fd, const struct stat *about)
+has_reliable_stamp(int fd, const struct stat *about)
 {
     const int64_t age_ms = (int64_t) (clock_wall_ns() - mtime_of(&about->st_ctim)) / 1000000;
 
@@ -64,12 +64,12 @@ sum_new(void)
 }
 
 static bool
-source_init(struct source *self, const char *name, int take_fd)
+source_init(struct local_source *self, const char *name, int take_fd)
 {
     struct stat about = { .st_mode = 0 };
     bool is_stdin = strcmp(name, "-") == 0;
 
-    *self = (struct source){ .name = name, .size = KNARR_SIZE_UNKNOWN };
+    *self = (struct local_source){ .name = name, .size = KNARR_SIZE_UNKNOWN };
     self->fd = take_fd;
     if (self->fd < 0)
         return false;
@@ -79,7 +79,7 @@ source_init(struct source *self, const char *name, int take_fd)
         return false;
     }
     if (S_ISREG(about.st_mode) && !is_generated(self->fd, &about)) {
-        self->stamp = is_at_rest(self->fd, &about) ? local_stamp(&about) : 0;
+        self->stamp = has_reliable_stamp(self->fd, &about) ? local_stamp(&about) : 0;
         self->start = self->offset = lseek(self->fd, 0, SEEK_CUR);
         self->sum = sum_new();
     }
@@ -93,20 +93,20 @@ source_init(struct source *self, const char *name, int take_fd)
 }
 
 bool
-source_open(struct source *self, const char *name)
+source_open(struct local_source *self, const char *name)
 {
     return source_init(self, name,
         strcmp(name, "-") == 0 ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC));
 }
 
 bool
-source_open_in_tree(struct source *self, struct tree_file file)
+source_open_in_tree(struct local_source *self, struct tree_file file)
 {
     return source_init(self, file.path, nofollow_open_file(file.top_fd, file.below));
 }
 
 void
-source_close(struct source *self)
+source_close(struct local_source *self)
 {
     if (self->fd != STDIN_FILENO)
         close(self->fd);
@@ -123,7 +123,7 @@ block_of(uint64_t left)
 }
 
 static bool
-reads_the_same(const struct source *self)
+reads_the_same(const struct local_source *self)
 {
     XXH3_state_t *sum = sum_new();
     char bytes[BLOCK_BYTES];
@@ -141,7 +141,7 @@ reads_the_same(const struct source *self)
 
 /* Return true if a write has changed the bytes that were read.  Call after the last read. */
 static bool
-is_torn(const struct source *self)
+is_torn(const struct local_source *self)
 {
     struct stat now;
 
@@ -159,12 +159,12 @@ is_torn(const struct source *self)
 }
 
 static ssize_t
-read_next(struct source *self, void *into, size_t room)
+read_next(struct local_source *self, void *into, size_t capacity)
 {
     ssize_t got;
 
     do {
-        got = read(self->fd, into, room);
+        got = read(self->fd, into, capacity);
     } while (got < 0 && errno == EINTR);
     if (got < 0) {
         self->error = errno;
@@ -179,10 +179,10 @@ read_next(struct source *self, void *into, size_t room)
 }
 
 static ssize_t
-more(void *context, void *into, size_t room)
+read_more(void *context, void *into, size_t capacity)
 {
-    struct source *self = context;
-    const ssize_t got = read_next(self, into, room);
+    struct local_source *self = context;
+    const ssize_t got = read_next(self, into, capacity);
 
     if (got > 0)
         progress_add(&self->progress, (uint64_t) got);
@@ -192,21 +192,21 @@ more(void *context, void *into, size_t room)
 }
 
 void *
-source_read_small(struct source *self, size_t *length)
+source_read_small(struct local_source *self, size_t *length)
 {
     char bytes[KNARR_BATCH_FILE_BYTES + 1];
     ssize_t got;
 
     *length = 0;
     do {
-        got = more(self, bytes + *length, sizeof bytes - *length);
+        got = read_more(self, bytes + *length, sizeof bytes - *length);
         *length += got > 0 ? (size_t) got : 0;
     } while (got > 0 && *length < sizeof bytes);
     return got == 0 ? memory_copy(bytes, *length) : NULL;
 }
 
 static void
-start_again(struct source *self)
+start_again(struct local_source *self)
 {
     self->offset = lseek(self->fd, self->start, SEEK_SET);
     self->is_torn = false;
@@ -218,31 +218,31 @@ start_again(struct source *self)
  * may have stored the file, so only a plain replacement can be repeated.
  */
 static bool
-goes_to_next_leader(const struct source *self, const struct knarr_write_options *wish,
-    const struct knarr_result *result)
+goes_to_next_leader(const struct local_source *self,
+    const struct knarr_write_options *write_options, const struct knarr_result *result)
 {
     const bool has_lost_leader =
         strcmp(result->cause, cause_name(CAUSE_NETWORK)) == 0 && strchr(options.endpoint, ',');
     const bool can_rewind = self->sum && self->offset > self->start;
-    const bool is_idempotent = wish->how == KNARR_REPLACE && wish->version == 0;
+    const bool is_idempotent = write_options->how == KNARR_REPLACE && write_options->version == 0;
 
     return has_lost_leader && can_rewind && is_idempotent;
 }
 
 enum knarr_outcome
-source_put(struct source *self, struct knarr *knarr, const char *uri,
-    const struct knarr_write_options *wish, struct knarr_result *result)
+source_put(struct local_source *self, struct knarr *knarr, const char *uri,
+    const struct knarr_write_options *write_options, struct knarr_result *result)
 {
     const uint64_t left =
         self->size - (self->size == KNARR_SIZE_UNKNOWN ? 0 : (uint64_t) self->offset);
 
     progress_begin(&self->progress, local_name(self->name), left);
     self->progress.whole = self->whole;
-    knarr_put(knarr, uri, left, more, self, wish, result);
-    for (int i = 1; i < LEADERS_MAX && goes_to_next_leader(self, wish, result); i++) {
+    knarr_put(knarr, uri, left, read_more, self, write_options, result);
+    for (int i = 1; i < LEADERS_MAX && goes_to_next_leader(self, write_options, result); i++) {
         knarr_result_clear(result);
         start_again(self);
-        knarr_put(knarr, uri, left, more, self, wish, result);
+        knarr_put(knarr, uri, left, read_more, self, write_options, result);
     }
     progress_end(&self->progress);
     if (self->error)
@@ -258,7 +258,7 @@ source_put(struct source *self, struct knarr *knarr, const char *uri,
 }
 
 static bool
-has_hash(const struct source *self, const char *wanted)
+has_hash(const struct local_source *self, const char *wanted)
 {
     uint8_t hash[CONTENT_HASH_BYTES];
     char text[2 * sizeof hash + 1];
@@ -269,7 +269,7 @@ has_hash(const struct source *self, const char *wanted)
 }
 
 bool
-source_starts_with(struct source *self, uint64_t size, const char *hash)
+source_starts_with(struct local_source *self, uint64_t size, const char *hash)
 {
     char bytes[BLOCK_BYTES];
 
@@ -285,10 +285,10 @@ source_starts_with(struct source *self, uint64_t size, const char *hash)
  * from its record, so the receipt must have our hash.
  */
 static bool
-put_tail(struct source *self, const struct knarr_entry *head, struct knarr *knarr, const char *uri,
-    const struct knarr_write_options *wish, struct knarr_result *result)
+put_tail(struct local_source *self, const struct knarr_entry *head, struct knarr *knarr,
+    const char *uri, const struct knarr_write_options *write_options, struct knarr_result *result)
 {
-    struct knarr_write_options append = *wish;
+    struct knarr_write_options append = *write_options;
 
     append.how = KNARR_APPEND;
     append.version = head->version;
@@ -300,23 +300,23 @@ put_tail(struct source *self, const struct knarr_entry *head, struct knarr *knar
 }
 
 enum knarr_outcome
-source_put_grown(struct source *self, struct knarr *knarr, const char *uri,
-    const struct knarr_write_options *wish, struct knarr_result *result)
+source_put_grown(struct local_source *self, struct knarr *knarr, const char *uri,
+    const struct knarr_write_options *write_options, struct knarr_result *result)
 {
     struct knarr_entry head = { .size = 0 };
     bool is_sent;
 
-    knarr_describe(knarr, uri, call_keep_entry, &head, result);
+    knarr_describe(knarr, uri, call_copy_entry, &head, result);
     knarr_result_clear(result);
     if (self->size == KNARR_SIZE_UNKNOWN || !self->sum || head.size >= self->size)
-        return source_put(self, knarr, uri, wish, result);
+        return source_put(self, knarr, uri, write_options, result);
     is_sent = source_starts_with(self, head.size, head.hash) &&
-        put_tail(self, &head, knarr, uri, wish, result);
+        put_tail(self, &head, knarr, uri, write_options, result);
     content_hash_free(&self->hash);
     if (is_sent && self->whole)
         progress_add(self->whole, head.size);
     if (is_sent)
         return result->outcome;
     start_again(self);
-    return source_put(self, knarr, uri, wish, result);
+    return source_put(self, knarr, uri, write_options, result);
 }

@@ -20,7 +20,7 @@
 #include <stdatomic.h>
 #include <xxhash.h>
 
-struct source {
+struct local_source {
     const char *name;
     int fd;
     int error; /* errno of the failed read, or 0 */
@@ -39,29 +39,29 @@ struct source {
 };
 
 /* Open a file.  "-" is standard input.  False: see errno; a directory is EISDIR. */
-bool source_open(struct source *, const char *name);
+bool source_open(struct local_source *, const char *name);
 /* Open only a regular file, and follow no link. */
-bool source_open_in_tree(struct source *, struct tree_file);
-void source_close(struct source *);
+bool source_open_in_tree(struct local_source *, struct tree_file);
+void source_close(struct local_source *);
 
 /*
  * Read the content to its end.  The caller frees the result.  NULL: an error, or more than
  * KNARR_BATCH_FILE_BYTES.
  */
-void *source_read_small(struct source *, size_t *length);
+void *source_read_small(struct local_source *, size_t *length);
 
 /* Read the first `size` bytes. True if these bytes have the hash, which is in hexadecimal. */
-bool source_starts_with(struct source *, uint64_t size, const char *hash);
+bool source_starts_with(struct local_source *, uint64_t size, const char *hash);
 
 /* Send the whole content.  An error of the local file becomes the result's reason. */
-enum knarr_outcome source_put(struct source *, struct knarr *, const char *uri,
+enum knarr_outcome source_put(struct local_source *, struct knarr *, const char *uri,
     const struct knarr_write_options *, struct knarr_result *);
 
 /*
  * Send only the new bytes if the server's file is the start of this file, by its recorded hash.
  * Otherwise send the whole content.
  */
-enum knarr_outcome source_put_grown(struct source *, struct knarr *, const char *uri,
+enum knarr_outcome source_put_grown(struct local_source *, struct knarr *, const char *uri,
     const struct knarr_write_options *, struct knarr_result *);
 
 #endif

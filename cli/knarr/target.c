@@ -16,7 +16,7 @@
 
 enum { TRIES = 5 }; /* if clients replace the file during the transfer */
 
-struct target {
+struct local_target {
     int fd;
     int error;     /* errno of the failed call, or 0 */
     off_t written; /* of a temporary file */
@@ -26,28 +26,29 @@ struct target {
 static char last_printed = '\n';
 
 struct knarr_read_options
-target_need(const struct knarr_read_options *given)
+target_verified_options(const struct knarr_read_options *given)
 {
-    struct knarr_read_options need = given ? *given : (struct knarr_read_options){ .min_seq = 0 };
+    struct knarr_read_options read_options =
+        given ? *given : (struct knarr_read_options){ .min_seq = 0 };
 
-    need.verifies = true;
-    return need;
+    read_options.verifies = true;
+    return read_options;
 }
 
 static void
-get_proved(struct knarr *knarr, const char *uri,
+get_verified(struct knarr *knarr, const char *uri,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_read_options *need, struct knarr_result *result)
+    const struct knarr_read_options *read_options, struct knarr_result *result)
 {
-    const struct knarr_read_options proved = target_need(need);
+    const struct knarr_read_options verified = target_verified_options(read_options);
 
-    past_get(knarr, uri, 0, UINT64_MAX, take, context, &proved, result);
+    past_get(knarr, uri, 0, UINT64_MAX, take, context, &verified, result);
 }
 
 static bool
 take_sparse(void *context, const void *bytes, size_t length, uint64_t size)
 {
-    struct target *self = context;
+    struct local_target *self = context;
 
     if (disk_append_sparse(self->fd, bytes, length, self->written) != 0) {
         self->error = errno;
@@ -62,7 +63,7 @@ take_sparse(void *context, const void *bytes, size_t length, uint64_t size)
 static bool
 take(void *context, const void *bytes, size_t length, uint64_t size)
 {
-    struct target *self = context;
+    struct local_target *self = context;
     const char *at = bytes;
     size_t left = length;
 
@@ -91,14 +92,14 @@ is_conflict(const struct knarr_result *result)
 }
 
 static enum knarr_outcome
-fill(struct target *self, struct knarr *knarr, const char *uri,
-    const struct knarr_read_options *need, struct knarr_result *result)
+fill(struct local_target *self, struct knarr *knarr, const char *uri,
+    const struct knarr_read_options *read_options, struct knarr_result *result)
 {
     for (int i = 1;; i++) {
         progress_begin(&self->progress, local_name(uri), UINT64_MAX);
         self->progress.whole = self->whole;
         self->written = 0;
-        get_proved(knarr, uri, take_sparse, self, need, result);
+        get_verified(knarr, uri, take_sparse, self, read_options, result);
         progress_end(&self->progress);
         if (!is_conflict(result) || i == TRIES)
             return result->outcome;
@@ -126,8 +127,8 @@ set_attributes(int fd, uint32_t mode, uint64_t mtime_ns, const struct knarr_resu
 }
 
 static bool
-publish(struct target *self, const char *from, const char *to, const struct knarr_entry *entry,
-    const struct knarr_result *read)
+publish(struct local_target *self, const char *from, const char *to,
+    const struct knarr_entry *entry, const struct knarr_result *read)
 {
     if (set_attributes(self->fd, entry->mode, entry->mtime_ns, read) && fsync(self->fd) == 0 &&
         rename(from, to) == 0)
@@ -148,16 +149,17 @@ temporary_beside(const char *target)
 
 static enum knarr_outcome
 replace_file(struct knarr *knarr, const struct knarr_entry *entry, const char *to,
-    const struct knarr_read_options *need, struct progress *whole, struct knarr_result *result)
+    const struct knarr_read_options *read_options, struct progress *whole,
+    struct knarr_result *result)
 {
     char *path = temporary_beside(to);
-    struct target self = { .fd = mkstemp(path), .whole = whole };
+    struct local_target self = { .fd = mkstemp(path), .whole = whole };
 
     if (self.fd < 0) {
         self.error = errno;
     } else {
         interrupt_remove(path);
-        if (fill(&self, knarr, entry->uri, need, result) != KNARR_DONE ||
+        if (fill(&self, knarr, entry->uri, read_options, result) != KNARR_DONE ||
             !publish(&self, path, to, entry, result))
             unlink(path);
         interrupt_remove(NULL);
@@ -173,15 +175,15 @@ replace_file(struct knarr *knarr, const struct knarr_entry *entry, const char *t
  */
 static enum knarr_outcome
 write_through(struct knarr *knarr, const struct knarr_entry *entry, const char *to,
-    const struct knarr_read_options *need, struct knarr_result *result)
+    const struct knarr_read_options *read_options, struct knarr_result *result)
 {
-    struct target self = { .fd = open(to, O_WRONLY | O_CLOEXEC) };
+    struct local_target self = { .fd = open(to, O_WRONLY | O_CLOEXEC) };
 
     if (self.fd < 0) {
         self.error = errno;
     } else {
         progress_begin(&self.progress, local_name(entry->uri), UINT64_MAX);
-        get_proved(knarr, entry->uri, take, &self, need, result);
+        get_verified(knarr, entry->uri, take, &self, read_options, result);
         progress_end(&self.progress);
         close(self.fd);
     }
@@ -198,19 +200,20 @@ is_special(const char *target)
 
 enum knarr_outcome
 target_copy(struct knarr *knarr, const struct knarr_entry *entry, const char *target,
-    const struct knarr_read_options *need, struct progress *whole, struct knarr_result *result)
+    const struct knarr_read_options *read_options, struct progress *whole,
+    struct knarr_result *result)
 {
     memset(result, 0, sizeof *result);
     if (strcmp(target, "-") == 0)
-        return target_print(knarr, entry->uri, 0, UINT64_MAX, need, result);
+        return target_print(knarr, entry->uri, 0, UINT64_MAX, read_options, result);
     if (is_special(target) && !local_is_link(target))
-        return write_through(knarr, entry, target, need, result);
-    return replace_file(knarr, entry, target, need, whole, result);
+        return write_through(knarr, entry, target, read_options, result);
+    return replace_file(knarr, entry, target, read_options, whole, result);
 }
 
 enum knarr_outcome
 target_get(struct knarr *knarr, const struct knarr_entry *entry, const char *target,
-    const struct knarr_read_options *need, struct knarr_result *result)
+    const struct knarr_read_options *read_options, struct knarr_result *result)
 {
     struct knarr_entry masked = *entry;
     const mode_t mask = umask(0);
@@ -218,62 +221,63 @@ target_get(struct knarr *knarr, const struct knarr_entry *entry, const char *tar
     umask(mask);
     memset(result, 0, sizeof *result);
     if (local_is_link(target) && is_special(target)) /* such as /dev/stdout */
-        return write_through(knarr, entry, target, need, result);
+        return write_through(knarr, entry, target, read_options, result);
     masked.mode = (entry->mode ? entry->mode : 0644) & ~mask;
-    return target_copy(knarr, &masked, target, need, NULL, result);
+    return target_copy(knarr, &masked, target, read_options, NULL, result);
 }
 
 /* ---- batches ----------------------------------------------------------------------------- */
 
 /* A temporary file that waits for the sync. */
-struct draft {
+struct temporary {
     char *path;
-    int fd;        /* -1: no temporary file */
-    bool is_whole; /* all bytes are written */
+    int fd;           /* -1: no temporary file */
+    bool is_complete; /* all bytes are written */
     dev_t device;
 };
 
-static struct draft
-draft_write(const struct knarr_file *file, const char *target)
+static struct temporary
+temporary_write(const struct knarr_file *file, const char *target)
 {
-    struct draft self = { .path = temporary_beside(target), .fd = -1 };
+    struct temporary self = { .path = temporary_beside(target), .fd = -1 };
     const size_t size = (size_t) file->result.size;
     struct stat about;
 
     if (file->result.outcome == KNARR_DONE && file->result.size <= file->length &&
         !is_special(target))
         self.fd = mkstemp(self.path);
-    self.is_whole = self.fd >= 0 && write(self.fd, file->bytes, size) == (ssize_t) size &&
+    self.is_complete = self.fd >= 0 && write(self.fd, file->bytes, size) == (ssize_t) size &&
         set_attributes(self.fd, file->mode, file->mtime_ns, &file->result) &&
         fstat(self.fd, &about) == 0;
-    self.device = self.is_whole ? about.st_dev : 0;
+    self.device = self.is_complete ? about.st_dev : 0;
     return self;
 }
 
-/* Sync the file systems of all complete drafts.  Usually all drafts are on the same device. */
+/* Sync the file systems of all complete temporaries.  Usually all temporaries are on the same device. */
 static bool
-drafts_sync(const struct draft *drafts, size_t count)
+temporaries_sync(const struct temporary *temporaries, size_t count)
 {
-    const struct draft *synced = NULL;
+    const struct temporary *synced = NULL;
 
-    for (const struct draft *draft = drafts; draft < drafts + count; draft++) {
-        if (!draft->is_whole || (synced && synced->device == draft->device))
+    for (const struct temporary *temporary = temporaries; temporary < temporaries + count;
+         temporary++) {
+        if (!temporary->is_complete || (synced && synced->device == temporary->device))
             continue;
-        if (syncfs(draft->fd) != 0)
+        if (syncfs(temporary->fd) != 0)
             return false;
-        synced = draft;
+        synced = temporary;
     }
     return true;
 }
 
 /*
- * Rename the draft to the target, or else remove the draft.  A network file system may report a
+ * Rename the temporary to the target, or else remove the temporary.  A network file system may report a
  * failed write only at close().
  */
 static bool
-draft_publish(struct draft *self, const char *target, bool is_allowed)
+temporary_publish(struct temporary *self, const char *target, bool is_allowed)
 {
-    const bool is_written = self->fd >= 0 && close(self->fd) == 0 && self->is_whole;
+    const bool is_written = self->fd >= 0 && close(self->fd) == 0 && self->is_complete;
     const bool is_published = is_written && is_allowed && rename(self->path, target) == 0;
 
     if (self->fd >= 0 && !is_published)
@@ -286,19 +290,19 @@ void
 target_store_batch(const struct knarr_file *files, char *const targets[], const bool is_new[],
     size_t count, bool is_stored[])
 {
-    struct draft drafts[KNARR_BATCH_FILES];
+    struct temporary temporaries[KNARR_BATCH_FILES];
     sigset_t all, before;
     bool is_synced;
 
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, &before); /* an interrupt would leave temporary files */
     for (size_t i = 0; i < count; i++)
-        drafts[i] = draft_write(&files[i], targets[i]);
-    is_synced = drafts_sync(drafts, count);
+        temporaries[i] = temporary_write(&files[i], targets[i]);
+    is_synced = temporaries_sync(temporaries, count);
     for (size_t i = 0; i < count; i++) {
         const bool is_alias = is_new[i] && local_exists(targets[i]); /* see local_is_alias() */
 
-        is_stored[i] = draft_publish(&drafts[i], targets[i], is_synced && !is_alias);
+        is_stored[i] = temporary_publish(&temporaries[i], targets[i], is_synced && !is_alias);
     }
     sigprocmask(SIG_SETMASK, &before, NULL);
 }
@@ -307,17 +311,17 @@ target_store_batch(const struct knarr_file *files, char *const targets[], const 
 
 enum knarr_outcome
 target_print(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
-    const struct knarr_read_options *need, struct knarr_result *result)
+    const struct knarr_read_options *read_options, struct knarr_result *result)
 {
-    struct target self = { .fd = STDOUT_FILENO };
+    struct local_target self = { .fd = STDOUT_FILENO };
 
     fflush(stdout);
     /* On a terminal, the progress line would overwrite the content. */
     progress_begin(&self.progress, isatty(STDOUT_FILENO) ? NULL : local_name(uri), UINT64_MAX);
     if (offset == 0 && length == UINT64_MAX)
-        get_proved(knarr, uri, take, &self, need, result);
+        get_verified(knarr, uri, take, &self, read_options, result);
     else
-        past_get(knarr, uri, offset, length, take, &self, need, result);
+        past_get(knarr, uri, offset, length, take, &self, read_options, result);
     progress_end(&self.progress);
     return self.error ? local_failed(result, "standard output", "written", self.error)
                       : result->outcome;

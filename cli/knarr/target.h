@@ -42,6 +42,6 @@ enum knarr_outcome target_print(struct knarr *, const char *uri, uint64_t offset
 void target_print_end(void);
 
 /* Return the options, with verification by the server switched on.  The argument may be NULL. */
-struct knarr_read_options target_need(const struct knarr_read_options *);
+struct knarr_read_options target_verified_options(const struct knarr_read_options *);
 
 #endif

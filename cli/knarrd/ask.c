@@ -21,7 +21,7 @@ struct question {
 
 /* Execute `knarr status`, from beside the server's program or else from the search path. */
 static bool
-become_client(void *context)
+exec_client(void *context)
 {
     const struct question *question = context;
     const char *file = question->conf->file;
@@ -33,7 +33,7 @@ become_client(void *context)
 }
 
 static void
-keep_line(void *text, const char *line)
+append_line(void *text, const char *line)
 {
     bytes_add_text(text, line);
 }
@@ -45,8 +45,8 @@ ask(const struct conf *conf, const char *option)
     struct bytes text = { NULL, 0, 0 };
     json_t *answer;
 
-    child_start(&child, become_client, &(struct question){ conf, option });
-    children_receive(&child, 1, keep_line, &text);
+    child_start(&child, exec_client, &(struct question){ conf, option });
+    children_receive(&child, 1, append_line, &text);
     answer = json_loads(bytes_text(&text), 0, NULL);
     bytes_free(&text);
     return answer;

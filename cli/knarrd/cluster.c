@@ -9,7 +9,7 @@
 #include <poll.h>
 #include <time.h>
 
-enum { ETCD_MS = 4000, CHANGE_MS = 30000, LOOK_MS = 50 };
+enum { ETCD_MS = 4000, CHANGE_MS = 30000, POLL_MS = 50 };
 
 #define REFUSE(...) report_set(report, REFUSED, CAUSE_INVALID_OPERATION, __VA_ARGS__)
 
@@ -26,7 +26,7 @@ static enum outcome
 ask_etcd(struct run *self, enum outcome (*change)(struct run *, struct report *),
     struct report *report)
 {
-    for (const uint64_t end_ms = clock_ms() + ETCD_MS;; poll(NULL, 0, LOOK_MS)) {
+    for (const uint64_t end_ms = clock_ms() + ETCD_MS;; poll(NULL, 0, POLL_MS)) {
         enum outcome outcome = cluster_read(self->etcd, self->conf, &self->cluster, report);
 
         if (outcome == DONE && change &&
@@ -235,7 +235,7 @@ await_leader(struct run *self, bool needs_standby, struct report *report)
     const struct cluster *now = &self->cluster;
 
     for (const uint64_t end_ms = clock_ms() + CHANGE_MS; clock_ms() < end_ms;
-         poll(NULL, 0, LOOK_MS)) {
+         poll(NULL, 0, POLL_MS)) {
         if (ask_etcd(self, NULL, report) != DONE)
             return RETRY;
         for (unsigned node = 0; node < now->count && now->leader == self->node; node++)

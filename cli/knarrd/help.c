@@ -10,7 +10,7 @@ enum { WORD_BYTES = 64 };
 
 /* Return true if a list in parentheses has this item. */
 static bool
-names(const char *description, const char *item)
+lists_command(const char *description, const char *item)
 {
     const char *list = strchr(description, '(');
 
@@ -51,8 +51,8 @@ print_options(const struct poptOption *row, const char **words)
     snprintf(both, sizeof both, "%s %s", words[0], second);
     puts("\nOptions:");
     for (; row->longName; row++)
-        if (strcmp(row->longName, "config") == 0 || names(row->descrip, words[0]) ||
-            names(row->descrip, second) || names(row->descrip, both))
+        if (strcmp(row->longName, "config") == 0 || lists_command(row->descrip, words[0]) ||
+            lists_command(row->descrip, second) || lists_command(row->descrip, both))
             print_option(row);
 }
 

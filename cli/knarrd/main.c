@@ -97,7 +97,7 @@ load(const char *named, struct conf **conf, bool needs_keys)
 static int
 do_serve(struct run *run)
 {
-    state_keep(run->conf);
+    state_start_saving(run->conf);
     return finish(serve(&run->conf, run->options->config, run->options->node, &run->report),
         &run->report);
 }
@@ -184,10 +184,10 @@ do_plan(struct run *run)
 
 /* Restore into the workspace; or drill, if `workspace` is NULL. */
 static int
-rescue(struct run *run, const char *workspace)
+restore_or_drill(struct run *run, const char *workspace)
 {
     struct restored restored = { workspace, .wants_json = run->options->wants_json };
-    struct restore_options wish = { .backup = run->arguments[0] ? run->arguments[0] : "",
+    struct restore_options restore_options = { .backup = run->arguments[0] ? run->arguments[0] : "",
         .is_drill = !workspace,
         .reads_all = run->options->reads_all,
         .is_whole = run->options->is_whole,
@@ -200,7 +200,7 @@ rescue(struct run *run, const char *workspace)
 
     log_setup(LEVEL_ERROR, run->conf->log_json);
     if (outcome == DONE)
-        outcome = serve_restore(run->conf, &wish, &run->report);
+        outcome = serve_restore(run->conf, &restore_options, &run->report);
     progress_end(&restored.progress);
     if (outcome == DONE && workspace && geteuid() == 0)
         fputs("The restored files belong to root. If the server has another user, give that user "
@@ -213,7 +213,7 @@ rescue(struct run *run, const char *workspace)
     status = finish(outcome, &run->report);
     if (outcome != DONE && run->report.cause == CAUSE_PERMISSION_DENIED && geteuid() != 0)
         fputs("Run the command with sudo, or as the user of the server.\n", stderr);
-    if (wish.has_hung) {
+    if (restore_options.has_hung) {
         fflush(NULL);
         _exit(status);
     }
@@ -235,7 +235,7 @@ do_restore(struct run *run)
         return SHOW_USAGE;
     signal(SIGINT, on_interrupt);
     signal(SIGTERM, on_interrupt);
-    return rescue(run, run->conf->workspace);
+    return restore_or_drill(run, run->conf->workspace);
 }
 
 static int
@@ -250,7 +250,8 @@ do_promote(struct run *run)
 static int
 do_drill(struct run *run)
 {
-    return run->options->is_whole || run->options->takes_unlisted ? SHOW_USAGE : rescue(run, NULL);
+    return run->options->is_whole || run->options->takes_unlisted ? SHOW_USAGE
+                                                                  : restore_or_drill(run, NULL);
 }
 
 static int
@@ -298,7 +299,7 @@ do_doctor(struct run *run)
         fprintf(stderr, "knarrd: doctor takes no '%s'; see knarrd --help\n", run->arguments[0]);
         return EXIT_USAGE;
     }
-    return doctor(run->options->config, run->options->wants_json) ? EXIT_DONE : EXIT_FAILED;
+    return doctor_run(run->options->config, run->options->wants_json) ? EXIT_DONE : EXIT_FAILED;
 }
 
 static const char backup_usage[] = "rename OLD NEW | backup accept NAME [--force]";

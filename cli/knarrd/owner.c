@@ -110,7 +110,7 @@ owner_become(const struct conf *conf, bool may_be_new, struct report *report)
 void
 owner_provide(const struct conf *conf, const char *directory)
 {
-    struct report untold;
+    struct report ignored;
     struct stat owner;
 
     if (geteuid() != 0 || !find_owner(conf->workspace, &owner))
@@ -118,5 +118,5 @@ owner_provide(const struct conf *conf, const char *directory)
     umask(022); /* the user must pass through new parents */
     if (access(directory, F_OK) != 0 && zsys_dir_create("%s", directory) == 0)
         chmod(directory, 0750);
-    give(directory, &owner, &untold);
+    give(directory, &owner, &ignored);
 }

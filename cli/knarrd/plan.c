@@ -32,16 +32,16 @@ find_renamed(const struct conf *in, const struct conf *other, const struct conf_
 static void
 add(struct plan_preview *self, const struct conf_backend *was, const struct conf_backend *is)
 {
-    enum fate fate = KEPT;
+    enum backup_change change = UNCHANGED;
 
     if (!was || !is)
-        fate = is ? ADDED : REMOVED;
+        change = is ? ADDED : REMOVED;
     else if (strcmp(was->name, is->name) != 0)
-        fate = RENAMED;
+        change = RENAMED;
     else if (!is_same_place(was, is))
-        fate = MOVED;
+        change = MOVED;
     self->backups[self->backup_count++] =
-        (struct backup_preview){ .was = was, .is = is, .fate = fate };
+        (struct backup_preview){ .was = was, .is = is, .change = change };
 }
 
 static void
@@ -67,10 +67,10 @@ gets(const struct conf *conf, const struct conf_backend *backup, const char *pat
 }
 
 static void
-count(struct share *share, uint64_t size)
+count(struct amount *amount, uint64_t size)
 {
-    share->files++;
-    share->bytes += size;
+    amount->files++;
+    amount->bytes += size;
 }
 
 /*
@@ -78,8 +78,8 @@ count(struct share *share, uint64_t size)
  * files, so the files do not count.
  */
 static void
-judge(struct plan_preview *self, const struct conf *was, const struct conf *is, const char *path,
-    uint64_t size)
+count_file(struct plan_preview *self, const struct conf *was, const struct conf *is,
+    const char *path, uint64_t size)
 {
     count(&self->all, size);
     for (size_t i = 0; i < self->backup_count; i++) {
@@ -90,7 +90,7 @@ judge(struct plan_preview *self, const struct conf *was, const struct conf *is, 
             count(&backup->copy, size);
         else if (had && !has && backup->is)
             count(&backup->drop, size);
-        else if (had && has && backup->fate == MOVED)
+        else if (had && has && backup->change == MOVED)
             count(&backup->move, size);
     }
 }
@@ -105,7 +105,7 @@ walk_all(struct plan_preview *self, const struct backend_kind *kind, struct back
     walk_init(walk, kind, primary, "/");
     while (walk_next(walk) == WALK_ENTRY)
         if (!walk->entry.is_directory)
-            judge(self, was, is, walk->path, walk->entry.size);
+            count_file(self, was, is, walk->path, walk->entry.size);
     outcome = walk->outcome;
     *report = walk->report;
     walk_fini(walk);
@@ -154,8 +154,8 @@ plan_preview_fini(struct plan_preview *self)
  *                  "drop":{...}, "move":{...}}, ...]}
  */
 
-static const char *const fate_names[FATES] = {
-    [KEPT] = "kept",
+static const char *const change_names[BACKUP_CHANGES] = {
+    [UNCHANGED] = "kept",
     [ADDED] = "added",
     [REMOVED] = "removed",
     [RENAMED] = "renamed",
@@ -163,31 +163,31 @@ static const char *const fate_names[FATES] = {
 };
 
 static const struct conf_backend *
-who(const struct backup_preview *backup)
+conf_of(const struct backup_preview *backup)
 {
     return backup->is ? backup->is : backup->was;
 }
 
 static void
-print_share(const char *what, const struct share *share)
+print_amount(const char *what, const struct amount *amount)
 {
-    if (share->files > 0)
-        printf("  %s %" PRIu64 " file%s, %" PRIu64 " bytes", what, share->files,
-            share->files == 1 ? "" : "s", share->bytes);
+    if (amount->files > 0)
+        printf("  %s %" PRIu64 " file%s, %" PRIu64 " bytes", what, amount->files,
+            amount->files == 1 ? "" : "s", amount->bytes);
 }
 
 static void
 print_backup(const struct backup_preview *backup)
 {
-    printf("%-8s  backup '%s'", fate_names[backup->fate], who(backup)->name);
-    if (backup->fate == RENAMED)
+    printf("%-8s  backup '%s'", change_names[backup->change], conf_of(backup)->name);
+    if (backup->change == RENAMED)
         printf(", until now '%s': run `knarrd backup rename %s %s`", backup->was->name,
             backup->was->name, backup->is->name);
-    if (backup->fate == REMOVED)
+    if (backup->change == REMOVED)
         printf("  what it has stays there");
-    print_share("copy", &backup->copy);
-    print_share("drop", &backup->drop);
-    print_share("move", &backup->move);
+    print_amount("copy", &backup->copy);
+    print_amount("drop", &backup->drop);
+    print_amount("move", &backup->move);
     putchar('\n');
 }
 
@@ -207,10 +207,10 @@ plan_preview_print(const struct plan_preview *self)
 }
 
 static json_t *
-share_json(const struct share *share)
+amount_json(const struct amount *amount)
 {
-    return json_pack("{s:I, s:I}", "files", (json_int_t) share->files, "bytes",
-        (json_int_t) share->bytes);
+    return json_pack("{s:I, s:I}", "files", (json_int_t) amount->files, "bytes",
+        (json_int_t) amount->bytes);
 }
 
 static json_t *
@@ -237,10 +237,10 @@ backups_json(const struct plan_preview *self)
         const struct backup_preview *backup = &self->backups[i];
 
         json_array_append_new(list,
-            json_pack("{s:s, s:s?, s:s, s:o, s:o, s:o}", "name", who(backup)->name, "was",
-                backup->was ? backup->was->name : NULL, "change", fate_names[backup->fate], "copy",
-                share_json(&backup->copy), "drop", share_json(&backup->drop), "move",
-                share_json(&backup->move)));
+            json_pack("{s:s, s:s?, s:s, s:o, s:o, s:o}", "name", conf_of(backup)->name, "was",
+                backup->was ? backup->was->name : NULL, "change", change_names[backup->change],
+                "copy", amount_json(&backup->copy), "drop", amount_json(&backup->drop), "move",
+                amount_json(&backup->move)));
     }
     return list;
 }

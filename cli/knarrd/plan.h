@@ -15,23 +15,23 @@
 
 #include "conf/changes.h"
 
-struct share {
+struct amount {
     uint64_t files, bytes;
 };
 
-enum fate { KEPT, ADDED, REMOVED, RENAMED, MOVED, FATES };
+enum backup_change { UNCHANGED, ADDED, REMOVED, RENAMED, MOVED, BACKUP_CHANGES };
 
 struct backup_preview {
     const struct conf_backend *was, *is; /* NULL: only the other configuration has the backup */
-    enum fate fate;
-    struct share copy, drop, move;
+    enum backup_change change;
+    struct amount copy, drop, move;
 };
 
 struct plan_preview {
     struct conf_changes settings;
     struct backup_preview backups[2 * BACKUPS_MAX];
     size_t backup_count;
-    struct share all; /* the files on the primary */
+    struct amount all; /* the files on the primary */
 };
 
 enum outcome plan_preview_make(struct plan_preview *, const struct conf *was, const struct conf *is,

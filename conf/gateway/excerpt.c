@@ -103,9 +103,9 @@ static char *
 take(FILE *excerpt)
 {
     char *text = NULL;
-    size_t room = 0;
+    size_t capacity = 0;
 
-    if (getdelim(&text, &room, '\0', excerpt) > 1)
+    if (getdelim(&text, &capacity, '\0', excerpt) > 1)
         return text;
     free(text);
     return NULL;
@@ -158,7 +158,7 @@ excerpt_read(int fd, const char *file, struct client_key *key)
     char *text = excerpt ? take(excerpt) : NULL;
     json_t *json = text ? json_loads(text, 0, NULL) : NULL;
     struct conf_problems ignored = { 0 };
-    struct reader reader = { .problems = &ignored };
+    struct conf_reader reader = { .problems = &ignored };
 
     if (json && fread(key, sizeof *key, 1, excerpt) == 1) {
         reader.text = view_of(text);
@@ -185,17 +185,17 @@ char **
 excerpt_environment(void)
 {
     size_t count = 0;
-    char **kept;
+    char **allowed;
 
     while (environ[count])
         count++;
-    kept = memory_new((count + 1) * sizeof *kept);
+    allowed = memory_new((count + 1) * sizeof *allowed);
     count = 0;
     for (char **at = environ; *at; at++) {
         for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++)
             if (fnmatch(harmless[i], *at, 0) == 0)
-                kept[count] = *at;
-        count += kept[count] != NULL;
+                allowed[count] = *at;
+        count += allowed[count] != NULL;
     }
-    return kept;
+    return allowed;
 }

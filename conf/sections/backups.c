@@ -28,49 +28,49 @@ static const struct key backups_keys[] = {
         .may_be_null = true },
     { ROW_UNUSED("read_probe_cache_ttl_ms", "nothing is probed before a read"),
         .may_be_null = true },
-    { ROW_SEEN("items", KEY_LIST) },
+    { ROW_ALLOWED("items", KEY_LIST) },
     /* How OpenViking 0.5.1 and later record pending changes.  knarr has its journal. */
-    { ROW_SEEN("provider", KEY_TEXT) },
-    { ROW_SEEN("initial_partitions", KEY_NUMBER), .least = 1, .most = 1024 },
-    { ROW_SEEN("checkpoint_interval_secs", KEY_NUMBER), .least = 60, .most = INT64_MAX,
+    { ROW_ALLOWED("provider", KEY_TEXT) },
+    { ROW_ALLOWED("initial_partitions", KEY_NUMBER), .least = 1, .most = 1024 },
+    { ROW_ALLOWED("checkpoint_interval_secs", KEY_NUMBER), .least = 60, .most = INT64_MAX,
         .unit = "seconds" },
-    { ROW_SEEN("reconcile_existing_data", KEY_FLAG) },
+    { ROW_ALLOWED("reconcile_existing_data", KEY_FLAG) },
 };
 static const struct object backups = OBJECT("storage.agfs.backups", backups_keys);
 
 /* Refuse a count that can never be reached, because every write would fail. */
 static void
-check_ack_count(struct reader *self, const struct spot *above)
+check_ack_count(struct conf_reader *self, const struct json_path *above)
 {
-    struct spot spot = { above, "write_ack_count", 0 };
+    struct json_path where = { above, "write_ack_count", 0 };
     const struct conf *conf = self->conf;
     size_t receivers = 0;
 
     for (size_t i = 0; i < conf->backup_count; i++)
         receivers += conf->backups[i].receives;
     if (conf->write_ack_count != UINT64_MAX && conf->write_ack_count > receivers)
-        complain(self, &spot,
+        complain(self, &where,
             "%" PRIu64 " is more than the number of backups that receive writes: %zu",
             conf->write_ack_count, receivers);
 }
 
 void
-read_backups(struct reader *self, json_t *json, const struct spot *spot)
+read_backups(struct conf_reader *self, json_t *json, const struct json_path *where)
 {
-    struct spot items_spot = { spot, "items", 0 };
+    struct json_path at_items = { where, "items", 0 };
     json_t *items;
 
     set_defaults(&backups, self->conf);
     if (!json)
         return;
-    read_object(self, json, spot, &backups, self->conf);
+    read_object(self, json, where, &backups, self->conf);
     items = json_object_get(json, "items");
     if (!items)
-        warn_about(self, &items_spot, "missing: without the list, there is no backup");
+        warn_about(self, &at_items, "missing: without the list, there is no backup");
     if (!json_is_array(items))
         return;
-    read_items(self, items, &items_spot);
-    check_ack_count(self, spot);
+    read_items(self, items, &at_items);
+    check_ack_count(self, where);
 }
 
 void

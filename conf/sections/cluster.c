@@ -14,15 +14,15 @@ is_name(const char *text)
 }
 
 static void
-read_etcd(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_etcd(struct conf_reader *self, json_t *value, const struct json_path *where, void *target)
 {
     struct conf_cluster *cluster = target;
     struct shown shown;
 
-    cluster->etcd = read_text_list(self, value, spot);
+    cluster->etcd = read_text_list(self, value, where);
     for (char **url = cluster->etcd; url && *url; url++)
         if (!view_begins(view_of(*url), "http://") && !view_begins(view_of(*url), "https://"))
-            complain(self, spot, "%s is not a URL such as 'https://a:2379'",
+            complain(self, where, "%s is not a URL such as 'https://a:2379'",
                 show_text(*url, &shown));
         else if ((*url)[strlen(*url) - 1] == '/')
             (*url)[strlen(*url) - 1] = '\0';
@@ -51,7 +51,7 @@ parse_node(const char *text, struct conf_node *node)
 }
 
 static void
-read_node(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_node(struct conf_reader *self, json_t *value, const struct json_path *where, void *target)
 {
     struct conf_cluster *cluster = target;
     const unsigned index = cluster->node_count;
@@ -59,23 +59,23 @@ read_node(struct reader *self, json_t *value, const struct spot *spot, void *tar
     struct shown shown;
 
     if (index == NODES_MAX) {
-        complain(self, spot, "a cluster has at most %d nodes", NODES_MAX);
+        complain(self, where, "a cluster has at most %d nodes", NODES_MAX);
         return;
     }
     cluster->node_count++;
     if (!parse_node(json_is_string(value) ? json_string_value(value) : "", node))
-        complain(self, spot, "%s is none of HOST, HOST:PORT and NAME=HOST:PORT",
+        complain(self, where, "%s is none of HOST, HOST:PORT and NAME=HOST:PORT",
             show_value(value, &shown));
     else if (conf_find_node(cluster, node->name) < index ||
         conf_find_backup(self->conf, node->name) || strcmp(node->name, "primary") == 0)
-        complain(self, spot, "the name '%s' is taken; write NAME=HOST:PORT with another name",
+        complain(self, where, "the name '%s' is taken; write NAME=HOST:PORT with another name",
             node->name);
 }
 
 static void
-read_nodes(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_nodes(struct conf_reader *self, json_t *value, const struct json_path *where, void *target)
 {
-    read_list(self, value, spot, read_node, target);
+    read_list(self, value, where, read_node, target);
 }
 
 static const struct key cluster_keys[] = {
@@ -91,33 +91,33 @@ const struct object cluster_object = OBJECT("a cluster", cluster_keys);
 
 /* Refuse the settings that the next leader could not serve. */
 static void
-check_places(struct reader *self, const struct spot *spot)
+check_places(struct conf_reader *self, const struct json_path *where)
 {
     const struct conf *conf = self->conf;
 
     if (strcmp(conf->primary.kind, "local") != 0)
-        complain(self, spot, "each node needs its own disk: set storage.agfs.backend to 'local'");
+        complain(self, where, "each node needs its own disk: set storage.agfs.backend to 'local'");
     if (conf->redirect_count > 0)
-        complain(self, spot, "a cluster cannot have redirects; remove storage.agfs.redirects");
+        complain(self, where, "a cluster cannot have redirects; remove storage.agfs.redirects");
     if (conf->folder_count > 0)
-        complain(self, spot,
+        complain(self, where,
             "each node has other folders; run knarr import --watch instead of `folders`");
     if (conf->openviking_workspace)
-        complain(self, spot, "only one node can reach openviking_workspace; remove that setting");
+        complain(self, where, "only one node can reach openviking_workspace; remove that setting");
     if (conf->durability != DURABILITY_POWER)
-        complain(self, spot, "a cluster needs the durability 'power'");
+        complain(self, where, "a cluster needs the durability 'power'");
     if (conf->backup_count + conf->cluster.node_count > BACKUPS_MAX)
-        complain(self, spot, "backups and nodes together are at most %d", BACKUPS_MAX);
+        complain(self, where, "backups and nodes together are at most %d", BACKUPS_MAX);
     for (const struct conf_backend *b = conf->backups; b < conf->backups + conf->backup_count; b++)
         if (b->kind && strcmp(b->kind, "local") == 0)
-            complain(self, spot,
+            complain(self, where,
                 "only one node can reach the directory of the backup '%s'; use a bucket or a "
                 "worker",
                 b->name);
 }
 
 static void
-settle_file(const struct conf *conf, char **path)
+resolve_file(const struct conf *conf, char **path)
 {
     char *absolute = *path ? places_given(conf->file, *path) : NULL;
 
@@ -128,26 +128,27 @@ settle_file(const struct conf *conf, char **path)
 }
 
 void
-read_cluster(struct reader *self, json_t *json, const struct spot *spot)
+read_cluster(struct conf_reader *self, json_t *json, const struct json_path *where)
 {
     struct conf_cluster *cluster = &self->conf->cluster;
 
     set_defaults(&cluster_object, cluster);
-    read_object(self, json, spot, &cluster_object, cluster);
+    read_object(self, json, where, &cluster_object, cluster);
     if (!is_name(cluster->name))
-        complain(self, &(struct spot){ spot, "name", 0 },
+        complain(self, &(struct json_path){ where, "name", 0 },
             "a name has 1 to %d letters, digits or .-_", NODE_NAME_BYTES - 1);
     if (!cluster->etcd || !cluster->etcd[0])
-        complain(self, &(struct spot){ spot, "etcd", 0 }, "list the URLs of the members of etcd");
+        complain(self, &(struct json_path){ where, "etcd", 0 },
+            "list the URLs of the members of etcd");
     if (cluster->node_count < 2)
-        complain(self, &(struct spot){ spot, "nodes", 0 },
+        complain(self, &(struct json_path){ where, "nodes", 0 },
             "list at least two nodes; three nodes survive the loss of a machine");
     if (!cluster->key_file)
-        complain(self, &(struct spot){ spot, "key_file", 0 },
+        complain(self, &(struct json_path){ where, "key_file", 0 },
             "missing; name a secret file that is equal on all nodes");
-    settle_file(self->conf, &cluster->key_file);
-    settle_file(self->conf, &cluster->etcd_ca_file);
-    settle_file(self->conf, &cluster->etcd_cert_file);
-    settle_file(self->conf, &cluster->etcd_key_file);
-    check_places(self, spot);
+    resolve_file(self->conf, &cluster->key_file);
+    resolve_file(self->conf, &cluster->etcd_ca_file);
+    resolve_file(self->conf, &cluster->etcd_cert_file);
+    resolve_file(self->conf, &cluster->etcd_key_file);
+    check_places(self, where);
 }

@@ -13,19 +13,19 @@ static const struct key local_keys[] = {
 static const struct object local = OBJECT("encryption.local", local_keys);
 
 static void
-read_local(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_local(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
-    read_object(self, json, spot, &local, target);
+    read_object(self, json, where, &local, target);
 }
 
 /* Read the token outside the table, which would show the token in messages about changes. */
 static void
-read_token(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_token(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
     struct conf_vault *into = target;
 
     if (!json_is_string(json))
-        complain(self, spot, "the value is not a text");
+        complain(self, where, "the value is not a text");
     else
         into->token = expand_secret(self, json_string_value(json));
 }
@@ -44,11 +44,11 @@ static const struct key vault_keys[] = {
 static const struct object vault = OBJECT("encryption.vault", vault_keys);
 
 static void
-read_vault(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_vault(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
     struct conf *conf = target;
 
-    read_object(self, json, spot, &vault, &conf->vault);
+    read_object(self, json, where, &vault, &conf->vault);
 }
 
 static const struct key encryption_keys[] = {
@@ -56,9 +56,9 @@ static const struct key encryption_keys[] = {
     { ROW_WORD("provider", conf, key_provider, provider_words), .needs_restart = true },
     { ROW_READ("local", read_local) },
     { ROW_READ("vault", read_vault) },
-    { ROW_SEEN("volcengine_kms", KEY_OBJECT) },
-    { ROW_SEEN("api_key_hashing", KEY_OBJECT) },
-    { ROW_SEEN("params", KEY_OBJECT) },
+    { ROW_ALLOWED("volcengine_kms", KEY_OBJECT) },
+    { ROW_ALLOWED("api_key_hashing", KEY_OBJECT) },
+    { ROW_ALLOWED("params", KEY_OBJECT) },
 };
 static const struct object encryption = OBJECT("encryption", encryption_keys);
 
@@ -76,7 +76,7 @@ is_expected(const struct conf *conf, enum cause cause)
 
 /* Read the key file now, to report its errors together with the errors in ov.conf. */
 static void
-read_key(struct reader *self, const struct spot *spot)
+read_key(struct conf_reader *self, const struct json_path *where)
 {
     struct conf *conf = self->conf;
     struct report report;
@@ -84,7 +84,7 @@ read_key(struct reader *self, const struct spot *spot)
     if (keys_read(conf->key_file, &conf->keys, &report) == DONE)
         conf->key_id = keys_id(conf->keys, 0);
     else if (!is_expected(conf, report.cause))
-        complain(self, spot, "%s", report.text);
+        complain(self, where, "%s", report.text);
 }
 
 /*
@@ -92,10 +92,10 @@ read_key(struct reader *self, const struct spot *spot)
  * encryption was turned off with legacy_plaintext: some files may still be encrypted.
  */
 void
-settle_key(struct reader *self)
+resolve_key(struct conf_reader *self)
 {
-    const struct spot spot = { NULL, "encryption", 0 }, local_spot = { &spot, "local", 0 };
-    const struct spot file_spot = { &local_spot, "key_file", 0 };
+    const struct json_path where = { NULL, "encryption", 0 }, at_local = { &where, "local", 0 };
+    const struct json_path at_file = { &at_local, "key_file", 0 };
     char *given = self->conf->key_file,
          *absolute = *given ? places_given(self->conf->file, given) : NULL;
     struct shown shown;
@@ -107,19 +107,19 @@ settle_key(struct reader *self)
         return;
     }
     if (!absolute)
-        complain(self, &file_spot, "%s is not a path of a file", show_text(given, &shown));
+        complain(self, &at_file, "%s is not a path of a file", show_text(given, &shown));
     else
-        read_key(self, &file_spot);
+        read_key(self, &at_file);
     free(given);
 }
 
 /* Check only the settings. Clients also read this file, so only the server fetches the key. */
 static void
-check_vault(struct reader *self, const struct spot *above)
+check_vault(struct conf_reader *self, const struct json_path *above)
 {
-    const struct spot spot = { above, "vault", 0 };
+    const struct json_path where = { above, "vault", 0 };
     const struct conf_vault *given = &self->conf->vault;
-    const struct spot address = { &spot, "address", 0 }, token = { &spot, "token", 0 };
+    const struct json_path address = { &where, "address", 0 }, token = { &where, "token", 0 };
 
     if (!given->address)
         complain(self, &address, "missing: where is Vault? \"https://vault.example.com:8200\"");
@@ -131,18 +131,18 @@ check_vault(struct reader *self, const struct spot *above)
 }
 
 void
-read_encryption(struct reader *self, json_t *json)
+read_encryption(struct conf_reader *self, json_t *json)
 {
-    const struct spot spot = { NULL, "encryption", 0 }, provider = { &spot, "provider", 0 };
+    const struct json_path where = { NULL, "encryption", 0 }, provider = { &where, "provider", 0 };
     struct conf *conf = self->conf;
 
     set_defaults(&encryption, conf);
     set_defaults(&local, conf);
     set_defaults(&vault, &conf->vault);
     if (json)
-        read_object(self, json, &spot, &encryption, conf);
+        read_object(self, json, &where, &encryption, conf);
     if (conf->encrypts && conf->key_provider == KEY_VAULT)
-        check_vault(self, &spot);
+        check_vault(self, &where);
     if (conf->encrypts && conf->key_provider == KEY_VOLCENGINE)
         complain(self, &provider,
             "volcengine_kms is not supported yet in this version; 'local' and 'vault' are");

@@ -9,9 +9,9 @@
 #include <string.h>
 
 static void
-read_excludes(struct reader *self, json_t *json, const struct spot *spot, void *folder)
+read_excludes(struct conf_reader *self, json_t *json, const struct json_path *where, void *folder)
 {
-    ((struct conf_folder *) folder)->excludes = read_text_list(self, json, spot);
+    ((struct conf_folder *) folder)->excludes = read_text_list(self, json, where);
 }
 
 static const struct key folder_keys[] = {
@@ -23,7 +23,7 @@ static const struct key folder_keys[] = {
 static const struct object folder_object = OBJECT("a folder", folder_keys);
 
 static void
-settle_target(struct reader *self, const struct spot *spot, struct conf_folder *folder)
+resolve_target(struct conf_reader *self, const struct json_path *where, struct conf_folder *folder)
 {
     const struct conf *conf = self->conf;
     const struct view uri = view_of(folder->uri);
@@ -31,44 +31,44 @@ settle_target(struct reader *self, const struct spot *spot, struct conf_folder *
     struct report report;
 
     if (!view_begins(uri, "viking://") || uri.at[uri.length - 1] == '/')
-        complain(self, spot,
+        complain(self, where,
             "name a directory without a final slash, such as 'viking://resources/docs'");
     else if (uri_to_path(uri, view_of(conf->default_account), view_of(conf->default_user), path,
                  &report) != DONE)
-        complain(self, spot, "%s", report.text);
+        complain(self, where, "%s", report.text);
     else
         folder->target = memory_print("%s", path);
     for (size_t i = 0; i < conf->folder_count && folder->target; i++)
         if (conf->folders[i].target &&
             path_overlaps(view_of(path), view_of(conf->folders[i].target)))
-            complain(self, spot, "overlaps with folders[%zu]; give each folder its own directory",
+            complain(self, where, "overlaps with folders[%zu]; give each folder its own directory",
                 i);
 }
 
 static void
-read_folder(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_folder(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
     struct conf_folder folder = { .text = json_dumps(json, JSON_SORT_KEYS | JSON_ENCODE_ANY) };
     struct conf *conf = target;
     char *given;
 
     set_defaults(&folder_object, &folder);
-    read_object(self, json, spot, &folder_object, &folder);
+    read_object(self, json, where, &folder_object, &folder);
     given = folder.path;
     folder.path = *given ? places_given(conf->file, given) : NULL;
     free(given);
     if (!folder.path)
-        complain(self, &(struct spot){ spot, "path", 0 },
+        complain(self, &(struct json_path){ where, "path", 0 },
             "name a local directory, such as '/srv/docs'");
-    settle_target(self, &(struct spot){ spot, "uri", 0 }, &folder);
+    resolve_target(self, &(struct json_path){ where, "uri", 0 }, &folder);
     conf->folders = memory_resize(conf->folders, (conf->folder_count + 1) * sizeof folder);
     conf->folders[conf->folder_count++] = folder;
 }
 
 void
-read_folders(struct reader *self, json_t *json, const struct spot *spot, void *conf)
+read_folders(struct conf_reader *self, json_t *json, const struct json_path *where, void *conf)
 {
-    read_list(self, json, spot, read_folder, conf);
+    read_list(self, json, where, read_folder, conf);
 }
 
 void

@@ -9,24 +9,24 @@
 
 /* Read the secret outside the table, which would show the secret in messages about changes. */
 static void
-read_root_key(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_root_key(struct conf_reader *self, json_t *value, const struct json_path *where, void *target)
 {
     struct conf *conf = target;
 
     if (!json_is_string(value))
-        complain(self, spot, "the value is not a text in quotes");
+        complain(self, where, "the value is not a text in quotes");
     else if (json_string_length(value) == 0)
-        complain(self, spot, "the key is empty; give one, or leave the setting out");
+        complain(self, where, "the key is empty; give one, or leave the setting out");
     else
         conf->http.root_key = expand_secret(self, json_string_value(value));
 }
 
 static void
-read_origins(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_origins(struct conf_reader *self, json_t *value, const struct json_path *where, void *target)
 {
     struct conf *conf = target;
 
-    conf->http.origins = read_text_list(self, value, spot);
+    conf->http.origins = read_text_list(self, value, where);
 }
 
 static const char *const auth_words[] = { "dev", "api_key", "trusted", NULL };
@@ -34,8 +34,8 @@ static const char *const auth_words[] = { "dev", "api_key", "trusted", NULL };
 static const struct key server_keys[] = {
     { ROW_TEXT("host", conf, http.host, "127.0.0.1") },
     { ROW_NUMBER("port", conf, http.port, 1933, 0, 65535, "") },
-    { ROW_SEEN("workers", KEY_NUMBER), .least = 1, .most = 65535 },
-    { ROW_SEEN("timeout_keep_alive", KEY_NUMBER), .most = 604800, .unit = "seconds" },
+    { ROW_ALLOWED("workers", KEY_NUMBER), .least = 1, .most = 65535 },
+    { ROW_ALLOWED("timeout_keep_alive", KEY_NUMBER), .most = 604800, .unit = "seconds" },
     { ROW_WORD("auth_mode", conf, http.auth, auth_words), .may_be_null = true },
     { ROW_READ("root_api_key", read_root_key), .may_be_null = true },
     { ROW_READ("cors_origins", read_origins) },
@@ -45,26 +45,26 @@ static const struct key server_keys[] = {
     { ROW_FLAG("access_log", conf, http.listener.has_access_log, false) },
     { ROW_FLAG("trust_role_header", conf, http.trusts_role_header, false) },
     { ROW_NUMBER("package_max_ratio", conf, http.package_max_ratio, 250, 1, UINT32_MAX, "") },
-    { ROW_SEEN("observability", KEY_OBJECT), .may_be_null = true },
-    { ROW_SEEN("profile_enabled", KEY_FLAG) },
-    { ROW_SEEN("temp_upload", KEY_ANY) },
-    { ROW_SEEN("upload_signed_ttl_seconds", KEY_NUMBER), .most = UINT32_MAX, .unit = "seconds" },
-    { ROW_SEEN("user_config_defaults", KEY_ANY) },
-    { ROW_SEEN("with_bot", KEY_FLAG) },
-    { ROW_SEEN("bot_api_url", KEY_TEXT), .may_be_null = true },
-    { ROW_SEEN("account_store", KEY_ANY) },
-    { ROW_SEEN("agent_evolution", KEY_ANY) },
-    { ROW_SEEN("api_key_hashing_enabled", KEY_ANY) },
-    { ROW_SEEN("api_key_watch_enabled", KEY_ANY) },
-    { ROW_SEEN("api_key_watch_interval_seconds", KEY_ANY) },
-    { ROW_SEEN("encryption_enabled", KEY_ANY) },
-    { ROW_SEEN("executor_threads", KEY_ANY) },
-    { ROW_SEEN("ldap", KEY_ANY) },
-    { ROW_SEEN("oidc", KEY_ANY) },
-    { ROW_SEEN("tool_output_externalization", KEY_ANY) },
-    { ROW_SEEN("trusted_identity_flush_interval_seconds", KEY_ANY) },
-    { ROW_SEEN("trusted_identity_pending_max_size", KEY_ANY) },
-    { ROW_SEEN("usage_reporter", KEY_ANY) },
+    { ROW_ALLOWED("observability", KEY_OBJECT), .may_be_null = true },
+    { ROW_ALLOWED("profile_enabled", KEY_FLAG) },
+    { ROW_ALLOWED("temp_upload", KEY_ANY) },
+    { ROW_ALLOWED("upload_signed_ttl_seconds", KEY_NUMBER), .most = UINT32_MAX, .unit = "seconds" },
+    { ROW_ALLOWED("user_config_defaults", KEY_ANY) },
+    { ROW_ALLOWED("with_bot", KEY_FLAG) },
+    { ROW_ALLOWED("bot_api_url", KEY_TEXT), .may_be_null = true },
+    { ROW_ALLOWED("account_store", KEY_ANY) },
+    { ROW_ALLOWED("agent_evolution", KEY_ANY) },
+    { ROW_ALLOWED("api_key_hashing_enabled", KEY_ANY) },
+    { ROW_ALLOWED("api_key_watch_enabled", KEY_ANY) },
+    { ROW_ALLOWED("api_key_watch_interval_seconds", KEY_ANY) },
+    { ROW_ALLOWED("encryption_enabled", KEY_ANY) },
+    { ROW_ALLOWED("executor_threads", KEY_ANY) },
+    { ROW_ALLOWED("ldap", KEY_ANY) },
+    { ROW_ALLOWED("oidc", KEY_ANY) },
+    { ROW_ALLOWED("tool_output_externalization", KEY_ANY) },
+    { ROW_ALLOWED("trusted_identity_flush_interval_seconds", KEY_ANY) },
+    { ROW_ALLOWED("trusted_identity_pending_max_size", KEY_ANY) },
+    { ROW_ALLOWED("usage_reporter", KEY_ANY) },
 };
 static const struct object server = { "server", server_keys,
     sizeof server_keys / sizeof *server_keys, .is_open = true };
@@ -77,7 +77,7 @@ admits_without_key(const struct conf_http *http)
 
 /* Read and check the section.  For `json` NULL, all settings keep their defaults. */
 void
-read_server(struct reader *self, json_t *json, const struct spot *spot)
+read_server(struct conf_reader *self, json_t *json, const struct json_path *where)
 {
     struct conf_http *http = &self->conf->http;
     const json_t *mode = json_object_get(json, "auth_mode");
@@ -85,15 +85,15 @@ read_server(struct reader *self, json_t *json, const struct spot *spot)
 
     set_defaults(&server, self->conf);
     if (json)
-        read_object(self, json, spot, &server, self->conf);
-    read_listener(self, &http->listener, spot);
+        read_object(self, json, where, &server, self->conf);
+    read_listener(self, &http->listener, where);
     if (!mode || json_is_null(mode))
         http->auth = http->root_key ? AUTH_KEY : AUTH_DEV;
     if (http->auth == AUTH_KEY && !http->root_key)
-        complain(self, &(struct spot){ spot, "auth_mode", 0 },
+        complain(self, &(struct json_path){ where, "auth_mode", 0 },
             "'api_key' needs a key: set server.root_api_key");
     if (http->host && !host_is_loopback(http->host) && admits_without_key(http))
-        complain(self, &(struct spot){ spot, "host", 0 },
+        complain(self, &(struct json_path){ where, "host", 0 },
             "%s can be reached by others: set server.root_api_key, or keep to 127.0.0.1",
             show_text(http->host, &shown));
 }
@@ -104,7 +104,7 @@ copy_server(const json_t *json)
     json_t *copy = json_object();
 
     for (const struct key *key = server.keys; key < server.keys + server.count; key++)
-        if (key->into != NOWHERE || key->read)
+        if (key->into != NOT_STORED || key->read)
             json_object_set(copy, key->name, json_object_get(json, key->name));
     return copy;
 }

@@ -32,17 +32,17 @@ static const struct key operation_keys[] = {
 static const struct object operation_object = OBJECT("an operation", operation_keys);
 
 static void
-read_operation(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_operation(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
     struct conf_backend *backup = target;
     struct operation operation = { OPERATIONS, 0 };
 
-    read_object(self, json, spot, &operation_object, &operation);
+    read_object(self, json, where, &operation_object, &operation);
     for (size_t i = 0; json_is_object(json) && i < operation_object.count; i++)
         if (!json_object_get(json, operation_keys[i].name))
-            complain(self, &(struct spot){ spot, operation_keys[i].name, 0 }, "missing");
+            complain(self, &(struct json_path){ where, operation_keys[i].name, 0 }, "missing");
     if (operation.kind == OPERATION_READ && backup->serves_reads)
-        complain(self, spot, "'read' is there twice");
+        complain(self, where, "'read' is there twice");
     if (operation.kind == OPERATION_READ) {
         backup->serves_reads = true;
         backup->read_priority = (unsigned) operation.priority;
@@ -52,12 +52,12 @@ read_operation(struct reader *self, json_t *json, const struct spot *spot, void 
 }
 
 static void
-read_operations(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_operations(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
     struct item *item = target;
 
     item->backup->receives = json_array_size(json) == 0;
-    read_list(self, json, spot, read_operation, item->backup);
+    read_list(self, json, where, read_operation, item->backup);
 }
 
 /* ---- name ----------------------------------------------------------------------- */
@@ -75,9 +75,9 @@ name_flaw(const char *name)
 }
 
 static void
-check_name(struct reader *self, const struct spot *item_spot, const char *name)
+check_name(struct conf_reader *self, const struct json_path *at_item, const char *name)
 {
-    struct spot spot = { item_spot, "name", 0 };
+    struct json_path where = { at_item, "name", 0 };
     const struct conf *conf = self->conf;
     struct shown shown;
     const char *flaw = name ? name_flaw(name) : NULL;
@@ -85,12 +85,12 @@ check_name(struct reader *self, const struct spot *item_spot, const char *name)
     if (!name)
         return;
     if (flaw)
-        complain(self, &spot, "the backup's name %s %s", show_text(name, &shown), flaw);
+        complain(self, &where, "the backup's name %s %s", show_text(name, &shown), flaw);
     if (strcmp(name, conf->primary.name) == 0)
-        complain(self, &spot, "the name 'primary' is reserved");
+        complain(self, &where, "the name 'primary' is reserved");
     for (size_t i = 0; i + 1 < conf->backup_count; i++)
         if (strcmp(conf->backups[i].name, name) == 0) {
-            complain(self, &spot, "duplicate backup name %s: items[%zu] has it",
+            complain(self, &where, "duplicate backup name %s: items[%zu] has it",
                 show_text(name, &shown), i);
             return;
         }
@@ -104,13 +104,14 @@ static const struct key place_encryption_keys[] = {
 static const struct object encryption = OBJECT("a backup's encryption", place_encryption_keys);
 
 static void
-read_place_encryption(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_place_encryption(struct conf_reader *self, json_t *json, const struct json_path *where,
+    void *target)
 {
     struct conf_backend *backup = ((struct item *) target)->backup;
 
-    read_object(self, json, spot, &encryption, backup);
+    read_object(self, json, where, &encryption, backup);
     if (backup->is_encrypted && !self->conf->encrypts)
-        complain(self, &(struct spot){ spot, "enabled", 0 },
+        complain(self, &(struct json_path){ where, "enabled", 0 },
             "a backup cannot be encrypted alone: set encryption.enabled to true at the top, or "
             "this to "
             "false");
@@ -124,25 +125,25 @@ static const struct key item_keys[] = {
     { ROW_FLAG("history", item, has_history, true) },
     { ROW_NUMBER("keep_days", item, keep_days, 0, 0, 36500, "days") },
     { ROW_NUMBER("away_days", item, away_days, 0, 0, 3650, "days") },
-    { ROW_SEEN("local", KEY_OBJECT), .may_be_null = true },
-    { ROW_SEEN("localfs", KEY_OBJECT), .may_be_null = true },
-    { ROW_SEEN("memory", KEY_OBJECT), .may_be_null = true },
-    { ROW_SEEN("memfs", KEY_OBJECT), .may_be_null = true },
-    { ROW_SEEN("null", KEY_OBJECT) },
+    { ROW_ALLOWED("local", KEY_OBJECT), .may_be_null = true },
+    { ROW_ALLOWED("localfs", KEY_OBJECT), .may_be_null = true },
+    { ROW_ALLOWED("memory", KEY_OBJECT), .may_be_null = true },
+    { ROW_ALLOWED("memfs", KEY_OBJECT), .may_be_null = true },
+    { ROW_ALLOWED("null", KEY_OBJECT) },
 #ifdef KNARR_FAULT_POINTS
-    { ROW_SEEN("flaky", KEY_OBJECT) },
+    { ROW_ALLOWED("flaky", KEY_OBJECT) },
 #endif
-    { ROW_SEEN("s3", KEY_OBJECT), .may_be_null = true },
-    { ROW_SEEN("s3fs", KEY_OBJECT), .may_be_null = true },
-    { ROW_SEEN("remote", KEY_OBJECT) },
-    { ROW_SEEN("kvfs", KEY_OBJECT) },
-    { ROW_SEEN("sqlfs", KEY_OBJECT) },
-    { ROW_SEEN("backend_params", KEY_OBJECT), .may_be_null = true },
-    { ROW_SEEN("params", KEY_OBJECT), .may_be_null = true },
+    { ROW_ALLOWED("s3", KEY_OBJECT), .may_be_null = true },
+    { ROW_ALLOWED("s3fs", KEY_OBJECT), .may_be_null = true },
+    { ROW_ALLOWED("remote", KEY_OBJECT) },
+    { ROW_ALLOWED("kvfs", KEY_OBJECT) },
+    { ROW_ALLOWED("sqlfs", KEY_OBJECT) },
+    { ROW_ALLOWED("backend_params", KEY_OBJECT), .may_be_null = true },
+    { ROW_ALLOWED("params", KEY_OBJECT), .may_be_null = true },
     { ROW_UNUSED("timeout", "it had none in OpenViking either"), .may_be_null = true },
     { ROW_READ("encryption", read_place_encryption), .may_be_null = true },
     { ROW_READ("operations", read_operations), .may_be_null = true },
-    { ROW_SEEN("excludes", KEY_LIST), .may_be_null = true },
+    { ROW_ALLOWED("excludes", KEY_LIST), .may_be_null = true },
 };
 static const struct object item_object = OBJECT("a backup", item_keys);
 
@@ -159,10 +160,10 @@ add_backup(struct conf *conf)
 }
 
 static void
-require(struct reader *self, json_t *json, const struct spot *spot, const char *key)
+require(struct conf_reader *self, json_t *json, const struct json_path *where, const char *key)
 {
     if (!json_object_get(json, key))
-        complain(self, &(struct spot){ spot, key, 0 }, "missing: every backup needs one");
+        complain(self, &(struct json_path){ where, key, 0 }, "missing: every backup needs one");
 }
 
 /*
@@ -170,67 +171,68 @@ require(struct reader *self, json_t *json, const struct spot *spot, const char *
  * (roster.h).
  */
 static void
-check_remote_name(struct reader *self, const struct spot *item_spot, const char *name)
+check_remote_name(struct conf_reader *self, const struct json_path *at_item, const char *name)
 {
     if (name && strstr(name, ".."))
-        complain(self, &(struct spot){ item_spot, "name", 0 },
+        complain(self, &(struct json_path){ at_item, "name", 0 },
             "the name of a remote backup cannot have '..' in it");
 }
 
 static void
-check_keeping(struct reader *self, const struct spot *item_spot, const struct conf_backend *backup)
+check_keep_days(struct conf_reader *self, const struct json_path *at_item,
+    const struct conf_backend *backup)
 {
-    const struct spot spot = { item_spot, "keep_days", 0 };
+    const struct json_path where = { at_item, "keep_days", 0 };
 
     if (strcmp(backup->kind, "remote") == 0)
-        complain(self, &spot,
+        complain(self, &where,
             "the worker keeps the versions: set keep_days in the worker's configuration, in "
             "'backup'");
     else if (backup->is_volatile)
-        complain(self, &spot, "a '%s' backup cannot keep versions; 'local' and 's3' can",
+        complain(self, &where, "a '%s' backup cannot keep versions; 'local' and 's3' can",
             backup->kind);
     else if (!backup->receives)
-        complain(self, &spot, "a backup without the operation 'write' gets no versions to keep");
+        complain(self, &where, "a backup without the operation 'write' gets no versions to keep");
 }
 
 void
-read_item(struct reader *self, json_t *json, const struct spot *spot, void *unused)
+read_item(struct conf_reader *self, json_t *json, const struct json_path *where, void *unused)
 {
     struct item item = { .backup = add_backup(self->conf) };
     const struct kind *kind = NULL;
 
     (void) unused;
     set_defaults(&item_object, &item);
-    read_object(self, json, spot, &item_object, &item);
+    read_object(self, json, where, &item_object, &item);
     item.backup->has_history = item.has_history;
     item.backup->keep_days = item.keep_days;
     item.backup->away_days = item.away_days;
     if (json_is_object(json)) {
-        require(self, json, spot, "name");
-        require(self, json, spot, "backend");
+        require(self, json, where, "name");
+        require(self, json, where, "backend");
     }
-    check_name(self, spot, item.name);
+    check_name(self, where, item.name);
     if (item.backend)
-        kind = kind_find(self, &(struct spot){ spot, "backend", 0 }, item.backend);
+        kind = kind_find(self, &(struct json_path){ where, "backend", 0 }, item.backend);
     item.backup->name = memory_print("%s", item.name ? item.name : "");
     if (kind && strcmp(kind->name, "remote") == 0)
-        check_remote_name(self, spot, item.name);
+        check_remote_name(self, where, item.name);
     if (kind)
-        parameters_settle(self, json, spot, kind, item.backup);
+        parameters_resolve(self, json, where, kind, item.backup);
     if (kind && item.keep_days > 0)
-        check_keeping(self, spot, item.backup);
-    read_excludes(self, json, spot, item.backup);
+        check_keep_days(self, where, item.backup);
+    read_excludes(self, json, where, item.backup);
     free(item.name);
     free(item.backend);
 }
 
 void
-read_items(struct reader *self, json_t *items, const struct spot *spot)
+read_items(struct conf_reader *self, json_t *items, const struct json_path *where)
 {
     if (json_array_size(items) > BACKUPS_MAX) {
-        complain(self, spot, "%zu backups are more than %d", json_array_size(items),
+        complain(self, where, "%zu backups are more than %d", json_array_size(items),
             (int) BACKUPS_MAX);
         return;
     }
-    read_list(self, items, spot, read_item, NULL);
+    read_list(self, items, where, read_item, NULL);
 }

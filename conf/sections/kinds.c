@@ -45,7 +45,7 @@ const struct kind kinds[] = {
 const size_t kind_count = sizeof kinds / sizeof *kinds;
 
 const struct kind *
-kind_find(struct reader *reader, const struct spot *spot, const char *name)
+kind_find(struct conf_reader *reader, const struct json_path *where, const char *name)
 {
     struct guess guess = guess_begin(name);
     struct shown shown;
@@ -57,12 +57,12 @@ kind_find(struct reader *reader, const struct spot *spot, const char *name)
             continue;
         if (kinds[i].kind)
             return &kinds[i];
-        complain(reader, spot,
+        complain(reader, where,
             "%s is not supported yet in this version; 'local', 's3', 'memory' and 'remote' are",
             name);
         return NULL;
     }
-    complain(reader, spot, "%s is not a backend; 'local', 's3', 'memory' and 'remote' are%s",
+    complain(reader, where, "%s is not a backend; 'local', 's3', 'memory' and 'remote' are%s",
         show_text(name, &shown), guess_phrase(&guess));
     return NULL;
 }

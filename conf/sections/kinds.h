@@ -25,10 +25,10 @@ extern const struct kind kinds[];
 extern const size_t kind_count;
 
 /* Find a kind by its name.  NULL after a complaint about an unknown or unsupported kind. */
-const struct kind *kind_find(struct reader *, const struct spot *, const char *name);
+const struct kind *kind_find(struct conf_reader *, const struct json_path *, const char *name);
 
 /* Set the kind, the place and the parameters of a backup. `json` is the object of the backup. */
-void parameters_settle(struct reader *, json_t *json, const struct spot *, const struct kind *,
-    struct conf_backend *);
+void parameters_resolve(struct conf_reader *, json_t *json, const struct json_path *,
+    const struct kind *, struct conf_backend *);
 
 #endif

@@ -32,23 +32,24 @@ static const struct key consistency_keys[] = {
 static const struct object consistency_object = OBJECT("read_consistency", consistency_keys);
 
 static void
-read_consistency(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_consistency(struct conf_reader *self, json_t *value, const struct json_path *where,
+    void *target)
 {
     struct consistency consistency = { 0 };
     struct conf *conf = target;
     struct shown shown;
 
     if (json_is_object(value)) {
-        read_object(self, value, spot, &consistency_object, &consistency);
+        read_object(self, value, where, &consistency_object, &consistency);
         if (!json_object_get(value, "max_staleness_ms"))
-            complain(self, &(struct spot){ spot, "max_staleness_ms", 0 }, "missing");
+            complain(self, &(struct json_path){ where, "max_staleness_ms", 0 }, "missing");
         conf->read_stale_ms = consistency.max_staleness_ms;
         return;
     }
     if (json_is_string(value) && strcmp(json_string_value(value), "any") == 0)
         conf->read_stale_ms = UINT64_MAX;
     else if (!json_is_string(value) || strcmp(json_string_value(value), "fresh") != 0)
-        complain(self, spot, "%s is none of 'fresh', 'any' and {\"max_staleness_ms\": N}",
+        complain(self, where, "%s is none of 'fresh', 'any' and {\"max_staleness_ms\": N}",
             show_value(value, &shown));
 }
 
@@ -56,14 +57,14 @@ read_consistency(struct reader *self, json_t *value, const struct spot *spot, vo
 
 /* Read the URL.  The URL is a secret, so a complaint does not show the value. */
 static void
-read_notify_url(struct reader *self, json_t *value, const struct spot *spot, void *conf)
+read_notify_url(struct conf_reader *self, json_t *value, const struct json_path *where, void *conf)
 {
     char *url = expand_secret(self, json_is_string(value) ? json_string_value(value) : "");
 
     ((struct conf *) conf)->notify_url = url;
     if (!secret_is_unset(url) && !view_begins(view_of(url), "https://") &&
         !view_begins(view_of(url), "http://"))
-        complain(self, spot,
+        complain(self, where,
             "the value is not a URL such as 'https://ntfy.sh/TOPIC' or 'https://hc-ping.com/UUID'");
 }
 
@@ -73,7 +74,7 @@ static const struct key own_keys[] = {
     { ROW_TEXT("worker_endpoint", conf, worker_endpoint, NULL), .needs_restart = true },
     { ROW_TEXT("worker_curve_dir", conf, worker_curve_dir, NULL), .needs_restart = true },
     { ROW_TEXT("openviking_workspace", conf, openviking_workspace, NULL), .needs_restart = true },
-    { ROW_SEEN("cluster", KEY_OBJECT) },
+    { ROW_ALLOWED("cluster", KEY_OBJECT) },
     { ROW_FLAG("http", conf, http.is_on, true) },
     { ROW_READ("read_consistency", read_consistency) },
     { ROW_READ("folders", read_folders) },
@@ -95,24 +96,25 @@ static const struct object own = OBJECT("storage.agfs.knarr", own_keys);
 
 /* Check an endpoint and its directory of keys. */
 static void
-settle_listener(struct reader *self, const struct spot *parent, const char *endpoint_key,
-    char **endpoint, char **keys, const struct endpoint_terms *terms)
+resolve_listener(struct conf_reader *self, const struct json_path *parent, const char *endpoint_key,
+    char **endpoint, char **keys, const struct endpoint_options *options)
 {
-    const struct spot spot = { parent, terms->keys_key, 0 };
+    const struct json_path where = { parent, options->keys_key, 0 };
     char *given = *endpoint, *directory = *keys;
     struct shown shown;
 
-    *endpoint = endpoint_settle(self, &(struct spot){ parent, endpoint_key, 0 }, given, terms);
+    *endpoint =
+        endpoint_resolve(self, &(struct json_path){ parent, endpoint_key, 0 }, given, options);
     free(given);
     if (!directory)
         return;
     *keys = places_given(self->conf->file, directory);
     if (!*keys)
-        complain(self, &spot, "%s: that user has no home directory", show_text(directory, &shown));
+        complain(self, &where, "%s: that user has no home directory", show_text(directory, &shown));
     else if (*endpoint && strncmp(*endpoint, "tcp://", 6) != 0)
-        complain(self, &spot,
+        complain(self, &where,
             "only tcp is encrypted; set an endpoint, for instance 'tcp://*:%s', or leave this out",
-            terms->port);
+            options->port);
     free(directory);
 }
 
@@ -126,21 +128,22 @@ has_workers(const struct conf *conf)
 }
 
 void
-read_own_settings(struct reader *self, json_t *json, const struct spot *spot)
+read_own_settings(struct conf_reader *self, json_t *json, const struct json_path *where)
 {
     struct conf *conf = self->conf;
 
     set_defaults(&own, conf);
     if (json)
-        read_object(self, json, spot, &own, conf);
-    settle_listener(self, spot, "endpoint", &conf->endpoint, &conf->curve_dir,
-        &(struct endpoint_terms){ ".knarr/knarr.sock", "curve_dir", conf->curve_dir, "1934" });
+        read_object(self, json, where, &own, conf);
+    resolve_listener(self, where, "endpoint", &conf->endpoint, &conf->curve_dir,
+        &(struct endpoint_options){ ".knarr/knarr.sock", "curve_dir", conf->curve_dir, "1934" });
     if (json_is_object(json_object_get(json, "cluster")))
-        read_cluster(self, json_object_get(json, "cluster"), &(struct spot){ spot, "cluster", 0 });
+        read_cluster(self, json_object_get(json, "cluster"),
+            &(struct json_path){ where, "cluster", 0 });
     if (conf->worker_endpoint || has_workers(conf))
-        settle_listener(self, spot, "worker_endpoint", &conf->worker_endpoint,
+        resolve_listener(self, where, "worker_endpoint", &conf->worker_endpoint,
             &conf->worker_curve_dir,
-            &(struct endpoint_terms){ ".knarr/workers.sock", "worker_curve_dir",
+            &(struct endpoint_options){ ".knarr/workers.sock", "worker_curve_dir",
                 conf->worker_curve_dir, "1935" });
 }
 

@@ -14,31 +14,31 @@ static const char *const relations[] = {
 };
 
 static bool
-is_apart(struct reader *self, const struct spot *spot, const struct conf_backend *backup,
+is_apart(struct conf_reader *self, const struct json_path *where, const struct conf_backend *backup,
     const char *other, const struct resolved_path *resolved, const char *whose)
 {
     enum relation relation = resolved_path_compare(&backup->resolved, resolved);
 
     if (relation != APART)
-        complain(self, spot, "%s %s %s, the location of %s", backup->place, relations[relation],
+        complain(self, where, "%s %s %s, the location of %s", backup->place, relations[relation],
             other, whose);
     return relation == APART;
 }
 
 static bool
-is_apart_from_backup(struct reader *self, const struct spot *spot, const struct conf_backend *one,
-    const struct conf_backend *backup)
+is_apart_from_backup(struct conf_reader *self, const struct json_path *where,
+    const struct conf_backend *one, const struct conf_backend *backup)
 {
     struct shown shown;
     char *whose;
-    bool is_so;
+    bool are_apart;
 
     if (!backup->resolved.name)
         return true;
     whose = memory_print("backup %s", show_text(backup->name, &shown));
-    is_so = is_apart(self, spot, one, backup->place, &backup->resolved, whose);
+    are_apart = is_apart(self, where, one, backup->place, &backup->resolved, whose);
     free(whose);
-    return is_so;
+    return are_apart;
 }
 
 /*
@@ -46,7 +46,7 @@ is_apart_from_backup(struct reader *self, const struct spot *spot, const struct 
  * the first overlap: a directory around the primary often contains the journal, too.
  */
 static void
-check_place(struct reader *self, const struct spot *spot, struct conf_backend *backup)
+check_place(struct conf_reader *self, const struct json_path *where, struct conf_backend *backup)
 {
     const struct conf *conf = self->conf;
     char *own = places_below(conf->workspace, ".knarr");
@@ -56,10 +56,10 @@ check_place(struct reader *self, const struct spot *spot, struct conf_backend *b
     resolved_path_init(&journal, own, conf->workspace);
     resolved_path_init(&backup->resolved, backup->place, conf->workspace);
     go_on = strcmp(conf->primary.kind, "local") != 0 ||
-        is_apart(self, spot, backup, conf->primary.place, &conf->primary.resolved, "the primary");
-    go_on = go_on && is_apart(self, spot, backup, own, &journal, "the journal");
+        is_apart(self, where, backup, conf->primary.place, &conf->primary.resolved, "the primary");
+    go_on = go_on && is_apart(self, where, backup, own, &journal, "the journal");
     for (size_t i = 0; go_on && i + 1 < conf->backup_count; i++)
-        go_on = is_apart_from_backup(self, spot, backup, &conf->backups[i]);
+        go_on = is_apart_from_backup(self, where, backup, &conf->backups[i]);
     resolved_path_fini(&journal);
     free(own);
 }
@@ -69,24 +69,25 @@ check_place(struct reader *self, const struct spot *spot, struct conf_backend *b
  * so their values must be equal.
  */
 static const char *
-given_directory(struct reader *self, const struct spot *spot, const struct parameters *parameters)
+given_directory(struct conf_reader *self, const struct json_path *where,
+    const struct parameters *parameters)
 {
     struct shown one, two;
 
     if (parameters->local_dir && parameters->workspace &&
         strcmp(parameters->local_dir, parameters->workspace) != 0)
-        complain(self, spot,
+        complain(self, where,
             "local_dir and workspace are two names for one setting, and %s is not %s",
             show_text(parameters->local_dir, &one), show_text(parameters->workspace, &two));
     return parameters->local_dir ? parameters->local_dir : parameters->workspace;
 }
 
 static void
-settle_local(struct reader *self, const struct spot *item_spot, const struct spot *spot,
-    const struct parameters *parameters, struct conf_backend *backup)
+resolve_local(struct conf_reader *self, const struct json_path *at_item,
+    const struct json_path *where, const struct parameters *parameters, struct conf_backend *backup)
 {
-    const char *given = given_directory(self, spot, parameters);
-    struct spot key = { spot, parameters->local_dir ? "local_dir" : "workspace", 0 };
+    const char *given = given_directory(self, where, parameters);
+    struct json_path key = { where, parameters->local_dir ? "local_dir" : "workspace", 0 };
     struct shown shown;
 
     if (!given)
@@ -103,7 +104,7 @@ settle_local(struct reader *self, const struct spot *item_spot, const struct spo
     else if (strlen(backup->place) >= PATH_BYTES_MAX)
         complain(self, &key, "the directory's path is too long");
     else
-        check_place(self, given ? &key : item_spot, backup);
+        check_place(self, given ? &key : at_item, backup);
 }
 
 /* ---- parameters ------------------------------------------------------------------- */
@@ -130,12 +131,12 @@ key_of_parameters(json_t *json, const struct kind *kind)
 }
 
 /*
- * Report parameters that have no effect.  `is_unplaced`: the backup would then be on the primary's
+ * Report parameters that have no effect.  `has_default_place`: the backup would then be on the primary's
  * disk, although these parameters may name another place.
  */
 static void
-check_strays(struct reader *self, json_t *json, const struct spot *item_spot,
-    const struct kind *kind, const char *used, bool is_unplaced)
+check_unused_parameters(struct conf_reader *self, json_t *json, const struct json_path *at_item,
+    const struct kind *kind, const char *used, bool has_default_place)
 {
     const char *name;
     json_t *value;
@@ -143,7 +144,7 @@ check_strays(struct reader *self, json_t *json, const struct spot *item_spot,
     json_object_foreach(json, name, value)
     {
         const struct kind *other = kind_named(name);
-        struct spot spot = { item_spot, name, 0 };
+        struct json_path where = { at_item, name, 0 };
         const bool has_parameters =
             (other || strcmp(name, "backend_params") == 0) && !json_is_null(value);
         const bool is_used = used && strcmp(name, used) == 0;
@@ -151,15 +152,16 @@ check_strays(struct reader *self, json_t *json, const struct spot *item_spot,
         if (!has_parameters || is_used)
             continue;
         if (other && other->kind && strcmp(other->kind, kind->kind) == 0 && !used)
-            complain(self, &spot, "belongs to backend '%s', but the backend is '%s': make them one",
-                name, kind->name);
-        else if (is_unplaced && json_object_size(value) > 0)
-            complain(self, &spot,
+            complain(self, &where,
+                "belongs to backend '%s', but the backend is '%s': make them one", name,
+                kind->name);
+        else if (has_default_place && json_object_size(value) > 0)
+            complain(self, &where,
                 "has no effect, and the backup would be in the workspace: name the directory in "
                 "'%s', or change the backend",
                 used ? used : kind->name);
         else
-            warn_about(self, &spot, "has no effect: %s",
+            warn_about(self, &where, "has no effect: %s",
                 used ? "other parameters are used" : "it belongs to another backend");
     }
 }
@@ -198,19 +200,19 @@ openviking_may_ignore(const struct kind *kind, const char *used, const struct pa
 }
 
 void
-parameters_settle(struct reader *self, json_t *json, const struct spot *item_spot,
+parameters_resolve(struct conf_reader *self, json_t *json, const struct json_path *at_item,
     const struct kind *kind, struct conf_backend *backup)
 {
     const char *used = key_of_parameters(json, kind);
     const bool is_local = strcmp(kind->kind, "local") == 0;
-    struct spot spot = { item_spot, used ? used : kind->name, 0 };
+    struct json_path where = { at_item, used ? used : kind->name, 0 };
     struct parameters parameters;
 
     parameters_init(&parameters, kind);
     if (used)
-        read_object(self, json_object_get(json, used), &spot, kind->parameters,
+        read_object(self, json_object_get(json, used), &where, kind->parameters,
             into_of(&parameters, kind));
-    check_strays(self, json, item_spot, kind, used,
+    check_unused_parameters(self, json, at_item, kind, used,
         is_local && !parameters.local_dir && !parameters.workspace);
     backup->has_former_place = is_local && used && openviking_may_ignore(kind, used, &parameters);
     backup->kind = memory_print("%s", kind->kind);
@@ -218,9 +220,9 @@ parameters_settle(struct reader *self, json_t *json, const struct spot *item_spo
     backup->max_bytes = parameters.max_bytes;
     backup->refill = parameters.refill;
     if (is_local)
-        settle_local(self, item_spot, &spot, &parameters, backup);
+        resolve_local(self, at_item, &where, &parameters, backup);
     else if (strcmp(kind->kind, "s3") == 0)
-        settle_store(self, &spot, &parameters.s3, backup);
+        resolve_store(self, &where, &parameters.s3, backup);
     else
         backup->place = memory_print("%s", parameters.place ? parameters.place : backup->name);
     parameters_fini(&parameters);

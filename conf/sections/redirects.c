@@ -14,8 +14,8 @@
 #include <stdio.h>
 
 struct comparing {
-    struct reader *reader;
-    const struct spot *spot; /* of the redirects */
+    struct conf_reader *reader;
+    const struct json_path *where; /* of the redirects */
     json_t *json;
     const struct policies *redirects;
     struct conf_targets *targets; /* for each rule */
@@ -23,7 +23,7 @@ struct comparing {
     const char *directory;        /* of the current samples; NULL: outside of all named paths */
     uint64_t *sizes;
     size_t size_count;
-    uint64_t told[4]; /* a bit for each reported rule */
+    uint64_t reported[4]; /* a bit for each reported rule */
 };
 
 /*
@@ -32,22 +32,22 @@ struct comparing {
 static char *
 line_in_backup(const struct comparing *c, size_t backup, const char *key, const size_t *index)
 {
-    struct spot backups = { c->spot->above, "backups", 0 }, items = { &backups, "items", 0 };
-    struct spot item = { &items, NULL, backup }, list = { &item, key, 0 };
+    struct json_path backups = { c->where->above, "backups", 0 }, items = { &backups, "items", 0 };
+    struct json_path item = { &items, NULL, backup }, list = { &item, key, 0 };
 
-    return spot_line(c->reader, index ? &(struct spot){ &list, NULL, *index } : &list);
+    return describe_path(c->reader, index ? &(struct json_path){ &list, NULL, *index } : &list);
 }
 
 /* Find the position of a name in the targets of a redirect; false if the name is missing. */
 static bool
-find_target(json_t *redirect, const char *name, size_t *place)
+find_target(json_t *redirect, const char *name, size_t *position)
 {
     json_t *targets = json_object_get(redirect, "target"), *target;
     size_t index;
 
     json_array_foreach(targets, index, target)
     {
-        *place = index;
+        *position = index;
         if (json_is_string(target) && strcmp(json_string_value(target), name) == 0)
             return true;
     }
@@ -60,12 +60,12 @@ static void
 report_contradiction(struct comparing *c, const char *name, uint64_t size,
     const struct policy *redirect, const struct policy *exclude, size_t target)
 {
-    struct spot rule = { c->spot, NULL, redirect->index }, list = { &rule, "target", 0 };
+    struct json_path rule = { c->where, NULL, redirect->index }, list = { &rule, "target", 0 };
     const char *backup = c->reader->conf->backups[c->backup].name;
     char *other = line_in_backup(c, c->backup, "excludes", &exclude->index);
     struct shown shown;
 
-    complain(c->reader, &(struct spot){ &list, NULL, target },
+    complain(c->reader, &(struct json_path){ &list, NULL, target },
         "a file %s of %" PRIu64 " bytes would be redirected to %s, which excludes it: see %s", name,
         size, show_text(backup, &shown), other);
     free(other);
@@ -80,10 +80,10 @@ compare_file(struct comparing *c, const char *path, uint64_t size)
     size_t target;
 
     if (!redirect || !exclude ||
-        (c->told[redirect->index / 64] & UINT64_C(1) << redirect->index % 64) ||
+        (c->reported[redirect->index / 64] & UINT64_C(1) << redirect->index % 64) ||
         !find_target(json_array_get(c->json, redirect->index), backup->name, &target))
         return;
-    c->told[redirect->index / 64] |= UINT64_C(1) << redirect->index % 64;
+    c->reported[redirect->index / 64] |= UINT64_C(1) << redirect->index % 64;
     report_contradiction(c, path + 1, size, redirect, exclude, target);
 }
 
@@ -126,7 +126,7 @@ compare_with(struct comparing *c, size_t backup)
 
     c->backup = backup;
     c->size_count = 0;
-    memset(c->told, 0, sizeof c->told);
+    memset(c->reported, 0, sizeof c->reported);
     add_size(c, UINT64_MAX); /* adds the size 0 */
     policies_each_limit(c->redirects, add_size, c);
     policies_each_limit(excludes, add_size, c);
@@ -138,7 +138,7 @@ compare_with(struct comparing *c, size_t backup)
 /* ---- targets ----------------------------------------------------------------------------- */
 
 static bool
-check_receives(struct comparing *c, const struct spot *spot, size_t backup)
+check_receives(struct comparing *c, const struct json_path *where, size_t backup)
 {
     char *other;
     struct shown shown;
@@ -146,7 +146,7 @@ check_receives(struct comparing *c, const struct spot *spot, size_t backup)
     if (c->reader->conf->backups[backup].receives)
         return true;
     other = line_in_backup(c, backup, "operations", NULL);
-    complain(c->reader, spot, "redirect target %s does not receive writes: see %s",
+    complain(c->reader, where, "redirect target %s does not receive writes: see %s",
         show_text(c->reader->conf->backups[backup].name, &shown), other);
     free(other);
     return false;
@@ -154,27 +154,27 @@ check_receives(struct comparing *c, const struct spot *spot, size_t backup)
 
 /* Refuse a volatile target.  The primary has no copy of redirected files. */
 static void
-check_keeps(struct comparing *c, const struct spot *spot, size_t backup)
+check_durable(struct comparing *c, const struct json_path *where, size_t backup)
 {
     const char *kind = c->reader->conf->backups[backup].kind;
     struct shown shown;
 
     if (c->reader->conf->backups[backup].is_volatile)
-        complain(c->reader, spot,
+        complain(c->reader, where,
             "redirect target %s is of kind '%s', which keeps nothing over a restart",
             show_text(c->reader->conf->backups[backup].name, &shown), kind);
 }
 
 static void
-add_target(struct comparing *c, const struct spot *spot, size_t backup)
+add_target(struct comparing *c, const struct json_path *where, size_t backup)
 {
-    struct conf_targets *targets = &c->targets[spot->above->above->index];
+    struct conf_targets *targets = &c->targets[where->above->above->index];
     struct shown shown;
 
-    if (check_receives(c, spot, backup))
-        check_keeps(c, spot, backup);
+    if (check_receives(c, where, backup))
+        check_durable(c, where, backup);
     if (targets->set & UINT64_C(1) << backup) {
-        complain(c->reader, spot, "redirect target %s is there twice",
+        complain(c->reader, where, "redirect target %s is there twice",
             show_text(c->reader->conf->backups[backup].name, &shown));
         return;
     }
@@ -183,7 +183,7 @@ add_target(struct comparing *c, const struct spot *spot, size_t backup)
 }
 
 static void
-check_target(struct reader *self, json_t *json, const struct spot *spot, void *comparing)
+check_target(struct conf_reader *self, json_t *json, const struct json_path *where, void *comparing)
 {
     const struct conf *conf = self->conf;
     const char *name = json_string_value(json);
@@ -192,30 +192,31 @@ check_target(struct reader *self, json_t *json, const struct spot *spot, void *c
 
     for (size_t i = 0; name && i < conf->backup_count; i++) {
         if (strcmp(conf->backups[i].name, name) == 0) {
-            add_target(comparing, spot, i);
+            add_target(comparing, where, i);
             return;
         }
         guess_try(&guess, conf->backups[i].name);
     }
     if (name)
-        complain(self, spot, "redirect target %s not found in backup entries%s",
+        complain(self, where, "redirect target %s not found in backup entries%s",
             show_text(name, &shown), guess_phrase(&guess));
     else
-        complain(self, spot, "%s is not a text in quotes", show_value(json, &shown));
+        complain(self, where, "%s is not a text in quotes", show_value(json, &shown));
 }
 
 static void
-check_targets(struct reader *self, json_t *rule, const struct spot *spot, void *comparing)
+check_targets(struct conf_reader *self, json_t *rule, const struct json_path *where,
+    void *comparing)
 {
-    struct spot list_spot = { spot, "target", 0 };
+    struct json_path at_list = { where, "target", 0 };
     json_t *list = json_object_get(rule, "target");
 
     if (!json_is_object(rule) || (list && !json_is_null(list) && !json_is_array(list)))
         return; /* already reported */
     if (json_array_size(list) == 0)
-        complain(self, &list_spot, "redirect policy target must not be empty");
+        complain(self, &at_list, "redirect policy target must not be empty");
     else
-        read_list(self, list, &list_spot, check_target, comparing);
+        read_list(self, list, &at_list, check_target, comparing);
 }
 
 static void
@@ -230,10 +231,10 @@ check_contradictions(struct comparing *c)
 }
 
 void
-read_redirects(struct reader *self, json_t *agfs, const struct spot *agfs_spot)
+read_redirects(struct conf_reader *self, json_t *agfs, const struct json_path *at_agfs)
 {
-    struct spot spot = { agfs_spot, "redirects", 0 };
-    struct comparing comparing = { .reader = self, .spot = &spot };
+    struct json_path where = { at_agfs, "redirects", 0 };
+    struct comparing comparing = { .reader = self, .where = &where };
     struct conf *conf = self->conf;
 
     comparing.json = json_object_get(agfs, "redirects");
@@ -242,12 +243,12 @@ read_redirects(struct reader *self, json_t *agfs, const struct spot *agfs_spot)
     conf->redirect_count = json_array_size(comparing.json);
     conf->redirect_targets = memory_new(conf->redirect_count * sizeof *conf->redirect_targets);
     comparing.targets = conf->redirect_targets;
-    read_rules(self, comparing.json, &spot, "redirects", &conf->redirects);
+    read_rules(self, comparing.json, &where, "redirects", &conf->redirects);
     if (conf->backup_count == 0)
-        complain(self, &spot,
+        complain(self, &where,
             "redirects requires backups; single-backend mode does not support redirects");
     else
-        read_list(self, comparing.json, &spot, check_targets, &comparing);
+        read_list(self, comparing.json, &where, check_targets, &comparing);
     comparing.redirects = conf->redirects;
     check_contradictions(&comparing);
 }

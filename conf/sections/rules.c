@@ -26,15 +26,15 @@ static const char *const kind_words[] = { "FileExtensionPolicy", "FileOverSizePo
 
 static const struct key rule_keys[] = {
     { ROW_WORD("type", rule, kind, kind_words), .initial = NO_KIND },
-    { ROW_SEEN("extensions", KEY_LIST) },
+    { ROW_ALLOWED("extensions", KEY_LIST) },
     { ROW_NUMBER("max_size_mb", rule, max_size_mb, 0, 0, UINT64_MAX / MIB / 2, "MiB") },
-    { ROW_SEEN("paths", KEY_LIST) },
+    { ROW_ALLOWED("paths", KEY_LIST) },
     { ROW_TEXT("account", rule, account, NULL) },
-    { ROW_SEEN("target", KEY_LIST), .may_be_null = true },
+    { ROW_ALLOWED("target", KEY_LIST), .may_be_null = true },
 };
 static const struct object rule_object = OBJECT("a policy", rule_keys);
 
-struct ruling {
+struct rule_list {
     struct policies **into;
     const char *list;    /* "excludes" */
     const char *account; /* of the current rule; or NULL */
@@ -43,27 +43,27 @@ struct ruling {
 /* ---- by extension ---------------------------------------------------------------------- */
 
 static void
-read_pattern(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_pattern(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
     const char *pattern = json_string_value(json);
-    struct ruling *ruling = target;
+    struct rule_list *rules = target;
     struct extensions extensions;
     struct pattern_flaw flaw;
     struct shown shown;
 
     if (!pattern) {
-        complain(self, spot, "%s is not a text in quotes", show_value(json, &shown));
+        complain(self, where, "%s is not a text in quotes", show_value(json, &shown));
         return;
     }
     if (!extensions_parse(pattern, &extensions, &flaw)) {
-        complain(self, spot, "the pattern %s at byte %zu: %s", show_text(pattern, &shown),
-            flaw.place, flaw.why);
+        complain(self, where, "the pattern %s at byte %zu: %s", show_text(pattern, &shown),
+            flaw.position, flaw.why);
         return;
     }
-    policies_add_extensions(*ruling->into, &extensions);
+    policies_add_extensions(*rules->into, &extensions);
     extensions_free(&extensions);
-    if (policies_extension_count(*ruling->into) > LIST_EXTENSIONS_MAX)
-        complain(self, spot, "more than %d extensions in one list of policies",
+    if (policies_extension_count(*rules->into) > LIST_EXTENSIONS_MAX)
+        complain(self, where, "more than %d extensions in one list of policies",
             (int) LIST_EXTENSIONS_MAX);
 }
 
@@ -86,152 +86,156 @@ join_patterns(json_t *list)
 }
 
 static void
-begin_list_rule(struct ruling *ruling, const struct spot *spot, enum rule_kind kind, json_t *list)
+begin_list_rule(struct rule_list *rules, const struct json_path *where, enum rule_kind kind,
+    json_t *list)
 {
     char *joined = join_patterns(list);
     struct shown shown;
 
-    policies_begin(ruling->into, spot->index,
-        memory_print("%s[%zu]: %s %s", ruling->list, spot->index, kind_words[kind],
+    policies_begin(rules->into, where->index,
+        memory_print("%s[%zu]: %s %s", rules->list, where->index, kind_words[kind],
             show_text(joined, &shown)));
     free(joined);
 }
 
 static void
-read_extension_rule(struct reader *self, json_t *json, const struct spot *spot,
-    struct ruling *ruling)
+read_extension_rule(struct conf_reader *self, json_t *json, const struct json_path *where,
+    struct rule_list *rules)
 {
-    struct spot list_spot = { spot, "extensions", 0 };
+    struct json_path at_list = { where, "extensions", 0 };
     json_t *list = json_object_get(json, "extensions");
 
-    begin_list_rule(ruling, spot, BY_EXTENSION, list);
+    begin_list_rule(rules, where, BY_EXTENSION, list);
     if (!list || (json_is_array(list) && json_array_size(list) == 0))
-        complain(self, &list_spot, "missing: the extensions, such as [\"(pdf|zip)\"]");
+        complain(self, &at_list, "missing: the extensions, such as [\"(pdf|zip)\"]");
     else if (json_is_array(list))
-        read_list(self, list, &list_spot, read_pattern, ruling);
+        read_list(self, list, &at_list, read_pattern, rules);
     if (json_object_get(json, "max_size_mb"))
-        complain(self, &(struct spot){ spot, "max_size_mb", 0 },
+        complain(self, &(struct json_path){ where, "max_size_mb", 0 },
             "a FileExtensionPolicy has none; sizes are for a FileOverSizePolicy");
 }
 
 /* ---- by size --------------------------------------------------------------------------- */
 
 static void
-read_size_rule(struct reader *self, json_t *json, const struct spot *spot, uint64_t max_size_mb,
-    struct ruling *ruling)
+read_size_rule(struct conf_reader *self, json_t *json, const struct json_path *where,
+    uint64_t max_size_mb, struct rule_list *rules)
 {
-    policies_begin(ruling->into, spot->index,
-        memory_print("%s[%zu]: FileOverSizePolicy %" PRIu64 " MiB", ruling->list, spot->index,
+    policies_begin(rules->into, where->index,
+        memory_print("%s[%zu]: FileOverSizePolicy %" PRIu64 " MiB", rules->list, where->index,
             max_size_mb));
-    policies_add_limit(*ruling->into, max_size_mb * MIB);
+    policies_add_limit(*rules->into, max_size_mb * MIB);
     if (!json_object_get(json, "max_size_mb"))
-        complain(self, &(struct spot){ spot, "max_size_mb", 0 },
+        complain(self, &(struct json_path){ where, "max_size_mb", 0 },
             "missing: a file is taken if it has more MiB than this");
     if (json_object_get(json, "extensions"))
-        complain(self, &(struct spot){ spot, "extensions", 0 },
+        complain(self, &(struct json_path){ where, "extensions", 0 },
             "a FileOverSizePolicy has none; they are for a FileExtensionPolicy");
 }
 
 /* ---- by path --------------------------------------------------------------------------- */
 
 static void
-read_path(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_path(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
-    const struct ruling *ruling = target;
-    const char *account = ruling->account ? ruling->account : self->conf->default_account;
+    const struct rule_list *rules = target;
+    const char *account = rules->account ? rules->account : self->conf->default_account;
     const char *uri = json_string_value(json);
     char path[PATH_BYTES_MAX + 1];
     struct report report;
     struct shown shown;
 
     if (!uri || !strstr(uri, "://") || strstr(uri, POLICY_ANY_NAME) || strstr(uri, "{calendar:"))
-        complain(self, spot,
+        complain(self, where,
             "%s is not a URI without wildcards and variables, such as 'viking://resources/photos'",
             show_value(json, &shown));
     else if (uri_to_path(view_of(uri), view_of(account), view_of(self->conf->default_user), path,
                  &report) != DONE)
-        complain(self, spot, "%s", report.text);
-    else if (policies_path_count(*ruling->into) == LIST_PATHS_MAX)
-        complain(self, spot, "more than %d paths in one list of policies", (int) LIST_PATHS_MAX);
+        complain(self, where, "%s", report.text);
+    else if (policies_path_count(*rules->into) == LIST_PATHS_MAX)
+        complain(self, where, "more than %d paths in one list of policies", (int) LIST_PATHS_MAX);
     else
-        policies_add_path(*ruling->into, path);
+        policies_add_path(*rules->into, path);
 }
 
 static void
-read_path_rule(struct reader *self, json_t *json, const struct spot *spot, struct ruling *ruling)
+read_path_rule(struct conf_reader *self, json_t *json, const struct json_path *where,
+    struct rule_list *rules)
 {
-    struct spot list_spot = { spot, "paths", 0 };
+    struct json_path at_list = { where, "paths", 0 };
     json_t *list = json_object_get(json, "paths");
 
-    begin_list_rule(ruling, spot, BY_PATH, list);
+    begin_list_rule(rules, where, BY_PATH, list);
     if (json_array_size(list) > 0)
-        read_list(self, list, &list_spot, read_path, ruling);
+        read_list(self, list, &at_list, read_path, rules);
     else if (!list || json_is_array(list))
-        complain(self, &list_spot, "missing: the URIs, such as [\"viking://resources/photos\"]");
+        complain(self, &at_list, "missing: the URIs, such as [\"viking://resources/photos\"]");
     if (json_object_get(json, "extensions") || json_object_get(json, "max_size_mb"))
-        complain(self, spot, "a FilePathPolicy has no extensions and no size; add a second policy");
+        complain(self, where,
+            "a FilePathPolicy has no extensions and no size; add a second policy");
 }
 
 /* ---- lists of rules ---------------------------------------------------------------------- */
 
 static void
-read_rule(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_rule(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
-    struct ruling *ruling = target;
+    struct rule_list *rules = target;
     struct rule rule = { .account = NULL };
 
     set_defaults(&rule_object, &rule);
-    read_object(self, json, spot, &rule_object, &rule);
-    ruling->account = rule.account;
+    read_object(self, json, where, &rule_object, &rule);
+    rules->account = rule.account;
     if (rule.kind < BY_PATH && (rule.account || json_object_get(json, "paths")))
-        complain(self, spot, "only a FilePathPolicy has paths and an account; add a second policy");
+        complain(self, where,
+            "only a FilePathPolicy has paths and an account; add a second policy");
     if (rule.kind == BY_PATH)
-        read_path_rule(self, json, spot, ruling);
+        read_path_rule(self, json, where, rules);
     else if (rule.kind == BY_EXTENSION)
-        read_extension_rule(self, json, spot, ruling);
+        read_extension_rule(self, json, where, rules);
     else if (rule.kind == BY_SIZE)
-        read_size_rule(self, json, spot, rule.max_size_mb, ruling);
+        read_size_rule(self, json, where, rule.max_size_mb, rules);
     else if (json_is_object(json) && !json_object_get(json, "type"))
-        complain(self, &(struct spot){ spot, "type", 0 },
+        complain(self, &(struct json_path){ where, "type", 0 },
             "missing: 'FileExtensionPolicy', 'FileOverSizePolicy' or 'FilePathPolicy'");
     free(rule.account);
 }
 
 void
-read_rules(struct reader *self, json_t *json, const struct spot *spot, const char *list,
+read_rules(struct conf_reader *self, json_t *json, const struct json_path *where, const char *list,
     struct policies **into)
 {
-    struct ruling ruling = { into, list, NULL };
+    struct rule_list rules = { into, list, NULL };
 
     if (json_array_size(json) > RULES_MAX)
-        complain(self, spot, "%zu policies are more than %d", json_array_size(json),
+        complain(self, where, "%zu policies are more than %d", json_array_size(json),
             (int) RULES_MAX);
     else
-        read_list(self, json, spot, read_rule, &ruling);
+        read_list(self, json, where, read_rule, &rules);
 }
 
 void
-read_excludes(struct reader *self, json_t *item, const struct spot *item_spot,
+read_excludes(struct conf_reader *self, json_t *item, const struct json_path *at_item,
     struct conf_backend *backup)
 {
-    struct spot spot = { item_spot, "excludes", 0 };
+    struct json_path where = { at_item, "excludes", 0 };
     json_t *list = json_object_get(item, "excludes"), *rule;
     struct shown shown;
     size_t index;
 
     if (!json_is_array(list))
         return; /* no list, or already reported */
-    read_rules(self, list, &spot, "excludes", &backup->excludes);
+    read_rules(self, list, &where, "excludes", &backup->excludes);
     json_array_foreach(list, index, rule)
     {
-        struct spot rule_spot = { &spot, NULL, index };
+        struct json_path at_rule = { &where, NULL, index };
 
         if (json_array_size(json_object_get(rule, "target")) > 0)
-            complain(self, &(struct spot){ &rule_spot, "target", 0 },
+            complain(self, &(struct json_path){ &at_rule, "target", 0 },
                 "exclude policy for backup %s must not contain target; what shall go elsewhere is "
                 "a rule of storage.agfs.redirects",
                 show_text(backup->name, &shown));
     }
     if (json_array_size(list) > 0 && !backup->receives)
-        warn_about(self, &spot, "has no effect: this backup does not receive writes anyway");
+        warn_about(self, &where, "has no effect: this backup does not receive writes anyway");
 }

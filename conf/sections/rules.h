@@ -15,14 +15,14 @@
 #include "conf/text/schema.h"
 
 /* Read the `excludes` of the backup `item`. */
-void read_excludes(struct reader *, json_t *item, const struct spot *item_spot,
+void read_excludes(struct conf_reader *, json_t *item, const struct json_path *at_item,
     struct conf_backend *);
 
 /* Read a list of rules. `list` is the name of the list for messages. */
-void read_rules(struct reader *, json_t *, const struct spot *, const char *list,
+void read_rules(struct conf_reader *, json_t *, const struct json_path *, const char *list,
     struct policies **into);
 
 /* Read the redirects, after all backups.  `agfs` is storage.agfs. */
-void read_redirects(struct reader *, json_t *agfs, const struct spot *agfs_spot);
+void read_redirects(struct conf_reader *, json_t *agfs, const struct json_path *at_agfs);
 
 #endif

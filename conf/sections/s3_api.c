@@ -14,18 +14,18 @@
 enum { PORT_MAX = 65535, ACCESS_KEY_BYTES_MAX = 128 };
 
 static void
-check_bucket_name(struct reader *self, const char *name, const struct spot *spot)
+check_bucket_name(struct conf_reader *self, const char *name, const struct json_path *where)
 {
     const char *flaw = bucket_name_flaw(view_of(name));
     struct shown shown;
 
     if (flaw)
-        complain(self, spot, "%s is not the name of a bucket: a name %s", show_text(name, &shown),
+        complain(self, where, "%s is not the name of a bucket: a name %s", show_text(name, &shown),
             flaw);
 }
 
 static void
-settle_file(struct reader *self, char **file, const struct spot *spot)
+resolve_file(struct conf_reader *self, char **file, const struct json_path *where)
 {
     char *given = *file;
     struct shown shown;
@@ -34,42 +34,44 @@ settle_file(struct reader *self, char **file, const struct spot *spot)
         return;
     *file = places_given(self->conf->file, given);
     if (!*file)
-        complain(self, spot, "%s: that user has no home directory", show_text(given, &shown));
+        complain(self, where, "%s: that user has no home directory", show_text(given, &shown));
     free(given);
 }
 
 void
-read_listener(struct reader *self, struct conf_listener *listener, const struct spot *spot)
+read_listener(struct conf_reader *self, struct conf_listener *listener,
+    const struct json_path *where)
 {
     if (!listener->certificate_file != !listener->key_file)
-        complain(self, spot, "TLS needs both tls_certificate_file and tls_key_file");
-    settle_file(self, &listener->certificate_file,
-        &(struct spot){ spot, "tls_certificate_file", 0 });
-    settle_file(self, &listener->key_file, &(struct spot){ spot, "tls_key_file", 0 });
+        complain(self, where, "TLS needs both tls_certificate_file and tls_key_file");
+    resolve_file(self, &listener->certificate_file,
+        &(struct json_path){ where, "tls_certificate_file", 0 });
+    resolve_file(self, &listener->key_file, &(struct json_path){ where, "tls_key_file", 0 });
 }
 
 /* ---- keys ------------------------------------------------------------------------------- */
 
 /* Read the secret outside the table, which would show the secret in messages. */
 static void
-read_secret(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_secret(struct conf_reader *self, json_t *value, const struct json_path *where, void *target)
 {
     struct conf_s3_key *key = target;
 
     if (json_string_length(value) == 0)
-        complain(self, spot, "the secret is empty, or not a text in quotes");
+        complain(self, where, "the secret is empty, or not a text in quotes");
     key->secret_key = expand_secret(self, json_is_string(value) ? json_string_value(value) : "");
 }
 
 static void
-read_key_buckets(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_key_buckets(struct conf_reader *self, json_t *value, const struct json_path *where,
+    void *target)
 {
     struct conf_s3_key *key = target;
 
-    key->buckets = read_text_list(self, value, spot);
+    key->buckets = read_text_list(self, value, where);
     for (size_t i = 0; key->buckets[i]; i++)
         if (strcmp(key->buckets[i], "*") != 0)
-            check_bucket_name(self, key->buckets[i], &(struct spot){ spot, NULL, i });
+            check_bucket_name(self, key->buckets[i], &(struct json_path){ where, NULL, i });
 }
 
 static const struct key key_keys[] = {
@@ -84,24 +86,25 @@ static const struct key key_keys[] = {
 static const struct object key_object = OBJECT("a key of s3_api", key_keys);
 
 static void
-check_access_key(struct reader *self, const struct conf_s3_key *key, const struct spot *spot)
+check_access_key(struct conf_reader *self, const struct conf_s3_key *key,
+    const struct json_path *where)
 {
     const struct conf_s3 *s3 = &self->conf->s3;
     const char *name = key->access_key;
     struct shown shown;
 
     if (!*name)
-        complain(self, spot, "missing; clients name the key with this text");
+        complain(self, where, "missing; clients name the key with this text");
     else if (strlen(name) > ACCESS_KEY_BYTES_MAX || strpbrk(name, " ,") || !is_printable(name))
-        complain(self, spot, "%s must have at most 128 characters, and no space or comma",
+        complain(self, where, "%s must have at most 128 characters, and no space or comma",
             show_text(name, &shown));
     for (const struct conf_s3_key *other = s3->keys; *name && other < key; other++)
         if (strcmp(other->access_key, name) == 0)
-            complain(self, spot, "%s is the name of an earlier key, too", show_text(name, &shown));
+            complain(self, where, "%s is the name of an earlier key, too", show_text(name, &shown));
 }
 
 static void
-read_s3_key(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_s3_key(struct conf_reader *self, json_t *value, const struct json_path *where, void *target)
 {
     struct conf_s3 *s3 = target;
     struct conf_s3_key *key;
@@ -112,35 +115,36 @@ read_s3_key(struct reader *self, json_t *value, const struct spot *spot, void *t
     key = &s3->keys[s3->key_count++];
     *key = (struct conf_s3_key){ NULL };
     set_defaults(&key_object, key);
-    read_object(self, value, spot, &key_object, key);
+    read_object(self, value, where, &key_object, key);
     if (!json_is_object(value))
         return;
-    check_access_key(self, key, &(struct spot){ spot, "access_key", 0 });
+    check_access_key(self, key, &(struct json_path){ where, "access_key", 0 });
     if (!key->secret_key == !key->secret_file)
-        complain(self, spot, "a key needs either secret_key or secret_key_file");
-    settle_file(self, &key->secret_file, &(struct spot){ spot, "secret_key_file", 0 });
+        complain(self, where, "a key needs either secret_key or secret_key_file");
+    resolve_file(self, &key->secret_file, &(struct json_path){ where, "secret_key_file", 0 });
     if (!key->buckets)
-        complain(self, &(struct spot){ spot, "buckets", 0 },
+        complain(self, &(struct json_path){ where, "buckets", 0 },
             "missing; name the buckets of the key, or [\"*\"] for all");
     if (!key->account)
         key->account = memory_print("%s", self->conf->default_account);
     else if (uri_to_path(view_of("s3://"), view_of(key->account), view_of(""), path, &report) !=
         DONE)
-        complain(self, &(struct spot){ spot, "account", 0 }, "%s", report.text);
+        complain(self, &(struct json_path){ where, "account", 0 }, "%s", report.text);
     if (strcasecmp(key->account, GATEWAY_ACCOUNT) == 0)
-        complain(self, &(struct spot){ spot, "account", 0 }, "this account is knarr's own");
+        complain(self, &(struct json_path){ where, "account", 0 }, "this account is knarr's own");
 }
 
 static void
-read_s3_keys(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_s3_keys(struct conf_reader *self, json_t *value, const struct json_path *where, void *target)
 {
-    read_list(self, value, spot, read_s3_key, target);
+    read_list(self, value, where, read_s3_key, target);
 }
 
 /* ---- buckets ---------------------------------------------------------------------------- */
 
 static void
-read_mapping(struct reader *self, const char *name, const json_t *value, const struct spot *spot)
+read_mapping(struct conf_reader *self, const char *name, const json_t *value,
+    const struct json_path *where)
 {
     const char *given = json_is_string(value) ? json_string_value(value) : "";
     char path[PATH_BYTES_MAX + 1], uri[URI_BYTES_MAX + 1];
@@ -148,12 +152,12 @@ read_mapping(struct reader *self, const char *name, const json_t *value, const s
     struct report report;
     struct shown shown;
 
-    check_bucket_name(self, name, spot);
+    check_bucket_name(self, name, where);
     if (uri_to_path(view_of(given), view_of("account"), view_of(self->conf->default_user), path,
             &report) != DONE ||
         path_is_in_buckets(view_of(path)) || !strchr(path + 1, '/') ||
         !path_to_uri(view_of(path), uri)) {
-        complain(self, spot, "%s is not a directory such as 'viking://resources'",
+        complain(self, where, "%s is not a directory such as 'viking://resources'",
             show_value(value, &shown));
         return;
     }
@@ -163,28 +167,28 @@ read_mapping(struct reader *self, const char *name, const json_t *value, const s
 }
 
 static void
-read_mappings(struct reader *self, json_t *json, const struct spot *spot, void *unused)
+read_mappings(struct conf_reader *self, json_t *json, const struct json_path *where, void *unused)
 {
     const char *name;
     json_t *value;
 
     (void) unused;
     if (!json_is_object(json))
-        complain(self, spot, "an object is needed: {\"docs\": \"viking://resources\"}");
+        complain(self, where, "an object is needed: {\"docs\": \"viking://resources\"}");
     json_object_foreach(json, name, value)
     {
-        read_mapping(self, name, value, &(struct spot){ spot, name, 0 });
+        read_mapping(self, name, value, &(struct json_path){ where, name, 0 });
     }
 }
 
 /* ---- s3_api ----------------------------------------------------------------------------- */
 
 static void
-read_domains(struct reader *self, json_t *value, const struct spot *spot, void *target)
+read_domains(struct conf_reader *self, json_t *value, const struct json_path *where, void *target)
 {
     struct conf_s3 *s3 = target;
 
-    s3->domains = read_text_list(self, value, spot);
+    s3->domains = read_text_list(self, value, where);
 }
 
 static const struct key s3_keys[] = {
@@ -200,7 +204,7 @@ static const struct key s3_keys[] = {
 static const struct object s3_object = OBJECT("s3_api", s3_keys);
 
 static void
-settle_address(struct reader *self, struct conf_s3 *s3, const struct spot *spot)
+resolve_address(struct conf_reader *self, struct conf_s3 *s3, const struct json_path *where)
 {
     const char *colon = strrchr(s3->listen, ':');
     struct view host = { s3->listen, colon ? (size_t) (colon - s3->listen) : 0 };
@@ -214,13 +218,13 @@ settle_address(struct reader *self, struct conf_s3 *s3, const struct spot *spot)
         host = (struct view){ host.at + 1, host.length - 2 };
     has_port = end && !*end && s3->port <= PORT_MAX;
     if (!has_port || host.length == 0 || strchr(s3->listen, '/'))
-        complain(self, spot, "%s is not an address such as '127.0.0.1:9000' or '0.0.0.0:9000'",
+        complain(self, where, "%s is not an address such as '127.0.0.1:9000' or '0.0.0.0:9000'",
             show_text(s3->listen, &shown));
     s3->host = view_dup(host);
 }
 
 void
-read_s3_api(struct reader *self, json_t *json, const struct spot *spot)
+read_s3_api(struct conf_reader *self, json_t *json, const struct json_path *where)
 {
     struct conf_s3 *s3 = &self->conf->s3;
     struct shown shown;
@@ -229,16 +233,16 @@ read_s3_api(struct reader *self, json_t *json, const struct spot *spot)
     if (!json)
         return;
     set_defaults(&s3_object, s3);
-    read_object(self, json, spot, &s3_object, s3);
-    settle_address(self, s3, &(struct spot){ spot, "listen", 0 });
+    read_object(self, json, where, &s3_object, s3);
+    resolve_address(self, s3, &(struct json_path){ where, "listen", 0 });
     if (s3->key_count == 0)
-        complain(self, &(struct spot){ spot, "keys", 0 },
+        complain(self, &(struct json_path){ where, "keys", 0 },
             "a key is needed: [{\"access_key\": ..., \"secret_key\": ..., \"buckets\": [\"*\"]}]");
     if (s3->public_url && !view_begins(view_of(s3->public_url), "http://") &&
         !view_begins(view_of(s3->public_url), "https://"))
-        complain(self, &(struct spot){ spot, "public_url", 0 },
+        complain(self, &(struct json_path){ where, "public_url", 0 },
             "%s is not a URL such as 'https://s3.example.com'", show_text(s3->public_url, &shown));
-    read_listener(self, &s3->listener, spot);
+    read_listener(self, &s3->listener, where);
 }
 
 void

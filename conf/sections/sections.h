@@ -18,24 +18,24 @@
 #include "conf/changes.h"
 #include "conf/text/schema.h"
 
-void read_top(struct reader *, json_t *);
-void read_worker(struct reader *, json_t *); /* for the configuration of a worker */
-void read_encryption(struct reader *, json_t *);
-void settle_key(struct reader *); /* after all other sections */
-void read_backups(struct reader *, json_t *, const struct spot *);
-void read_items(struct reader *, json_t *, const struct spot *);
-void read_item(struct reader *, json_t *, const struct spot *, void *unused);
-void read_own_settings(struct reader *, json_t *, const struct spot *);
-void read_folders(struct reader *, json_t *, const struct spot *, void *conf);
+void read_top(struct conf_reader *, json_t *);
+void read_worker(struct conf_reader *, json_t *); /* for the configuration of a worker */
+void read_encryption(struct conf_reader *, json_t *);
+void resolve_key(struct conf_reader *); /* after all other sections */
+void read_backups(struct conf_reader *, json_t *, const struct json_path *);
+void read_items(struct conf_reader *, json_t *, const struct json_path *);
+void read_item(struct conf_reader *, json_t *, const struct json_path *, void *unused);
+void read_own_settings(struct conf_reader *, json_t *, const struct json_path *);
+void read_folders(struct conf_reader *, json_t *, const struct json_path *, void *conf);
 void free_folders(struct conf *);
 
-void read_cluster(struct reader *, json_t *, const struct spot *); /* after the places */
+void read_cluster(struct conf_reader *, json_t *, const struct json_path *); /* after the places */
 extern const struct object cluster_object;
 
-void read_server(struct reader *, json_t *, const struct spot *);
+void read_server(struct conf_reader *, json_t *, const struct json_path *);
 json_t *copy_server(const json_t *); /* without the settings for other parts of OpenViking */
-void read_s3_api(struct reader *, json_t *, const struct spot *);
-void read_listener(struct reader *, struct conf_listener *, const struct spot *section);
+void read_s3_api(struct conf_reader *, json_t *, const struct json_path *);
+void read_listener(struct conf_reader *, struct conf_listener *, const struct json_path *section);
 
 /* Add the differences between two configurations to conf_changes; see conf/changes.h. */
 void compare_top(struct conf_changes *, const struct conf *was, const struct conf *is);

@@ -17,10 +17,10 @@ static const char *const marker_words[] = { "none", "empty", "nonempty", NULL };
 
 /* Read the secret outside the table, which would show the secret in messages. */
 static void
-read_secret(struct reader *self, json_t *json, const struct spot *spot, char **into)
+read_secret(struct conf_reader *self, json_t *json, const struct json_path *where, char **into)
 {
     if (!json_is_string(json)) {
-        complain(self, spot, "the value is not a text");
+        complain(self, where, "the value is not a text");
         return;
     }
     free(*into); /* the secret key has two names */
@@ -28,20 +28,21 @@ read_secret(struct reader *self, json_t *json, const struct spot *spot, char **i
 }
 
 static void
-read_secret_key(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_secret_key(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
-    read_secret(self, json, spot, &((struct store_parameters *) target)->secret_key);
+    read_secret(self, json, where, &((struct store_parameters *) target)->secret_key);
 }
 
 static void
-read_session_token(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_session_token(struct conf_reader *self, json_t *json, const struct json_path *where,
+    void *target)
 {
-    read_secret(self, json, spot, &((struct store_parameters *) target)->session_token);
+    read_secret(self, json, where, &((struct store_parameters *) target)->session_token);
 }
 
 /* Return true for a header that knarr sets itself, and that a configuration cannot change. */
 static bool
-is_header_ours(const char *name)
+is_reserved_header(const char *name)
 {
     static const char *const ours[] = { "authorization", "content-length", "content-md5", "expect",
         "host", "range", "x-amz-content-sha256", "x-amz-copy-source", "x-amz-date",
@@ -54,7 +55,7 @@ is_header_ours(const char *name)
 }
 
 static void
-read_headers(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_headers(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
     struct store_parameters *into = target;
     const char *name;
@@ -62,18 +63,18 @@ read_headers(struct reader *self, json_t *json, const struct spot *spot, void *t
     size_t count = 0;
 
     if (!json_is_object(json) || json_object_size(json) > HEADERS_MAX) {
-        complain(self, spot, "the value is not an object of at most %d headers", HEADERS_MAX);
+        complain(self, where, "the value is not an object of at most %d headers", HEADERS_MAX);
         return;
     }
     into->headers = memory_new((2 * json_object_size(json) + 1) * sizeof *into->headers);
     json_object_foreach(json, name, value)
     {
-        const struct spot header = { spot, name, 0 };
+        const struct json_path header = { where, name, 0 };
 
         if (!json_is_string(value) || strpbrk(json_string_value(value), "\r\n") ||
             strspn(name, HEADER_BYTES) != strlen(name) || !*name)
             complain(self, &header, "that is not a header");
-        else if (is_header_ours(name))
+        else if (is_reserved_header(name))
             complain(self, &header, "this one is knarr's own");
         else {
             into->headers[count] = memory_print("%s", name);
@@ -104,10 +105,10 @@ static const struct key store_keys[] = {
     { ROW_READ("secret_access_key", read_secret_key) },
     { ROW_FLAG("disable_ssl", store_parameters, disable_ssl, false) },
     /* Caches of OpenViking, without effect here. */
-    { ROW_SEEN("cache_enabled", KEY_FLAG) },
-    { ROW_SEEN("cache_max_size", KEY_NUMBER), .most = UINT32_MAX },
-    { ROW_SEEN("cache_ttl", KEY_NUMBER), .most = UINT32_MAX },
-    { ROW_SEEN("stat_cache_ttl", KEY_NUMBER), .most = UINT32_MAX },
+    { ROW_ALLOWED("cache_enabled", KEY_FLAG) },
+    { ROW_ALLOWED("cache_max_size", KEY_NUMBER), .most = UINT32_MAX },
+    { ROW_ALLOWED("cache_ttl", KEY_NUMBER), .most = UINT32_MAX },
+    { ROW_ALLOWED("stat_cache_ttl", KEY_NUMBER), .most = UINT32_MAX },
     /* Settings that OpenViking does not have. */
     { ROW_READ("session_token", read_session_token) },
     { ROW_TEXT("ca_file", store_parameters, ca_file, NULL) },
@@ -160,28 +161,29 @@ server_of(const struct store_parameters *given)
 }
 
 static void
-check_server(struct reader *self, const struct spot *above, const char *server)
+check_server(struct conf_reader *self, const struct json_path *above, const char *server)
 {
-    const struct spot spot = { above, "endpoint", 0 };
+    const struct json_path where = { above, "endpoint", 0 };
     const char *colon = strstr(server, "://"), *host = colon ? colon + 3 : "";
     struct shown shown;
 
     if (strncmp(server, "https://", 8) != 0 && strncmp(server, "http://", 7) != 0)
-        complain(self, &spot, "%s begins with neither https:// nor http://",
+        complain(self, &where, "%s begins with neither https:// nor http://",
             show_text(server, &shown));
     else if (!*host || strpbrk(host, "/?# "))
-        complain(self, &spot, "%s is not the address of a server, like https://s3.example.com:9000",
+        complain(self, &where,
+            "%s is not the address of a server, like https://s3.example.com:9000",
             show_text(server, &shown));
 }
 
 static void
-check_escaped(struct reader *self, const struct spot *above, const char *escaped)
+check_escaped(struct conf_reader *self, const struct json_path *above, const char *escaped)
 {
-    const struct spot spot = { above, "normalize_encoding_chars", 0 };
+    const struct json_path where = { above, "normalize_encoding_chars", 0 };
 
     for (const char *at = escaped; *at; at++)
         if (!isprint((unsigned char) *at) || *at == '/') {
-            complain(self, &spot, "only ASCII characters can be escaped, and '/' cannot");
+            complain(self, &where, "only ASCII characters can be escaped, and '/' cannot");
             return;
         }
 }
@@ -198,19 +200,20 @@ trim_slashes(char *prefix)
 }
 
 static void
-check_given(struct reader *self, const struct spot *spot, struct store_parameters *given)
+check_given(struct conf_reader *self, const struct json_path *where, struct store_parameters *given)
 {
     if (!given->bucket || !*given->bucket)
-        complain(self, &(struct spot){ spot, "bucket", 0 }, "missing: in which bucket?");
+        complain(self, &(struct json_path){ where, "bucket", 0 }, "missing: in which bucket?");
     else if (strpbrk(given->bucket, "/?#% "))
-        complain(self, &(struct spot){ spot, "bucket", 0 }, "that is not a name of a bucket");
+        complain(self, &(struct json_path){ where, "bucket", 0 }, "that is not a name of a bucket");
     if (!given->access_key && !given->secret_key)
         /* from the environment, or later from a file or the role of this machine */
         credentials_find(given);
     if (!given->access_key != !given->secret_key)
-        complain(self, &(struct spot){ spot, given->access_key ? "secret_key" : "access_key", 0 },
+        complain(self,
+            &(struct json_path){ where, given->access_key ? "secret_key" : "access_key", 0 },
             "missing: both keys are needed, or none to use those of the AWS tools");
-    check_escaped(self, spot, given->normalize_encoding_chars);
+    check_escaped(self, where, given->normalize_encoding_chars);
 }
 
 /* ---- overlaps -------------------------------------------------------------------------------- */
@@ -238,7 +241,7 @@ is_same_bucket(const struct bucket *a, const struct bucket *b)
 }
 
 static bool
-leads_into(const char *prefix, const char *other)
+is_within(const char *prefix, const char *other)
 {
     const size_t length = strlen(other);
 
@@ -251,19 +254,19 @@ leads_into(const char *prefix, const char *other)
  * outer backend would treat the inner files as leftovers.
  */
 static bool
-is_apart(struct reader *self, const struct spot *above, const struct conf_backend *backend,
-    const struct conf_backend *other, const char *whose)
+is_apart(struct conf_reader *self, const struct json_path *above,
+    const struct conf_backend *backend, const struct conf_backend *other, const char *whose)
 {
-    const struct spot spot = { above, "prefix", 0 };
+    const struct json_path where = { above, "prefix", 0 };
     struct shown place, other_place;
     bool into, out_of;
 
     if (!other->bucket || !is_same_bucket(backend->bucket, other->bucket))
         return true;
-    into = leads_into(backend->bucket->prefix, other->bucket->prefix);
-    out_of = leads_into(other->bucket->prefix, backend->bucket->prefix);
+    into = is_within(backend->bucket->prefix, other->bucket->prefix);
+    out_of = is_within(other->bucket->prefix, backend->bucket->prefix);
     if (into || out_of)
-        complain(self, &spot, "%s %s %s, the location of %s", show_text(backend->place, &place),
+        complain(self, &where, "%s %s %s, the location of %s", show_text(backend->place, &place),
             into && out_of ? "is the same as"
                 : into     ? "is inside"
                            : "contains",
@@ -276,28 +279,29 @@ is_apart(struct reader *self, const struct spot *above, const struct conf_backen
  * backup is always the last in the list.
  */
 static void
-check_apart(struct reader *self, const struct spot *spot, const struct conf_backend *backend)
+check_apart(struct conf_reader *self, const struct json_path *where,
+    const struct conf_backend *backend)
 {
     const struct conf *conf = self->conf;
     bool go_on =
-        backend != &conf->primary && is_apart(self, spot, backend, &conf->primary, "the primary");
+        backend != &conf->primary && is_apart(self, where, backend, &conf->primary, "the primary");
 
     for (size_t i = 0; go_on && i + 1 < conf->backup_count; i++) {
         struct shown shown;
         char *whose = memory_print("backup %s", show_text(conf->backups[i].name, &shown));
 
-        go_on = is_apart(self, spot, backend, &conf->backups[i], whose);
+        go_on = is_apart(self, where, backend, &conf->backups[i], whose);
         free(whose);
     }
 }
 
 void
-settle_store(struct reader *self, const struct spot *spot, struct store_parameters *given,
-    struct conf_backend *backend)
+resolve_store(struct conf_reader *self, const struct json_path *where,
+    struct store_parameters *given, struct conf_backend *backend)
 {
     struct bucket *bucket = bucket_new();
 
-    check_given(self, spot, given);
+    check_given(self, where, given);
     trim_slashes(given->prefix);
     *bucket = (struct bucket){
         .name = given->bucket ? given->bucket : memory_print("%s", ""),
@@ -324,11 +328,11 @@ settle_store(struct reader *self, const struct spot *spot, struct store_paramete
         .stall_ms = given->stall_ms,
         .holders = 1,
     };
-    check_server(self, spot, bucket->server);
+    check_server(self, where, bucket->server);
     free(given->endpoint);
     backend->bucket = bucket;
     backend->place = memory_print("%s/%s/%s", bucket->server, bucket->name, bucket->prefix);
-    check_apart(self, spot, backend);
+    check_apart(self, where, backend);
 }
 
 /* ---- credentials ----------------------------------------------------------------------------- */

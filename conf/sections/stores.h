@@ -25,7 +25,7 @@ extern const struct object store_object; /* for struct store_parameters */
 extern const struct object bucket_object;
 
 /* Set the bucket and the place of the backend. Takes ownership of all parameters. */
-void settle_store(struct reader *, const struct spot *, struct store_parameters *,
+void resolve_store(struct conf_reader *, const struct json_path *, struct store_parameters *,
     struct conf_backend *);
 
 /* Find credentials in the environment or in a file, like the AWS tools. */

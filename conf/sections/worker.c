@@ -17,12 +17,12 @@ static const struct key worker_keys[] = {
     { ROW_NUMBER("bandwidth_mbit", conf, worker.bandwidth_mbit, 0, 0, 1000000, "Mbit/s") },
     { ROW_WORD("log_level", conf, log_level, level_words), .initial = 1 },
     { ROW_WORD("log_format", conf, log_json, format_words) },
-    { ROW_SEEN("backup", KEY_OBJECT) },
+    { ROW_ALLOWED("backup", KEY_OBJECT) },
 };
 static const struct object worker = OBJECT("a worker's configuration", worker_keys);
 
 static void
-settle_file(struct reader *self, const char *key, char **path)
+resolve_file(struct conf_reader *self, const char *key, char **path)
 {
     char *given = *path;
     struct shown shown;
@@ -31,34 +31,34 @@ settle_file(struct reader *self, const char *key, char **path)
         return;
     *path = places_absolute(given);
     if (!*path)
-        complain(self, &(struct spot){ NULL, key, 0 }, "%s: that user has no home directory",
+        complain(self, &(struct json_path){ NULL, key, 0 }, "%s: that user has no home directory",
             show_text(given, &shown));
     free(given);
 }
 
 static void
-check_server(struct reader *self)
+check_server(struct conf_reader *self)
 {
     const struct conf_worker *given = &self->conf->worker;
-    const struct spot spot = { NULL, "server", 0 };
+    const struct json_path where = { NULL, "server", 0 };
     struct shown shown;
 
     if (!given->server)
-        complain(self, &spot,
+        complain(self, &where,
             "missing: where the server is, for instance 'tcp://example.com:1935'");
     else if (strncmp(given->server, "tcp://", 6) != 0 && strncmp(given->server, "ipc://", 6) != 0)
-        complain(self, &spot,
+        complain(self, &where,
             "%s is not an address of a server; for instance 'tcp://example.com:1935'",
             show_text(given->server, &shown));
     if (!given->key != !given->server_key)
-        complain(self, &(struct spot){ NULL, given->key ? "server_key" : "key", 0 },
+        complain(self, &(struct json_path){ NULL, given->key ? "server_key" : "key", 0 },
             "missing: 'key' and 'server_key' belong together");
 }
 
 void
-read_worker(struct reader *self, json_t *json)
+read_worker(struct conf_reader *self, json_t *json)
 {
-    const struct spot spot = { NULL, "backup", 0 };
+    const struct json_path where = { NULL, "backup", 0 };
     struct conf *conf = self->conf;
     json_t *backup = json_object_get(json, "backup");
 
@@ -69,21 +69,21 @@ read_worker(struct reader *self, json_t *json)
         .kind = memory_print("memory"),
         .place = memory_print("primary") };
     check_server(self);
-    settle_file(self, "key", &conf->worker.key);
-    settle_file(self, "server_key", &conf->worker.server_key);
+    resolve_file(self, "key", &conf->worker.key);
+    resolve_file(self, "server_key", &conf->worker.server_key);
     if (!json_is_object(backup))
-        complain(self, &spot, "missing: the backup that this worker has");
+        complain(self, &where, "missing: the backup that this worker has");
     else
-        read_item(self, backup, &spot, NULL);
+        read_item(self, backup, &where, NULL);
     /* An intruder at the server cannot remove a worker's versions, so versions are the default. */
     if (conf->backup_count > 0 && !json_is_number(json_object_get(backup, "keep_days")))
         conf->backups[0].keep_days = KEEP_DAYS;
     if (conf->backup_count > 0 && conf->backups[0].kind &&
         (strcmp(conf->backups[0].kind, "remote") == 0 || conf->backups[0].is_volatile))
-        complain(self, &(struct spot){ &spot, "backend", 0 },
+        complain(self, &(struct json_path){ &where, "backend", 0 },
             "a worker keeps its files in a directory: 'local'");
     if (conf->backup_count > 0 && conf->backups[0].kind && strcmp(conf->backups[0].kind, "s3") == 0)
-        complain(self, &(struct spot){ &spot, "backend", 0 },
+        complain(self, &(struct json_path){ &where, "backend", 0 },
             "a worker cannot have a bucket: configure the bucket at the server, as an 's3' backup "
             "with the same name");
 }

@@ -89,7 +89,7 @@ is_comment(const struct pass *self)
 }
 
 char *
-comments_blank(struct reader *reader, struct view text, size_t *length)
+comments_blank(struct conf_reader *reader, struct view text, size_t *length)
 {
     struct pass pass = { text.at, text.at + text.length, memory_new(text.length + 1), 0, NO_COMMA,
         0 };

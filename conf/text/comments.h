@@ -16,6 +16,6 @@
 #include "conf/text/problems.h"
 
 /* Return text on the heap, at most as long as `text`. NULL after a complaint. */
-char *comments_blank(struct reader *, struct view text, size_t *length);
+char *comments_blank(struct conf_reader *, struct view text, size_t *length);
 
 #endif

@@ -8,10 +8,10 @@
 enum { NAME_MAX_BYTES = 128, SURE_NAME_BYTES = 3 };
 
 struct expansion {
-    struct reader *reader;
+    struct conf_reader *reader;
     const char *at, *end; /* the rest of the text */
     char *into;
-    size_t length, room;
+    size_t length, capacity;
     unsigned line;
     bool in_string;
 };
@@ -24,7 +24,7 @@ is_name_byte(char byte)
 
 /* Parse the reference at this position, and its name. False for a '$' without a name. */
 static bool
-see_reference(const struct expansion *self, struct view *reference, struct view *name)
+parse_reference(const struct expansion *self, struct view *reference, struct view *name)
 {
     const char *start = self->at + 1, *stop;
     bool has_brace = start < self->end && *start == '{';
@@ -46,9 +46,9 @@ put(struct expansion *self, struct view bytes)
 {
     if (bytes.length > CONF_BYTES_MAX - self->length)
         return false;
-    if (bytes.length > self->room - self->length) {
-        self->room = 2 * self->room + bytes.length;
-        self->into = memory_resize(self->into, self->room + 1);
+    if (bytes.length > self->capacity - self->length) {
+        self->capacity = 2 * self->capacity + bytes.length;
+        self->into = memory_resize(self->into, self->capacity + 1);
     }
     memcpy(self->into + self->length, bytes.at, bytes.length);
     self->length += bytes.length;
@@ -56,7 +56,7 @@ put(struct expansion *self, struct view bytes)
 }
 
 static bool
-bends_a_string(const char *value)
+breaks_a_string(const char *value)
 {
     for (; *value; value++)
         if (*value == '"' || *value == '\\' || iscntrl((unsigned char) *value))
@@ -91,7 +91,7 @@ put_value(struct expansion *self, const char *value)
 static const char *
 checked_value(struct expansion *self, struct view reference, const char *value)
 {
-    if (self->in_string && bends_a_string(value)) {
+    if (self->in_string && breaks_a_string(value)) {
         complain_line(self->reader, self->line, NULL,
             "the value of %.*s has a quote, a backslash or a control byte, and cannot stand "
             "inside a JSON string",
@@ -147,7 +147,7 @@ put_byte(struct expansion *self)
 }
 
 char *
-expand(struct reader *reader, struct view text, size_t *length)
+expand(struct conf_reader *reader, struct view text, size_t *length)
 {
     struct expansion expansion = { .reader = reader, .line = 1 };
     struct view reference, name;
@@ -155,10 +155,10 @@ expand(struct reader *reader, struct view text, size_t *length)
 
     expansion.at = text.at;
     expansion.end = text.at + text.length;
-    expansion.room = text.length;
-    expansion.into = memory_new(expansion.room + 1);
+    expansion.capacity = text.length;
+    expansion.into = memory_new(expansion.capacity + 1);
     while (fits && expansion.at < expansion.end)
-        if (*expansion.at == '$' && see_reference(&expansion, &reference, &name))
+        if (*expansion.at == '$' && parse_reference(&expansion, &reference, &name))
             fits = put_variable(&expansion, reference, name);
         else
             fits = put_byte(&expansion);
@@ -175,7 +175,7 @@ expand(struct reader *reader, struct view text, size_t *length)
 
 /* Return false if the reference may be a part of a password. */
 static bool
-is_surely_meant(const char *reference)
+is_surely_a_variable(const char *reference)
 {
     const char *name = reference + 1;
 
@@ -185,13 +185,13 @@ is_surely_meant(const char *reference)
 }
 
 char *
-expand_secret(const struct reader *reader, const char *secret)
+expand_secret(const struct conf_reader *reader, const char *secret)
 {
     for (size_t at = 0; at < reader->unset.length; at += strlen(reader->unset.at + at) + 1) {
         const char *reference = reader->unset.at + at;
         const char *found = strstr(secret, reference);
 
-        if (found == secret || (found && is_surely_meant(reference)))
+        if (found == secret || (found && is_surely_a_variable(reference)))
             return view_dup(view_of(reference));
     }
     return view_dup(view_of(secret));

@@ -15,13 +15,13 @@
 enum { CONF_BYTES_MAX = 1 << 20 };
 
 /* Return text on the heap with a NUL at the end, and *length. NULL: the result is too large. */
-char *expand(struct reader *, struct view text, size_t *length);
+char *expand(struct conf_reader *, struct view text, size_t *length);
 
 /*
  * Return a copy of a secret from the expanded text, on the heap. A secret with a reference to an
  * unset variable shrinks to that reference, for secret_is_unset(). But a password may have a '$':
  * in the middle of a secret, a name without braces counts only in capitals.
  */
-char *expand_secret(const struct reader *, const char *secret);
+char *expand_secret(const struct conf_reader *, const char *secret);
 
 #endif

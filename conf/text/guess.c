@@ -50,15 +50,15 @@ guess_begin(const char *given)
 void
 guess_try(struct guess *self, const char *word)
 {
-    size_t length = strlen(word), far, allowed = length < 6 ? 2 : length / 3;
+    size_t length = strlen(word), edits, allowed = length < 6 ? 2 : length / 3;
 
     if (length > WORD_BYTES_MAX || strnlen(self->given, WORD_BYTES_MAX + 1) > WORD_BYTES_MAX)
         return;
-    far = distance(self->given, word);
-    if (far > allowed || far >= length || far >= self->distance)
+    edits = distance(self->given, word);
+    if (edits > allowed || edits >= length || edits >= self->distance)
         return;
     self->best = word;
-    self->distance = far;
+    self->distance = edits;
 }
 
 const char *

@@ -2,13 +2,13 @@
 
 #include <assert.h>
 
-struct scan {
+struct scanner {
     const char *at, *end;
     unsigned line;
 };
 
 static void
-skip_blank(struct scan *self)
+skip_blank(struct scanner *self)
 {
     for (; self->at < self->end && strchr(" \t\r\n", *self->at); self->at++)
         self->line += *self->at == '\n';
@@ -16,7 +16,7 @@ skip_blank(struct scan *self)
 
 /* Skip blanks, then skip `byte`. False if another byte follows. */
 static bool
-accept(struct scan *self, char byte)
+accept(struct scanner *self, char byte)
 {
     skip_blank(self);
     if (self->at >= self->end || *self->at != byte)
@@ -27,7 +27,7 @@ accept(struct scan *self, char byte)
 
 /* Skip a string, and return the string with its quotes. */
 static struct view
-scan_string(struct scan *self)
+scan_string(struct scanner *self)
 {
     const char *start = self->at++;
 
@@ -38,7 +38,7 @@ scan_string(struct scan *self)
 }
 
 static void
-skip_value(struct scan *self)
+skip_value(struct scanner *self)
 {
     size_t depth = 0;
 
@@ -85,7 +85,7 @@ key_is(struct view token, const char *key)
 
 /* Go to the value of a key. `line` becomes the line of the key. */
 static bool
-enter_member(struct scan *self, const char *key, unsigned *line)
+enter_member(struct scanner *self, const char *key, unsigned *line)
 {
     if (!accept(self, '{'))
         return false;
@@ -105,7 +105,7 @@ enter_member(struct scan *self, const char *key, unsigned *line)
 }
 
 static bool
-enter_element(struct scan *self, size_t index, unsigned *line)
+enter_element(struct scanner *self, size_t index, unsigned *line)
 {
     if (!accept(self, '['))
         return false;
@@ -125,28 +125,28 @@ enter_element(struct scan *self, size_t index, unsigned *line)
  * existing part.
  */
 static bool
-enter(struct scan *self, const struct spot *spot, unsigned *line)
+enter(struct scanner *self, const struct json_path *where, unsigned *line)
 {
-    if (!spot) {
+    if (!where) {
         skip_blank(self);
         *line = self->line;
         return true;
     }
-    if (!enter(self, spot->above, line))
+    if (!enter(self, where->above, line))
         return false;
-    if (spot->key)
-        return enter_member(self, spot->key, line);
-    return enter_element(self, spot->index, line);
+    if (where->key)
+        return enter_member(self, where->key, line);
+    return enter_element(self, where->index, line);
 }
 
 unsigned
-locate_line(struct view text, const struct spot *spot)
+locate_line(struct view text, const struct json_path *where)
 {
-    struct scan scan = { text.at, text.at + text.length, 1 };
+    struct scanner scanner = { text.at, text.at + text.length, 1 };
     unsigned line = 1;
 
     if (text.length > 0)
-        enter(&scan, spot, &line);
+        enter(&scanner, where, &line);
     return line;
 }
 
@@ -162,28 +162,29 @@ locate_offset(struct view text, size_t offset)
 
 /* ---- duplicates --------------------------------------------------------------- */
 
-static void walk(struct scan *, struct reader *, const struct spot *);
+static void walk(struct scanner *, struct conf_reader *, const struct json_path *);
 
 static void
-walk_member(struct scan *self, struct reader *reader, const struct spot *above, json_t *seen)
+walk_member(struct scanner *self, struct conf_reader *reader, const struct json_path *above,
+    json_t *seen)
 {
     json_t *key = decode_key(scan_string(self));
-    struct spot spot = { above, json_string_value(key), 0 };
+    struct json_path where = { above, json_string_value(key), 0 };
     struct shown shown;
 
-    assert(spot.key);
-    if (json_object_get(seen, spot.key))
-        complain_line(reader, self->line, &spot, "the key %s is there twice in one object",
-            show_text(spot.key, &shown));
-    json_object_set_new(seen, spot.key, json_true());
+    assert(where.key);
+    if (json_object_get(seen, where.key))
+        complain_line(reader, self->line, &where, "the key %s is there twice in one object",
+            show_text(where.key, &shown));
+    json_object_set_new(seen, where.key, json_true());
     accept(self, ':');
-    walk(self, reader, &spot);
+    walk(self, reader, &where);
     json_decref(key);
     accept(self, ',');
 }
 
 static void
-walk(struct scan *self, struct reader *reader, const struct spot *above)
+walk(struct scanner *self, struct conf_reader *reader, const struct json_path *above)
 {
     skip_blank(self);
     if (accept(self, '{')) {
@@ -194,7 +195,7 @@ walk(struct scan *self, struct reader *reader, const struct spot *above)
         json_decref(seen);
     } else if (accept(self, '[')) {
         for (size_t i = 0; !accept(self, ']'); i++) {
-            walk(self, reader, &(struct spot){ above, NULL, i });
+            walk(self, reader, &(struct json_path){ above, NULL, i });
             accept(self, ',');
         }
     } else {
@@ -203,9 +204,9 @@ walk(struct scan *self, struct reader *reader, const struct spot *above)
 }
 
 void
-locate_duplicates(struct reader *reader)
+locate_duplicates(struct conf_reader *reader)
 {
-    struct scan scan = { reader->text.at, reader->text.at + reader->text.length, 1 };
+    struct scanner scanner = { reader->text.at, reader->text.at + reader->text.length, 1 };
 
-    walk(&scan, reader, NULL);
+    walk(&scanner, reader, NULL);
 }

@@ -14,12 +14,12 @@
  * Return the line of a key or of a list element, from 1.  For a missing value, return the line of
  * the nearest existing parent.
  */
-unsigned locate_line(struct view text, const struct spot *);
+unsigned locate_line(struct view text, const struct json_path *);
 
 /* Return the line of a byte in any text. */
 unsigned locate_offset(struct view text, size_t offset);
 
 /* Complain about each duplicate key in an object. */
-void locate_duplicates(struct reader *);
+void locate_duplicates(struct conf_reader *);
 
 #endif

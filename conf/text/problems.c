@@ -70,27 +70,27 @@ is_plain(const char *key)
 }
 
 static char *
-print_path(const struct spot *spot, unsigned parts_left)
+print_path(const struct json_path *where, unsigned parts_left)
 {
     char *above, *path;
     struct shown shown;
 
-    if (!spot)
+    if (!where)
         return memory_copy("", 0);
-    above = parts_left ? print_path(spot->above, parts_left - 1) : memory_print("...");
-    if (!spot->key)
-        path = memory_print("%s[%zu]", above, spot->index);
-    else if (is_plain(spot->key))
-        path = memory_print("%s%s%s", above, *above ? "." : "", spot->key);
+    above = parts_left ? print_path(where->above, parts_left - 1) : memory_print("...");
+    if (!where->key)
+        path = memory_print("%s[%zu]", above, where->index);
+    else if (is_plain(where->key))
+        path = memory_print("%s%s%s", above, *above ? "." : "", where->key);
     else
-        path = memory_print("%s[%s]", above, show_text(spot->key, &shown));
+        path = memory_print("%s[%s]", above, show_text(where->key, &shown));
     free(above);
     return path;
 }
 
 static void
-add_problem(struct reader *self, unsigned line, const struct spot *spot, const char *prefix,
-    const char *format, va_list args)
+add_problem(struct conf_reader *self, unsigned line, const struct json_path *where,
+    const char *prefix, const char *format, va_list args)
 {
     struct conf_problems *problems = self->problems;
     char *text = NULL;
@@ -102,16 +102,16 @@ add_problem(struct reader *self, unsigned line, const struct spot *spot, const c
     if (vasprintf(&text, format, args) < 0)
         text = NULL;
     problems->at = memory_resize(problems->at, (problems->count + 1) * sizeof *problems->at);
-    problems->at[problems->count++] = (struct conf_problem){ line, print_path(spot, PARTS_SHOWN),
+    problems->at[problems->count++] = (struct conf_problem){ line, print_path(where, PARTS_SHOWN),
         memory_print("%s%s", prefix, text ? text : format) };
     free(text);
 }
 
 char *
-spot_line(const struct reader *self, const struct spot *spot)
+describe_path(const struct conf_reader *self, const struct json_path *where)
 {
-    char *path = print_path(spot, PARTS_SHOWN);
-    char *line = memory_print("line %u, %s", locate_line(self->text, spot), path);
+    char *path = print_path(where, PARTS_SHOWN);
+    char *line = memory_print("line %u, %s", locate_line(self->text, where), path);
 
     free(path);
     return line;
@@ -122,45 +122,46 @@ spot_line(const struct reader *self, const struct spot *spot)
  * only counted.
  */
 static unsigned
-line_of(struct reader *self, const struct spot *spot)
+line_of(struct conf_reader *self, const struct json_path *where)
 {
-    return self->problems->count < PROBLEMS_MAX ? locate_line(self->text, spot) : 0;
+    return self->problems->count < PROBLEMS_MAX ? locate_line(self->text, where) : 0;
 }
 
 void
-complain(struct reader *self, const struct spot *spot, const char *format, ...)
-{
-    va_list args;
-
-    self->errors++;
-    va_start(args, format);
-    add_problem(self, line_of(self, spot), spot, "", format, args);
-    va_end(args);
-}
-
-void
-warn_about(struct reader *self, const struct spot *spot, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    add_problem(self, line_of(self, spot), spot, "warning: ", format, args);
-    va_end(args);
-}
-
-void
-complain_line(struct reader *self, unsigned line, const struct spot *spot, const char *format, ...)
+complain(struct conf_reader *self, const struct json_path *where, const char *format, ...)
 {
     va_list args;
 
     self->errors++;
     va_start(args, format);
-    add_problem(self, line, spot, "", format, args);
+    add_problem(self, line_of(self, where), where, "", format, args);
     va_end(args);
 }
 
 void
-warn_line(struct reader *self, unsigned line, const char *format, ...)
+warn_about(struct conf_reader *self, const struct json_path *where, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    add_problem(self, line_of(self, where), where, "warning: ", format, args);
+    va_end(args);
+}
+
+void
+complain_line(struct conf_reader *self, unsigned line, const struct json_path *where,
+    const char *format, ...)
+{
+    va_list args;
+
+    self->errors++;
+    va_start(args, format);
+    add_problem(self, line, where, "", format, args);
+    va_end(args);
+}
+
+void
+warn_line(struct conf_reader *self, unsigned line, const char *format, ...)
 {
     va_list args;
 
@@ -170,7 +171,7 @@ warn_line(struct reader *self, unsigned line, const char *format, ...)
 }
 
 void
-problems_finish(struct reader *self)
+problems_finish(struct conf_reader *self)
 {
     struct conf_problem *at = self->problems->at;
 

@@ -15,41 +15,41 @@
 
 #include <jansson.h>
 
-struct spot {
-    const struct spot *above;
+struct json_path {
+    const struct json_path *above;
     const char *key; /* NULL: an element of a list */
     size_t index;
 };
 
 /* The state during the reading of a configuration. */
-struct reader {
+struct conf_reader {
     struct conf *conf;
     struct view text;   /* valid JSON, variables expanded */
     struct bytes unset; /* the references that stay in the text, each with a NUL */
     struct conf_problems *problems;
-    void (*read_top)(struct reader *, json_t *); /* reads the outermost object */
-    size_t errors;                               /* problems that are not warnings */
-    size_t unlisted;                             /* problems beyond PROBLEMS_MAX */
+    void (*read_top)(struct conf_reader *, json_t *); /* reads the outermost object */
+    size_t errors;                                    /* problems that are not warnings */
+    size_t unlisted;                                  /* problems beyond PROBLEMS_MAX */
 };
 
 enum { PROBLEMS_MAX = 200 };
 
-void complain(struct reader *, const struct spot *, const char *format, ...)
+void complain(struct conf_reader *, const struct json_path *, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void warn_about(struct reader *, const struct spot *, const char *format, ...)
+void warn_about(struct conf_reader *, const struct json_path *, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* Add an error or a warning with a known line (0: the whole file). */
-void complain_line(struct reader *, unsigned line, const struct spot *, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
-void warn_line(struct reader *, unsigned line, const char *format, ...)
+void complain_line(struct conf_reader *, unsigned line, const struct json_path *,
+    const char *format, ...) __attribute__((format(printf, 4, 5)));
+void warn_line(struct conf_reader *, unsigned line, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* Return "line 14, storage.agfs" on the heap, for a message about a different value. */
-char *spot_line(const struct reader *, const struct spot *);
+char *describe_path(const struct conf_reader *, const struct json_path *);
 
 /* Sort the problems by line, and add the number of unlisted problems. */
-void problems_finish(struct reader *);
+void problems_finish(struct conf_reader *);
 
 /* A value for messages: in quotes, printable, and shortened. */
 struct shown {

@@ -53,7 +53,7 @@ set_defaults(const struct object *object, void *target)
     for (size_t i = 0; i < object->count; i++) {
         const struct key *key = &object->keys[i];
 
-        if (key->into == NOWHERE)
+        if (key->into == NOT_STORED)
             continue;
         switch (key->type) {
         case KEY_TEXT: set_text(key, target, key->text); break;
@@ -68,47 +68,48 @@ set_defaults(const struct object *object, void *target)
 /* ---- values ------------------------------------------------------------------ */
 
 static void
-wrong_type(struct reader *self, const json_t *value, const struct spot *spot, const char *wanted)
+wrong_type(struct conf_reader *self, const json_t *value, const struct json_path *where,
+    const char *wanted)
 {
     struct shown shown;
 
-    complain(self, spot, "%s is not %s", show_value(value, &shown), wanted);
+    complain(self, where, "%s is not %s", show_value(value, &shown), wanted);
 }
 
 static void
-read_text(struct reader *self, const struct key *key, const json_t *value, const struct spot *spot,
-    void *target)
+read_text(struct conf_reader *self, const struct key *key, const json_t *value,
+    const struct json_path *where, void *target)
 {
     if (!json_is_string(value))
-        wrong_type(self, value, spot, "a text in quotes");
-    else if (key->into != NOWHERE)
+        wrong_type(self, value, where, "a text in quotes");
+    else if (key->into != NOT_STORED)
         set_text(key, target, json_string_value(value));
 }
 
 static void
-read_number(struct reader *self, const struct key *key, const json_t *value,
-    const struct spot *spot, void *target)
+read_number(struct conf_reader *self, const struct key *key, const json_t *value,
+    const struct json_path *where, void *target)
 {
     json_int_t number = json_integer_value(value);
     struct shown shown;
 
     if (!json_is_integer(value))
-        wrong_type(self, value, spot, "a whole number");
+        wrong_type(self, value, where, "a whole number");
     else if (number < 0 || (uint64_t) number < key->least || (uint64_t) number > key->most)
-        complain(self, spot, "%s is not between %" PRIu64 " and %" PRIu64 "%s%s",
+        complain(self, where, "%s is not between %" PRIu64 " and %" PRIu64 "%s%s",
             show_value(value, &shown), key->least, key->most, key->unit ? " " : "",
             key->unit ? key->unit : "");
-    else if (key->into != NOWHERE)
+    else if (key->into != NOT_STORED)
         set_number(key, target, (uint64_t) number);
 }
 
 static void
-read_flag(struct reader *self, const struct key *key, const json_t *value, const struct spot *spot,
-    void *target)
+read_flag(struct conf_reader *self, const struct key *key, const json_t *value,
+    const struct json_path *where, void *target)
 {
     if (!json_is_boolean(value))
-        wrong_type(self, value, spot, "true or false");
-    else if (key->into != NOWHERE)
+        wrong_type(self, value, where, "true or false");
+    else if (key->into != NOT_STORED)
         set_flag(key, target, json_is_true(value));
 }
 
@@ -127,7 +128,8 @@ join_words(const char *const *words)
 }
 
 static void
-wrong_word(struct reader *self, const struct key *key, const json_t *value, const struct spot *spot)
+wrong_word(struct conf_reader *self, const struct key *key, const json_t *value,
+    const struct json_path *where)
 {
     struct guess guess = guess_begin(json_is_string(value) ? json_string_value(value) : "");
     char *joined = join_words(key->words);
@@ -135,67 +137,68 @@ wrong_word(struct reader *self, const struct key *key, const json_t *value, cons
 
     for (size_t i = 0; key->words[i]; i++)
         guess_try(&guess, key->words[i]);
-    complain(self, spot, "%s is not %s%s", show_value(value, &shown), joined, guess_phrase(&guess));
+    complain(self, where, "%s is not %s%s", show_value(value, &shown), joined,
+        guess_phrase(&guess));
     free(joined);
 }
 
 static void
-read_word(struct reader *self, const struct key *key, const json_t *value, const struct spot *spot,
-    void *target)
+read_word(struct conf_reader *self, const struct key *key, const json_t *value,
+    const struct json_path *where, void *target)
 {
     for (size_t i = 0; json_is_string(value) && key->words[i]; i++)
         if (strcmp(json_string_value(value), key->words[i]) == 0) {
-            if (key->into != NOWHERE)
+            if (key->into != NOT_STORED)
                 set_word(key, target, i);
             return;
         }
-    wrong_word(self, key, value, spot);
+    wrong_word(self, key, value, where);
 }
 
 static void
-read_key(struct reader *self, const struct key *key, json_t *value, const struct spot *spot,
-    void *target)
+read_key(struct conf_reader *self, const struct key *key, json_t *value,
+    const struct json_path *where, void *target)
 {
     if (json_is_null(value) && key->may_be_null)
         return;
     switch (key->type) {
-    case KEY_TEXT: read_text(self, key, value, spot, target); break;
-    case KEY_NUMBER: read_number(self, key, value, spot, target); break;
-    case KEY_FLAG: read_flag(self, key, value, spot, target); break;
-    case KEY_WORD: read_word(self, key, value, spot, target); break;
-    case KEY_READ: key->read(self, value, spot, target); break;
+    case KEY_TEXT: read_text(self, key, value, where, target); break;
+    case KEY_NUMBER: read_number(self, key, value, where, target); break;
+    case KEY_FLAG: read_flag(self, key, value, where, target); break;
+    case KEY_WORD: read_word(self, key, value, where, target); break;
+    case KEY_READ: key->read(self, value, where, target); break;
     case KEY_OBJECT:
         if (!json_is_object(value))
-            wrong_type(self, value, spot, "an object {...}");
+            wrong_type(self, value, where, "an object {...}");
         break;
     case KEY_LIST:
         if (!json_is_array(value))
-            wrong_type(self, value, spot, "a list [...]");
+            wrong_type(self, value, where, "a list [...]");
         break;
     case KEY_ANY: break;
-    case KEY_UNUSED: warn_about(self, spot, "has no effect: %s", key->text); break;
+    case KEY_UNUSED: warn_about(self, where, "has no effect: %s", key->text); break;
     }
 }
 
 /* ---- objects ---------------------------------------------------------------- */
 
 static void
-unknown_key(struct reader *self, const struct object *object, const struct spot *spot)
+unknown_key(struct conf_reader *self, const struct object *object, const struct json_path *where)
 {
-    struct guess guess = guess_begin(spot->key);
+    struct guess guess = guess_begin(where->key);
     struct shown shown;
 
     for (size_t i = 0; i < object->count && self->unlisted == 0; i++)
         guess_try(&guess, object->keys[i].name);
     if (object->is_open && !guess.best)
-        warn_about(self, spot, "%s is not known here and not used", show_text(spot->key, &shown));
+        warn_about(self, where, "%s is not known here and not used", show_text(where->key, &shown));
     else
-        complain(self, spot, "%s is not a key of %s%s", show_text(spot->key, &shown), object->what,
-            guess_phrase(&guess));
+        complain(self, where, "%s is not a key of %s%s", show_text(where->key, &shown),
+            object->what, guess_phrase(&guess));
 }
 
 void
-read_object(struct reader *self, json_t *json, const struct spot *above,
+read_object(struct conf_reader *self, json_t *json, const struct json_path *above,
     const struct object *object, void *target)
 {
     const char *name;
@@ -208,22 +211,23 @@ read_object(struct reader *self, json_t *json, const struct spot *above,
     }
     json_object_foreach(json, name, value)
     {
-        struct spot spot = { above, name, 0 };
+        struct json_path where = { above, name, 0 };
         const struct key *key = NULL;
 
         for (size_t i = 0; i < object->count; i++)
             if (strcmp(object->keys[i].name, name) == 0)
                 key = &object->keys[i];
         if (key)
-            read_key(self, key, value, &spot, target);
+            read_key(self, key, value, &where, target);
         else
-            unknown_key(self, object, &spot);
+            unknown_key(self, object, &where);
     }
 }
 
 void
-read_list(struct reader *self, json_t *json, const struct spot *above,
-    void (*each)(struct reader *, json_t *, const struct spot *, void *target), void *target)
+read_list(struct conf_reader *self, json_t *json, const struct json_path *above,
+    void (*each)(struct conf_reader *, json_t *, const struct json_path *, void *target),
+    void *target)
 {
     json_t *value;
     size_t index;
@@ -235,25 +239,26 @@ read_list(struct reader *self, json_t *json, const struct spot *above,
     }
     json_array_foreach(json, index, value)
     {
-        struct spot spot = { above, NULL, index };
+        struct json_path where = { above, NULL, index };
 
-        each(self, value, &spot, target);
+        each(self, value, &where, target);
     }
 }
 
 char **
-read_text_list(struct reader *self, json_t *json, const struct spot *spot)
+read_text_list(struct conf_reader *self, json_t *json, const struct json_path *where)
 {
     const size_t count = json_array_size(json);
     char **list = memory_new((count + 1) * sizeof *list);
 
     if (!json_is_array(json))
-        complain(self, spot, "a list is needed: [...]");
+        complain(self, where, "a list is needed: [...]");
     for (size_t i = 0; i < count; i++) {
         const char *text = json_string_value(json_array_get(json, i));
 
         if (!text)
-            complain(self, &(struct spot){ spot, NULL, i }, "the value is not a text in quotes");
+            complain(self, &(struct json_path){ where, NULL, i },
+                "the value is not a text in quotes");
         list[i] = memory_print("%s", text ? text : "");
     }
     return list;

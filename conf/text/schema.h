@@ -27,7 +27,7 @@ enum key_type {
     KEY_UNUSED, /* known but without effect; causes a warning */
 };
 
-enum { NOWHERE = -1 };
+enum { NOT_STORED = -1 };
 
 struct key {
     const char *name;
@@ -39,7 +39,7 @@ struct key {
     const char *unit;
     const char *text; /* KEY_TEXT: the default; KEY_UNUSED: why it has no effect */
     const char *const *words;
-    void (*read)(struct reader *, json_t *, const struct spot *, void *target);
+    void (*read)(struct conf_reader *, json_t *, const struct json_path *, void *target);
     bool needs_restart; /* a running server cannot change the setting */
 };
 
@@ -67,21 +67,22 @@ struct object {
     .name = key, .type = KEY_FLAG, ROW_AT(type_, field), .initial = initially
 #define ROW_WORD(key, type_, field, words_) \
     .name = key, .type = KEY_WORD, ROW_AT(type_, field), .words = words_
-#define ROW_READ(key, function) .name = key, .type = KEY_READ, .into = NOWHERE, .read = function
-#define ROW_UNUSED(key, why) .name = key, .type = KEY_UNUSED, .into = NOWHERE, .text = why
+#define ROW_READ(key, function) .name = key, .type = KEY_READ, .into = NOT_STORED, .read = function
+#define ROW_UNUSED(key, why) .name = key, .type = KEY_UNUSED, .into = NOT_STORED, .text = why
 /* A value that is not stored: KEY_ANY, KEY_OBJECT, KEY_LIST, or a type that is only checked. */
-#define ROW_SEEN(key, type_) .name = key, .type = type_, .into = NOWHERE
+#define ROW_ALLOWED(key, type_) .name = key, .type = type_, .into = NOT_STORED
 
-void read_object(struct reader *, json_t *, const struct spot *, const struct object *,
+void read_object(struct conf_reader *, json_t *, const struct json_path *, const struct object *,
     void *target);
 void set_defaults(const struct object *, void *target);
 
 /* Call `each` for the elements of a list; complain if `json` is no list. */
-void read_list(struct reader *, json_t *, const struct spot *,
-    void (*each)(struct reader *, json_t *, const struct spot *, void *target), void *target);
+void read_list(struct conf_reader *, json_t *, const struct json_path *,
+    void (*each)(struct conf_reader *, json_t *, const struct json_path *, void *target),
+    void *target);
 
 /* Read a list of texts that ends with NULL. text_list_free() accepts NULL. */
-char **read_text_list(struct reader *, json_t *, const struct spot *);
+char **read_text_list(struct conf_reader *, json_t *, const struct json_path *);
 void text_list_free(char **);
 
 #endif

@@ -1,3 +1,6 @@
+/*
+ * bad_test - each mistake in ov.conf gets a message with its line and its path.
+ */
 #include "base/memory.h"
 #include "tests/check.h"
 #include "tests/conf/support/parsed.h"
@@ -7,32 +10,32 @@
 
 /* A mistake, the reason, and the expected message: "LINE: PATH: TEXT". */
 struct row {
-    const char *why, *json, *said;
+    const char *why, *json, *message;
 };
 
 static void
-each_is_said(const char *before, const struct row *rows, size_t count, const char *behind)
+expect_each_refusal(const char *before, const struct row *rows, size_t count, const char *after)
 {
     enter_new_directory();
     for (size_t i = 0; i < count; i++) {
-        char *json = memory_print("%s%s%s", before, rows[i].json, behind);
+        char *json = memory_print("%s%s%s", before, rows[i].json, after);
         struct parsed parsed = parse_text(json);
 
         if (parsed.outcome != REFUSED)
             fprintf(stderr, "accepted: %s\n", rows[i].why);
         check(parsed.outcome == REFUSED);
-        expect_problems(&parsed, (const char *const[]){ rows[i].said, NULL });
+        expect_problems(&parsed, (const char *const[]){ rows[i].message, NULL });
         parsed_free(&parsed);
         free(json);
     }
     leave_directory();
 }
 
-#define EACH_IS_SAID(before, rows, behind) \
-    each_is_said(before, rows, sizeof(rows) / sizeof *(rows), behind)
+#define EXPECT_EACH_REFUSAL(before, rows, after) \
+    expect_each_refusal(before, rows, sizeof(rows) / sizeof *(rows), after)
 
 static void
-what_is_not_json_is_refused(void)
+invalid_json_is_refused(void)
 {
     static const struct row rows[] = {
         { "nothing", "", "1: : not valid JSON" },
@@ -53,7 +56,7 @@ what_is_not_json_is_refused(void)
         { "a key twice, deep", "{\"log\":[0,{\"a\":1,\n\"a\":2}]}", "2: log[1].a: the key 'a' is" },
     };
 
-    EACH_IS_SAID("", rows, "");
+    EXPECT_EACH_REFUSAL("", rows, "");
 }
 
 static void
@@ -99,7 +102,7 @@ encryption_is_checked(void)
             "mean 'vault'?" },
     };
 
-    EACH_IS_SAID("{\n", rows, "\n}");
+    EXPECT_EACH_REFUSAL("{\n", rows, "\n}");
 }
 
 static void
@@ -149,7 +152,7 @@ sections_are_checked(void)
             "2: server.prot: 'prot' is not a key of server; did you mean 'port'?" },
     };
 
-    EACH_IS_SAID("{\n", rows, "\n}");
+    EXPECT_EACH_REFUSAL("{\n", rows, "\n}");
 }
 
 static void
@@ -175,11 +178,11 @@ the_primary_is_checked(void)
         { "redirects", "\"redirects\": {}", "2: storage.agfs.redirects: an object is not a list" },
     };
 
-    EACH_IS_SAID("{\"storage\":{\"agfs\":{\n", rows, "}}}");
+    EXPECT_EACH_REFUSAL("{\"storage\":{\"agfs\":{\n", rows, "}}}");
 }
 
 static void
-the_way_to_backups_is_checked(void)
+the_settings_of_replication_are_checked(void)
 {
     static const struct row rows[] = {
         { "items", "\"items\": null", "2: storage.agfs.backups.items: null is not a list [...]" },
@@ -210,7 +213,7 @@ the_way_to_backups_is_checked(void)
             "storage.agfs.backups; did you mean 'write_ack_count'?" },
     };
 
-    EACH_IS_SAID("{\"storage\":{\"agfs\":{\"backups\":{\n", rows, "}}}}");
+    EXPECT_EACH_REFUSAL("{\"storage\":{\"agfs\":{\"backups\":{\n", rows, "}}}}");
 }
 
 #define TEXT_40 "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx"
@@ -268,13 +271,14 @@ a_backup_is_checked(void)
             "3: " B ".encryption.enabled: a backup cannot be encrypted alone" },
     };
 
-    EACH_IS_SAID("{\"storage\":{\"agfs\":{\"backups\":{\"items\":[{\"name\":\"a\",\"backend\":"
-                 "\"null\"},\n",
+    EXPECT_EACH_REFUSAL(
+        "{\"storage\":{\"agfs\":{\"backups\":{\"items\":[{\"name\":\"a\",\"backend\":"
+        "\"null\"},\n",
         rows, "]}}}}");
 }
 
 static void
-what_a_backup_does_is_checked(void)
+the_operations_and_parameters_of_a_backup_are_checked(void)
 {
     static const struct row rows[] = {
         { "no priority",
@@ -320,13 +324,14 @@ what_a_backup_does_is_checked(void)
             "2: " B ".local.local_dir: the directory is empty" },
     };
 
-    EACH_IS_SAID("{\"storage\":{\"agfs\":{\"backups\":{\"items\":[{\"name\":\"a\",\"backend\":"
-                 "\"null\"},\n",
+    EXPECT_EACH_REFUSAL(
+        "{\"storage\":{\"agfs\":{\"backups\":{\"items\":[{\"name\":\"a\",\"backend\":"
+        "\"null\"},\n",
         rows, "]}}}}");
 }
 
 static void
-our_own_settings_are_checked(void)
+the_section_knarr_is_checked(void)
 {
     static const struct row rows[] = {
         { "unknown", "\"clients\": 1", "2: storage.agfs.knarr.clients: 'clients' is not a key" },
@@ -366,7 +371,7 @@ our_own_settings_are_checked(void)
             "2: storage.agfs.knarr.endpoint: 'ipc://@x': a socket needs a path" },
     };
 
-    EACH_IS_SAID("{\"storage\":{\"agfs\":{\"knarr\":{\n", rows, "}}}}");
+    EXPECT_EACH_REFUSAL("{\"storage\":{\"agfs\":{\"knarr\":{\n", rows, "}}}}");
 }
 
 static void
@@ -414,7 +419,7 @@ two_backups_at(const char *a, const char *b, const char *line_and_path, const ch
 #define B_DIR "3: storage.agfs.backups.items[1].local.local_dir: /"
 
 static void
-places_are_kept_apart(void)
+overlapping_directories_are_refused(void)
 {
     enter_new_directory();
     two_backups_at("./data/backup", "./data/other", NULL, NULL);
@@ -442,17 +447,18 @@ places_are_kept_apart(void)
 }
 
 static const struct test tests[] = {
-    { "what is not json is refused", what_is_not_json_is_refused },
+    { "invalid json is refused", invalid_json_is_refused },
     { "a syntax error does not repeat the text", a_syntax_error_does_not_repeat_the_text },
     { "encryption is checked", encryption_is_checked },
     { "sections are checked", sections_are_checked },
     { "the primary is checked", the_primary_is_checked },
-    { "the way to backups is checked", the_way_to_backups_is_checked },
+    { "the settings of replication are checked", the_settings_of_replication_are_checked },
     { "a backup is checked", a_backup_is_checked },
-    { "what a backup does is checked", what_a_backup_does_is_checked },
-    { "our own settings are checked", our_own_settings_are_checked },
+    { "the operations and parameters of a backup are checked",
+        the_operations_and_parameters_of_a_backup_are_checked },
+    { "the section knarr is checked", the_section_knarr_is_checked },
     { "a socket path of 108 bytes is too long", a_socket_path_of_108_bytes_is_too_long },
-    { "places are kept apart", places_are_kept_apart },
+    { "overlapping directories are refused", overlapping_directories_are_refused },
 };
 
 TEST_MAIN(tests)

@@ -1,3 +1,6 @@
+/*
+ * changes_test - the differences between two configurations.
+ */
 #include "conf/changes.h"
 #include "conf/sections/stores.h"
 
@@ -70,27 +73,27 @@ static const struct row rows[] = {
 };
 
 static void
-what_differs_is_told(void)
+each_change_is_listed_with_its_need_for_a_restart(void)
 {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct parsed was = parse_text(rows[i].was), is = parse_text(rows[i].is);
         struct conf_changes changes;
-        char told[4096] = "";
+        char found[4096] = "";
         bool needs_restart = false;
 
         check(was.conf && is.conf);
         conf_compare(was.conf, is.conf, &changes);
         for (size_t c = 0; c < changes.count; c++) {
             const struct conf_change *change = &changes.at[c];
-            size_t used = strlen(told);
+            size_t used = strlen(found);
 
             needs_restart |= change->needs_restart;
-            snprintf(told + used, sizeof told - used, "%s%s: %s -> %s; ",
+            snprintf(found + used, sizeof found - used, "%s%s: %s -> %s; ",
                 change->needs_restart ? "!" : "", change->path, change->from, change->to);
         }
-        if (strcmp(told, rows[i].changes) != 0)
-            fprintf(stderr, "row %zu: %s\n", i, told);
-        check(strcmp(told, rows[i].changes) == 0);
+        if (strcmp(found, rows[i].changes) != 0)
+            fprintf(stderr, "row %zu: %s\n", i, found);
+        check(strcmp(found, rows[i].changes) == 0);
         check(conf_changes_need_restart(&changes) == needs_restart);
         conf_changes_free(&changes);
         parsed_free(&was);
@@ -161,14 +164,15 @@ other_value(const struct key *key)
 
 /* The bucket stays open with its old settings during a reload. No message shows a secret. */
 static void
-whatever_changes_at_the_primarys_bucket_needs_a_restart(void)
+each_change_of_the_primary_bucket_needs_a_restart(void)
 {
     struct parsed was = parse_store(NULL, NULL);
 
     check(was.outcome == DONE);
     for (size_t i = 0; i < store_object.count; i++) {
         const struct key *key = &store_object.keys[i];
-        const bool is_secret = key->type == KEY_READ, is_used = is_secret || key->into != NOWHERE;
+        const bool is_secret = key->type == KEY_READ,
+                   is_used = is_secret || key->into != NOT_STORED;
         struct parsed is =
             is_used ? parse_store(key->name, other_value(key)) : parse_store(NULL, NULL);
         struct conf_changes changes;
@@ -190,10 +194,11 @@ whatever_changes_at_the_primarys_bucket_needs_a_restart(void)
 }
 
 static const struct test tests[] = {
-    { "what differs is told, and what needs a restart", what_differs_is_told },
+    { "each change is listed with its need for a restart",
+        each_change_is_listed_with_its_need_for_a_restart },
     { "long patterns are compared to the end", long_patterns_are_compared_to_the_end },
-    { "whatever changes at the primary's bucket needs a restart",
-        whatever_changes_at_the_primarys_bucket_needs_a_restart },
+    { "each change of the primary bucket needs a restart",
+        each_change_of_the_primary_bucket_needs_a_restart },
 };
 
 TEST_MAIN(tests)

@@ -1,3 +1,6 @@
+/*
+ * comments_test - comments and trailing commas.
+ */
 #include "conf/text/comments.h"
 
 #include "tests/check.h"
@@ -7,7 +10,7 @@ static void
 each_becomes(const char *text, const char *wanted)
 {
     struct conf_problems problems = { 0 };
-    struct reader reader = { .problems = &problems };
+    struct conf_reader reader = { .problems = &problems };
     size_t length;
     char *plain = comments_blank(&reader, view_of(text), &length);
 
@@ -19,7 +22,7 @@ each_becomes(const char *text, const char *wanted)
 }
 
 static void
-blanks_take_the_place_of_comments_and_trailing_commas(void)
+blanks_replace_comments_and_trailing_commas(void)
 {
     static const char *const rows[][2] = {
         { "", "" },
@@ -41,7 +44,7 @@ blanks_take_the_place_of_comments_and_trailing_commas(void)
 }
 
 static void
-all_else_stays(void)
+strings_and_misplaced_commas_stay(void)
 {
     static const char *const rows[] = {
         "\"http://host/*\"",
@@ -62,7 +65,7 @@ all_else_stays(void)
 }
 
 static void
-problems_after_a_comment_keep_their_place(void)
+problems_after_a_comment_keep_their_line_and_column(void)
 {
     struct parsed parsed = parse_text("{ // one \"quote\n  /* two\n  */ \"storage\": 5, }");
 
@@ -75,7 +78,7 @@ problems_after_a_comment_keep_their_place(void)
 }
 
 static void
-a_variable_in_a_comment_is_none(void)
+a_variable_in_a_comment_is_ignored(void)
 {
     struct parsed parsed = parse_text("{} // $NO_SUCH_VARIABLE, ${NOR_THIS}");
 
@@ -85,11 +88,11 @@ a_variable_in_a_comment_is_none(void)
 }
 
 static const struct test tests[] = {
-    { "blanks take the place of comments and trailing commas",
-        blanks_take_the_place_of_comments_and_trailing_commas },
-    { "all else stays", all_else_stays },
-    { "problems after a comment keep their place", problems_after_a_comment_keep_their_place },
-    { "a variable in a comment is none", a_variable_in_a_comment_is_none },
+    { "blanks replace comments and trailing commas", blanks_replace_comments_and_trailing_commas },
+    { "strings and misplaced commas stay", strings_and_misplaced_commas_stay },
+    { "problems after a comment keep their line and column",
+        problems_after_a_comment_keep_their_line_and_column },
+    { "a variable in a comment is ignored", a_variable_in_a_comment_is_ignored },
 };
 
 TEST_MAIN(tests)

@@ -1,3 +1,6 @@
+/*
+ * conf_test - valid configurations, defaults, variables, and the search for the file.
+ */
 #include "conf/conf.h"
 
 #include "base/log.h"
@@ -9,7 +12,7 @@
 #include <unistd.h>
 
 static void
-everything_goes_where_it_belongs(void)
+each_setting_reaches_its_field(void)
 {
     char *text = read_data("full.json");
     struct parsed parsed;
@@ -64,7 +67,7 @@ static void
 an_ignored_key_never_puts_a_backup_into_the_workspace(void)
 {
     static const struct {
-        const char *given, *said;
+        const char *given, *message;
         enum outcome outcome;
     } rows[] = {
         { "\"params\": {}, \"local\": {\"workspace\": \"/a\"}", "local: has no effect, and",
@@ -81,14 +84,14 @@ an_ignored_key_never_puts_a_backup_into_the_workspace(void)
         char *text = memory_print("{\"storage\": {\"agfs\": {\"backups\": {\"items\": ["
                                   "{\"name\": \"b\", \"backend\": \"local\", %s}]}}}}",
             rows[i].given);
-        char *said = memory_print("1: storage.agfs.backups.items[0].%s", rows[i].said);
+        char *message = memory_print("1: storage.agfs.backups.items[0].%s", rows[i].message);
         struct parsed parsed = parse_text(text);
 
         check(parsed.outcome == rows[i].outcome);
-        expect_problems(&parsed, (const char *const[]){ said, NULL });
+        expect_problems(&parsed, (const char *const[]){ message, NULL });
         check(!parsed.conf || strcmp(parsed.conf->backups[0].place, "/b") == 0);
         parsed_free(&parsed);
-        free(said);
+        free(message);
         free(text);
     }
 }
@@ -114,7 +117,7 @@ an_empty_object_is_all_defaults(void)
 }
 
 static void
-reads_are_fresh_unless_told_otherwise(void)
+reads_are_fresh_by_default(void)
 {
     static const struct {
         const char *given;
@@ -233,7 +236,7 @@ variables_are_expanded_everywhere(void)
 }
 
 static void
-an_unset_variable_stays_and_is_told(void)
+an_unset_variable_stays_with_a_warning(void)
 {
     struct parsed parsed;
 
@@ -247,7 +250,7 @@ an_unset_variable_stays_and_is_told(void)
 }
 
 static void
-a_variable_cannot_bend_the_json(void)
+a_variable_cannot_change_the_structure(void)
 {
     static const struct {
         const char *why, *value, *text;
@@ -298,7 +301,7 @@ loads(const char *named, const char *account)
 }
 
 static void
-the_file_is_looked_for_in_order(void)
+the_option_precedes_the_variable_and_the_home_directory(void)
 {
     enter_new_directory();
     check(mkdir(".openviking", 0755) == 0);
@@ -327,7 +330,7 @@ the_file_is_looked_for_in_order(void)
 }
 
 static void
-what_is_not_a_small_file_is_not_read(void)
+only_a_small_regular_file_is_read(void)
 {
     enter_new_directory();
     check(mkdir("directory", 0755) == 0 && mkfifo("pipe", 0600) == 0);
@@ -344,21 +347,22 @@ what_is_not_a_small_file_is_not_read(void)
 }
 
 static const struct test tests[] = {
-    { "everything goes where it belongs", everything_goes_where_it_belongs },
+    { "each setting reaches its field", each_setting_reaches_its_field },
     { "the settings of a newer OpenViking are understood",
         the_settings_of_a_newer_openviking_are_understood },
     { "an ignored key never puts a backup into the workspace",
         an_ignored_key_never_puts_a_backup_into_the_workspace },
     { "an empty object is all defaults", an_empty_object_is_all_defaults },
     { "a memory primary has no directory", a_memory_primary_has_no_directory },
-    { "reads are fresh unless told otherwise", reads_are_fresh_unless_told_otherwise },
+    { "reads are fresh by default", reads_are_fresh_by_default },
     { "every problem is listed at once", every_problem_is_listed_at_once },
     { "a problem is one line", a_problem_is_one_line },
     { "variables are expanded everywhere", variables_are_expanded_everywhere },
-    { "an unset variable stays and is told", an_unset_variable_stays_and_is_told },
-    { "a variable cannot bend the json", a_variable_cannot_bend_the_json },
-    { "the file is looked for in order", the_file_is_looked_for_in_order },
-    { "what is not a small file is not read", what_is_not_a_small_file_is_not_read },
+    { "an unset variable stays with a warning", an_unset_variable_stays_with_a_warning },
+    { "a variable cannot change the structure", a_variable_cannot_change_the_structure },
+    { "the option precedes the variable and the home directory",
+        the_option_precedes_the_variable_and_the_home_directory },
+    { "only a small regular file is read", only_a_small_regular_file_is_read },
 };
 
 TEST_MAIN(tests)

@@ -1,3 +1,6 @@
+/*
+ * edit_test - changes of single values in the text.
+ */
 #include "conf/text/edit.h"
 
 #include "base/bytes.h"
@@ -86,7 +89,7 @@ static json_t *
 parsed(const char *text)
 {
     size_t length;
-    char *plain = comments_blank(&(struct reader){ .problems = &(struct conf_problems){ 0 } },
+    char *plain = comments_blank(&(struct conf_reader){ .problems = &(struct conf_problems){ 0 } },
         view_of(text), &length);
     json_t *json = json_loadb(plain, length, JSON_REJECT_DUPLICATES, NULL);
 
@@ -101,10 +104,10 @@ count_comments(const char *text)
     return strchr(text, '#') ? 1 + count_comments(strchr(text, '#') + 1) : 0;
 }
 
-enum deed { ADDED, REPLACED, REMOVED };
+enum edit_kind { ADDED, REPLACED, REMOVED };
 
 /* Change a random value of the tree, and write its key. */
-static enum deed
+static enum edit_kind
 change_tree(json_t *parent, char *key)
 {
     const bool is_object = json_is_object(parent);
@@ -135,13 +138,13 @@ edit_and_compare(char **text, json_t *tree, bool is_plain)
     const size_t comments = count_comments(*text);
     struct report report;
     char key[128];
-    const enum deed deed = change_tree(tree, key);
+    const enum edit_kind kind = change_tree(tree, key);
     json_t *found;
 
-    check(edit_text(text, key, deed == REMOVED ? NULL : "{}", &report) == DONE);
+    check(edit_text(text, key, kind == REMOVED ? NULL : "{}", &report) == DONE);
     found = is_plain ? json_loads(*text, JSON_REJECT_DUPLICATES, NULL) : parsed(*text);
     check(json_equal(found, tree));
-    check(deed != ADDED || count_comments(*text) == comments);
+    check(kind != ADDED || count_comments(*text) == comments);
     json_decref(found);
 }
 

@@ -1,31 +1,34 @@
+/*
+ * extensions_test - the patterns of a FileExtensionPolicy.
+ */
 #include "base/names/path.h"
 #include "conf/extensions.h"
 #include "tests/check.h"
 
 /* Return the list as text, "pdf ppt"; or the error, "3: why". */
 static const char *
-said_of(const char *pattern)
+describe(const char *pattern)
 {
-    static char said[512];
+    static char message[512];
     struct extensions list;
     struct pattern_flaw flaw;
     size_t used = 0;
 
     if (!extensions_parse(pattern, &list, &flaw)) {
         check(list.count == 0 && !list.at);
-        snprintf(said, sizeof said, "%zu: %s", flaw.place, flaw.why);
-        return said;
+        snprintf(message, sizeof message, "%zu: %s", flaw.position, flaw.why);
+        return message;
     }
-    said[0] = '\0';
+    message[0] = '\0';
     for (size_t i = 0; i < list.count; i++)
-        used +=
-            (size_t) snprintf(said + used, sizeof said - used, "%s%s", i ? " " : "", list.at[i]);
+        used += (size_t) snprintf(message + used, sizeof message - used, "%s%s", i ? " " : "",
+            list.at[i]);
     extensions_free(&list);
-    return said;
+    return message;
 }
 
 static void
-a_pattern_means_a_list(void)
+a_pattern_expands_to_a_list(void)
 {
     static const struct {
         const char *why, *pattern, *list;
@@ -52,17 +55,17 @@ a_pattern_means_a_list(void)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        if (strcmp(said_of(rows[i].pattern), rows[i].list) != 0)
-            fprintf(stderr, "%s: %s\n", rows[i].why, said_of(rows[i].pattern));
-        check(strcmp(said_of(rows[i].pattern), rows[i].list) == 0);
+        if (strcmp(describe(rows[i].pattern), rows[i].list) != 0)
+            fprintf(stderr, "%s: %s\n", rows[i].why, describe(rows[i].pattern));
+        check(strcmp(describe(rows[i].pattern), rows[i].list) == 0);
     }
 }
 
 static void
-what_means_no_list_is_refused_with_its_place(void)
+a_bad_pattern_is_refused_with_the_position(void)
 {
     static const struct {
-        const char *why, *pattern, *said;
+        const char *why, *pattern, *message;
     } rows[] = {
         { "nothing", "", "1: its end is reached with nothing matched" },
         { "a dot", "\\.", "3: its end is reached with nothing" },
@@ -98,11 +101,11 @@ what_means_no_list_is_refused_with_its_place(void)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const char *said = said_of(rows[i].pattern);
+        const char *message = describe(rows[i].pattern);
 
-        if (strncmp(said, rows[i].said, strlen(rows[i].said)) != 0)
-            fprintf(stderr, "%s: %s\n", rows[i].why, said);
-        check(strncmp(said, rows[i].said, strlen(rows[i].said)) == 0);
+        if (strncmp(message, rows[i].message, strlen(rows[i].message)) != 0)
+            fprintf(stderr, "%s: %s\n", rows[i].why, message);
+        check(strncmp(message, rows[i].message, strlen(rows[i].message)) == 0);
     }
 }
 
@@ -113,14 +116,14 @@ a_pattern_cannot_be_longer_than_a_name(void)
 
     memset(pattern, 'x', sizeof pattern);
     pattern[NAME_BYTES_MAX] = '\0';
-    check(strcmp(said_of(pattern), pattern) == 0);
+    check(strcmp(describe(pattern), pattern) == 0);
     pattern[NAME_BYTES_MAX] = 'x';
     pattern[NAME_BYTES_MAX + 1] = '\0';
-    check(strstr(said_of(pattern), "longer than any name"));
+    check(strstr(describe(pattern), "longer than any name"));
 }
 
 static void
-an_extension_stands_behind_the_last_dot(void)
+an_extension_follows_the_last_dot(void)
 {
     static const struct {
         const char *path, *extension;
@@ -142,11 +145,10 @@ an_extension_stands_behind_the_last_dot(void)
 }
 
 static const struct test tests[] = {
-    { "a pattern means a list", a_pattern_means_a_list },
-    { "what means no list is refused with its place",
-        what_means_no_list_is_refused_with_its_place },
+    { "a pattern expands to a list", a_pattern_expands_to_a_list },
+    { "a bad pattern is refused with the position", a_bad_pattern_is_refused_with_the_position },
     { "a pattern cannot be longer than a name", a_pattern_cannot_be_longer_than_a_name },
-    { "an extension stands behind the last dot", an_extension_stands_behind_the_last_dot },
+    { "an extension follows the last dot", an_extension_follows_the_last_dot },
 };
 
 TEST_MAIN(tests)

@@ -1,3 +1,6 @@
+/*
+ * guess_test - suggestions for misspelt words.
+ */
 #include "conf/text/guess.h"
 #include "tests/check.h"
 

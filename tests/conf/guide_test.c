@@ -1,3 +1,6 @@
+/*
+ * guide_test - the examples of OpenViking's guide, and the installed ov.conf.
+ */
 #include "base/memory.h"
 #include "conf/policy.h"
 #include "tests/check.h"
@@ -5,11 +8,11 @@
 
 #include <unistd.h>
 
-/* Parse an example as the guide prints it. `before` and `behind` complete a fragment. */
+/* Parse an example as the guide prints it. `before` and `after` complete a fragment. */
 static struct parsed
-parse_example(const char *before, const char *name, const char *behind)
+parse_example(const char *before, const char *name, const char *after)
 {
-    char *example = read_data(name), *whole = memory_print("%s%s%s", before, example, behind);
+    char *example = read_data(name), *whole = memory_print("%s%s%s", before, example, after);
     struct parsed parsed = parse_text(whole);
 
     free(example);
@@ -98,7 +101,7 @@ a_redirect_to_an_object_store_loads(void)
 }
 
 static void
-a_cache_excludes_what_is_large_or_packed(void)
+the_cache_excludes_files_by_size_and_extension(void)
 {
     struct parsed parsed = parse_example(IN_ITEMS, "guide-exclude-item.json", "]}}}}");
     const struct policies *excludes;
@@ -159,8 +162,9 @@ static const struct test tests[] = {
     { "the two sync modes load", the_two_sync_modes_load },
     { "a backup that only serves reads does not receive",
         a_backup_that_only_serves_reads_does_not_receive },
-    { "a redirect to an object store loads, but for that", a_redirect_to_an_object_store_loads },
-    { "a cache excludes what is large or packed", a_cache_excludes_what_is_large_or_packed },
+    { "a redirect to an object store loads", a_redirect_to_an_object_store_loads },
+    { "the cache excludes files by size and extension",
+        the_cache_excludes_files_by_size_and_extension },
     { "each backup is encrypted, or not", each_backup_is_encrypted_or_not },
     { "the installed configuration loads, with and without its examples",
         the_installed_configuration_loads_with_and_without_its_examples },

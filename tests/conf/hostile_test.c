@@ -1,3 +1,6 @@
+/*
+ * hostile_test - mutated, truncated and oversized files.
+ */
 #include "base/memory.h"
 #include "tests/check.h"
 #include "tests/conf/support/parsed.h"
@@ -94,7 +97,7 @@ no_missing_or_added_byte_loses_a_backup_silently(void)
 }
 
 static void
-every_beginning_of_a_file_is_refused(void)
+each_truncated_file_is_refused(void)
 {
     char *text = read_data("guide-minimal.json");
     size_t whole = (size_t) (strrchr(text, '}') - text) + 1;
@@ -111,27 +114,27 @@ every_beginning_of_a_file_is_refused(void)
 /* ---- bombs ---------------------------------------------------------------------------- */
 
 static void
-is_refused(const char *text, size_t length, const char *said)
+is_refused(const char *text, size_t length, const char *message)
 {
     struct parsed parsed = parse_bytes((struct view){ text, length });
 
     check(parsed.outcome == REFUSED && parsed.problems.count > 0);
-    check(strstr(parsed.problems.at[0].text, said));
+    check(strstr(parsed.problems.at[0].text, message));
     check(parsed.problems.count <= 201);
     parsed_free(&parsed);
 }
 
-/* Join `before`, then `times` copies of `what`, then `behind`. */
+/* Join `before`, then `times` copies of `what`, then `after`. */
 static char *
-repeat(const char *before, const char *what, size_t times, const char *behind)
+repeat(const char *before, const char *what, size_t times, const char *after)
 {
     size_t length = strlen(what), used = strlen(before);
-    char *text = memory_new(used + times * length + strlen(behind) + 1);
+    char *text = memory_new(used + times * length + strlen(after) + 1);
 
     strcpy(text, before);
     for (size_t i = 0; i < times; i++, used += length)
         memcpy(text + used, what, length);
-    strcpy(text + used, behind);
+    strcpy(text + used, after);
     return text;
 }
 
@@ -169,7 +172,7 @@ size_is_bounded(void)
 }
 
 static void
-variables_cannot_make_it_grow_beyond_bounds(void)
+the_expanded_size_is_bounded(void)
 {
     char *value = repeat("", "v", 100000, ""), *text = repeat("{\"grep\":\"", "$BIG", 20, "\"}");
 
@@ -181,7 +184,7 @@ variables_cannot_make_it_grow_beyond_bounds(void)
 }
 
 static void
-junk_bytes_are_told_with_their_line(void)
+invalid_bytes_are_refused(void)
 {
     is_refused("{\n\"grep\": \"a\0b\"}", 16, "a NUL byte");
     is_refused("{\n\"grep\": \"\xed\xa0\x80\"}", 15, "not valid JSON: unable to decode byte 0xed");
@@ -222,11 +225,11 @@ static const struct test tests[] = {
         no_byte_at_all_loses_the_only_backup_silently },
     { "no missing or added byte loses a backup silently",
         no_missing_or_added_byte_loses_a_backup_silently },
-    { "every beginning of a file is refused", every_beginning_of_a_file_is_refused },
+    { "each truncated file is refused", each_truncated_file_is_refused },
     { "depth is bounded", depth_is_bounded },
     { "size is bounded", size_is_bounded },
-    { "variables cannot make it grow beyond bounds", variables_cannot_make_it_grow_beyond_bounds },
-    { "junk bytes are told with their line", junk_bytes_are_told_with_their_line },
+    { "the expanded size is bounded", the_expanded_size_is_bounded },
+    { "invalid bytes are refused", invalid_bytes_are_refused },
     { "many problems end in time", many_problems_end_in_time },
 };
 

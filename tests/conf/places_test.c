@@ -1,3 +1,6 @@
+/*
+ * places_test - overlaps of directories, through links and mounts.
+ */
 #include "base/memory.h"
 #include "conf/places.h"
 #include "tests/check.h"
@@ -98,7 +101,7 @@ a_link_is_followed_where_it_exists(void)
 }
 
 static void
-a_link_that_leads_to_what_is_not_there_yet_is_followed(void)
+a_dangling_link_is_followed(void)
 {
     enter_new_directory();
     make("data");
@@ -109,7 +112,7 @@ a_link_that_leads_to_what_is_not_there_yet_is_followed(void)
 }
 
 static void
-a_bind_mount_is_seen_through(void)
+a_bind_mount_is_resolved(void)
 {
     if (geteuid() != 0)
         return;
@@ -136,7 +139,7 @@ a_bind_mount_is_seen_through(void)
 
 /* A place on another file system may hang, so its links are not followed (see the last check). */
 static void
-other_file_systems_are_not_looked_at(void)
+links_on_other_file_systems_are_not_followed(void)
 {
     if (geteuid() != 0)
         return;
@@ -189,7 +192,7 @@ home_and_working_directory_make_a_path_absolute(void)
 }
 
 static void
-the_service_and_its_clients_mean_one_place(void)
+the_service_and_its_clients_resolve_a_path_alike(void)
 {
     static const struct {
         const char *file, *given, *wanted;
@@ -212,13 +215,14 @@ the_service_and_its_clients_mean_one_place(void)
 }
 
 static const struct test tests[] = {
-    { "the service and its clients mean one place", the_service_and_its_clients_mean_one_place },
+    { "the service and its clients resolve a path alike",
+        the_service_and_its_clients_resolve_a_path_alike },
     { "names are compared part by part", names_are_compared_part_by_part },
     { "a link is followed where it exists", a_link_is_followed_where_it_exists },
-    { "a link that leads to what is not there yet is followed",
-        a_link_that_leads_to_what_is_not_there_yet_is_followed },
-    { "a bind mount is seen through", a_bind_mount_is_seen_through },
-    { "other file systems are not looked at", other_file_systems_are_not_looked_at },
+    { "a dangling link is followed", a_dangling_link_is_followed },
+    { "a bind mount is resolved", a_bind_mount_is_resolved },
+    { "links on other file systems are not followed",
+        links_on_other_file_systems_are_not_followed },
     { "home and working directory make a path absolute",
         home_and_working_directory_make_a_path_absolute },
 };

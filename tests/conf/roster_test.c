@@ -1,3 +1,6 @@
+/*
+ * roster_test - the directory with the keys of workers.
+ */
 #include "conf/roster.h"
 
 #include "tests/check.h"
@@ -43,7 +46,7 @@ a_backup_has_the_keys_in_its_files_and_no_others(void)
 }
 
 static void
-what_is_no_key_is_passed_over(void)
+files_without_a_key_are_skipped(void)
 {
     struct roster roster;
     char key[41];
@@ -64,7 +67,7 @@ what_is_no_key_is_passed_over(void)
 }
 
 static void
-a_copy_is_known_by_its_key(void)
+a_duplicate_is_found_by_its_key(void)
 {
     struct roster roster = { NULL, 0 };
     char first[41], second[41];
@@ -84,7 +87,7 @@ a_copy_is_known_by_its_key(void)
 }
 
 static void
-a_refresh_knows_what_is_new(void)
+a_refresh_marks_new_keys(void)
 {
     struct roster roster = { NULL, 0 };
     char key[41];
@@ -109,9 +112,9 @@ a_refresh_knows_what_is_new(void)
 static const struct test tests[] = {
     { "a backup has the keys in its files, and no others",
         a_backup_has_the_keys_in_its_files_and_no_others },
-    { "a copy is known by its key", a_copy_is_known_by_its_key },
-    { "a refresh knows what is new", a_refresh_knows_what_is_new },
-    { "what is no key is skipped", what_is_no_key_is_passed_over },
+    { "a duplicate is found by its key", a_duplicate_is_found_by_its_key },
+    { "a refresh marks new keys", a_refresh_marks_new_keys },
+    { "files without a key are skipped", files_without_a_key_are_skipped },
 };
 
 TEST_MAIN(tests)

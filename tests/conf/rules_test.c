@@ -1,3 +1,6 @@
+/*
+ * rules_test - excludes, redirects, and their contradictions.
+ */
 #include "base/memory.h"
 #include "conf/policy.h"
 #include "tests/check.h"
@@ -66,7 +69,7 @@ a_file_is_excluded_by_its_whole_extension_or_its_size(void)
 }
 
 static void
-no_rules_take_nothing(void)
+an_empty_list_matches_no_file(void)
 {
     struct parsed parsed = parse_excludes("");
 
@@ -77,7 +80,7 @@ no_rules_take_nothing(void)
 }
 
 static void
-zero_takes_all_that_is_not_empty(void)
+the_limit_zero_matches_all_but_empty_files(void)
 {
     struct parsed parsed = parse_excludes(SIZE(0));
 
@@ -91,10 +94,10 @@ zero_takes_all_that_is_not_empty(void)
 #define AT "3: storage.agfs.backups.items[0].excludes[0]"
 
 static void
-what_is_wrong_with_a_rule_is_said(void)
+a_bad_rule_is_refused_with_the_reason(void)
 {
     static const struct {
-        const char *why, *rules, *said;
+        const char *why, *rules, *message;
     } rows[] = {
         { "no object", "5", AT ": 5 is not an object" },
         { "no type", "{}",
@@ -143,13 +146,13 @@ what_is_wrong_with_a_rule_is_said(void)
         if (parsed.outcome != REFUSED)
             fprintf(stderr, "accepted: %s\n", rows[i].why);
         check(parsed.outcome == REFUSED);
-        expect_problems(&parsed, (const char *const[]){ rows[i].said, NULL });
+        expect_problems(&parsed, (const char *const[]){ rows[i].message, NULL });
         parsed_free(&parsed);
     }
 }
 
 static void
-what_receives_nothing_need_not_exclude(void)
+excludes_without_writes_cause_a_warning(void)
 {
     struct parsed parsed = parse_text(
         "{\"storage\":{\"agfs\":{\"backups\":{\"items\":[{\"name\":\"b\",\"backend\":\"memory\","
@@ -195,7 +198,7 @@ parse_both(const char *redirects, const char *a, const char *b)
 
 struct redirected {
     const char *why, *redirects, *a, *b;
-    const char *said; /* NULL: no message */
+    const char *message; /* NULL: no message */
 };
 
 static void
@@ -204,13 +207,13 @@ check_redirects(const struct redirected *rows, size_t count)
     for (size_t i = 0; i < count; i++) {
         struct parsed parsed = parse_both(rows[i].redirects, rows[i].a, rows[i].b);
 
-        expect_problems(&parsed, (const char *const[]){ rows[i].said, NULL });
+        expect_problems(&parsed, (const char *const[]){ rows[i].message, NULL });
         parsed_free(&parsed);
     }
 }
 
 static void
-redirects_and_excludes_that_contradict_are_refused_with_both_places(void)
+a_contradiction_is_refused_with_the_lines_of_both_rules(void)
 {
     static const struct redirected rows[] = {
         { "nothing in common", REDIRECT(BY_EXTENSION("(pdf|zip)"), "[\"a\",\"b\"]"),
@@ -252,7 +255,7 @@ redirects_and_excludes_that_contradict_are_refused_with_both_places(void)
 }
 
 static void
-redirects_to_what_cannot_take_them_are_refused(void)
+unusable_targets_are_refused(void)
 {
     static const struct redirected rows[] = {
         { "not there", REDIRECT(BY_SIZE(1), "[\"A\"]"), "", "",
@@ -276,7 +279,7 @@ redirects_to_what_cannot_take_them_are_refused(void)
 }
 
 static void
-a_redirect_says_where_to_in_its_order(void)
+a_redirect_keeps_the_order_of_its_targets(void)
 {
     struct parsed parsed = parse_both(
         REDIRECT(BY_SIZE(1), "[\"b\",\"a\"]") "," REDIRECT(BY_EXTENSION("zip"), "[\"a\"]"), "", "");
@@ -292,7 +295,7 @@ a_redirect_says_where_to_in_its_order(void)
 }
 
 static void
-only_what_keeps_files_is_redirected_to(void)
+a_volatile_target_is_refused(void)
 {
     struct parsed parsed = parse_text("{\"storage\":{\"agfs\":{\n\"redirects\":[" REDIRECT(
         BY_SIZE(1), "[\"m\"]") "],\"backups\":{\"items\":["
@@ -318,7 +321,7 @@ redirects_need_backups(void)
 }
 
 static void
-an_empty_list_of_redirects_is_none(void)
+an_empty_list_of_redirects_needs_no_backup(void)
 {
     struct parsed parsed = parse_text("{\"storage\":{\"agfs\":{\"redirects\":[]}}}");
 
@@ -329,18 +332,17 @@ an_empty_list_of_redirects_is_none(void)
 static const struct test tests[] = {
     { "a file is excluded by its whole extension or its size",
         a_file_is_excluded_by_its_whole_extension_or_its_size },
-    { "no rules take nothing", no_rules_take_nothing },
-    { "zero takes all that is not empty", zero_takes_all_that_is_not_empty },
-    { "what is wrong with a rule is said", what_is_wrong_with_a_rule_is_said },
-    { "what receives nothing need not exclude", what_receives_nothing_need_not_exclude },
-    { "redirects and excludes that contradict are refused with both places",
-        redirects_and_excludes_that_contradict_are_refused_with_both_places },
-    { "redirects to what cannot take them are refused",
-        redirects_to_what_cannot_take_them_are_refused },
-    { "a redirect says where to, in its order", a_redirect_says_where_to_in_its_order },
-    { "only what keeps files is redirected to", only_what_keeps_files_is_redirected_to },
+    { "an empty list matches no file", an_empty_list_matches_no_file },
+    { "the limit zero matches all but empty files", the_limit_zero_matches_all_but_empty_files },
+    { "a bad rule is refused with the reason", a_bad_rule_is_refused_with_the_reason },
+    { "excludes without writes cause a warning", excludes_without_writes_cause_a_warning },
+    { "a contradiction is refused with the lines of both rules",
+        a_contradiction_is_refused_with_the_lines_of_both_rules },
+    { "unusable targets are refused", unusable_targets_are_refused },
+    { "a redirect keeps the order of its targets", a_redirect_keeps_the_order_of_its_targets },
+    { "a volatile target is refused", a_volatile_target_is_refused },
     { "redirects need backups", redirects_need_backups },
-    { "an empty list of redirects is none", an_empty_list_of_redirects_is_none },
+    { "an empty list of redirects needs no backup", an_empty_list_of_redirects_needs_no_backup },
 };
 
 TEST_MAIN(tests)

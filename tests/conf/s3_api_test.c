@@ -1,3 +1,6 @@
+/*
+ * s3_api_test - the section s3_api.
+ */
 #include "base/memory.h"
 #include "conf/changes.h"
 #include "tests/check.h"
@@ -120,11 +123,11 @@ has_secret(char *secret_key, char *file, const char *expected)
         .secret_file = file };
     struct report report;
     char *secret = conf_s3_secret(&key, &report);
-    const bool is_so =
+    const bool matches =
         secret ? strcmp(secret, expected) == 0 : strstr(report.text, expected) != NULL;
 
     free(secret);
-    return is_so;
+    return matches;
 }
 
 static void

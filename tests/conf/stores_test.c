@@ -1,3 +1,6 @@
+/*
+ * stores_test - places in the same bucket.
+ */
 #include "tests/check.h"
 #include "tests/conf/support/parsed.h"
 
@@ -12,10 +15,10 @@
 #define B_PREFIX "4: storage.agfs.backups.items[1].s3.prefix: 'http"
 
 static void
-places_in_buckets_are_kept_apart(void)
+overlapping_prefixes_are_refused(void)
 {
     static const struct {
-        const char *json, *said;
+        const char *json, *message;
     } rows[] = {
         { STORES(STORE("http://h:1", "x", "a"), STORE("http://h:1", "x", "ab"),
               STORE("http://h:1", "x", "b/a")),
@@ -44,15 +47,15 @@ places_in_buckets_are_kept_apart(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct parsed parsed = parse_text(rows[i].json);
 
-        check(parsed.outcome == (rows[i].said ? REFUSED : DONE));
-        expect_problems(&parsed, (const char *const[]){ rows[i].said, NULL });
+        check(parsed.outcome == (rows[i].message ? REFUSED : DONE));
+        expect_problems(&parsed, (const char *const[]){ rows[i].message, NULL });
         parsed_free(&parsed);
     }
     leave_directory();
 }
 
 static const struct test tests[] = {
-    { "places in buckets are kept apart", places_in_buckets_are_kept_apart },
+    { "overlapping prefixes are refused", overlapping_prefixes_are_refused },
 };
 
 TEST_MAIN(tests)

@@ -1,3 +1,6 @@
+/*
+ * worker_test - the configuration of a worker.
+ */
 #include "base/memory.h"
 #include "tests/check.h"
 #include "tests/conf/support/parsed.h"
@@ -18,7 +21,7 @@ load_text(const char *json)
 #define PLACE "\"backend\": \"local\", \"local\": {\"local_dir\": \"there\"}"
 
 static void
-it_says_who_the_server_is_and_what_the_worker_has(void)
+the_server_and_the_backup_are_read(void)
 {
     struct parsed parsed;
 
@@ -40,10 +43,10 @@ it_says_who_the_server_is_and_what_the_worker_has(void)
 }
 
 static void
-what_is_wrong_is_said(void)
+a_mistake_is_refused_with_the_reason(void)
 {
     static const struct {
-        const char *json, *said;
+        const char *json, *message;
     } rows[] = {
         { "{}", "1: server: missing" },
         { "{\"server\": \"example.com\",\n\"backup\": {\"name\": \"a\", " PLACE "}}",
@@ -73,9 +76,9 @@ what_is_wrong_is_said(void)
         check(parsed.outcome == REFUSED && parsed.problems.count > 0);
         line = memory_print("%u: %s: %s", parsed.problems.at[0].line, parsed.problems.at[0].path,
             parsed.problems.at[0].text);
-        if (strncmp(line, rows[i].said, strlen(rows[i].said)) != 0)
+        if (strncmp(line, rows[i].message, strlen(rows[i].message)) != 0)
             fprintf(stderr, "said: %s\n", line);
-        check(strncmp(line, rows[i].said, strlen(rows[i].said)) == 0);
+        check(strncmp(line, rows[i].message, strlen(rows[i].message)) == 0);
         free(line);
         parsed_free(&parsed);
     }
@@ -83,9 +86,8 @@ what_is_wrong_is_said(void)
 }
 
 static const struct test tests[] = {
-    { "it says who the server is, and what the worker has",
-        it_says_who_the_server_is_and_what_the_worker_has },
-    { "what is wrong is said", what_is_wrong_is_said },
+    { "the server and the backup are read", the_server_and_the_backup_are_read },
+    { "a mistake is refused with the reason", a_mistake_is_refused_with_the_reason },
 };
 
 TEST_MAIN(tests)

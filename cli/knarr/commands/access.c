@@ -22,7 +22,7 @@ enum { NAME_LENGTH_MAX = 64, RANDOM_BYTES = 16, ATTEMPTS = 100 /* while other co
 static char **buckets, *duration, *until; /* the options */
 static int is_admin, is_read_only, is_add_only;
 
-struct desk { /* one command */
+struct access_command { /* one command */
     struct call *call;
     struct conf *conf;
     const char *name, *account, *user; /* `name` and `user` may be NULL */
@@ -63,21 +63,21 @@ access_read(struct call *call, uint64_t *version)
  * is down must not prevent a revocation.
  */
 static enum exit_code
-change_list(struct desk *self, enum exit_code (*edit)(struct desk *, json_t *))
+change_list(struct access_command *self, enum exit_code (*edit)(struct access_command *, json_t *))
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
 
     for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
-        struct knarr_write_options wish = { .acks = 0 };
-        json_t *list = access_read(self->call, &wish.version);
+        struct knarr_write_options write_options = { .acks = 0 };
+        json_t *list = access_read(self->call, &write_options.version);
         char *text = list && edit(self, list) == EXIT_DONE ? json_dumps(list, JSON_COMPACT) : NULL;
 
         json_decref(list);
         knarr_result_clear(&result);
         if (!text)
             return EXIT_FAILED;
-        wish.how = wish.version ? KNARR_REPLACE : KNARR_CREATE;
-        knarr_write(self->call->knarr, KEY_LIST_URI, text, strlen(text), &wish, &result);
+        write_options.how = write_options.version ? KNARR_REPLACE : KNARR_CREATE;
+        knarr_write(self->call->knarr, KEY_LIST_URI, text, strlen(text), &write_options, &result);
         free(text);
         if (strcmp(result.cause, cause_name(CAUSE_CONFLICT)) != 0 &&
             strcmp(result.cause, cause_name(CAUSE_ALREADY_EXISTS)) != 0)
@@ -88,10 +88,10 @@ change_list(struct desk *self, enum exit_code (*edit)(struct desk *, json_t *))
 }
 
 static enum exit_code
-run_at_desk(struct call *call, enum exit_code (*run)(struct desk *))
+run_with_conf(struct call *call, enum exit_code (*run)(struct access_command *))
 {
-    struct desk self = { call, call_conf(true), call->count > 0 ? call->arguments[0] : NULL,
-        options.account, options.user, NULL };
+    struct access_command self = { call, call_conf(true),
+        call->count > 0 ? call->arguments[0] : NULL, options.account, options.user, NULL };
     enum exit_code code;
 
     if (!self.conf)
@@ -193,7 +193,7 @@ access_set_up_s3(struct conf **conf, const char *account, bool maps_resources)
 
 /* Add the new key.  Half of the list's capacity stays free for revoked users. */
 static enum exit_code
-insert_key(struct desk *self, json_t *list)
+insert_key(struct access_command *self, json_t *list)
 {
     if (json_object_get(list, self->name) || conf_s3_key_find(&self->conf->s3, view_of(self->name)))
         return call_failed("the key '%s' exists; choose another name, or revoke that key",
@@ -205,7 +205,7 @@ insert_key(struct desk *self, json_t *list)
 }
 
 static enum exit_code
-add_for_http(struct desk *self, const struct listed_key *key)
+add_for_http(struct access_command *self, const struct listed_key *key)
 {
     const struct conf_http *http = &self->conf->http;
     char *text;
@@ -229,7 +229,7 @@ add_for_http(struct desk *self, const struct listed_key *key)
 }
 
 static enum exit_code
-add_for_s3(struct desk *self, const struct listed_key *key)
+add_for_s3(struct access_command *self, const struct listed_key *key)
 {
     const struct conf_s3 *s3 = &self->conf->s3;
     char secret[KEY_SECRET_DIGITS + 1], *parent_secret = NULL;
@@ -261,7 +261,7 @@ is_name(const char *name)
 }
 
 static enum exit_code
-check_options(const struct desk *self)
+check_options(const struct access_command *self)
 {
     const char *const names[] = { self->name, self->account, self->user };
 
@@ -292,7 +292,7 @@ check_options(const struct desk *self)
 }
 
 static json_t *
-new_record(const struct desk *self, uint64_t end_ns)
+new_record(const struct access_command *self, uint64_t end_ns)
 {
     const char *role = is_admin ? "admin"
         : is_read_only          ? "read-only"
@@ -316,7 +316,7 @@ new_record(const struct desk *self, uint64_t end_ns)
  * same secret, which the operator sets.
  */
 static enum exit_code
-set_up(struct desk *self)
+set_up(struct access_command *self)
 {
     const struct conf *conf = self->conf;
 
@@ -329,7 +329,7 @@ set_up(struct desk *self)
 }
 
 static enum exit_code
-add(struct desk *self)
+add(struct access_command *self)
 {
     const uint64_t now_ns = clock_wall_ns();
     uint64_t end_ns = 0, ms;
@@ -350,7 +350,7 @@ add(struct desk *self)
 /* ---- revoke -------------------------------------------------------------------------------- */
 
 static enum exit_code
-remove_key(struct desk *self, json_t *list)
+remove_key(struct access_command *self, json_t *list)
 {
     if (conf_s3_key_find(&self->conf->s3, view_of(self->name)))
         return call_failed(
@@ -365,7 +365,7 @@ remove_key(struct desk *self, json_t *list)
 }
 
 static enum exit_code
-remove_user(struct desk *self, json_t *list)
+remove_user(struct access_command *self, json_t *list)
 {
     char *entry = memory_print("%s/%s", self->account, self->user);
     const int failure = json_object_set_new(list, entry, json_string("revoked"));
@@ -385,7 +385,7 @@ remove_user(struct desk *self, json_t *list)
 }
 
 static enum exit_code
-revoke_keys(struct desk *self)
+revoke_keys(struct access_command *self)
 {
     if (!self->name == !self->user)
         return call_usage(self->call, "give either the name of a key, or --user USER");
@@ -416,7 +416,7 @@ print_key(const struct listed_key *key, const char *state)
 }
 
 static enum exit_code
-list_keys(struct desk *self)
+list_keys(struct access_command *self)
 {
     const struct conf_s3 *s3 = &self->conf->s3;
     json_t *list = access_read(self->call, &(uint64_t){ 0 }), *record;
@@ -454,19 +454,19 @@ list_keys(struct desk *self)
 static enum exit_code
 run_add(struct call *call)
 {
-    return run_at_desk(call, add);
+    return run_with_conf(call, add);
 }
 
 static enum exit_code
 run_list(struct call *call)
 {
-    return run_at_desk(call, list_keys);
+    return run_with_conf(call, list_keys);
 }
 
 static enum exit_code
 run_revoke(struct call *call)
 {
-    return run_at_desk(call, revoke_keys);
+    return run_with_conf(call, revoke_keys);
 }
 
 static const struct poptOption no_options[] = { POPT_TABLEEND };

@@ -35,14 +35,14 @@ print_explained(void *context, const struct knarr_explained *explained)
 }
 
 static bool
-print_explained_backup(void *context, const struct knarr_explained_backup *fate)
+print_explained_backup(void *context, const struct knarr_explained_backup *explained)
 {
     (void) context;
-    text_line(stdout, "backup    %s  %s%s", fate->backup,
-        fate->gets        ? "gets it"
-            : *fate->rule ? "excluded by "
-                          : "receives no writes",
-        fate->rule);
+    text_line(stdout, "backup    %s  %s%s", explained->backup,
+        explained->gets        ? "gets it"
+            : *explained->rule ? "excluded by "
+                               : "receives no writes",
+        explained->rule);
     return true;
 }
 
@@ -69,15 +69,15 @@ print_explained_json(void *context, const struct knarr_explained *explained)
 }
 
 static bool
-print_fate_json(void *context, const struct knarr_explained_backup *fate)
+print_explained_backup_json(void *context, const struct knarr_explained_backup *explained)
 {
     struct json *json = context;
 
     json_open(json, NULL, '{');
-    json_text(json, "name", fate->backup);
-    json_flag(json, "gets", fate->gets);
-    if (*fate->rule)
-        json_text(json, "rule", fate->rule);
+    json_text(json, "name", explained->backup);
+    json_flag(json, "gets", explained->gets);
+    if (*explained->rule)
+        json_text(json, "rule", explained->rule);
     json_close(json, '}');
     return true;
 }
@@ -95,7 +95,7 @@ run_explain(struct call *call)
         return call->status;
     knarr_explain(call->knarr, call->arguments[0], size,
         options.json ? print_explained_json : print_explained,
-        options.json ? print_fate_json : print_explained_backup, &json, &result);
+        options.json ? print_explained_backup_json : print_explained_backup, &json, &result);
     if (result.outcome == KNARR_DONE && options.json) {
         json_close(&json, ']');
         json_close(&json, '}');

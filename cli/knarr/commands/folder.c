@@ -21,7 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { LOOK_AGAIN_MS = 200 };
+enum { POLL_MS = 200 };
 
 static char **excludes;
 static int is_dry_run;
@@ -66,21 +66,21 @@ struct folder;
 struct direction {
     const char *done, *planned; /* words for the last line */
     /* Creates a missing directory, or prepares an existing directory.  False: a printed error. */
-    bool (*enter)(struct folder *, struct item *, const char *path, const char *uri);
-    void (*copy)(struct folder *, struct item *, const char *path, const char *uri);
+    bool (*enter)(struct folder *, struct copy_item *, const char *path, const char *uri);
+    void (*copy)(struct folder *, struct copy_item *, const char *path, const char *uri);
     void (*copy_batch)(struct folder *);
     /* Sets the mode, and the time of a directory. */
-    void (*finish)(struct folder *, const struct item *, const char *path, const char *uri);
+    void (*finish)(struct folder *, const struct copy_item *, const char *path, const char *uri);
 };
 
 struct folder {
     struct copy_plan plan;
     const struct direction *direction;
-    const struct knarr_write_options *wish;
-    const struct knarr_read_options *need;
+    const struct knarr_write_options *write_options;
+    const struct knarr_read_options *read_options;
     struct batch *batch;
     uint64_t copied;
-    enum { TIMES_UNTRIED, TIMES_KEPT, TIMES_LOST } times; /* of directories, on the server */
+    enum { TIMES_UNKNOWN, TIMES_STORED, TIMES_LOST } times; /* of directories, on the server */
 };
 
 static void
@@ -97,7 +97,7 @@ batch_run(struct folder *self)
 {
     struct batch *batch = self->batch;
 
-    if (!self->plan.is_over)
+    if (!self->plan.is_aborted)
         self->direction->copy_batch(self);
     for (size_t i = 0; i < batch->count; i++) {
         knarr_result_clear(&batch->files[i].result);
@@ -110,7 +110,8 @@ batch_run(struct folder *self)
 
 /* Add a file, and run the batch when full.  The batch takes `file.bytes`. */
 static void
-batch_add(struct folder *self, const struct item *item, const char *path, struct knarr_file file)
+batch_add(struct folder *self, const struct copy_item *item, const char *path,
+    struct knarr_file file)
 {
     struct batch *batch = self->batch;
 
@@ -128,30 +129,31 @@ batch_add(struct folder *self, const struct item *item, const char *path, struct
 static void
 end_put(struct folder *self, const char *uri, uint64_t stamp, struct knarr_result *result)
 {
-    proofs_add(&self->plan.proofs, stamp, result->hash);
+    hash_cache_add(&self->plan.hashes, stamp, result->hash);
     if (options.json || options.receipt)
         progress_end(&self->plan.progress);
     receipt_print(uri, result, true);
-    count_file(self, copy_note(&self->plan, result));
+    count_file(self, copy_check_result(&self->plan, result));
 }
 
 static void
 put_alone(struct folder *self, const char *path, const char *uri, bool has_grown)
 {
-    struct knarr_write_options wish = *self->wish;
+    struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result;
-    struct source source;
+    struct local_source source;
 
     if (!source_open_in_tree(&source, copy_tree_file(&self->plan, path))) {
-        copy_note_errno(&self->plan, path, "read");
+        copy_report_errno(&self->plan, path, "read");
         count_file(self, false);
         return;
     }
-    wish.mode = source.mode;
-    wish.mtime_ns = source.mtime_ns;
+    write_options.mode = source.mode;
+    write_options.mtime_ns = source.mtime_ns;
     source.whole = &self->plan.progress;
     source.is_cancelled = self->plan.is_cancelled;
-    (has_grown ? source_put_grown : source_put)(&source, self->plan.knarr, uri, &wish, &result);
+    (has_grown ? source_put_grown : source_put)(&source, self->plan.knarr, uri, &write_options,
+        &result);
     source_close(&source);
     end_put(self, uri, source.stamp, &result);
 }
@@ -161,8 +163,8 @@ put_batch(struct folder *self)
 {
     struct batch *batch = self->batch;
 
-    knarr_write_batch(self->plan.knarr, batch->files, batch->count, self->wish);
-    for (size_t i = 0; i < batch->count && !self->plan.is_over; i++) {
+    knarr_write_batch(self->plan.knarr, batch->files, batch->count, self->write_options);
+    for (size_t i = 0; i < batch->count && !self->plan.is_aborted; i++) {
         struct knarr_file *file = &batch->files[i];
 
         if (file->result.outcome == KNARR_RETRY && file->result.seq == 0) {
@@ -176,9 +178,9 @@ put_batch(struct folder *self)
 
 /* Read a whole file for a batch.  False: the file is too large for a batch, or cannot be read. */
 static bool
-read_small(struct folder *self, struct item *item, const char *path, struct knarr_file *file)
+read_small(struct folder *self, struct copy_item *item, const char *path, struct knarr_file *file)
 {
-    struct source source;
+    struct local_source source;
 
     if (!source_open_in_tree(&source, copy_tree_file(&self->plan, path)))
         return false;
@@ -191,17 +193,18 @@ read_small(struct folder *self, struct item *item, const char *path, struct knar
 }
 
 static void
-put_link(struct folder *self, const struct item *item, const char *path, const char *uri)
+put_link(struct folder *self, const struct copy_item *item, const char *path, const char *uri)
 {
     struct knarr_result result;
 
-    symlink_put(self->plan.knarr, copy_tree_file(&self->plan, path), uri, self->wish, &result);
+    symlink_put(self->plan.knarr, copy_tree_file(&self->plan, path), uri, self->write_options,
+        &result);
     progress_add(&self->plan.progress, item->size);
     end_put(self, uri, 0, &result);
 }
 
 static void
-put_file(struct folder *self, struct item *item, const char *path, const char *uri)
+put_file(struct folder *self, struct copy_item *item, const char *path, const char *uri)
 {
     struct knarr_file file = { .uri = uri };
 
@@ -218,25 +221,25 @@ put_file(struct folder *self, struct item *item, const char *path, const char *u
  * missed quorum.
  */
 static bool
-put_directory(struct folder *self, struct item *item, const char *path, const char *uri)
+put_directory(struct folder *self, struct copy_item *item, const char *path, const char *uri)
 {
-    struct knarr_write_options wish = *self->wish;
+    struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result;
     bool exists;
 
     (void) path;
-    if (!item->is_missing)
+    if (!item->needs_copy)
         return true;
     if (item->replaces_link) {
-        knarr_remove(self->plan.knarr, uri, false, &wish, &result);
-        copy_note(&self->plan, &result);
+        knarr_remove(self->plan.knarr, uri, false, &write_options, &result);
+        copy_check_result(&self->plan, &result);
     }
-    wish.mode = item->mode;
-    knarr_mkdir(self->plan.knarr, uri, &wish, &result);
+    write_options.mode = item->mode;
+    knarr_mkdir(self->plan.knarr, uri, &write_options, &result);
     if (strcmp(result.cause, "already_exists") == 0 && !item->is_blocked)
         result.outcome = KNARR_DONE; /* another client was faster */
     exists = result.seq > 0;
-    return copy_note(&self->plan, &result) || exists;
+    return copy_check_result(&self->plan, &result) || exists;
 }
 
 /*
@@ -244,37 +247,38 @@ put_directory(struct folder *self, struct item *item, const char *path, const ch
  * directories, which the first directory shows.
  */
 static void
-put_attributes(struct folder *self, const struct item *item, const char *path, const char *uri)
+put_attributes(struct folder *self, const struct copy_item *item, const char *path, const char *uri)
 {
-    struct knarr_write_options wish = *self->wish;
+    struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result;
 
     (void) path;
     if (item->mode == 0 || (!item->has_other_mode && self->times == TIMES_LOST))
         return;
-    wish.mtime_ns = item->is_directory ? item->mtime_ns : 0;
-    knarr_chmod(self->plan.knarr, uri, item->mode, &wish, &result);
-    if (copy_note(&self->plan, &result) && item->is_directory && self->times == TIMES_UNTRIED)
-        self->times = copy_has_time(&self->plan, item) ? TIMES_KEPT : TIMES_LOST;
+    write_options.mtime_ns = item->is_directory ? item->mtime_ns : 0;
+    knarr_chmod(self->plan.knarr, uri, item->mode, &write_options, &result);
+    if (copy_check_result(&self->plan, &result) && item->is_directory &&
+        self->times == TIMES_UNKNOWN)
+        self->times = copy_has_time(&self->plan, item) ? TIMES_STORED : TIMES_LOST;
 }
 
 static bool
 take_quorum(void *context, const struct knarr_explained *explained)
 {
-    struct knarr_write_options *wish = context;
+    struct knarr_write_options *write_options = context;
 
-    if (wish->acks == KNARR_ACKS_CONFIGURED)
-        wish->acks = explained->required;
-    if (wish->timeout_ms == 0)
-        wish->timeout_ms = explained->timeout_ms;
+    if (write_options->acks == KNARR_ACKS_CONFIGURED)
+        write_options->acks = explained->required;
+    if (write_options->timeout_ms == 0)
+        write_options->timeout_ms = explained->timeout_ms;
     return true;
 }
 
 static bool
-skip_explained_backup(void *context, const struct knarr_explained_backup *fate)
+skip_explained_backup(void *context, const struct knarr_explained_backup *explained)
 {
     (void) context;
-    (void) fate;
+    (void) explained;
     return true;
 }
 
@@ -283,7 +287,7 @@ skip_explained_backup(void *context, const struct knarr_explained_backup *fate)
  * count.
  */
 static void
-await_quorum(struct copy_plan *plan, const struct knarr_write_options *wish,
+await_quorum(struct copy_plan *plan, const struct knarr_write_options *write_options,
     struct knarr_result *result)
 {
     const uint64_t began_ms = clock_ms();
@@ -291,16 +295,16 @@ await_quorum(struct copy_plan *plan, const struct knarr_write_options *wish,
     for (;;) {
         const uint64_t asked_ms = clock_ms();
 
-        knarr_sync_wait(plan->knarr, 0, plan->uri, NULL, LOOK_AGAIN_MS, result);
+        knarr_sync_wait(plan->knarr, 0, plan->uri, NULL, POLL_MS, result);
         if (strcmp(result->cause, cause_name(CAUSE_QUORUM)) != 0)
             return;
-        if (result->acked >= wish->acks) {
+        if (result->acked >= write_options->acks) {
             result->outcome = KNARR_DONE;
             return;
         }
         /* After an early answer, a backup can never store a file. */
-        if (clock_ms() - asked_ms < LOOK_AGAIN_MS / 2 ||
-            (wish->timeout_ms > 0 && clock_ms() - began_ms >= wish->timeout_ms))
+        if (clock_ms() - asked_ms < POLL_MS / 2 ||
+            (write_options->timeout_ms > 0 && clock_ms() - began_ms >= write_options->timeout_ms))
             return;
         knarr_result_clear(result);
     }
@@ -314,17 +318,17 @@ static void
 await_earlier_files(struct folder *self)
 {
     struct copy_plan *plan = &self->plan;
-    struct knarr_write_options wish = *self->wish;
+    struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result;
 
-    if (wish.wait)
-        knarr_sync_wait(plan->knarr, 0, plan->uri, NULL, wish.timeout_ms, &result);
+    if (write_options.wait)
+        knarr_sync_wait(plan->knarr, 0, plan->uri, NULL, write_options.timeout_ms, &result);
     else
-        knarr_explain(plan->knarr, plan->uri, UINT64_MAX, take_quorum, skip_explained_backup, &wish,
-            &result);
-    if (!wish.wait && result.outcome == KNARR_DONE && wish.acks > 0)
-        await_quorum(plan, &wish, &result);
-    copy_note(plan, &result);
+        knarr_explain(plan->knarr, plan->uri, UINT64_MAX, take_quorum, skip_explained_backup,
+            &write_options, &result);
+    if (!write_options.wait && result.outcome == KNARR_DONE && write_options.acks > 0)
+        await_quorum(plan, &write_options, &result);
+    copy_check_result(plan, &result);
 }
 
 static const struct direction upload = { "sent", "to send", put_directory, put_file, put_batch,
@@ -351,18 +355,18 @@ get_alone(struct folder *self, const struct knarr_entry *entry, const char *path
 {
     struct knarr_result result;
 
-    target_copy(self->plan.knarr, entry, path, self->need, &self->plan.progress, &result);
-    count_file(self, copy_note(&self->plan, &result));
+    target_copy(self->plan.knarr, entry, path, self->read_options, &self->plan.progress, &result);
+    count_file(self, copy_check_result(&self->plan, &result));
 }
 
 static void
 get_batch(struct folder *self)
 {
     struct batch *batch = self->batch;
-    const struct knarr_read_options need = target_need(self->need);
+    const struct knarr_read_options read_options = target_verified_options(self->read_options);
     bool is_stored[KNARR_BATCH_FILES];
 
-    knarr_read_batch(self->plan.knarr, batch->files, batch->count, &need);
+    knarr_read_batch(self->plan.knarr, batch->files, batch->count, &read_options);
     target_store_batch(batch->files, batch->paths, batch->is_new, batch->count, is_stored);
     for (size_t i = 0; i < batch->count; i++) {
         const struct knarr_file *file = &batch->files[i];
@@ -373,7 +377,7 @@ get_batch(struct folder *self)
         if (is_stored[i]) {
             progress_add(&self->plan.progress, file->length);
             count_file(self, true);
-        } else if (!self->plan.is_over &&
+        } else if (!self->plan.is_aborted &&
             !refuses_alias(self, batch->is_new[i], batch->paths[i], file->uri)) {
             get_alone(self, &entry, batch->paths[i]);
         }
@@ -381,7 +385,7 @@ get_batch(struct folder *self)
 }
 
 static void
-get_link(struct folder *self, const struct item *item, const char *path, const char *uri)
+get_link(struct folder *self, const struct copy_item *item, const char *path, const char *uri)
 {
     const struct knarr_entry entry = { .uri = uri, .mtime_ns = item->mtime_ns };
     struct knarr_result result;
@@ -390,11 +394,11 @@ get_link(struct folder *self, const struct item *item, const char *path, const c
         return;
     symlink_get(self->plan.knarr, &entry, path, &result);
     progress_add(&self->plan.progress, item->size);
-    count_file(self, copy_note(&self->plan, &result));
+    count_file(self, copy_check_result(&self->plan, &result));
 }
 
 static void
-get_file(struct folder *self, struct item *item, const char *path, const char *uri)
+get_file(struct folder *self, struct copy_item *item, const char *path, const char *uri)
 {
     if (item->is_link)
         get_link(self, item, path, uri);
@@ -413,7 +417,7 @@ get_file(struct folder *self, struct item *item, const char *path, const char *u
 
 /* Make the path a real directory.  No later rename can replace a directory with a link. */
 static bool
-make_directory(const struct item *item, const char *path, mode_t mode)
+make_directory(const struct copy_item *item, const char *path, mode_t mode)
 {
     if (item->replaces_link && local_is_link(path) && unlink(path) != 0)
         return false;
@@ -426,19 +430,19 @@ make_directory(const struct item *item, const char *path, mode_t mode)
  * more than the final mode allows.
  */
 static bool
-get_directory(struct folder *self, struct item *item, const char *path, const char *uri)
+get_directory(struct folder *self, struct copy_item *item, const char *path, const char *uri)
 {
     const mode_t mode = item->mode | S_IRWXU;
 
     if (refuses_alias(self, item->is_new, path, uri))
         return false;
-    if (item->is_missing && !make_directory(item, path, mode)) {
-        copy_note_errno(&self->plan, path, "made");
+    if (item->needs_copy && !make_directory(item, path, mode)) {
+        copy_report_errno(&self->plan, path, "made");
         return false;
     }
-    if (item->is_missing)
+    if (item->needs_copy)
         item->has_other_mode = true; /* because of the umask */
-    else if (!item->is_fixed &&
+    else if (!item->keeps_attributes &&
         (item->has_other_mode || (item->has_other_time && mode != item->mode)))
         item->has_other_mode |= local_set_mode(path, mode);
     return true;
@@ -449,7 +453,7 @@ get_directory(struct folder *self, struct item *item, const char *path, const ch
  * no error.
  */
 static void
-get_attributes(struct folder *self, const struct item *item, const char *path, const char *uri)
+get_attributes(struct folder *self, const struct copy_item *item, const char *path, const char *uri)
 {
     struct timespec times[2];
 
@@ -459,7 +463,7 @@ get_attributes(struct folder *self, const struct item *item, const char *path, c
     if (item->is_directory)
         utimensat(AT_FDCWD, path, local_times(item->mtime_ns, times), 0);
     if (item->has_other_mode && !local_set_mode(path, item->mode))
-        copy_note_errno(&self->plan, path, "given its mode");
+        copy_report_errno(&self->plan, path, "given its mode");
 }
 
 static const struct direction download = { "fetched", "to fetch", get_directory, get_file,
@@ -468,32 +472,32 @@ static const struct direction download = { "fetched", "to fetch", get_directory,
 /* ---- both directions --------------------------------------------------------------------- */
 
 static void
-begin_item(struct folder *self, struct item *item, const char *path, const char *uri)
+begin_item(struct folder *self, struct copy_item *item, const char *path, const char *uri)
 {
     if (self->plan.items.at[item->parent].is_failed)
         item->is_failed = true; /* the directory's error is enough */
     else if (item->is_directory)
         item->is_failed = !self->direction->enter(self, item, path, uri);
-    else if (item->is_missing)
+    else if (item->needs_copy)
         self->direction->copy(self, item, path, uri);
 }
 
 static void
-finish_item(struct folder *self, struct item *item, const char *path, const char *uri)
+finish_item(struct folder *self, struct copy_item *item, const char *path, const char *uri)
 {
     const bool differs = item->has_other_mode || (item->is_directory && item->has_other_time);
 
-    if (!item->is_failed && !item->is_fixed && differs)
+    if (!item->is_failed && !item->keeps_attributes && differs)
         self->direction->finish(self, item, path, uri);
     progress_add(&self->plan.progress, 0);
 }
 
 static void
-print_item(struct folder *self, struct item *item, const char *path, const char *uri)
+print_item(struct folder *self, struct copy_item *item, const char *path, const char *uri)
 {
     struct json json = { stdout, false };
 
-    if (item->is_directory || !item->is_missing)
+    if (item->is_directory || !item->needs_copy)
         return;
     self->copied++;
     if (!options.json) {
@@ -510,12 +514,12 @@ print_item(struct folder *self, struct item *item, const char *path, const char 
 
 static void
 visit(struct folder *self, bool is_backward,
-    void (*step)(struct folder *, struct item *, const char *path, const char *uri))
+    void (*step)(struct folder *, struct copy_item *, const char *path, const char *uri))
 {
-    const struct items *items = &self->plan.items;
+    const struct copy_items *items = &self->plan.items;
 
-    for (size_t i = 0; i < items->count && !self->plan.is_over; i++) {
-        struct item *item = &items->at[is_backward ? items->count - 1 - i : i];
+    for (size_t i = 0; i < items->count && !self->plan.is_aborted; i++) {
+        struct copy_item *item = &items->at[is_backward ? items->count - 1 - i : i];
         char *path = copy_path(&self->plan, item), *uri = copy_uri(&self->plan, item);
 
         step(self, item, path, uri);
@@ -546,8 +550,8 @@ copy_all(struct folder *self)
     progress_begin_files(&plan->progress, plan->files - plan->files_there, plan->bytes_missing);
     copy_items(self);
     progress_end(&plan->progress);
-    proofs_save(&plan->proofs);
-    if (plan->is_upload && plan->files_there > 0 && !plan->is_over)
+    hash_cache_save(&plan->hashes);
+    if (plan->is_upload && plan->files_there > 0 && !plan->is_aborted)
         await_earlier_files(self);
 }
 
@@ -580,7 +584,7 @@ run(struct folder *self)
     if (!is_dry_run)
         interrupt_print("\nInterrupted: the same command goes on from here.\n");
     copy_plan_make(&self->plan);
-    has_plan = !self->plan.is_over;
+    has_plan = !self->plan.is_aborted;
     if (has_plan && is_dry_run)
         visit(self, false, print_item);
     else if (has_plan)
@@ -593,19 +597,19 @@ run(struct folder *self)
 
 enum exit_code
 folder_put(struct knarr *knarr, const char *directory, const char *uri,
-    const struct knarr_write_options *wish)
+    const struct knarr_write_options *write_options)
 {
     return run(&(struct folder){
         .plan = { .knarr = knarr, .directory = directory, .uri = uri, .is_upload = true },
         .direction = &upload,
-        .wish = wish,
+        .write_options = write_options,
     });
 }
 
 void
-folder_send(struct copy_plan *plan, const struct knarr_write_options *wish)
+folder_send(struct copy_plan *plan, const struct knarr_write_options *write_options)
 {
-    struct folder self = { .plan = *plan, .direction = &upload, .wish = wish };
+    struct folder self = { .plan = *plan, .direction = &upload, .write_options = write_options };
 
     copy_items(&self);
     *plan = self.plan;
@@ -613,13 +617,13 @@ folder_send(struct copy_plan *plan, const struct knarr_write_options *wish)
 
 enum exit_code
 folder_get(struct knarr *knarr, const char *uri, const char *directory,
-    const struct knarr_read_options *need)
+    const struct knarr_read_options *read_options)
 {
     if (strcmp(directory, "-") == 0)
         return call_failed("a directory cannot be printed; name one to put it in");
     return run(&(struct folder){
         .plan = { .knarr = knarr, .directory = directory, .uri = uri },
         .direction = &download,
-        .need = need,
+        .read_options = read_options,
     });
 }

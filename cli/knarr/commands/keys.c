@@ -26,7 +26,7 @@ check_readable(const char *file)
 }
 
 enum exit_code
-keys_load(const struct call *call, struct keys *keys, struct knarr_identity *identity)
+client_keys_load(const struct call *call, struct client_keys *keys, struct knarr_identity *identity)
 {
     if (!options.server_key && !options.key)
         return EXIT_DONE;
@@ -47,7 +47,7 @@ keys_load(const struct call *call, struct keys *keys, struct knarr_identity *ide
 }
 
 void
-keys_forget(struct keys *keys)
+client_keys_fini(struct client_keys *keys)
 {
     zcert_destroy(&keys->server);
     zcert_destroy(&keys->own);
@@ -82,7 +82,7 @@ new_pair(void)
 }
 
 enum exit_code
-pair_make(const char *file)
+key_pair_create(const char *file)
 {
     char *secret = memory_print("%s_secret", file);
     enum exit_code code = EXIT_DONE;
@@ -109,5 +109,5 @@ pair_make(const char *file)
 enum exit_code
 run_keygen(struct call *call)
 {
-    return pair_make(call->arguments[0]);
+    return key_pair_create(call->arguments[0]);
 }

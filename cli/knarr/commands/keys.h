@@ -10,16 +10,16 @@
 
 typedef struct _zcert_t zcert_t;
 
-struct keys {
+struct client_keys {
     zcert_t *server, *own;
 };
 
-/* Load the keys of --server-key and --key.  The identity borrows the keys until keys_forget(). */
-enum exit_code keys_load(const struct call *, struct keys *, struct knarr_identity *);
-void keys_forget(struct keys *);
+/* Load the keys of --server-key and --key.  The identity borrows the keys until client_keys_fini(). */
+enum exit_code client_keys_load(const struct call *, struct client_keys *, struct knarr_identity *);
+void client_keys_fini(struct client_keys *);
 
 /* Create a key pair.  Never replace a pair: its users could no longer connect. */
-enum exit_code pair_make(const char *file);
+enum exit_code key_pair_create(const char *file);
 
 enum exit_code run_keygen(struct call *);
 

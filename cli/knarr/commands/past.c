@@ -18,11 +18,11 @@
 enum { CATCH_UP_MS = 1000 };
 
 /* Reasons to prefer another backup, the weakest first. */
-enum flaw { IS_FAR = 1, IS_PARTIAL = 2, IS_BEHIND = 4, IS_DOWN = 8 };
+enum drawback { IS_REMOTE = 1, IS_PARTIAL = 2, IS_BEHIND = 4, IS_DOWN = 8 };
 
-struct keeper {
+struct candidate {
     char name[132], lack[128];
-    unsigned flaws;
+    unsigned drawbacks;
     bool has_excludes;
     struct knarr_result result; /* of the last lookup; after a failure, no further lookup follows */
     struct knarr_entry entry;
@@ -30,7 +30,7 @@ struct keeper {
 
 static struct {
     uint64_t at_ns;
-    struct keeper keepers[BACKUPS_MAX], *chosen;
+    struct candidate candidates[BACKUPS_MAX], *chosen;
     size_t count;
     struct bytes others; /* the backups to try, as options */
     bool is_incomplete;
@@ -62,11 +62,11 @@ path_of(const char *uri, struct knarr_result *result)
 }
 
 static bool
-look(struct knarr *knarr, struct keeper *keeper, const char *path)
+look_up(struct knarr *knarr, struct candidate *candidate, const char *path)
 {
-    return keeper->result.outcome == KNARR_DONE &&
-        knarr_list_copy(knarr, keeper->name, path, true, call_keep_entry, &keeper->entry,
-            &keeper->result) == KNARR_DONE;
+    return candidate->result.outcome == KNARR_DONE &&
+        knarr_list_copy(knarr, candidate->name, path, true, call_copy_entry, &candidate->entry,
+            &candidate->result) == KNARR_DONE;
 }
 
 /* ---- the choice of a backup ------------------------------------------------------------------ */
@@ -79,11 +79,11 @@ add_other(const char *backup)
 }
 
 static bool
-add_keeper(void *context, const struct knarr_backup_status *lag)
+add_candidate(void *context, const struct knarr_backup_status *lag)
 {
     const bool is_behind =
         lag->pending > 0 && clock_wall_ns() - lag->lag_ms * 1000000 <= past.at_ns;
-    struct keeper keeper = { .flaws = strcmp(lag->kind, "local") == 0 ? 0 : IS_FAR };
+    struct candidate candidate = { .drawbacks = strcmp(lag->kind, "local") == 0 ? 0 : IS_REMOTE };
     size_t at = past.count;
 
     (void) context;
@@ -93,16 +93,16 @@ add_keeper(void *context, const struct knarr_backup_status *lag)
         add_other(lag->backup);
         return true;
     }
-    keeper.has_excludes = lag->has_excludes || lag->left_out > 0;
-    snprintf(keeper.name, sizeof keeper.name, "%s", lag->backup);
-    snprintf(keeper.lack, sizeof keeper.lack, "%s",
+    candidate.has_excludes = lag->has_excludes || lag->left_out > 0;
+    snprintf(candidate.name, sizeof candidate.name, "%s", lag->backup);
+    snprintf(candidate.lack, sizeof candidate.lack, "%s",
         lag->has_excludes ? "excludes some files" : lag->gap);
-    keeper.flaws |= *keeper.lack ? IS_PARTIAL : 0;
-    keeper.flaws |= is_behind ? IS_BEHIND : 0;
-    keeper.flaws |= strcmp(lag->state, "down") == 0 || lag_is_away(lag) ? IS_DOWN : 0;
-    for (past.count++; at > 0 && past.keepers[at - 1].flaws > keeper.flaws; at--)
-        past.keepers[at] = past.keepers[at - 1];
-    past.keepers[at] = keeper;
+    candidate.drawbacks |= *candidate.lack ? IS_PARTIAL : 0;
+    candidate.drawbacks |= is_behind ? IS_BEHIND : 0;
+    candidate.drawbacks |= strcmp(lag->state, "down") == 0 || lag_is_away(lag) ? IS_DOWN : 0;
+    for (past.count++; at > 0 && past.candidates[at - 1].drawbacks > candidate.drawbacks; at--)
+        past.candidates[at] = past.candidates[at - 1];
+    past.candidates[at] = candidate;
     return true;
 }
 
@@ -111,10 +111,10 @@ add_keeper(void *context, const struct knarr_backup_status *lag)
  * path had no file.
  */
 static bool
-knows_better(const struct keeper *other, const struct keeper *best)
+has_better_answer(const struct candidate *other, const struct candidate *best)
 {
     if (other->entry.is_directory != best->entry.is_directory &&
-        ((other->entry.is_directory ? other : best)->flaws & IS_PARTIAL))
+        ((other->entry.is_directory ? other : best)->drawbacks & IS_PARTIAL))
         return best->entry.is_directory;
     return other->entry.since_ns > best->entry.since_ns;
 }
@@ -126,15 +126,16 @@ knows_better(const struct keeper *other, const struct keeper *best)
 static bool
 choose(struct knarr *knarr, const char *uri)
 {
-    char *path = path_of(uri, &past.keepers->result);
+    char *path = path_of(uri, &past.candidates->result);
 
     past.chosen = NULL;
-    for (struct keeper *keeper = past.keepers; path && keeper < past.keepers + past.count;
-         keeper++) {
-        if (past.chosen && (keeper->flaws & IS_DOWN))
-            refuse(&keeper->result, &(struct report){ CAUSE_NETWORK, "the backup is down" });
-        if (look(knarr, keeper, path) && (!past.chosen || knows_better(keeper, past.chosen)))
-            past.chosen = keeper;
+    for (struct candidate *candidate = past.candidates;
+         path && candidate < past.candidates + past.count; candidate++) {
+        if (past.chosen && (candidate->drawbacks & IS_DOWN))
+            refuse(&candidate->result, &(struct report){ CAUSE_NETWORK, "the backup is down" });
+        if (look_up(knarr, candidate, path) &&
+            (!past.chosen || has_better_answer(candidate, past.chosen)))
+            past.chosen = candidate;
     }
     free(path);
     return past.chosen;
@@ -149,16 +150,17 @@ print_failures(bool with_limits)
 {
     bool are_all_seen = true;
 
-    for (const struct keeper *keeper = past.keepers; keeper < past.keepers + past.count; keeper++) {
-        const bool is_limit = strcmp(keeper->result.cause, cause_name(CAUSE_UNSUPPORTED)) == 0 ||
-            strcmp(keeper->result.cause, cause_name(CAUSE_INVALID_ARGUMENT)) == 0;
+    for (const struct candidate *candidate = past.candidates;
+         candidate < past.candidates + past.count; candidate++) {
+        const bool is_limit = strcmp(candidate->result.cause, cause_name(CAUSE_UNSUPPORTED)) == 0 ||
+            strcmp(candidate->result.cause, cause_name(CAUSE_INVALID_ARGUMENT)) == 0;
 
-        if (keeper->result.outcome == KNARR_DONE)
+        if (candidate->result.outcome == KNARR_DONE)
             continue;
         if (!is_limit)
-            call_failed("'%s' was not seen: %s", keeper->name, keeper->result.reason);
+            call_failed("'%s' was not seen: %s", candidate->name, candidate->result.reason);
         else if (with_limits)
-            call_refused(&keeper->result);
+            call_refused(&candidate->result);
         are_all_seen &= is_limit;
     }
     return are_all_seen;
@@ -169,21 +171,21 @@ print_failures(bool with_limits)
  * a moment to arrive.
  */
 static bool
-find_keepers(struct call *call, const char *uri)
+find_candidates(struct call *call, const char *uri)
 {
     struct knarr_result result;
 
-    knarr_status(call->knarr, NULL, NULL, add_keeper, NULL, NULL, &result);
+    knarr_status(call->knarr, NULL, NULL, add_candidate, NULL, NULL, &result);
     if (call_end(&result) != EXIT_DONE)
         return false;
     if (past.count == 0 && options.from)
         call_failed("there is no backup '%s' that keeps versions", options.from);
     else if (past.count == 0)
         call_failed("there is no backup that keeps versions; see \"keep_days\" in ov.conf(5)");
-    if (choose(call->knarr, uri) && (past.chosen->flaws & IS_BEHIND) &&
+    if (choose(call->knarr, uri) && (past.chosen->drawbacks & IS_BEHIND) &&
         knarr_sync_wait(call->knarr, 0, uri, past.chosen->name, CATCH_UP_MS, &result) ==
             KNARR_DONE) {
-        past.chosen->flaws &= ~(unsigned) IS_BEHIND;
+        past.chosen->drawbacks &= ~(unsigned) IS_BEHIND;
         choose(call->knarr, uri);
     }
     knarr_result_clear(&result);
@@ -231,7 +233,7 @@ print_others(void)
     const char *asked = past.chosen ? past.chosen->name : options.from;
 
     for (size_t i = 0; i < past.count && past.chosen; i++) {
-        const struct keeper *other = &past.keepers[i];
+        const struct candidate *other = &past.candidates[i];
 
         if (other != past.chosen && strcmp(other->result.cause, cause_name(CAUSE_UNSUPPORTED)) != 0)
             add_other(other->name);
@@ -253,7 +255,7 @@ begin(struct call *call, const char *uri)
     free(path_of(uri, &result)); /* a wrong URI is no failure of a backup */
     past.count = 0;
     bytes_free(&past.others);
-    if (call_end(&result) != EXIT_DONE || !find_keepers(call, uri)) {
+    if (call_end(&result) != EXIT_DONE || !find_candidates(call, uri)) {
         print_failures(true);
         print_others();
         call->status = EXIT_FAILED;
@@ -264,14 +266,14 @@ begin(struct call *call, const char *uri)
         call_failed("'%s' excludes some files, so this answer may be incomplete",
             past.chosen->name);
         past.is_incomplete = true;
-    } else if ((past.chosen->flaws & IS_PARTIAL) &&
+    } else if ((past.chosen->drawbacks & IS_PARTIAL) &&
         (past.chosen->entry.is_directory || !options.at)) {
         call_failed("'%s' %s, and has no versions of these files", past.chosen->name,
             past.chosen->lack);
     }
     if (past.chosen->entry.is_directory)
         print_findings(call->knarr, uri);
-    if (past.chosen->flaws & IS_BEHIND) {
+    if (past.chosen->drawbacks & IS_BEHIND) {
         call_failed(
             "'%s' is behind: changes from before that time are missing. See knarr sync status",
             past.chosen->name);
@@ -293,7 +295,7 @@ past_connect(struct call *call, const char *uri)
 }
 
 enum exit_code
-past_verdict(enum exit_code code)
+past_exit_code(enum exit_code code)
 {
     return code == EXIT_DONE && past.is_incomplete ? EXIT_FAILED : code;
 }
@@ -429,25 +431,26 @@ past_ls(struct knarr *knarr, const char *uri, uint64_t depth, bool hidden, knarr
 /* ---- content --------------------------------------------------------------------------------- */
 
 static bool
-has_same_version(struct knarr *knarr, struct keeper *other, const char *path)
+has_same_version(struct knarr *knarr, struct candidate *other, const char *path)
 {
     const struct knarr_entry *wanted = &past.chosen->entry, *found = &other->entry;
 
-    return other != past.chosen && look(knarr, other, path) && look(knarr, past.chosen, path) &&
-        !found->is_directory &&
-        (found->since_ns == wanted->since_ns || (!found->has_gap && !(other->flaws & IS_BEHIND)));
+    return other != past.chosen && look_up(knarr, other, path) &&
+        look_up(knarr, past.chosen, path) && !found->is_directory &&
+        (found->since_ns == wanted->since_ns ||
+            (!found->has_gap && !(other->drawbacks & IS_BEHIND)));
 }
 
 enum knarr_outcome
 past_get(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_read_options *need, struct knarr_result *result)
+    const struct knarr_read_options *read_options, struct knarr_result *result)
 {
-    struct knarr_read_options named = { .version = need ? need->version : 0 };
+    struct knarr_read_options named = { .version = read_options ? read_options->version : 0 };
     char *path;
 
     if (!past.chosen)
-        return knarr_get(knarr, uri, offset, length, take, context, need, result);
+        return knarr_get(knarr, uri, offset, length, take, context, read_options, result);
     path = path_of(uri, result);
     if (!path)
         return result->outcome;
@@ -455,9 +458,9 @@ past_get(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
     knarr_get(knarr, path, offset, length, take, context, &named, result);
     /* A result has a source from the first byte on. Then no other backup can stand in. */
     for (size_t i = 0; i < past.count && result->outcome != KNARR_DONE && !*result->source; i++) {
-        if (!has_same_version(knarr, &past.keepers[i], path))
+        if (!has_same_version(knarr, &past.candidates[i], path))
             continue;
-        named.backup = past.keepers[i].name;
+        named.backup = past.candidates[i].name;
         if (named.version == 0)
             call_failed("%s. Reading '%s' instead", result->reason, named.backup);
         knarr_get(knarr, path, offset, length, take, context, &named, result);

@@ -24,7 +24,7 @@ bool past_connect(struct call *, const char *uri);
  * Return eXIT_FAILED instead of EXIT_DONE if a chosen backup is behind, has excludes, or has lost a
  * file.
  */
-enum exit_code past_verdict(enum exit_code);
+enum exit_code past_exit_code(enum exit_code);
 
 /*
  * Stat, list or read the files of the chosen time. A directory exists if it has a file below.

@@ -123,7 +123,7 @@ count_prunable(void *count, const struct knarr_finding *file)
 static enum exit_code
 remove_extras(struct call *call, const char *name)
 {
-    enum { LOOK_MS = 50, STUCK_MS = 15000 };
+    enum { POLL_MS = 50, STUCK_MS = 15000 };
     struct knarr_result result;
     const uint64_t files = knarr_prune(call->knarr, name, &result) == KNARR_DONE ? result.count : 0;
     uint64_t left = files, moved_ms = clock_ms();
@@ -131,7 +131,7 @@ remove_extras(struct call *call, const char *name)
     while (result.outcome == KNARR_DONE && left > 0 && clock_ms() < moved_ms + STUCK_MS) {
         const uint64_t before = left;
 
-        nanosleep(&(struct timespec){ .tv_nsec = LOOK_MS * 1000000 }, NULL);
+        nanosleep(&(struct timespec){ .tv_nsec = POLL_MS * 1000000 }, NULL);
         knarr_result_clear(&result);
         left = 0;
         knarr_findings(call->knarr, name, count_prunable, &left, &result);

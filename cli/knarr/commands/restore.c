@@ -29,7 +29,7 @@ find_backup(void *context, const struct knarr_backup_status *lag)
 }
 
 static enum exit_code
-mend(struct call *call, const char *backup, const char *word)
+repair(struct call *call, const char *backup, const char *word)
 {
     struct knarr_result result;
     enum exit_code code;
@@ -81,12 +81,12 @@ run_restore(struct call *call)
     }
     if (option && strcmp(option, "--whole") != 0 && strcmp(option, "--unlisted") != 0)
         return call_usage(call, "unknown option %s", option);
-    if (!call_is_served())
-        return uri ? call_usage(call, "a URI needs a running server") : become_server(&offline);
+    if (!call_has_server())
+        return uri ? call_usage(call, "a URI needs a running server") : exec_server(&offline);
     if (option)
         return call_failed("a server runs, and takes no restore with %s: stop the server first",
             option);
-    return mend(call, backup, uri ? uri : "");
+    return repair(call, backup, uri ? uri : "");
 }
 
 /*
@@ -94,16 +94,16 @@ run_restore(struct call *call)
  * the context, a bool, if a durable backup is not stuck.
  */
 static bool
-note_lag(void *context, const struct knarr_backup_status *lag)
+warn_if_stuck(void *context, const struct knarr_backup_status *lag)
 {
-    bool *is_followed = context;
+    bool *has_working_backup = context;
     const bool is_stuck = lag->pending > 0 &&
         (strcmp(lag->state, "paused") == 0 || strcmp(lag->state, "down") == 0 || lag_is_away(lag));
 
     if (is_stuck)
         call_notice("'%s' is %s, and lacks the last changes of %" PRIu64 " path%s", lag->backup,
             lag->state, lag->pending, lag->pending == 1 ? "" : "s");
-    *is_followed |= !is_stuck && strcmp(lag->kind, "memory") != 0;
+    *has_working_backup |= !is_stuck && strcmp(lag->kind, "memory") != 0;
     return true;
 }
 
@@ -132,21 +132,21 @@ run_drill(struct call *call)
     struct restored restored = { .wants_json = options.json };
     const char *words[3] = { call->count > 0 ? call->arguments[0] : NULL };
     struct call offline = { call->command, words, .count = call->count };
-    bool is_followed = false;
+    bool has_working_backup = false;
     struct knarr_result result;
 
     if (options.all)
         words[offline.count++] = "--all";
     if (options.json)
         words[offline.count++] = "--json";
-    if (!call_is_served())
-        return become_server(&offline);
+    if (!call_has_server())
+        return exec_server(&offline);
     if (!call_connect(call))
         return call->status;
-    knarr_status(call->knarr, NULL, NULL, note_lag, NULL, &is_followed, &result);
+    knarr_status(call->knarr, NULL, NULL, warn_if_stuck, NULL, &has_working_backup, &result);
     if (call_end(&result) != EXIT_DONE)
         return EXIT_FAILED;
-    restored.lacks_changes = !is_followed;
+    restored.lacks_changes = !has_working_backup;
     knarr_drill(call->knarr, call->count > 0 ? words[0] : NULL, options.all, restored_show,
         &restored, &result);
     progress_end(&restored.progress);

@@ -24,25 +24,25 @@
 #include <string.h>
 
 /* Reading and writing overlap, so each has a connection. */
-struct restoring {
+struct rollback {
     struct call *writer, reader;
     const char *word; /* the last argument: a URI, or the name of a backup */
     bool overwrites, is_dry;
-    bool is_over;        /* the server or the backup does not answer any more */
+    bool is_aborted;     /* the server or the backup does not answer any more */
     bool skipped_access; /* the account with the keys and the bucket settings */
-    uint64_t restored, unchanged, left, failed;
+    uint64_t restored, unchanged, skipped, failed;
     struct progress progress;
 };
 
 /* Count and print a failure, and clear the result. */
 static bool
-is_done(struct restoring *all, struct knarr_result *result)
+is_done(struct rollback *self, struct knarr_result *result)
 {
     if (result->outcome != KNARR_DONE) {
-        all->failed++;
-        all->is_over |=
+        self->failed++;
+        self->is_aborted |=
             strcmp(result->cause, "timeout") == 0 || strcmp(result->cause, "network") == 0;
-        progress_end(&all->progress);
+        progress_end(&self->progress);
     }
     return call_end(result) == EXIT_DONE;
 }
@@ -53,9 +53,9 @@ enum copy { EARLIER_COPY, PRESENT_COPY };
 
 /* Compare the primary's file with this copy on the backup. */
 static enum content_match
-compare_content(struct restoring *all, const char *uri, enum copy copy)
+compare_content(struct rollback *self, const char *uri, enum copy copy)
 {
-    struct content_hash *here = content_hash_new(), *there = content_hash_new();
+    struct content_hash *present = content_hash_new(), *other = content_hash_new();
     const struct knarr_read_options backup = { .backup = past_backup() },
                                     fresh = { .consistency = KNARR_FRESH };
     char path[PATH_BYTES_MAX + 1] = "";
@@ -64,105 +64,108 @@ compare_content(struct restoring *all, const char *uri, enum copy copy)
     bool is_same;
 
     call_path(uri, path, &(struct report){ CAUSE_NONE, "" });
-    knarr_get(all->writer->knarr, uri, 0, UINT64_MAX, content_hash_take, here, &fresh, &result);
+    knarr_get(self->writer->knarr, uri, 0, UINT64_MAX, content_hash_take, present, &fresh, &result);
     if (result.outcome == KNARR_DONE && copy == EARLIER_COPY)
-        past_get(all->reader.knarr, uri, 0, UINT64_MAX, content_hash_take, there, NULL, &result);
+        past_get(self->reader.knarr, uri, 0, UINT64_MAX, content_hash_take, other, NULL, &result);
     else if (result.outcome == KNARR_DONE)
-        knarr_get(all->reader.knarr, path, 0, UINT64_MAX, content_hash_take, there, &backup,
+        knarr_get(self->reader.knarr, path, 0, UINT64_MAX, content_hash_take, other, &backup,
             &result);
-    content_hash_result(here, hash);
-    is_same = result.outcome == KNARR_DONE && content_hash_is(there, hash);
-    content_hash_free(&here);
-    content_hash_free(&there);
+    content_hash_result(present, hash);
+    is_same = result.outcome == KNARR_DONE && content_hash_is(other, hash);
+    content_hash_free(&present);
+    content_hash_free(&other);
     knarr_result_clear(&result);
     return is_same ? CONTENT_SAME : CONTENT_DIFFERENT;
 }
 
 /*
- * Write the earlier file to the primary.  Replace only the version `here`, because the backup may
- * miss a later version.  `here` NULL: the primary has no file.
+ * Write the earlier file to the primary.  Replace only the version `present`, because the backup may
+ * miss a later version.  `present` NULL: the primary has no file.
  */
 static void
-put_back(struct restoring *all, const struct knarr_entry *then, const struct knarr_entry *here)
+write_earlier(struct rollback *self, const struct knarr_entry *earlier,
+    const struct knarr_entry *present)
 {
     struct described details = { .attributes = "" };
-    const struct knarr_write_options wish = { .how = here ? KNARR_REPLACE : KNARR_CREATE,
-        .version = here ? here->version : 0,
+    const struct knarr_write_options write_options = { .how =
+                                                           present ? KNARR_REPLACE : KNARR_CREATE,
+        .version = present ? present->version : 0,
         .attributes = details.attributes,
-        .mode = then->mode,
+        .mode = earlier->mode,
         .acks = KNARR_ACKS_CONFIGURED,
-        .mtime_ns = then->mtime_ns > 0 ? then->mtime_ns : 1 };
-    struct relay relay = { all->reader.knarr, then->uri, .progress = &all->progress };
+        .mtime_ns = earlier->mtime_ns > 0 ? earlier->mtime_ns : 1 };
+    struct relay relay = { self->reader.knarr, earlier->uri, .progress = &self->progress };
     struct knarr_result result = { .outcome = KNARR_DONE };
 
-    if (all->is_dry)
-        text_line(stdout, "would %s %s", here ? "replace" : "restore", then->uri);
-    else if (past_stat(all->reader.knarr, then->uri, described_take, &details, &result) ==
+    if (self->is_dry)
+        text_line(stdout, "would %s %s", present ? "replace" : "restore", earlier->uri);
+    else if (past_stat(self->reader.knarr, earlier->uri, described_take, &details, &result) ==
         KNARR_DONE)
-        relay_put(&relay, all->writer->knarr, then->uri, &wish, &result);
-    if (is_done(all, &result))
-        all->restored++;
+        relay_put(&relay, self->writer->knarr, earlier->uri, &write_options, &result);
+    if (is_done(self, &result))
+        self->restored++;
     else
-        call_failed("%s is not restored", then->uri);
+        call_failed("%s is not restored", earlier->uri);
 }
 
 static void
-leave(struct restoring *all, const char *uri, const char *why)
+skip(struct rollback *self, const char *uri, const char *why)
 {
-    all->left++;
-    progress_end(&all->progress);
+    self->skipped++;
+    progress_end(&self->progress);
     text_line(stdout, "%s %s", uri, why);
 }
 
 /* Restore a file at a path where the primary has an entry, or print why the entry stays. */
 static void
-restore_over(struct restoring *all, const struct knarr_entry *then, const struct knarr_entry *here)
+restore_over(struct rollback *self, const struct knarr_entry *earlier,
+    const struct knarr_entry *present)
 {
     struct rollback_facts facts = {
-        .may_overwrite = all->overwrites,
-        .is_directory = here->is_directory,
-        .has_same_size = here->size == then->size,
+        .may_overwrite = self->overwrites,
+        .is_directory = present->is_directory,
+        .has_same_size = present->size == earlier->size,
     };
 
     for (;;)
         switch (overwrite_for_rollback(facts)) {
         case ROLLBACK_COMPARE_EARLIER:
-            facts.earlier = compare_content(all, then->uri, EARLIER_COPY);
+            facts.earlier = compare_content(self, earlier->uri, EARLIER_COPY);
             break;
         case ROLLBACK_COMPARE_BACKUP:
-            facts.backup = compare_content(all, then->uri, PRESENT_COPY);
+            facts.backup = compare_content(self, earlier->uri, PRESENT_COPY);
             break;
-        case ROLLBACK_UNCHANGED: all->unchanged++; return;
+        case ROLLBACK_UNCHANGED: self->unchanged++; return;
         case ROLLBACK_KEEP_DIRECTORY:
-            leave(all, then->uri, "is a directory now, and stays");
+            skip(self, earlier->uri, "is a directory now, and stays");
             return;
-        case ROLLBACK_KEEP_CHANGED: leave(all, then->uri, "has changed, and stays"); return;
+        case ROLLBACK_KEEP_CHANGED: skip(self, earlier->uri, "has changed, and stays"); return;
         case ROLLBACK_KEEP_ONLY_COPY:
-            leave(all, then->uri,
+            skip(self, earlier->uri,
                 "stays: the backup does not have the present version, which would be lost");
             return;
-        case ROLLBACK_REPLACE: put_back(all, then, here); return;
+        case ROLLBACK_REPLACE: write_earlier(self, earlier, present); return;
         }
 }
 
 static bool
-restore_file(void *context, const struct knarr_entry *then)
+restore_file(void *context, const struct knarr_entry *earlier)
 {
-    struct restoring *all = context;
+    struct rollback *self = context;
     struct knarr_result result;
-    struct knarr_entry here;
+    struct knarr_entry present;
 
-    if (then->is_directory)
+    if (earlier->is_directory)
         return true;
-    knarr_describe(all->writer->knarr, then->uri, call_keep_entry, &here, &result);
+    knarr_describe(self->writer->knarr, earlier->uri, call_copy_entry, &present, &result);
     if (strcmp(result.cause, "not_found") == 0)
-        put_back(all, then, NULL);
-    else if (is_done(all, &result))
-        restore_over(all, then, &here);
+        write_earlier(self, earlier, NULL);
+    else if (is_done(self, &result))
+        restore_over(self, earlier, &present);
     else
-        call_failed("%s is not restored", then->uri);
-    progress_add_file(&all->progress);
-    return !all->is_over;
+        call_failed("%s is not restored", earlier->uri);
+    progress_add_file(&self->progress);
+    return !self->is_aborted;
 }
 
 /* ---- all files ------------------------------------------------------------------------------- */
@@ -172,55 +175,55 @@ restore_file(void *context, const struct knarr_entry *then)
  * people's directories.
  */
 static bool
-restore_scopes(void *context, const struct knarr_entry *then)
+restore_scopes(void *context, const struct knarr_entry *earlier)
 {
-    const char *path = past_plain(view_of(then->uri)).at;
+    const char *path = past_plain(view_of(earlier->uri)).at;
     struct knarr_result result = { .outcome = KNARR_DONE };
-    struct restoring *all = context;
+    struct rollback *self = context;
     char uri[URI_BYTES_MAX + 1];
 
     if (strcmp(path, "/" GATEWAY_ACCOUNT) == 0)
-        all->skipped_access = true;
-    else if (then->is_directory && !strchr(path + 1, '/'))
-        knarr_list_copy(all->reader.knarr, past_backup(), then->uri, false, restore_scopes, all,
-            &result);
-    else if (then->is_directory && call_connect_for(all->writer, path, uri))
-        past_ls(all->reader.knarr, uri, 0, true, restore_file, all, &result);
+        self->skipped_access = true;
+    else if (earlier->is_directory && !strchr(path + 1, '/'))
+        knarr_list_copy(self->reader.knarr, past_backup(), earlier->uri, false, restore_scopes,
+            self, &result);
+    else if (earlier->is_directory && call_connect_for(self->writer, path, uri))
+        past_ls(self->reader.knarr, uri, 0, true, restore_file, self, &result);
     if (strcmp(result.cause, "not_found") != 0)
-        is_done(all, &result);
-    all->failed += all->writer->status != EXIT_DONE;
-    return !all->is_over && all->writer->status == EXIT_DONE;
+        is_done(self, &result);
+    self->failed += self->writer->status != EXIT_DONE;
+    return !self->is_aborted && self->writer->status == EXIT_DONE;
 }
 
 static enum exit_code
-restore_all(struct restoring *all, const char *uri)
+restore_all(struct rollback *self, const char *uri)
 {
     char files[TEXT_FIELD_BYTES], same[TEXT_FIELD_BYTES], time[TEXT_FIELD_BYTES];
     char *root = past_path(past_moment(), "/");
     struct knarr_result result = { .outcome = KNARR_DONE };
 
-    if (!all->is_dry)
-        progress_begin_files(&all->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
+    if (!self->is_dry)
+        progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
     if (uri)
-        past_ls(all->reader.knarr, uri, 0, true, restore_file, all, &result);
+        past_ls(self->reader.knarr, uri, 0, true, restore_file, self, &result);
     else
-        restore_scopes(all, &(struct knarr_entry){ .uri = root, .is_directory = true });
-    is_done(all, &result);
-    progress_end(&all->progress);
+        restore_scopes(self, &(struct knarr_entry){ .uri = root, .is_directory = true });
+    is_done(self, &result);
+    progress_end(&self->progress);
     free(root);
-    if (all->skipped_access)
+    if (self->skipped_access)
         puts("Access keys and bucket settings stay as they are now. See restore in knarr(1)");
     text_time(past_moment(), time);
-    if (all->restored + all->unchanged + all->left == 0)
-        return all->failed > 0 ? EXIT_FAILED
-                               : call_failed("'%s' has no file of %s", past_backup(), time);
+    if (self->restored + self->unchanged + self->skipped == 0)
+        return self->failed > 0 ? EXIT_FAILED
+                                : call_failed("'%s' has no file of %s", past_backup(), time);
     printf("%s %s file%s from '%s' as of %s; %s unchanged\n",
-        all->is_dry ? "would restore" : "restored", text_count(all->restored, files),
-        all->restored == 1 ? "" : "s", past_backup(), time, text_count(all->unchanged, same));
-    if (all->left > 0)
-        printf("%s not restored%s\n", text_count(all->left, files),
-            all->overwrites ? "" : ". To replace changed files, add --overwrite");
-    return all->failed + all->left > 0 ? EXIT_FAILED : EXIT_DONE;
+        self->is_dry ? "would restore" : "restored", text_count(self->restored, files),
+        self->restored == 1 ? "" : "s", past_backup(), time, text_count(self->unchanged, same));
+    if (self->skipped > 0)
+        printf("%s not restored%s\n", text_count(self->skipped, files),
+            self->overwrites ? "" : ". To replace changed files, add --overwrite");
+    return self->failed + self->skipped > 0 ? EXIT_FAILED : EXIT_DONE;
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */
@@ -235,7 +238,7 @@ restore_has_time(const struct call *call)
 }
 
 static enum exit_code
-read_arguments(struct restoring *all, const struct call *call)
+read_arguments(struct rollback *self, const struct call *call)
 {
     for (int i = 0; i < call->count; i++) {
         const char *word = call->arguments[i];
@@ -245,17 +248,17 @@ read_arguments(struct restoring *all, const struct call *call)
         } else if (strncmp(word, "--at=", 5) == 0) {
             options.at = word + 5;
         } else if (strcmp(word, "--overwrite") == 0) {
-            all->overwrites = true;
+            self->overwrites = true;
         } else if (strcmp(word, "--dry-run") == 0) {
-            all->is_dry = true;
+            self->is_dry = true;
         } else if (strcmp(word, "--from") == 0 && !options.from && i + 1 < call->count) {
             options.from = call->arguments[++i];
-        } else if (word[0] == '-' || (options.from && all->word)) {
+        } else if (word[0] == '-' || (options.from && self->word)) {
             return call_usage(call, "unexpected argument '%s' with --at", word);
         } else {
-            if (all->word)
-                options.from = all->word;
-            all->word = word;
+            if (self->word)
+                options.from = self->word;
+            self->word = word;
         }
     }
     return option_moment(call, options.at, &(uint64_t){ 0 }) ? EXIT_DONE : EXIT_USAGE;
@@ -268,11 +271,11 @@ read_arguments(struct restoring *all, const struct call *call)
 static bool
 try_name(void *context, const struct knarr_backup_status *lag)
 {
-    struct restoring *all = context;
+    struct rollback *self = context;
 
-    if (!options.from && all->word && strcmp(all->word, lag->backup) == 0) {
-        options.from = all->word;
-        all->word = NULL;
+    if (!options.from && self->word && strcmp(self->word, lag->backup) == 0) {
+        options.from = self->word;
+        self->word = NULL;
     }
     return true;
 }
@@ -280,18 +283,18 @@ try_name(void *context, const struct knarr_backup_status *lag)
 enum exit_code
 restore_at(struct call *call)
 {
-    struct restoring all = { .writer = call, .reader.command = call->command };
-    enum exit_code code = read_arguments(&all, call);
+    struct rollback self = { .writer = call, .reader.command = call->command };
+    enum exit_code code = read_arguments(&self, call);
     struct knarr_result result;
     char *uri;
 
     if (code != EXIT_DONE || !call_connect(call))
         return code != EXIT_DONE ? code : call->status;
-    if (knarr_status(call->knarr, NULL, NULL, try_name, NULL, &all, &result) != KNARR_DONE)
+    if (knarr_status(call->knarr, NULL, NULL, try_name, NULL, &self, &result) != KNARR_DONE)
         return call_end(&result);
-    uri = all.word ? arguments_uri(all.word) : NULL;
-    code = past_connect(&all.reader, uri) ? restore_all(&all, uri) : all.reader.status;
-    knarr_close(&all.reader.knarr);
+    uri = self.word ? arguments_uri(self.word) : NULL;
+    code = past_connect(&self.reader, uri) ? restore_all(&self, uri) : self.reader.status;
+    knarr_close(&self.reader.knarr);
     free(uri);
     return code;
 }

@@ -25,7 +25,7 @@
 
 #define SERVER "knarrd"
 
-enum { LOOK_MS = 100 }; /* between two requests for the progress */
+enum { POLL_MS = 100 }; /* between two requests for the progress */
 
 /* ---- reload ---------------------------------------------------------------------------------- */
 
@@ -38,77 +38,77 @@ enum { LOOK_MS = 100 }; /* between two requests for the progress */
  * use.
  */
 
-struct told {
+struct reload_output {
     struct json json;
     size_t changes, restarts, problems;
     bool has_rule;
 };
 
 static void
-count(struct told *told, const char *what)
+count(struct reload_output *output, const char *what)
 {
-    told->changes += strcmp(what, "changed") == 0;
-    told->restarts += strcmp(what, "restart") == 0;
-    told->problems += strcmp(what, "problem") == 0;
+    output->changes += strcmp(what, "changed") == 0;
+    output->restarts += strcmp(what, "restart") == 0;
+    output->problems += strcmp(what, "problem") == 0;
 }
 
 static bool
-print_reload_item(void *context, const struct knarr_reload_item *remark)
+print_reload_item(void *context, const struct knarr_reload_item *item)
 {
-    struct told *told = context;
+    struct reload_output *output = context;
 
-    count(told, remark->what);
-    told->has_rule |= !*remark->text && config_is_rule(remark->path);
-    if (*remark->text)
-        text_line(stdout, "%s", remark->text);
+    count(output, item->what);
+    output->has_rule |= !*item->text && config_is_rule(item->path);
+    if (*item->text)
+        text_line(stdout, "%s", item->text);
     else
-        text_line(stdout, "%-8s  %s: %s -> %s", remark->what, remark->path,
-            *remark->from ? remark->from : "-", *remark->to ? remark->to : "-");
+        text_line(stdout, "%-8s  %s: %s -> %s", item->what, item->path,
+            *item->from ? item->from : "-", *item->to ? item->to : "-");
     return true;
 }
 
 static bool
-print_remark_json(void *context, const struct knarr_reload_item *remark)
+print_reload_item_json(void *context, const struct knarr_reload_item *item)
 {
-    struct told *told = context;
-    struct json *json = &told->json;
+    struct reload_output *output = context;
+    struct json *json = &output->json;
 
-    count(told, remark->what);
+    count(output, item->what);
     json_open(json, NULL, '{');
-    json_text(json, "what", remark->what);
-    json_text(json, "path", remark->path);
-    if (*remark->text) {
-        json_text(json, "text", remark->text);
+    json_text(json, "what", item->what);
+    json_text(json, "path", item->path);
+    if (*item->text) {
+        json_text(json, "text", item->text);
     } else {
-        json_text(json, "from", remark->from);
-        json_text(json, "to", remark->to);
+        json_text(json, "from", item->from);
+        json_text(json, "to", item->to);
     }
     json_close(json, '}');
     return true;
 }
 
 static enum exit_code
-conclude(const struct told *told)
+print_reload_result(const struct reload_output *output)
 {
-    if (told->problems > 0)
+    if (output->problems > 0)
         call_failed("the configuration is wrong; nothing was changed");
-    else if (told->restarts > 0)
+    else if (output->restarts > 0)
         call_failed("this needs a restart of the server; nothing was changed");
-    else if (told->changes == 0 && !options.json)
+    else if (output->changes == 0 && !options.json)
         puts("nothing is different");
-    return told->problems > 0 ? EXIT_USAGE : told->restarts > 0 ? EXIT_FAILED : EXIT_DONE;
+    return output->problems > 0 ? EXIT_USAGE : output->restarts > 0 ? EXIT_FAILED : EXIT_DONE;
 }
 
 static const char *
-status_of(const struct told *told)
+status_of(const struct reload_output *output)
 {
-    return told->problems > 0 ? "wrong" : told->restarts > 0 ? "restart" : "done";
+    return output->problems > 0 ? "wrong" : output->restarts > 0 ? "restart" : "done";
 }
 
 static enum exit_code
 run_reload(struct call *call)
 {
-    struct told told = { .json = { stdout, false } };
+    struct reload_output output = { .json = { stdout, false } };
     const bool warns = !options.endpoint && !options.json;
     struct knarr_result result;
     enum exit_code code;
@@ -116,21 +116,22 @@ run_reload(struct call *call)
     if (!call_connect(call))
         return call->status;
     if (options.json) {
-        json_open(&told.json, NULL, '{');
-        json_open(&told.json, "findings", '[');
+        json_open(&output.json, NULL, '{');
+        json_open(&output.json, "findings", '[');
     }
-    knarr_reload(call->knarr, options.json ? print_remark_json : print_reload_item, &told, &result);
-    code = result.outcome == KNARR_DONE ? conclude(&told) : call_refused(&result);
+    knarr_reload(call->knarr, options.json ? print_reload_item_json : print_reload_item, &output,
+        &result);
+    code = result.outcome == KNARR_DONE ? print_reload_result(&output) : call_refused(&result);
     if (options.json) {
-        json_close(&told.json, ']');
-        json_text(&told.json, "status",
-            result.outcome == KNARR_DONE ? status_of(&told) : "refused");
-        json_close(&told.json, '}');
-        json_end(&told.json);
+        json_close(&output.json, ']');
+        json_text(&output.json, "status",
+            result.outcome == KNARR_DONE ? status_of(&output) : "refused");
+        json_close(&output.json, '}');
+        json_end(&output.json);
     }
     if (warns && code == EXIT_DONE)
         config_warn_of_disks(NULL);
-    if (told.has_rule && code == EXIT_DONE)
+    if (output.has_rule && code == EXIT_DONE)
         config_advise_apply();
     knarr_result_clear(&result);
     return code;
@@ -185,7 +186,7 @@ call_find_server(void)
 
 /* Replace this process by the server's program, which alone can open backends. */
 enum exit_code
-become_server(struct call *call)
+exec_server(struct call *call)
 {
     char **arguments = memory_new(((size_t) call->count + 6) * sizeof *arguments);
     char *server = call_find_server(), option[] = "--config";
@@ -228,8 +229,8 @@ run_accept(struct call *call)
             name = call->arguments[i];
     if (!name || call->count != 1 + is_forced)
         return call_usage(call, "accept takes the name of a backup, or 'primary'");
-    if (strcmp(name, "primary") == 0 || !call_is_served())
-        return become_server(call);
+    if (strcmp(name, "primary") == 0 || !call_has_server())
+        return exec_server(call);
     if (!call_connect(call))
         return call->status;
     if (knarr_accept(call->knarr, name, is_forced, &result) == KNARR_DONE)
@@ -258,7 +259,7 @@ print_arranged(const struct knarr_result *result)
 static enum exit_code
 run_arrange(struct call *call)
 {
-    const struct timespec pause = { .tv_nsec = LOOK_MS * 1000000 };
+    const struct timespec pause = { .tv_nsec = POLL_MS * 1000000 };
     struct knarr_result result;
 
     if (!call_connect(call))
@@ -293,7 +294,7 @@ const struct command server_commands[] = {
         "[--dir DIR] [--disk DIR] [--bucket S3PATH] [--s3-endpoint URL] [--region REGION] "
         "[--access-key ID] [--port PORT] [--for-restore] [--openviking FILE] [--undo]",
         "Write a first configuration; without options, ask for a directory and backups.",
-        no_options, 0, -1, become_server },
+        no_options, 0, -1, exec_server },
     { "health", "", "Check that the server answers.", json_option, 0, 0, run_health },
     { "ping", "", "The same as health.", json_option, 0, 0, run_health },
     { "reload", "", "Apply the changes of the configuration to the running server.", json_option, 0,
@@ -304,7 +305,7 @@ const struct command server_commands[] = {
     { "config unset", "SETTING", "Remove settings from ov.conf, and reload.", no_options, 1, MANY,
         run_config_unset },
     { "doctor", "[--json]", "Check the configuration, and test the primary and every backup.",
-        no_options, 0, -1, become_server },
+        no_options, 0, -1, exec_server },
     { "verify", "", "Let the server compare the primary and every backup with the catalog.",
         verify_options, 0, 0, run_verify },
     { "adopt", "[URI]",
@@ -317,15 +318,14 @@ const struct command server_commands[] = {
         -1, run_restore },
     { "promote", "NAME [WORKER.conf] [--whole] [--json]",
         "Replace a lost server by this machine, which has the backup NAME.", no_options, 0, -1,
-        become_server },
+        exec_server },
     { "drill", "[NAME]", "Prove that a restore would work, without touching the primary.",
         drill_options, 0, 1, run_drill },
     { "cluster", "[switch NODE | promote [NODE] [--accept-loss]] [--json]",
-        "Show the nodes of a cluster, or choose another leader.", no_options, 0, -1,
-        become_server },
-    { "notify test", "", "Send a test message to notify_url.", no_options, 0, -1, become_server },
+        "Show the nodes of a cluster, or choose another leader.", no_options, 0, -1, exec_server },
+    { "notify test", "", "Send a test message to notify_url.", no_options, 0, -1, exec_server },
     { "export", "", "Prepare the workspace for OpenViking of any version; stop the server first.",
-        no_options, 0, 0, become_server },
+        no_options, 0, 0, exec_server },
     { "accept", "NAME|primary [--force]",
         "Use a new or changed disk or bucket for a backup or the primary; deletes nothing.",
         no_options, 0, -1, run_accept },
@@ -338,12 +338,12 @@ const struct command server_commands[] = {
     { "backup remove", "NAME", "Stop using a backup; deletes no file there.", remove_backup_options,
         1, 1, run_remove_backup },
     { "backup rename", "OLD NEW", "Record the new name of a backup; stop the server first.",
-        no_options, 0, -1, become_server },
+        no_options, 0, -1, exec_server },
     { "backup accept", "NAME [--force]", "The same as accept, without a running server.",
-        no_options, 0, -1, become_server },
-    { "key init", "", "Create the root key for encryption.", no_options, 0, -1, become_server },
+        no_options, 0, -1, exec_server },
+    { "key init", "", "Create the root key for encryption.", no_options, 0, -1, exec_server },
     { "key rotate", "", "Replace the root key; the old key still decrypts.", no_options, 0, -1,
-        become_server },
+        exec_server },
     { "key audit", "", "Count the files of each root key.", json_option, 0, 0, run_key_audit },
     { "keygen", "FILE", "Make a pair of keys for encrypted connections: FILE and FILE_secret.",
         no_options, 1, 1, run_keygen },
@@ -361,6 +361,6 @@ const struct command server_commands[] = {
         arrange_options, 0, 0, run_arrange },
     { "plan", "NEW.conf [--json]",
         "Preview another configuration; after a reload, see plan --apply.", no_options, 0, -1,
-        become_server },
+        exec_server },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },
 };

@@ -180,7 +180,7 @@ share_file(struct sharing *self, const char *uri, uint64_t seconds)
 }
 
 static bool
-keep_file(void *uri, const struct knarr_entry *entry)
+copy_file_uri(void *uri, const struct knarr_entry *entry)
 {
     *(char **) uri = entry->is_directory ? NULL : memory_print("%s", entry->uri);
     return false;
@@ -215,7 +215,7 @@ share(struct call *call, const struct conf *conf, uint64_t seconds)
     if (!call_connect(call))
         return call->status;
     self.conf = conf_hold(conf);
-    if (knarr_stat(call->knarr, call->arguments[0], keep_file, &uri, &result) != KNARR_DONE)
+    if (knarr_stat(call->knarr, call->arguments[0], copy_file_uri, &uri, &result) != KNARR_DONE)
         code = call_refused(&result);
     else if (!uri || !find_path(&self, uri, self.path))
         code = call_failed("%s is a directory; a link leads to one file", call->arguments[0]);

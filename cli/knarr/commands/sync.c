@@ -21,7 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { LOOK_AGAIN_MS = 500 };
+enum { POLL_MS = 500 };
 
 /* ---- sync status --check --------------------------------------------------------------------- */
 
@@ -33,7 +33,7 @@ enum { LOOK_AGAIN_MS = 500 };
  *     2   the server does not answer
  */
 
-enum { PATIENCE_MS = 5000 }; /* monitors give up a check after 10 s */
+enum { TIMEOUT_MS = 5000 }; /* monitors give up a check after 10 s */
 
 /* Ask for the verdict. A failure to ask becomes a problem in the verdict. */
 static struct health
@@ -63,7 +63,7 @@ run_check(struct call *call)
 
     if (!option_seconds(call, "--max-lag", options.max_lag, &max_lag_ms))
         return EXIT_USAGE;
-    call->patience_ms = PATIENCE_MS;
+    call->timeout_ms = TIMEOUT_MS;
     health = fetch_health(call, max_lag_ms);
     if (options.json) {
         health_print_json(&health, &json, NULL);
@@ -203,10 +203,10 @@ first_argument(const struct call *call)
 static void
 find_path(const char *uri, char path[PATH_BYTES_MAX + 1])
 {
-    struct report nobody_asks;
+    struct report ignored;
 
     path[0] = '\0';
-    if (uri && call_path(uri, path, &nobody_asks) != DONE)
+    if (uri && call_path(uri, path, &ignored) != DONE)
         path[0] = '\0';
 }
 
@@ -224,9 +224,9 @@ print_status(struct call *call)
         return call_end(&result);
     knarr_result_clear(&result);
     find_path(uri, path);
-    knarr_status(call->knarr, uri, options.json ? status_tally_json : NULL,
-        options.json ? status_lag_json : status_lag,
-        options.json ? status_target_json : status_target, &status, &result);
+    knarr_status(call->knarr, uri, options.json ? status_primary_json : NULL,
+        options.json ? status_backup_json : status_backup,
+        options.json ? status_path_json : status_path, &status, &result);
     if (options.json)
         status_end_json(&status, result.outcome == KNARR_DONE);
     else
@@ -260,11 +260,11 @@ wait_and_show(struct knarr *knarr, const char *uri, struct knarr_result *result)
     struct progress progress;
 
     progress_begin(&progress, "", 0);
-    knarr_sync_wait(knarr, 0, uri, NULL, LOOK_AGAIN_MS, result);
+    knarr_sync_wait(knarr, 0, uri, NULL, POLL_MS, result);
     while (is_worth_waiting(result)) {
         knarr_result_clear(result);
         delay_show(&progress, knarr, NULL);
-        knarr_sync_wait(knarr, 0, uri, NULL, LOOK_AGAIN_MS, result);
+        knarr_sync_wait(knarr, 0, uri, NULL, POLL_MS, result);
     }
     progress_end(&progress);
 }

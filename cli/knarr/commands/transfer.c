@@ -45,10 +45,11 @@ uri_for(const char *uri, const char *file)
  * size could look unchanged when a backup is compared with the primary.
  */
 static enum exit_code
-put_file(struct call *call, const char *file, const char *uri, struct knarr_write_options *wish)
+put_file(struct call *call, const char *file, const char *uri,
+    struct knarr_write_options *write_options)
 {
     struct knarr_result result;
-    struct source source;
+    struct local_source source;
 
     if (!source_open(&source, file))
         return errno == EISDIR ? call_failed("%s is a directory; put it with -r", file)
@@ -60,8 +61,8 @@ put_file(struct call *call, const char *file, const char *uri, struct knarr_writ
         return call->status;
     }
     several_announce_bucket(call, uri);
-    wish->mode = source.mode;
-    source_put(&source, call->knarr, uri, wish, &result);
+    write_options->mode = source.mode;
+    source_put(&source, call->knarr, uri, write_options, &result);
     source_close(&source);
     return receipt_end(uri, &result);
 }
@@ -70,18 +71,18 @@ static enum exit_code
 run_put(struct call *call)
 {
     const char *file = call->arguments[0];
-    struct knarr_write_options wish;
+    struct knarr_write_options write_options;
     enum exit_code code;
     char *uri;
 
-    if (!option_wish(call, &wish))
+    if (!options_for_write(call, &write_options))
         return EXIT_USAGE;
     uri = uri_for(call->arguments[1], file);
     if (!options.recursive || !local_is_directory(file)) {
-        code = put_file(call, file, uri, &wish);
+        code = put_file(call, file, uri, &write_options);
     } else if (call_connect(call)) {
         several_announce_bucket(call, uri);
-        code = folder_put(call->knarr, file, uri, &wish);
+        code = folder_put(call->knarr, file, uri, &write_options);
     } else {
         code = call->status;
     }
@@ -123,7 +124,7 @@ run_import(struct call *call)
  */
 static void
 get_link_or_file(struct call *call, const struct knarr_entry *entry, const char *target,
-    const struct knarr_read_options *need, struct knarr_result *result)
+    const struct knarr_read_options *read_options, struct knarr_result *result)
 {
     const bool is_typed = strcmp(target, call->arguments[1]) == 0;
     const bool is_link = options.recursive && symlink_ask(call->knarr, entry, result);
@@ -136,14 +137,14 @@ get_link_or_file(struct call *call, const struct knarr_entry *entry, const char 
     if (is_link && !is_typed)
         symlink_get(call->knarr, entry, target, result);
     else if (!is_typed && local_is_link(target))
-        target_copy(call->knarr, entry, target, need, NULL, result);
+        target_copy(call->knarr, entry, target, read_options, NULL, result);
     else
-        target_get(call->knarr, entry, target, need, result);
+        target_get(call->knarr, entry, target, read_options, result);
 }
 
 static enum exit_code
 get_file(struct call *call, const struct knarr_entry *entry, const char *file,
-    const struct knarr_read_options *need)
+    const struct knarr_read_options *read_options)
 {
     char *name = uri_unescape(view_of(local_name(entry->uri)));
     char *target = local_is_directory(file) ? memory_print("%s/%s", file, name)
@@ -156,7 +157,7 @@ get_file(struct call *call, const struct knarr_entry *entry, const char *file,
     } else if (local_is_directory(file) && local_is_alias(target)) {
         code = call_failed(LOCAL_ALIAS, entry->uri, target);
     } else {
-        get_link_or_file(call, entry, target, need, &result);
+        get_link_or_file(call, entry, target, read_options, &result);
         code = receipt_end_read(entry->uri, strcmp(file, "-") == 0, &result);
     }
     free(target);
@@ -165,7 +166,8 @@ get_file(struct call *call, const struct knarr_entry *entry, const char *file,
 }
 
 static enum exit_code
-get_found(struct call *call, const struct knarr_entry *found, const struct knarr_read_options *need)
+get_found(struct call *call, const struct knarr_entry *found,
+    const struct knarr_read_options *read_options)
 {
     const char *file = call->arguments[1];
 
@@ -174,7 +176,7 @@ get_found(struct call *call, const struct knarr_entry *found, const struct knarr
     if (!found->is_directory && folder_has_options())
         return call_usage(call, "--exclude and --dry-run need a directory");
     if (!found->is_directory)
-        return get_file(call, found, file, need);
+        return get_file(call, found, file, read_options);
     if (!options.recursive)
         return call_failed("%s is a directory; get it with -r", found->uri);
     if (options.has_several && local_is_alias(file))
@@ -183,7 +185,7 @@ get_found(struct call *call, const struct knarr_entry *found, const struct knarr
         return call_failed("%s is not fetched: %s is a symbolic link", found->uri, file);
     if (strcmp(found->uri, "viking://") == 0)
         call_notice("viking:// does not include buckets; get these from " URI_S3);
-    return folder_get(call->knarr, found->uri, file, need);
+    return folder_get(call->knarr, found->uri, file, read_options);
 }
 
 static enum exit_code
@@ -191,15 +193,16 @@ run_get(struct call *call)
 {
     struct knarr_entry found = { .uri = NULL };
     struct knarr_result result;
-    struct knarr_read_options need;
+    struct knarr_read_options read_options;
     enum exit_code code;
 
-    if (!option_need(call, &need))
+    if (!options_for_read(call, &read_options))
         return EXIT_USAGE;
     if (!past_connect(call, call->arguments[0]))
         return call->status;
-    if (past_stat(call->knarr, call->arguments[0], call_keep_named, &found, &result) == KNARR_DONE)
-        code = get_found(call, &found, &need);
+    if (past_stat(call->knarr, call->arguments[0], call_copy_entry_and_uri, &found, &result) ==
+        KNARR_DONE)
+        code = get_found(call, &found, &read_options);
     else
         code = call_refused(&result);
     knarr_result_clear(&result);
@@ -230,7 +233,7 @@ static const struct poptOption get_options[] = {
     { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "a directory and all below it",
         NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) folder_options, 0, NULL, NULL },
-    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) need_options, 0, NULL, NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) consistency_options, 0, NULL, NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) past_options, 0, NULL, NULL },
     POPT_TABLEEND,
 };

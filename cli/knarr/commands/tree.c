@@ -13,13 +13,14 @@ run_mkdir(struct call *call)
 {
     const char *uri = call->arguments[0];
     struct knarr_result result;
-    struct knarr_write_options wish;
+    struct knarr_write_options write_options;
 
-    if (!option_wish(call, &wish) || (options.mode && !option_mode(call, options.mode, &wish.mode)))
+    if (!options_for_write(call, &write_options) ||
+        (options.mode && !option_mode(call, options.mode, &write_options.mode)))
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    knarr_mkdir(call->knarr, uri, &wish, &result);
+    knarr_mkdir(call->knarr, uri, &write_options, &result);
     if (options.parents && strcmp(result.cause, "already_exists") == 0 &&
         several_is_directory(call, uri)) {
         knarr_result_clear(&result);
@@ -32,13 +33,13 @@ static enum exit_code
 run_rm(struct call *call)
 {
     struct knarr_result result;
-    struct knarr_write_options wish;
+    struct knarr_write_options write_options;
 
-    if (!option_wish(call, &wish))
+    if (!options_for_write(call, &write_options))
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    knarr_remove(call->knarr, call->arguments[0], options.recursive, &wish, &result);
+    knarr_remove(call->knarr, call->arguments[0], options.recursive, &write_options, &result);
     return receipt_end(call->arguments[0], &result);
 }
 
@@ -61,11 +62,11 @@ static enum exit_code
 run_mv(struct call *call)
 {
     struct knarr_result result;
-    struct knarr_write_options wish;
+    struct knarr_write_options write_options;
     enum exit_code code;
     char *to;
 
-    if (!option_wish(call, &wish))
+    if (!options_for_write(call, &write_options))
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
@@ -74,7 +75,7 @@ run_mv(struct call *call)
     if (several_lacks_bucket(call, to) && strchr(to + strlen(URI_S3), '/')) {
         code = several_refuse_bucket(to);
     } else {
-        knarr_move(call->knarr, call->arguments[0], to, &wish, &result);
+        knarr_move(call->knarr, call->arguments[0], to, &write_options, &result);
         code = receipt_end(to, &result);
     }
     free(to);
@@ -86,14 +87,14 @@ run_chmod(struct call *call)
 {
     const char *uri = call->arguments[1];
     struct knarr_result result;
-    struct knarr_write_options wish;
+    struct knarr_write_options write_options;
     uint32_t mode;
 
-    if (!option_mode(call, call->arguments[0], &mode) || !option_wish(call, &wish))
+    if (!option_mode(call, call->arguments[0], &mode) || !options_for_write(call, &write_options))
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    knarr_chmod(call->knarr, uri, mode, &wish, &result);
+    knarr_chmod(call->knarr, uri, mode, &write_options, &result);
     return receipt_end(uri, &result);
 }
 
@@ -111,7 +112,7 @@ static const struct poptOption rm_options[] = {
     POPT_TABLEEND,
 };
 
-const struct command tree_commands[] = {
+const struct command name_commands[] = {
     { "mkdir", "URI...", "Make directories, with their parents.", mkdir_options, 1, MANY,
         run_mkdir },
     { "rm", "URI...", "Remove files or directories; a missing file is no error.", rm_options, 1,

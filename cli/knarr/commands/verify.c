@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <time.h>
 
-enum { LOOK_MS = 20 };
+enum { POLL_MS = 20 };
 
 struct verify {
     struct call *call;
@@ -33,7 +33,7 @@ static int reads_content, repairs;
 /* ---- the server's work --------------------------------------------------------------------- */
 
 static enum reading
-keep_message(void *context, const struct message *message, struct texts *texts)
+collect_message(void *context, const struct message *message, struct texts *texts)
 {
     struct verify *self = context;
 
@@ -54,7 +54,7 @@ ask(struct verify *self, enum verify_work work, struct knarr_result *result)
     self->answer.length = self->files = self->bytes = 0;
     self->is_busy = false;
     return pages_read(&(struct pages){ self->call->knarr, { .tag = VERIFY, .verify = self->asked },
-                          .each = keep_message, .context = self },
+                          .each = collect_message, .context = self },
                result) == KNARR_DONE;
 }
 
@@ -74,7 +74,7 @@ await_work(struct verify *self, enum verify_work work)
         work = result.outcome == KNARR_DONE ? VERIFY_REPORT : work;
         knarr_result_clear(&result);
         progress_set(&progress, self->files, self->bytes);
-        nanosleep(&(struct timespec){ .tv_nsec = LOOK_MS * 1000000 }, NULL);
+        nanosleep(&(struct timespec){ .tv_nsec = POLL_MS * 1000000 }, NULL);
     }
     progress_end(&progress);
     return call_end(&result) == EXIT_DONE;
@@ -100,10 +100,10 @@ is_in_tree(const struct verify *self, const struct knarr_finding *finding)
 {
     const bool is_internal = path_is_internal(view_of(finding->path));
     char path[PATH_BYTES_MAX + 1];
-    struct report untold;
+    struct report ignored;
 
     return !self->tree[0] ||
-        ((!is_internal || call_path(finding->uri, path, &untold) == DONE) &&
+        ((!is_internal || call_path(finding->uri, path, &ignored) == DONE) &&
             path_overlaps(view_of(is_internal ? path : finding->path), view_of(self->tree)));
 }
 
@@ -111,7 +111,7 @@ static bool
 print_fault(void *context, const struct knarr_finding *finding)
 {
     struct verify *self = context;
-    const bool is_kept = path_is_internal(view_of(finding->path)) && *finding->uri != '/';
+    const bool is_redirected = path_is_internal(view_of(finding->path)) && *finding->uri != '/';
 
     if (!finding->is_fault || !is_in_tree(self, finding))
         return true;
@@ -119,7 +119,7 @@ print_fault(void *context, const struct knarr_finding *finding)
     self->lacking += strcmp(finding->kind, "held") != 0 && strcmp(finding->kind, "added") != 0;
     if (!options.json) {
         text_line(stdout, "%s%-9s  %s  %s%s", self->prefix, finding->kind, self->place,
-            finding->uri, is_kept ? "  (its redirected content)" : "");
+            finding->uri, is_redirected ? "  (its redirected content)" : "");
         return true;
     }
     json_open(&self->json, NULL, '{');
@@ -270,7 +270,7 @@ await_remedy(struct verify *self, enum verify_work remedy)
 }
 
 static bool
-conclude(struct verify *self, enum verify_work scan, enum verify_work remedy)
+report_and_remedy(struct verify *self, enum verify_work scan, enum verify_work remedy)
 {
     if (scan == VERIFY_KEYS)
         print_keys(self);
@@ -287,7 +287,7 @@ check_exists(const struct verify *self, const char *uri)
 
     if (!*uri)
         return EXIT_DONE;
-    if (knarr_stat(self->call->knarr, uri, call_keep_entry, &entry, &result) == KNARR_REFUSED &&
+    if (knarr_stat(self->call->knarr, uri, call_copy_entry, &entry, &result) == KNARR_REFUSED &&
         self->is_restore)
         call_notice("for a file that a client has removed, add --at TIME");
     return call_end(&result);
@@ -311,7 +311,7 @@ verify_places(struct call *call, enum verify_work scan, enum verify_work remedy,
     if (await_work(&self, scan)) {
         if (options.json)
             json_open(&self.json, NULL, '{');
-        is_well = conclude(&self, scan, remedy);
+        is_well = report_and_remedy(&self, scan, remedy);
         if (options.json)
             puts("}");
         ask(&self, VERIFY_END, &result);

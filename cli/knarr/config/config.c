@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { ITEM_KEY_BYTES = 64, LOOKS = 10, LOOK_MS = 100 };
+enum { ITEM_KEY_BYTES = 64, POLLS = 10, POLL_MS = 100 };
 
 static char *keep_days, *s3_endpoint, *region, *access_key; /* the options */
 static int port = 1935, is_lost, is_forced, is_rclone;
@@ -95,7 +95,7 @@ begin_adding(struct revision *revision, const char *name, json_t *take_item)
 }
 
 static bool
-judge_newest(void *context, const struct knarr_backup_status *lag)
+check_newest(void *context, const struct knarr_backup_status *lag)
 {
     struct revision *revision = context;
     const struct conf *conf = revision->conf;
@@ -115,9 +115,9 @@ watch_newest(struct revision *revision)
 {
     struct knarr_result result;
 
-    for (int i = 0; i < LOOKS && revision->server.knarr && revision->code == EXIT_DONE; i++) {
-        usleep(LOOK_MS * 1000);
-        knarr_status(revision->server.knarr, NULL, NULL, judge_newest, NULL, revision, &result);
+    for (int i = 0; i < POLLS && revision->server.knarr && revision->code == EXIT_DONE; i++) {
+        usleep(POLL_MS * 1000);
+        knarr_status(revision->server.knarr, NULL, NULL, check_newest, NULL, revision, &result);
         knarr_result_clear(&result);
     }
 }
@@ -231,7 +231,7 @@ run_add_region(struct call *call)
 }
 
 static bool
-cross_off(void *context, const struct knarr_backup_status *lag)
+find_backup(void *context, const struct knarr_backup_status *lag)
 {
     const char **name = context;
 
@@ -241,12 +241,12 @@ cross_off(void *context, const struct knarr_backup_status *lag)
 }
 
 static bool
-is_served(struct revision *revision, const char *name)
+server_has_backup(struct revision *revision, const char *name)
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
 
     if (revision->server.knarr)
-        knarr_status(revision->server.knarr, NULL, NULL, cross_off, NULL, &name, &result);
+        knarr_status(revision->server.knarr, NULL, NULL, find_backup, NULL, &name, &result);
     knarr_result_clear(&result);
     return !name;
 }
@@ -284,7 +284,7 @@ run_remove_backup(struct call *call)
     revision.is_forced = is_forced || is_lost;
     if (conf_find_backup(revision.conf, name))
         remove_item(&revision, conf_find_backup(revision.conf, name));
-    else if (!is_lost || !is_served(&revision, name))
+    else if (!is_lost || !server_has_backup(&revision, name))
         revision.code = call_failed("the configuration has no backup '%s'", name);
     if (revision_check(&revision) && !revision.server.knarr && !is_lost)
         check_backup(&revision, name);

@@ -51,7 +51,7 @@ revision_begin(struct revision *self)
             "this command must change ov.conf: run it on the server's machine, without --endpoint");
     else if (self->conf)
         self->code = lock_and_read(self, self->conf->file);
-    if (revision_check(self) && call_is_served() && !call_connect(&self->server))
+    if (revision_check(self) && call_has_server() && !call_connect(&self->server))
         self->code = self->server.status;
     return self->code == EXIT_DONE;
 }
@@ -123,18 +123,18 @@ save(struct revision *self, const char *text)
 }
 
 static bool
-judge_remark(void *context, const struct knarr_reload_item *remark)
+on_reload_item(void *context, const struct knarr_reload_item *item)
 {
     struct revision *self = context;
 
-    self->is_noticed |= strcmp(remark->what, "changed") == 0;
-    if (strcmp(remark->what, "restart") == 0)
-        self->code = call_failed("%s needs a restart: stop the server, and repeat the command",
-            remark->path);
-    else if (strcmp(remark->what, "problem") == 0)
-        self->code = call_failed("%s", remark->text);
-    else if (*remark->text)
-        call_notice("%s", remark->text);
+    self->has_changed_setting |= strcmp(item->what, "changed") == 0;
+    if (strcmp(item->what, "restart") == 0)
+        self->code =
+            call_failed("%s needs a restart: stop the server, and repeat the command", item->path);
+    else if (strcmp(item->what, "problem") == 0)
+        self->code = call_failed("%s", item->text);
+    else if (*item->text)
+        call_notice("%s", item->text);
     return true;
 }
 
@@ -160,15 +160,15 @@ reload(struct revision *self)
 {
     struct knarr_result result;
 
-    operate_reload(self->server.knarr, !self->is_forced, judge_remark, self, &result);
+    operate_reload(self->server.knarr, !self->is_forced, on_reload_item, self, &result);
     if (self->lost && strcmp(result.cause, cause_name(CAUSE_CONFLICT)) == 0) {
         knarr_result_clear(&result);
         knarr_accept(self->server.knarr, self->lost, true, &result);
-        self->is_noticed = true;
+        self->has_changed_setting = true;
     }
     if (call_end(&result) != EXIT_DONE)
         self->code = EXIT_FAILED;
-    if (self->code == EXIT_DONE && !self->is_noticed && changes_a_setting(self))
+    if (self->code == EXIT_DONE && !self->has_changed_setting && changes_a_setting(self))
         call_notice("warning: the server saw no change. Does the server use another file than %s?",
             self->conf->file);
     if (self->code != EXIT_DONE && save(self, self->old))

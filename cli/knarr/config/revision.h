@@ -27,10 +27,10 @@ struct revision {
     char path[PATH_MAX];           /* without links */
     int directory;
     char *old, *text;
-    const char *lost; /* a removed backup whose redirected files are given up; or NULL */
-    bool is_forced;   /* a removal may leave files with no backup */
-    bool has_secret;  /* the change adds a secret */
-    bool is_noticed;  /* the reload has changed a setting */
+    const char *lost;         /* a removed backup whose redirected files are given up; or NULL */
+    bool is_forced;           /* a removal may leave files with no backup */
+    bool has_secret;          /* the change adds a secret */
+    bool has_changed_setting; /* the reload has changed a setting */
 };
 
 /*

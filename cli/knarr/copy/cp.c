@@ -18,7 +18,7 @@
 struct copying {
     struct call *call;
     struct knarr *reader, *writer;
-    struct knarr_write_options wish;
+    struct knarr_write_options write_options;
     struct knarr_entry source; /* with the server's spelling of the URI, on the heap */
     char *target;
     enum exit_code code;
@@ -36,15 +36,15 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     struct relay relay = { self->reader, entry->uri,
         { .consistency = KNARR_FRESH, .verifies = true }, .progress = &progress };
     struct described source = { .attributes = "" };
-    struct knarr_write_options wish = self->wish;
+    struct knarr_write_options write_options = self->write_options;
 
     knarr_describe(self->reader, entry->uri, described_take, &source, result);
     knarr_result_clear(result);
-    wish.attributes = source.attributes;
+    write_options.attributes = source.attributes;
     if (*source.attributes) /* they must belong to the content */
-        relay.need.version = source.entry.version;
+        relay.read_options.version = source.entry.version;
     progress_begin(&progress, local_name(entry->uri), entry->size);
-    relay_put(&relay, self->writer, to, &wish, result);
+    relay_put(&relay, self->writer, to, &write_options, result);
     progress_end(&progress);
     receipt_print(to, result, self->source.is_directory);
 }
@@ -81,9 +81,9 @@ copy_entry(void *context, const struct knarr_entry *entry)
         free(to);
         return true;
     }
-    self->wish.mode = entry->mode & 0777;
+    self->write_options.mode = entry->mode & 0777;
     if (entry->is_directory)
-        knarr_mkdir(self->writer, to, &self->wish, &result);
+        knarr_mkdir(self->writer, to, &self->write_options, &result);
     else
         copy_file(self, entry, to, &result);
     merges_directories = entry->is_directory && strcmp(result.cause, "already_exists") == 0 &&
@@ -136,7 +136,7 @@ run_cp(struct call *call)
     struct knarr_result result;
     enum exit_code code;
 
-    if (!option_wish(call, &self.wish))
+    if (!options_for_write(call, &self.write_options))
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
@@ -144,7 +144,7 @@ run_cp(struct call *call)
         return second.status;
     self.writer = call->knarr;
     self.reader = second.knarr;
-    knarr_stat(self.reader, call->arguments[0], call_keep_named, &self.source, &result);
+    knarr_stat(self.reader, call->arguments[0], call_copy_entry_and_uri, &self.source, &result);
     code = self.source.uri ? copy_source(&self, call) : call_refused(&result);
     knarr_result_clear(&result);
     knarr_close(&second.knarr);

@@ -30,7 +30,7 @@ join(const char *base, const char *below)
 }
 
 char *
-copy_path(const struct copy_plan *self, const struct item *item)
+copy_path(const struct copy_plan *self, const struct copy_item *item)
 {
     return join(self->directory, item->path);
 }
@@ -44,7 +44,7 @@ copy_tree_file(const struct copy_plan *self, const char *path)
 }
 
 char *
-copy_uri(const struct copy_plan *self, const struct item *item)
+copy_uri(const struct copy_plan *self, const struct copy_item *item)
 {
     char *below = uri_escape(view_of(item->path), ESCAPE_TO_WRITE);
     char *uri = join(self->uri, below);
@@ -58,7 +58,7 @@ copy_uri(const struct copy_plan *self, const struct item *item)
  * may concern only a single file, such as a redirected file on a dead backup.
  */
 bool
-copy_note(struct copy_plan *self, struct knarr_result *result)
+copy_check_result(struct copy_plan *self, struct knarr_result *result)
 {
     const bool is_done = result->outcome == KNARR_DONE;
     struct knarr_result ping;
@@ -67,14 +67,14 @@ copy_note(struct copy_plan *self, struct knarr_result *result)
         progress_end(&self->progress);
         self->code = call_refused(result);
         if (strcmp(result->cause, "network") == 0 && knarr_ping(self->knarr, &ping) != KNARR_DONE)
-            self->is_over = true;
+            self->is_aborted = true;
     }
     knarr_result_clear(result);
     return is_done;
 }
 
 void
-copy_note_errno(struct copy_plan *self, const char *path, const char *act)
+copy_report_errno(struct copy_plan *self, const char *path, const char *act)
 {
     const char *reason = errno == ELOOP ? "a symbolic link is in the way" : strerror(errno);
 
@@ -83,7 +83,7 @@ copy_note_errno(struct copy_plan *self, const char *path, const char *act)
 }
 
 static void
-pass_over(struct copy_plan *self, char *take_name, const char *reason)
+skip(struct copy_plan *self, char *take_name, const char *reason)
 {
     progress_end(&self->progress);
     self->skipped++;
@@ -94,17 +94,17 @@ pass_over(struct copy_plan *self, char *take_name, const char *reason)
 /* ---- the entries of a directory -------------------------------------------------------------- */
 
 static void
-items_add(struct items *self, struct item item)
+items_add(struct copy_items *self, struct copy_item item)
 {
-    if (self->count == self->room) {
-        self->room = self->room ? 2 * self->room : 64;
-        self->at = memory_resize(self->at, self->room * sizeof *self->at);
+    if (self->count == self->capacity) {
+        self->capacity = self->capacity ? 2 * self->capacity : 64;
+        self->at = memory_resize(self->at, self->capacity * sizeof *self->at);
     }
     self->at[self->count++] = item;
 }
 
 static void
-items_fini(struct items *self)
+items_fini(struct copy_items *self)
 {
     for (size_t i = 0; i < self->count; i++) {
         free(self->at[i].path);
@@ -116,19 +116,19 @@ items_fini(struct items *self)
 static int
 by_path(const void *a, const void *b)
 {
-    return strcmp(((const struct item *) a)->path, ((const struct item *) b)->path);
+    return strcmp(((const struct copy_item *) a)->path, ((const struct copy_item *) b)->path);
 }
 
-static const struct item *
-items_find(const struct items *self, const struct item *item)
+static const struct copy_item *
+items_find(const struct copy_items *self, const struct copy_item *item)
 {
     return self->count ? bsearch(item, self->at, self->count, sizeof *item, by_path) : NULL;
 }
 
-static struct item
+static struct copy_item
 item_of_stat(const struct stat *found)
 {
-    return (struct item){ .size = (uint64_t) found->st_size,
+    return (struct copy_item){ .size = (uint64_t) found->st_size,
         .mtime_ns = local_mtime_ns(found),
         .stamp = local_stamp(found),
         .mode = found->st_mode & 0777,
@@ -141,7 +141,7 @@ item_of_stat(const struct stat *found)
 static bool
 take_entry(void *context, const struct knarr_entry *entry)
 {
-    struct item *item = context;
+    struct copy_item *item = context;
 
     item->size = entry->size;
     item->mtime_ns = entry->mtime_ns;
@@ -152,7 +152,7 @@ take_entry(void *context, const struct knarr_entry *entry)
 
 /* Fill in the item from the server. */
 static enum knarr_outcome
-look_remote(struct copy_plan *self, struct item *item, struct knarr_result *result)
+stat_remote(struct copy_plan *self, struct copy_item *item, struct knarr_result *result)
 {
     char *uri = copy_uri(self, item);
 
@@ -162,9 +162,9 @@ look_remote(struct copy_plan *self, struct item *item, struct knarr_result *resu
 }
 
 static void
-add_local(DIR *stream, const char *name, char *take_path, struct items *into)
+add_local(DIR *stream, const char *name, char *take_path, struct copy_items *into)
 {
-    struct item item = { .path = take_path };
+    struct copy_item item = { .path = take_path };
     struct stat found;
 
     if (fstatat(dirfd(stream), name, &found, AT_SYMLINK_NOFOLLOW) == 0) {
@@ -177,49 +177,49 @@ add_local(DIR *stream, const char *name, char *take_path, struct items *into)
 }
 
 static bool
-list_local(struct copy_plan *self, const struct item *directory, struct items *into)
+list_local(struct copy_plan *self, const struct copy_item *directory, struct copy_items *into)
 {
     char *path = copy_path(self, directory);
     const int fd = nofollow_open(self->top_fd, directory->path, O_RDONLY | O_DIRECTORY);
     DIR *stream = fd >= 0 ? fdopendir(fd) : NULL;
-    bool is_whole = false;
+    bool is_complete = false;
 
     while (stream) {
         const struct dirent *entry;
 
         errno = 0;
         entry = readdir(stream);
-        is_whole = !entry && errno == 0;
+        is_complete = !entry && errno == 0;
         if (!entry)
             break;
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             add_local(stream, entry->d_name, join(directory->path, entry->d_name), into);
     }
-    if (!is_whole && self->is_upload) /* in a target, the files are then copied again */
-        copy_note_errno(self, path, "read");
+    if (!is_complete && self->is_upload) /* in a target, the files are then copied again */
+        copy_report_errno(self, path, "read");
     if (stream)
         closedir(stream);
     else if (fd >= 0)
         close(fd);
     free(path);
-    return is_whole;
+    return is_complete;
 }
 
 struct remote_list {
     struct copy_plan *plan;
-    const struct item *directory;
-    struct items *into;
+    const struct copy_item *directory;
+    struct copy_items *into;
 };
 
 /* Set `is_link`.  A listing of the past has no attributes.  False: a printed error. */
 static bool
-take_kind(struct copy_plan *self, struct item *item, const struct knarr_entry *entry)
+take_kind(struct copy_plan *self, struct copy_item *item, const struct knarr_entry *entry)
 {
     struct knarr_result result;
 
     item->is_link =
         options.at ? symlink_ask(self->knarr, entry, &result) : symlink_is_marked(entry);
-    return !options.at || copy_note(self, &result);
+    return !options.at || copy_check_result(self, &result);
 }
 
 /* Add an entry of the server's listing.  Skip a name that could lead outside the directory. */
@@ -228,10 +228,10 @@ add_remote(void *context, const struct knarr_entry *entry)
 {
     const struct remote_list *list = context;
     char *name = uri_unescape(view_of(local_name(entry->uri)));
-    struct item item = { .path = NULL };
+    struct copy_item item = { .path = NULL };
 
     if (!*name || strchr(name, '/') || strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
-        pass_over(list->plan, memory_print("%s", entry->uri), "the name cannot be used here");
+        skip(list->plan, memory_print("%s", entry->uri), "the name cannot be used here");
     } else if (take_kind(list->plan, &item, entry)) {
         take_entry(&item, entry);
         item.hash = memory_print("%s", entry->hash);
@@ -239,11 +239,11 @@ add_remote(void *context, const struct knarr_entry *entry)
         items_add(list->into, item);
     }
     free(name);
-    return !list->plan->is_over;
+    return !list->plan->is_aborted;
 }
 
 static bool
-list_remote(struct copy_plan *self, const struct item *directory, struct items *into)
+list_remote(struct copy_plan *self, const struct copy_item *directory, struct copy_items *into)
 {
     char *uri = copy_uri(self, directory);
     struct remote_list list = { self, directory, into };
@@ -256,13 +256,13 @@ list_remote(struct copy_plan *self, const struct item *directory, struct items *
     free(uri);
     if (strcmp(result.cause, "not_found") == 0) /* removed in the meantime */
         result.outcome = KNARR_DONE;
-    return copy_note(self, &result);
+    return copy_check_result(self, &result);
 }
 
 /* ---- patterns -------------------------------------------------------------------------------- */
 
 static bool
-matches(const char *text, const struct item *item)
+matches(const char *text, const struct copy_item *item)
 {
     const size_t length = strlen(text);
     const bool is_for_directories = length > 1 && text[length - 1] == '/';
@@ -280,7 +280,7 @@ matches(const char *text, const struct item *item)
 }
 
 static bool
-is_excluded(const struct copy_plan *self, const struct item *item)
+is_excluded(const struct copy_plan *self, const struct copy_item *item)
 {
     for (char *const *pattern = self->excludes; pattern && *pattern; pattern++)
         if (matches(*pattern, item))
@@ -306,7 +306,7 @@ is_place(struct view directory)
  * command.
  */
 static bool
-leaves_out(struct copy_plan *self, const struct item *item)
+leaves_out(struct copy_plan *self, const struct copy_item *item)
 {
     const struct view name = view_of(local_name(item->path));
     char *path;
@@ -316,7 +316,7 @@ leaves_out(struct copy_plan *self, const struct item *item)
         return false;
     path = copy_path(self, item);
     is_own = is_place(view_of(path)) || view_is(name, INTERNAL_PREFIX) ||
-        view_begins(name, INTERNAL_PREFIX ".old-") || view_is(name, PROOFS_DIRECTORY);
+        view_begins(name, INTERNAL_PREFIX ".old-") || view_is(name, HASH_CACHE_DIRECTORY);
     if (is_own) {
         progress_end(&self->progress);
         call_notice("%s is left out: the directory belongs to knarr", path);
@@ -354,34 +354,34 @@ is_same_time(uint64_t source_ns, uint64_t target_ns)
 }
 
 bool
-copy_has_time(struct copy_plan *self, const struct item *item)
+copy_has_time(struct copy_plan *self, const struct copy_item *item)
 {
-    struct item there = { .path = item->path };
+    struct copy_item there = { .path = item->path };
     struct knarr_result result;
 
-    look_remote(self, &there, &result);
+    stat_remote(self, &there, &result);
     knarr_result_clear(&result);
     return is_same_time(item->mtime_ns, there.mtime_ns);
 }
 
 static bool
-is_same_content(struct copy_plan *self, const struct item *item, const struct item *there)
+is_same_content(struct copy_plan *self, const struct copy_item *item, const struct copy_item *there)
 {
-    const struct item *local = self->is_upload ? item : there,
-                      *remote = self->is_upload ? there : item;
+    const struct copy_item *local = self->is_upload ? item : there,
+                           *remote = self->is_upload ? there : item;
     char *path = copy_path(self, item);
     const struct tree_file file = copy_tree_file(self, path);
     const bool is_same = item->is_link ? symlink_has_hash(file, remote->hash)
-        : self->is_glancing
-        ? proofs_have(&self->proofs, local->stamp, remote->hash)
-        : proofs_check(&self->proofs, file, local->stamp, local->size, remote->hash);
+        : self->reads_no_files
+        ? hash_cache_has(&self->hashes, local->stamp, remote->hash)
+        : hash_cache_check(&self->hashes, file, local->stamp, local->size, remote->hash);
 
     free(path);
     return is_same;
 }
 
 static enum entry_type
-type_of(const struct item *item)
+type_of(const struct copy_item *item)
 {
     if (!item)
         return TYPE_NONE;
@@ -394,7 +394,7 @@ type_of(const struct item *item)
 
 /* Compare the item with the target's entry, which may be NULL, and note the work in the item. */
 static void
-compare(struct copy_plan *self, struct item *item, const struct item *there)
+compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *there)
 {
     const struct copy_facts facts = {
         .source = type_of(item),
@@ -408,7 +408,7 @@ compare(struct copy_plan *self, struct item *item, const struct item *there)
 
     if (action == COPY_REPLACE_IF_DIFFERENT)
         action = is_same_content(self, item, there) ? COPY_KEEP : COPY_REPLACE;
-    item->is_missing = action != COPY_KEEP;
+    item->needs_copy = action != COPY_KEEP;
     item->is_blocked = action == COPY_BLOCKED;
     item->has_other_time = !facts.has_same_time;
     item->is_new &= !there;
@@ -418,9 +418,9 @@ compare(struct copy_plan *self, struct item *item, const struct item *there)
 }
 
 static void
-refuse_special(struct copy_plan *self, const struct item *item)
+refuse_special(struct copy_plan *self, const struct copy_item *item)
 {
-    pass_over(self, copy_path(self, item),
+    skip(self, copy_path(self, item),
         item->is_failed ? "it is gone, or cannot be reached"
                         : "it is neither a file nor a directory nor a link");
 }
@@ -430,9 +430,9 @@ refuse_special(struct copy_plan *self, const struct item *item)
  * item's path.
  */
 static void
-consider(struct copy_plan *self, struct item *item, const struct items *target)
+plan_entry(struct copy_plan *self, struct copy_item *item, const struct copy_items *target)
 {
-    const struct item *there = items_find(target, item);
+    const struct copy_item *there = items_find(target, item);
 
     if (is_excluded(self, item) || leaves_out(self, item))
         return;
@@ -443,12 +443,12 @@ consider(struct copy_plan *self, struct item *item, const struct items *target)
     compare(self, item, there);
     if (!item->is_directory) {
         self->files++;
-        self->files_there += !item->is_missing;
-        self->bytes_missing += item->is_missing ? item->size : 0;
+        self->files_there += !item->needs_copy;
+        self->bytes_missing += item->needs_copy ? item->size : 0;
         progress_add_file(&self->progress);
     }
-    self->items.at[item->parent].has_other_time |= item->is_missing;
-    if (!item->is_directory && !item->is_missing && !item->has_other_mode)
+    self->items.at[item->parent].has_other_time |= item->needs_copy;
+    if (!item->is_directory && !item->needs_copy && !item->has_other_mode)
         return;
     free(item->hash);
     item->hash = NULL;
@@ -457,29 +457,30 @@ consider(struct copy_plan *self, struct item *item, const struct items *target)
 }
 
 static bool
-list_sorted(struct copy_plan *self, bool is_local, const struct item *directory, struct items *into)
+list_sorted(struct copy_plan *self, bool is_local, const struct copy_item *directory,
+    struct copy_items *into)
 {
-    const bool is_whole = (is_local ? list_local : list_remote)(self, directory, into);
+    const bool is_complete = (is_local ? list_local : list_remote)(self, directory, into);
 
     if (into->count > 0)
         qsort(into->at, into->count, sizeof *into->at, by_path);
-    return is_whole;
+    return is_complete;
 }
 
 static void
 compare_directory(struct copy_plan *self, size_t index)
 {
-    const struct item directory = self->items.at[index]; /* the array moves when it grows */
-    struct items source = { NULL, 0, 0 }, target = { NULL, 0, 0 };
+    const struct copy_item directory = self->items.at[index]; /* the array moves when it grows */
+    struct copy_items source = { NULL, 0, 0 }, target = { NULL, 0, 0 };
     bool knows_target = true;
 
     if (list_sorted(self, self->is_upload, &directory, &source) && source.count > 0 &&
-        !directory.is_missing)
+        !directory.needs_copy)
         knows_target = list_sorted(self, !self->is_upload, &directory, &target);
     for (size_t i = 0; i < source.count; i++) {
         source.at[i].parent = index;
         source.at[i].is_new = knows_target;
-        consider(self, &source.at[i], &target);
+        plan_entry(self, &source.at[i], &target);
     }
     items_fini(&source);
     items_fini(&target);
@@ -493,7 +494,7 @@ static void
 compare_tops(struct copy_plan *self)
 {
     char nothing[] = "";
-    struct item local = { .path = NULL }, remote = { .path = nothing }, top;
+    struct copy_item local = { .path = NULL }, remote = { .path = nothing }, top;
     struct knarr_result result;
     struct stat found;
     const bool has_local = self->top_fd >= 0 && fstat(self->top_fd, &found) == 0;
@@ -502,24 +503,24 @@ compare_tops(struct copy_plan *self)
     if (has_local)
         local = item_of_stat(&found);
     else if (self->top_fd >= 0)
-        copy_note_errno(self, self->directory, "read");
-    has_remote = look_remote(self, &remote, &result) == KNARR_DONE;
+        copy_report_errno(self, self->directory, "read");
+    has_remote = stat_remote(self, &remote, &result) == KNARR_DONE;
     if (self->is_upload && strcmp(result.cause, "not_found") == 0)
         result.outcome = KNARR_DONE;
-    copy_note(self, &result);
+    copy_check_result(self, &result);
     if (has_remote && !remote.is_directory)
         self->code = call_failed("%s is not a directory", self->uri);
     else if (self->is_upload && contains_target(self))
         self->code = call_failed("%s is in a directory of knarr, and would get its own copy; use "
                                  "knarr cp or knarr restore",
             self->directory);
-    self->is_over = self->code != EXIT_DONE;
-    if (self->is_over)
+    self->is_aborted = self->code != EXIT_DONE;
+    if (self->is_aborted)
         return;
     top = self->is_upload ? local : remote;
     top.path = memory_copy("", 0);
-    top.is_fixed = has_local && has_remote;
-    top.is_missing = top.has_other_time = !top.is_fixed;
+    top.keeps_attributes = has_local && has_remote;
+    top.needs_copy = top.has_other_time = !top.keeps_attributes;
     items_add(&self->items, top);
 }
 
@@ -536,17 +537,17 @@ open_top(struct copy_plan *self)
     if (errno == ENOTDIR)
         self->code = call_failed("%s is not a directory", self->directory);
     else if (self->is_upload || errno != ENOENT)
-        copy_note_errno(self, self->directory, "read");
+        copy_report_errno(self, self->directory, "read");
 }
 
 void
 copy_plan_make(struct copy_plan *self)
 {
     progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
-    proofs_init(&self->proofs, self->directory);
+    hash_cache_init(&self->hashes, self->directory);
     open_top(self);
     compare_tops(self);
-    for (size_t i = 0; i < self->items.count && !self->is_over; i++)
+    for (size_t i = 0; i < self->items.count && !self->is_aborted; i++)
         if (self->items.at[i].is_directory)
             compare_directory(self, i);
     progress_end(&self->progress);
@@ -565,16 +566,16 @@ copy_plan_fini(struct copy_plan *self)
 {
     copy_plan_close_top(self);
     items_fini(&self->items);
-    proofs_fini(&self->proofs);
+    hash_cache_fini(&self->hashes);
 }
 
 /* ---- for a watcher --------------------------------------------------------------------------- */
 
 static void
-empty(struct copy_plan *self)
+reset(struct copy_plan *self)
 {
     items_fini(&self->items);
-    self->items = (struct items){ NULL, 0, 0 };
+    self->items = (struct copy_items){ NULL, 0, 0 };
     self->bytes_missing = 0;
     self->code = EXIT_DONE;
 }
@@ -582,19 +583,20 @@ empty(struct copy_plan *self)
 void
 copy_plan_clear(struct copy_plan *self)
 {
-    empty(self);
-    items_add(&self->items, (struct item){ .path = memory_copy("", 0), .is_fixed = true });
+    reset(self);
+    items_add(&self->items,
+        (struct copy_item){ .path = memory_copy("", 0), .keeps_attributes = true });
 }
 
 void
 copy_plan_tops(struct copy_plan *self)
 {
-    empty(self);
+    reset(self);
     compare_tops(self);
 }
 
 bool
-copy_look_here(struct copy_plan *self, struct item *item)
+copy_stat_local(struct copy_plan *self, struct copy_item *item)
 {
     char *path = copy_path(self, item), *below = item->path;
     struct stat found;
@@ -603,7 +605,7 @@ copy_look_here(struct copy_plan *self, struct item *item)
     if (exists)
         *item = item_of_stat(&found);
     else if (errno != ENOENT && errno != ENOTDIR)
-        copy_note_errno(self, path, "read");
+        copy_report_errno(self, path, "read");
     item->path = below;
     free(path);
     return exists;
@@ -612,7 +614,7 @@ copy_look_here(struct copy_plan *self, struct item *item)
 static bool
 take_details(void *context, const struct knarr_entry *entry)
 {
-    struct item *item = context;
+    struct copy_item *item = context;
 
     item->is_link = symlink_is_marked(entry);
     item->hash = memory_print("%s", entry->hash);
@@ -620,7 +622,7 @@ take_details(void *context, const struct knarr_entry *entry)
 }
 
 bool
-copy_look_there(struct copy_plan *self, struct item *item)
+copy_stat_remote(struct copy_plan *self, struct copy_item *item)
 {
     char *uri = copy_uri(self, item);
     struct knarr_result result;
@@ -629,22 +631,22 @@ copy_look_there(struct copy_plan *self, struct item *item)
     if (result.outcome == KNARR_REFUSED) /* also an impossible name, which an upload reports */
         result.outcome = KNARR_DONE;
     free(uri);
-    return copy_note(self, &result) && item->hash;
+    return copy_check_result(self, &result) && item->hash;
 }
 
 bool
-copy_ignores(struct copy_plan *self, const struct item *item)
+copy_ignores(struct copy_plan *self, const struct copy_item *item)
 {
     return (item->is_special && !item->is_failed) || is_excluded(self, item) ||
         leaves_out(self, item);
 }
 
 void
-copy_plan_item(struct copy_plan *self, struct item *item)
+copy_plan_item(struct copy_plan *self, struct copy_item *item)
 {
-    struct item there = { .path = item->path }, work;
+    struct copy_item there = { .path = item->path }, work;
 
-    compare(self, item, copy_look_there(self, &there) ? &there : NULL);
+    compare(self, item, copy_stat_remote(self, &there) ? &there : NULL);
     free(there.hash);
     work = *item;
     work.path = memory_print("%s", item->path);
@@ -654,27 +656,27 @@ copy_plan_item(struct copy_plan *self, struct item *item)
 }
 
 bool
-copy_glance(struct copy_plan *self, const struct item *directory, copy_differs *differs,
-    void *context)
+copy_list_differences(struct copy_plan *self, const struct copy_item *directory,
+    copy_differs *differs, void *context)
 {
-    struct items source = { NULL, 0, 0 }, target = { NULL, 0, 0 };
-    const bool is_whole =
+    struct copy_items source = { NULL, 0, 0 }, target = { NULL, 0, 0 };
+    const bool is_complete =
         list_sorted(self, true, directory, &source) && list_sorted(self, false, directory, &target);
-    const bool is_hollow = is_whole && source.count == 0 && target.count > 0;
+    const bool is_emptied = is_complete && source.count == 0 && target.count > 0;
 
-    self->is_glancing = true;
-    for (size_t i = 0; i < source.count && is_whole; i++) {
-        struct item *item = &source.at[i];
+    self->reads_no_files = true;
+    for (size_t i = 0; i < source.count && is_complete; i++) {
+        struct copy_item *item = &source.at[i];
 
         compare(self, item, items_find(&target, item));
-        if (item->is_directory || item->is_missing || item->has_other_mode)
+        if (item->is_directory || item->needs_copy || item->has_other_mode)
             differs(context, item, false);
     }
-    self->is_glancing = false;
-    for (size_t i = 0; i < target.count && is_whole; i++)
+    self->reads_no_files = false;
+    for (size_t i = 0; i < target.count && is_complete; i++)
         if (!items_find(&source, &target.at[i]) && !is_excluded(self, &target.at[i]))
             differs(context, &target.at[i], true);
     items_fini(&source);
     items_fini(&target);
-    return is_hollow;
+    return is_emptied;
 }

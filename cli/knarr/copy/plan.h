@@ -20,7 +20,7 @@
 
 #include <stdatomic.h>
 
-struct item {
+struct copy_item {
     char *path;    /* below the top; "" for the top */
     size_t parent; /* index of the directory */
     uint64_t size, mtime_ns;
@@ -31,19 +31,19 @@ struct item {
     bool is_link;       /* symbolic; counts as a file */
     bool replaces_link; /* the target has a link */
     bool is_special;    /* a device, a pipe or a socket */
-    bool is_missing;    /* create the directory, or copy the file */
+    bool needs_copy;    /* create the directory, or copy the file */
     bool is_new;        /* the listing of the target lacks the name */
     bool is_blocked;    /* the target has a file instead of the directory, or the reverse */
     bool has_grown;     /* the target has a shorter file */
     bool has_other_mode;
-    bool has_other_time; /* a directory: now, or after the work on its entries */
-    bool is_fixed;       /* a directory that keeps mode and time: an existing top */
-    bool is_failed;      /* cannot be examined; or a directory that cannot be created */
+    bool has_other_time;   /* a directory: now, or after the work on its entries */
+    bool keeps_attributes; /* a directory that keeps mode and time: an existing top */
+    bool is_failed;        /* cannot be examined; or a directory that cannot be created */
 };
 
-struct items {
-    struct item *at;
-    size_t count, room;
+struct copy_items {
+    struct copy_item *at;
+    size_t count, capacity;
 };
 
 struct copy_plan {
@@ -55,14 +55,14 @@ struct copy_plan {
     char *const *excludes;           /* ends with NULL; or NULL */
 
     int top_fd; /* of `directory`, for all local reads; or -1. A watcher sets the field itself */
-    struct items items;
-    struct proofs proofs;
+    struct copy_items items;
+    struct hash_cache hashes;
     uint64_t files, files_there, bytes_missing; /* without excluded files */
     uint64_t skipped;                           /* entries that cannot be copied, such as pipes */
     struct progress progress;
     enum exit_code code;
-    bool is_glancing; /* a file that the cache lacks is not read, and counts as different */
-    bool is_over;     /* the server is gone, or a top cannot be used */
+    bool reads_no_files; /* a file that the cache lacks is not read, and counts as different */
+    bool is_aborted;     /* the server is gone, or a top cannot be used */
 };
 
 /* Compare the two trees, and fill `items`.  Print every problem, and set `code`. */
@@ -77,31 +77,32 @@ void copy_plan_clear(struct copy_plan *);
 /* Check the two tops, and create a new plan with the top. */
 void copy_plan_tops(struct copy_plan *);
 /* Fill in an item from its path. False: nothing is there; or an error, in `code`. */
-bool copy_look_here(struct copy_plan *, struct item *);
-bool copy_look_there(struct copy_plan *, struct item *); /* the caller frees `hash` */
-bool copy_ignores(struct copy_plan *, const struct item *);
+bool copy_stat_local(struct copy_plan *, struct copy_item *);
+bool copy_stat_remote(struct copy_plan *, struct copy_item *); /* the caller frees `hash` */
+bool copy_ignores(struct copy_plan *, const struct copy_item *);
 /* Compare a local item without its entries, and add the work. */
-void copy_plan_item(struct copy_plan *, struct item *);
+void copy_plan_item(struct copy_plan *, struct copy_item *);
 /*
  * Names the entries of a directory that need a full comparison, and all subdirectories. `is_extra`:
  * only the server has the entry. Reads no file. True: the directory is empty here, but not on the
  * server.
  */
-typedef void copy_differs(void *context, const struct item *, bool is_extra);
-bool copy_glance(struct copy_plan *, const struct item *directory, copy_differs *, void *context);
+typedef void copy_differs(void *context, const struct copy_item *, bool is_extra);
+bool copy_list_differences(struct copy_plan *, const struct copy_item *directory, copy_differs *,
+    void *context);
 
 /* Return the local path and the URI of an item.  The caller frees the result. */
-char *copy_path(const struct copy_plan *, const struct item *);
-char *copy_uri(const struct copy_plan *, const struct item *);
+char *copy_path(const struct copy_plan *, const struct copy_item *);
+char *copy_uri(const struct copy_plan *, const struct copy_item *);
 /* Return the entry at a result of copy_path(), for reading. Borrows `path`. */
 struct tree_file copy_tree_file(const struct copy_plan *, const char *path);
 
 /* Print the error of a request, if there is an error, and clear the result.  True: no error. */
-bool copy_note(struct copy_plan *, struct knarr_result *);
+bool copy_check_result(struct copy_plan *, struct knarr_result *);
 /* Print "PATH cannot be ACT: " and the text of errno. */
-void copy_note_errno(struct copy_plan *, const char *path, const char *act);
+void copy_report_errno(struct copy_plan *, const char *path, const char *act);
 
 /* Return true if the directory on the server has the time of the item. */
-bool copy_has_time(struct copy_plan *, const struct item *);
+bool copy_has_time(struct copy_plan *, const struct copy_item *);
 
 #endif

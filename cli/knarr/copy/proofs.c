@@ -20,19 +20,19 @@ by_value(const void *a, const void *b)
 }
 
 void
-proofs_init(struct proofs *self, const char *top)
+hash_cache_init(struct hash_cache *self, const char *top)
 {
     const char *cache = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
     const bool has_cache = cache && *cache == '/';
     char *real = realpath(top, NULL), block[BUFSIZ];
     FILE *file;
 
-    *self = (struct proofs){ .path = memory_print("%s%s/" PROOFS_DIRECTORY "/%016" PRIx64,
-                                 has_cache  ? cache
-                                     : home ? home
-                                            : "",
-                                 has_cache ? "" : "/.cache",
-                                 XXH3_64bits(real, real ? strlen(real) : 0)) };
+    *self = (struct hash_cache){ .path = memory_print("%s%s/" HASH_CACHE_DIRECTORY "/%016" PRIx64,
+                                     has_cache  ? cache
+                                         : home ? home
+                                                : "",
+                                     has_cache ? "" : "/.cache",
+                                     XXH3_64bits(real, real ? strlen(real) : 0)) };
     free(real);
     file = fopen(self->path, "re");
     while (file && !feof(file) && !ferror(file))
@@ -58,7 +58,7 @@ write_file(char *path, struct view content)
 }
 
 void
-proofs_save(struct proofs *self)
+hash_cache_save(struct hash_cache *self)
 {
     if (self->present.length == 0)
         return;
@@ -69,7 +69,7 @@ proofs_save(struct proofs *self)
 }
 
 void
-proofs_merge(struct proofs *self)
+hash_cache_merge(struct hash_cache *self)
 {
     if (self->present.length == 0)
         return;
@@ -79,7 +79,7 @@ proofs_merge(struct proofs *self)
 }
 
 void
-proofs_fini(struct proofs *self)
+hash_cache_fini(struct hash_cache *self)
 {
     bytes_free(&self->earlier);
     bytes_free(&self->present);
@@ -87,40 +87,40 @@ proofs_fini(struct proofs *self)
 }
 
 static uint64_t
-proof_of(uint64_t stamp, const char *hash)
+entry_of(uint64_t stamp, const char *hash)
 {
     return XXH3_64bits_withSeed(hash, strlen(hash), stamp);
 }
 
 void
-proofs_add(struct proofs *self, uint64_t stamp, const char *hash)
+hash_cache_add(struct hash_cache *self, uint64_t stamp, const char *hash)
 {
-    const uint64_t proof = proof_of(stamp, hash);
+    const uint64_t entry = entry_of(stamp, hash);
 
     if (stamp != 0 && *hash)
-        bytes_add(&self->present, (struct view){ (const char *) &proof, sizeof proof });
+        bytes_add(&self->present, (struct view){ (const char *) &entry, sizeof entry });
 }
 
 bool
-proofs_have(struct proofs *self, uint64_t stamp, const char *hash)
+hash_cache_has(struct hash_cache *self, uint64_t stamp, const char *hash)
 {
-    const uint64_t proof = proof_of(stamp, hash);
-    const size_t count = self->earlier.length / sizeof proof;
+    const uint64_t entry = entry_of(stamp, hash);
+    const size_t count = self->earlier.length / sizeof entry;
 
-    if (count == 0 || !bsearch(&proof, self->earlier.at, count, sizeof proof, by_value))
+    if (count == 0 || !bsearch(&entry, self->earlier.at, count, sizeof entry, by_value))
         return false;
-    proofs_add(self, stamp, hash);
+    hash_cache_add(self, stamp, hash);
     return true;
 }
 
 bool
-proofs_check(struct proofs *self, struct tree_file file, uint64_t stamp, uint64_t size,
+hash_cache_check(struct hash_cache *self, struct tree_file file, uint64_t stamp, uint64_t size,
     const char *hash)
 {
     bool is_equal = false;
-    struct source source;
+    struct local_source source;
 
-    if (proofs_have(self, stamp, hash))
+    if (hash_cache_has(self, stamp, hash))
         return true;
     if (source_open_in_tree(&source, file)) {
         self->has_read = true;
@@ -129,6 +129,6 @@ proofs_check(struct proofs *self, struct tree_file file, uint64_t stamp, uint64_
         source_close(&source);
     }
     if (is_equal)
-        proofs_add(self, stamp, hash);
+        hash_cache_add(self, stamp, hash);
     return is_equal;
 }

@@ -14,25 +14,25 @@
 
 #include <stdint.h>
 
-#define PROOFS_DIRECTORY ".knarr-proofs"
+#define HASH_CACHE_DIRECTORY ".knarr-proofs"
 
-struct proofs {
+struct hash_cache {
     char *path;
     struct bytes earlier, present; /* arrays of uint64_t */
     bool has_read;                 /* a file had no entry */
 };
 
-void proofs_init(struct proofs *, const char *top);
-void proofs_save(struct proofs *);
+void hash_cache_init(struct hash_cache *, const char *top);
+void hash_cache_save(struct hash_cache *);
 /* Move the present entries to the earlier entries, between two runs in the same process. */
-void proofs_merge(struct proofs *);
-void proofs_fini(struct proofs *);
+void hash_cache_merge(struct hash_cache *);
+void hash_cache_fini(struct hash_cache *);
 
 /* Add or find an entry.  Hashes are in hexadecimal.  The stamp 0 and the hash "" get no entry. */
-void proofs_add(struct proofs *, uint64_t stamp, const char *hash);
-bool proofs_have(struct proofs *, uint64_t stamp, const char *hash);
+void hash_cache_add(struct hash_cache *, uint64_t stamp, const char *hash);
+bool hash_cache_has(struct hash_cache *, uint64_t stamp, const char *hash);
 /* Return true if the local file has the hash.  Read the file if the cache has no entry. */
-bool proofs_check(struct proofs *, struct tree_file, uint64_t stamp, uint64_t size,
+bool hash_cache_check(struct hash_cache *, struct tree_file, uint64_t stamp, uint64_t size,
     const char *hash);
 
 #endif

@@ -23,7 +23,7 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
 }
 
 static ssize_t
-read_more(void *context, void *into, size_t room)
+read_more(void *context, void *into, size_t capacity)
 {
     struct stream *self = context;
     struct relay *relay = self->relay;
@@ -33,11 +33,11 @@ read_more(void *context, void *into, size_t room)
     if (self->read.version != 0 && self->offset == self->read.size)
         return 0;
     knarr_result_clear(&self->read);
-    if (past_get(relay->reader, relay->source, self->offset, room, take, self, &relay->need,
-            &self->read) != KNARR_DONE)
+    if (past_get(relay->reader, relay->source, self->offset, capacity, take, self,
+            &relay->read_options, &self->read) != KNARR_DONE)
         return -1;
     got = (uint64_t) (self->into - (char *) into);
-    relay->need.version = self->read.version;
+    relay->read_options.version = self->read.version;
     self->offset += got;
     progress_add(relay->progress, got);
     return (ssize_t) got;
@@ -45,11 +45,11 @@ read_more(void *context, void *into, size_t room)
 
 enum knarr_outcome
 relay_put(struct relay *relay, struct knarr *writer, const char *uri,
-    const struct knarr_write_options *wish, struct knarr_result *result)
+    const struct knarr_write_options *write_options, struct knarr_result *result)
 {
     struct stream self = { .relay = relay };
 
-    knarr_put(writer, uri, KNARR_SIZE_UNKNOWN, read_more, &self, wish, result);
+    knarr_put(writer, uri, KNARR_SIZE_UNKNOWN, read_more, &self, write_options, result);
     if (self.read.outcome != KNARR_DONE) {
         knarr_result_clear(result);
         *result = self.read;

@@ -15,7 +15,7 @@
 struct relay {
     struct knarr *reader;
     const char *source; /* as in knarr_get */
-    struct knarr_read_options need;
+    struct knarr_read_options read_options;
     struct progress *progress;
 };
 

@@ -81,7 +81,7 @@ enum knarr_outcome
 symlink_put(struct knarr *knarr, struct tree_file link, const char *uri,
     const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct knarr_write_options wish = *given;
+    struct knarr_write_options write_options = *given;
     char target[PATH_MAX];
     struct stat found;
     const ssize_t length = read_link(link, target, &found);
@@ -89,10 +89,10 @@ symlink_put(struct knarr *knarr, struct tree_file link, const char *uri,
     *result = (struct knarr_result){ .outcome = KNARR_DONE };
     if (length < 0)
         return local_failed(result, link.path, "read", errno);
-    wish.mode = STORED_MODE;
-    wish.mtime_ns = local_mtime_ns(&found);
-    wish.attributes = MARK ": true\n";
-    return knarr_write(knarr, uri, target, (size_t) length, &wish, result);
+    write_options.mode = STORED_MODE;
+    write_options.mtime_ns = local_mtime_ns(&found);
+    write_options.attributes = MARK ": true\n";
+    return knarr_write(knarr, uri, target, (size_t) length, &write_options, result);
 }
 
 /*
@@ -116,20 +116,20 @@ take_target(void *target, const void *bytes, size_t length, uint64_t size)
 static int
 publish(const char *target, const char *path, uint64_t mtime_ns)
 {
-    char *draft =
+    char *temporary =
         memory_print("%.*s.link.%" PRIx64, (int) (local_name(path) - path), path, clock_wall_ns());
     struct timespec times[2];
-    int error = symlink(target, draft) == 0 ? 0 : errno;
+    int error = symlink(target, temporary) == 0 ? 0 : errno;
 
     if (!error) {
-        interrupt_remove(draft);
-        utimensat(AT_FDCWD, draft, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
-        error = rename(draft, path) == 0 ? 0 : errno;
+        interrupt_remove(temporary);
+        utimensat(AT_FDCWD, temporary, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
+        error = rename(temporary, path) == 0 ? 0 : errno;
         if (error)
-            unlink(draft);
+            unlink(temporary);
         interrupt_remove(NULL);
     }
-    free(draft);
+    free(temporary);
     return error;
 }
 
@@ -141,11 +141,11 @@ enum knarr_outcome
 symlink_get(struct knarr *knarr, const struct knarr_entry *entry, const char *path,
     struct knarr_result *result)
 {
-    const struct knarr_read_options need = { .consistency = KNARR_FRESH, .verifies = true };
+    const struct knarr_read_options read_options = { .consistency = KNARR_FRESH, .verifies = true };
     char target[PATH_MAX] = "";
     int error = 0;
 
-    if (past_get(knarr, entry->uri, 0, UINT64_MAX, take_target, target, &need, result) ==
+    if (past_get(knarr, entry->uri, 0, UINT64_MAX, take_target, target, &read_options, result) ==
         KNARR_DONE)
         error = publish(target, path, entry->mtime_ns);
     else if (*result->source && !*target)

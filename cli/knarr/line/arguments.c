@@ -256,7 +256,7 @@ print_help(const struct call *call, const struct usage *usage)
         heading = "";
     }
     fflush(stdout);
-    return become_server(&asking);
+    return exec_server(&asking);
 }
 
 /* Take --config and --help from the start of `words`.  Return the number of these words. */

@@ -17,7 +17,7 @@
 #define SCHEME "viking://"
 
 enum {
-    PATIENCE_MS = 1000, /* a person waits for the key to work */
+    TIMEOUT_MS = 1000, /* a person waits for the key to work */
     CANDIDATES_MAX = 10000,
     SCHEME_LEAST = 3, /* typed letters that mean the scheme; "v" may mean "videos" */
 };
@@ -33,7 +33,7 @@ struct completion {
     struct line line;
     const char *value; /* in line.last: the text after "--option=", or the whole word */
     bool is_for_bash;
-    size_t kept_bytes; /* of line.last; bash does not replace these bytes */
+    size_t prefix_bytes; /* of line.last; bash does not replace these bytes */
     size_t count;
 };
 
@@ -99,7 +99,7 @@ is_harmless(const struct completion *self, const char *text)
 static void
 print_for_bash(const struct completion *self, const char *word)
 {
-    for (const char *at = word + self->kept_bytes; *at; at++) {
+    for (const char *at = word + self->prefix_bytes; *at; at++) {
         if (!self->line.quote && ispunct((unsigned char) *at) && !strchr("%+,-./:=@_", *at))
             putchar('\\');
         if (!self->line.quote && *at == ' ')
@@ -110,7 +110,7 @@ print_for_bash(const struct completion *self, const char *word)
 
 /* Print `text` if the typed value is its beginning.  `description` may be NULL. */
 static void
-offer(struct completion *self, const char *text, const char *description)
+suggest(struct completion *self, const char *text, const char *description)
 {
     char *word;
 
@@ -130,7 +130,7 @@ offer(struct completion *self, const char *text, const char *description)
  * Offer the next word of all commands that begin with `words`.  The rows of a group are neighbours.
  */
 static void
-offer_commands(struct completion *self, const char **words)
+suggest_commands(struct completion *self, const char **words)
 {
     char word[USAGE_WORD_BYTES], previous[USAGE_WORD_BYTES] = "";
     int count = 0;
@@ -144,21 +144,21 @@ offer_commands(struct completion *self, const char **words)
             continue;
         snprintf(word, sizeof word, "%.*s", (int) strcspn(rest, " "), rest);
         if (strcmp(word, previous) != 0)
-            offer(self, word, strchr(rest, ' ') ? NULL : table_at(i)->summary);
+            suggest(self, word, strchr(rest, ' ') ? NULL : table_at(i)->summary);
         strcpy(previous, word);
     }
 }
 
 static void
-offer_backup(void *self, const char *name)
+suggest_backup(void *self, const char *name)
 {
-    offer(self, name, NULL);
+    suggest(self, name, NULL);
 }
 
 static bool
-offer_lag(void *self, const struct knarr_backup_status *lag)
+suggest_status(void *self, const struct knarr_backup_status *lag)
 {
-    offer(self, lag->backup, NULL);
+    suggest(self, lag->backup, NULL);
     return true;
 }
 
@@ -166,15 +166,15 @@ offer_lag(void *self, const struct knarr_backup_status *lag)
  * Offer the names of the backups.  The configuration has the names even without a running server.
  */
 static void
-offer_backups(struct completion *self)
+suggest_backups(struct completion *self)
 {
-    struct call call = { .patience_ms = PATIENCE_MS };
+    struct call call = { .timeout_ms = TIMEOUT_MS };
     struct knarr_result result;
 
     if (!options.endpoint) {
-        arguments_backups(offer_backup, self);
+        arguments_backups(suggest_backup, self);
     } else if (call_connect(&call)) {
-        knarr_status(call.knarr, NULL, NULL, offer_lag, NULL, self, &result);
+        knarr_status(call.knarr, NULL, NULL, suggest_status, NULL, self, &result);
         knarr_result_clear(&result);
     }
     knarr_close(&call.knarr);
@@ -190,13 +190,13 @@ directory_bytes(const char *path)
 }
 
 static bool
-offer_entry(void *context, const struct knarr_entry *entry)
+suggest_entry(void *context, const struct knarr_entry *entry)
 {
     struct completion *self = context;
     char *text = memory_print("%.*s%s%s", directory_bytes(self->value), self->value,
         local_name(entry->uri), entry->is_directory ? "/" : "");
 
-    offer(self, text, NULL);
+    suggest(self, text, NULL);
     free(text);
     return self->count < CANDIDATES_MAX;
 }
@@ -206,20 +206,20 @@ offer_entry(void *context, const struct knarr_entry *entry)
  * path or a URI.
  */
 static void
-offer_paths(struct completion *self)
+suggest_paths(struct completion *self)
 {
     const int length = directory_bytes(self->value);
     char *directory = length > 0 ? memory_copy(self->value, (size_t) length) : memory_print(".");
     char *uri = arguments_uri(directory);
-    struct call call = { .patience_ms = PATIENCE_MS };
+    struct call call = { .timeout_ms = TIMEOUT_MS };
     struct knarr_result result;
 
     if (strlen(self->value) >= SCHEME_LEAST && strlen(self->value) < strlen(SCHEME))
-        offer(self, SCHEME, NULL);
+        suggest(self, SCHEME, NULL);
     if (strlen(self->value) >= SCHEME_LEAST && strlen(self->value) < strlen(URI_S3))
-        offer(self, URI_S3, NULL);
+        suggest(self, URI_S3, NULL);
     if (call_connect(&call)) {
-        knarr_list(call.knarr, uri, 1, self->value[length] == '.', offer_entry, self, &result);
+        knarr_list(call.knarr, uri, 1, self->value[length] == '.', suggest_entry, self, &result);
         knarr_result_clear(&result);
     }
     knarr_close(&call.knarr);
@@ -228,15 +228,15 @@ offer_paths(struct completion *self)
 }
 
 static enum exit_code
-offer_values(struct completion *self, const char *placeholder)
+suggest_values(struct completion *self, const char *placeholder)
 {
     const char *bar = strrchr(placeholder, '|');
 
     if (bar && islower((unsigned char) bar[1])) /* "NAME|primary" */
-        offer(self, bar + 1, NULL);
+        suggest(self, bar + 1, NULL);
     switch (usage_role(placeholder)) {
-    case ROLE_URI: offer_paths(self); break;
-    case ROLE_BACKUP: offer_backups(self); break;
+    case ROLE_URI: suggest_paths(self); break;
+    case ROLE_BACKUP: suggest_backups(self); break;
     case ROLE_LOCAL: return EXIT_FAILED;
     case ROLE_OTHER: break;
     }
@@ -280,16 +280,16 @@ skip_options(const struct usage *usage, const char **words, const char **pending
 }
 
 static enum exit_code
-offer_options(struct completion *self, const struct usage *usage)
+suggest_options(struct completion *self, const struct usage *usage)
 {
     const struct usage_option *option = usage_option(usage, self->value);
 
     if (option && strchr(self->value, '=')) {
         self->value = strchr(self->value, '=') + 1;
-        return offer_values(self, option->value);
+        return suggest_values(self, option->value);
     }
     for (option = usage->options; option < usage->options + usage->option_count; option++)
-        offer(self, option->name, option->row ? option->row->descrip : NULL);
+        suggest(self, option->name, option->row ? option->row->descrip : NULL);
     return EXIT_DONE;
 }
 
@@ -298,21 +298,21 @@ offer_options(struct completion *self, const struct usage *usage)
  * target, or else a further source.
  */
 static enum exit_code
-offer_argument(struct completion *self, const struct usage *usage, int index)
+suggest_argument(struct completion *self, const struct usage *usage, int index)
 {
     const char *source = usage_slot(usage, index, index + 2);
     const char *target = usage_slot(usage, index, index + 1);
     enum exit_code code;
 
     if (usage_role(source) == ROLE_URI && arguments_has_scheme(self->value))
-        return offer_values(self, source);
-    code = offer_values(self, target);
+        return suggest_values(self, source);
+    code = suggest_values(self, target);
     return self->count == 0 && *self->value && usage_role(source) == ROLE_LOCAL ? EXIT_FAILED
                                                                                 : code;
 }
 
 static enum exit_code
-offer_all(struct completion *self, const char **words)
+suggest_all(struct completion *self, const char **words)
 {
     const struct command *command;
     const char *pending = NULL;
@@ -324,10 +324,10 @@ offer_all(struct completion *self, const char **words)
     words += *words && strcmp(*words, "help") == 0;
     command = table_find(words, &named);
     if (!pending)
-        offer_commands(self, words);
+        suggest_commands(self, words);
     if (!command && *words) { /* a group */
         if (*self->value == '-')
-            offer(self, "--help", NULL);
+            suggest(self, "--help", NULL);
         return EXIT_DONE;
     }
     if (command) {
@@ -336,22 +336,22 @@ offer_all(struct completion *self, const char **words)
             words = skip_options(&usage, words + 1, &pending);
     }
     if (pending)
-        return offer_values(self, pending);
+        return suggest_values(self, pending);
     if (*self->value == '-')
-        return offer_options(self, &usage);
-    return offer_argument(self, &usage, index);
+        return suggest_options(self, &usage);
+    return suggest_argument(self, &usage, index);
 }
 
 /* Count the bytes of the last word before `part`, without quotes. */
 static size_t
-count_kept(const char *text, const char *part, const struct line *whole)
+count_prefix(const char *text, const char *part, const struct line *whole)
 {
     const size_t length = strlen(text), cut = strlen(part);
     struct line before = line_split(text, cut < length ? length - cut : 0);
-    const size_t kept = begins_with(whole->last, before.last) ? strlen(before.last) : 0;
+    const size_t prefix = begins_with(whole->last, before.last) ? strlen(before.last) : 0;
 
     line_free(&before);
-    return kept;
+    return prefix;
 }
 
 enum exit_code
@@ -363,11 +363,11 @@ complete(const char **arguments)
     enum exit_code code = EXIT_DONE;
 
     self.value = self.line.last;
-    self.kept_bytes = part ? count_kept(text, part, &self.line) : 0;
+    self.prefix_bytes = part ? count_prefix(text, part, &self.line) : 0;
     while (*program && strchr(*program, '=')) /* "TZ=UTC knarr ls" */
         program++;
     if (*program)
-        code = offer_all(&self, program + 1);
+        code = suggest_all(&self, program + 1);
     line_free(&self.line);
     return code;
 }

@@ -76,7 +76,7 @@ several_lacks_bucket(struct call *call, const char *uri)
     if (!view_begins(view_of(uri), URI_S3))
         return false;
     bucket = view_dup(bucket_of(uri));
-    knarr_stat(call->knarr, bucket, call_keep_entry, &entry, &result);
+    knarr_stat(call->knarr, bucket, call_copy_entry, &entry, &result);
     knarr_result_clear(&result);
     free(bucket);
     return strcmp(result.cause, "not_found") == 0;
@@ -241,7 +241,7 @@ check_target(struct call *call, const struct usage *usage)
 
 /* Return true if the next source would fail for the same reason. */
 static bool
-is_hopeless(const struct call *call, enum exit_code code)
+affects_all_sources(const struct call *call, enum exit_code code)
 {
     struct knarr_result ping;
 
@@ -276,7 +276,7 @@ run_each(struct call *call, const struct usage *usage, const char *target)
     memcpy(words, all, (size_t) first * sizeof *words);
     call->arguments = words;
     call->count = first + (target ? 2 : 1);
-    for (int i = first; i < count - (target ? 1 : 0) && !is_hopeless(call, code); i++) {
+    for (int i = first; i < count - (target ? 1 : 0) && !affects_all_sources(call, code); i++) {
         char *joined = target ? target_for(call, usage, all[i], target) : NULL;
 
         words[first] = all[i];

@@ -52,7 +52,7 @@ take_word(const char *text, const char *ends, char word[USAGE_WORD_BYTES])
 }
 
 static const char *
-read_option(struct usage *self, const char *text, bool is_kept)
+read_option(struct usage *self, const char *text, bool adds_option)
 {
     char name[USAGE_WORD_BYTES], value[USAGE_WORD_BYTES] = "";
     struct usage_option *option;
@@ -60,7 +60,7 @@ read_option(struct usage *self, const char *text, bool is_kept)
     text = take_word(text, " []|=", name);
     if ((*text == ' ' || *text == '=') && !strchr("-[|", text[1]))
         text = take_word(text + 1, " []", value);
-    if (!is_kept)
+    if (!adds_option)
         return text;
     option = add_option(self, "", name);
     strcpy(option->value, value);

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { PATIENCE_S = 1, LOOK_MS = 100, BACKUPS_MAX = 64 };
+enum { INTERVAL_S = 1, POLL_MS = 100, BACKUPS_MAX = 64 };
 
 static pid_t child;
 static bool may_have_drawn;
@@ -70,7 +70,7 @@ clear_line(void)
  * The last printed cause of each backup.  Reasons are not compared: a reason contains a path, and
  * the path changes.
  */
-struct told {
+struct printed_causes {
     char causes[BACKUPS_MAX][32];
 };
 
@@ -88,39 +88,39 @@ print_line(const struct knarr_copy *copy)
 }
 
 static void
-print_delays(struct told *told, const struct knarr_result *result)
+print_delays(struct printed_causes *printed, const struct knarr_result *result)
 {
     for (size_t i = 0; i < result->copy_count && i < BACKUPS_MAX; i++) {
         const struct knarr_copy *copy = &result->copies[i];
         const bool is_late = strcmp(copy->state, "acked") != 0 && *copy->reason;
         const char *cause = !is_late ? "" : *copy->cause ? copy->cause : "none";
 
-        if (is_late && strcmp(told->causes[i], cause) != 0) {
+        if (is_late && strcmp(printed->causes[i], cause) != 0) {
             print_line(copy);
         }
-        snprintf(told->causes[i], sizeof told->causes[i], "%s", cause);
+        snprintf(printed->causes[i], sizeof printed->causes[i], "%s", cause);
     }
 }
 
 static void
 watch(const struct delay *delay, const char *endpoint, const struct knarr_identity *identity)
 {
-    struct told told = { { "" } };
+    struct printed_causes printed = { { "" } };
     struct knarr_result result;
     struct progress progress;
     struct knarr *knarr;
 
-    sleep(PATIENCE_S);
+    sleep(INTERVAL_S);
     knarr = knarr_open(endpoint, identity, &result);
     progress_begin(&progress, "", 0);
     progress.is_due = true;
     while (knarr) {
-        knarr_sync_wait(knarr, delay->seq, delay->uri, delay->backup, LOOK_MS, &result);
-        print_delays(&told, &result);
+        knarr_sync_wait(knarr, delay->seq, delay->uri, delay->backup, POLL_MS, &result);
+        print_delays(&printed, &result);
         knarr_result_clear(&result);
         if (delay->shows_progress)
             delay_show(&progress, knarr, delay->backup);
-        sleep(PATIENCE_S);
+        sleep(INTERVAL_S);
     }
 }
 

@@ -76,7 +76,7 @@ print_attributes(struct json *json, const char *attributes)
 }
 
 void
-entry_sheet(const struct knarr_entry *entry)
+entry_details(const struct knarr_entry *entry)
 {
     char mode[11], when[TEXT_FIELD_BYTES];
 
@@ -144,9 +144,9 @@ branches_add(void *context, const struct knarr_entry *entry)
         self->is_cut = true;
         return false;
     }
-    if (self->count == self->room) {
-        self->room = self->room ? 2 * self->room : 64;
-        self->at = memory_resize(self->at, self->room * sizeof *self->at);
+    if (self->count == self->capacity) {
+        self->capacity = self->capacity ? 2 * self->capacity : 64;
+        self->at = memory_resize(self->at, self->capacity * sizeof *self->at);
     }
     branch = &self->at[self->count++];
     branch->uri = memory_copy(entry->uri, strlen(entry->uri));

@@ -13,7 +13,7 @@
 
 void entry_name(const struct knarr_entry *, const char *base);
 void entry_line(const struct knarr_entry *, const char *base, bool has_units); /* "1.5 GiB" */
-void entry_sheet(const struct knarr_entry *);
+void entry_details(const struct knarr_entry *);
 void entry_json(struct json *, const char *key, const struct knarr_entry *);
 
 /*
@@ -28,7 +28,7 @@ enum { BRANCHES_MAX = 1 << 20 };
 struct branches {
     const char *base;
     struct branch *at;
-    size_t count, room;
+    size_t count, capacity;
     bool is_cut; /* more than BRANCHES_MAX entries were found */
 };
 

@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "cli/knarr/output/text.h"
 
-enum { PATIENCE_MS = 500, REDRAW_MS = 100, BAR_CELLS = 20, LABEL_CELLS = 24 };
+enum { FIRST_DRAW_MS = 500, REDRAW_MS = 100, BAR_CELLS = 20, LABEL_CELLS = 24 };
 
 void
 progress_begin(struct progress *self, const char *label, uint64_t total)
@@ -23,7 +23,7 @@ draw_bar(unsigned percent)
 }
 
 static void
-draw_rest(const struct progress *self, uint64_t rate)
+draw_time_left(const struct progress *self, uint64_t rate)
 {
     char left[TEXT_FIELD_BYTES];
 
@@ -96,7 +96,7 @@ draw(const struct progress *self, uint64_t now_ms)
         fprintf(stderr, " of %s", size_text(self->total, size));
     fprintf(stderr, "  %s/s", size_text(rate, size));
     if (has_total)
-        draw_rest(self, rate);
+        draw_time_left(self, rate);
     fputs("\033[K", stderr);
 }
 
@@ -117,7 +117,7 @@ progress_add_file(struct progress *self)
 static bool
 is_time_to_draw(const struct progress *self, uint64_t now_ms)
 {
-    const bool is_slow = self->is_due || now_ms - self->began_ms >= PATIENCE_MS;
+    const bool is_slow = self->is_due || now_ms - self->began_ms >= FIRST_DRAW_MS;
 
     return is_slow && now_ms - self->shown_ms >= REDRAW_MS;
 }

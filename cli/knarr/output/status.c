@@ -42,7 +42,7 @@ whole_text(const struct knarr_backup_status *lag, char text[TEXT_FIELD_BYTES])
 }
 
 bool
-status_lag(void *context, const struct knarr_backup_status *lag)
+status_backup(void *context, const struct knarr_backup_status *lag)
 {
     struct status *self = context;
     char bytes[TEXT_FIELD_BYTES], whole[TEXT_FIELD_BYTES];
@@ -86,7 +86,7 @@ state_of(const struct knarr_path_status *target)
 }
 
 bool
-status_target(void *context, const struct knarr_path_status *target)
+status_path(void *context, const struct knarr_path_status *target)
 {
     begin_path(context, target);
     printf("    ");

@@ -31,13 +31,13 @@ struct status {
     struct health health;
 };
 
-bool status_lag(void *status, const struct knarr_backup_status *);
-bool status_target(void *status, const struct knarr_path_status *);
+bool status_backup(void *status, const struct knarr_backup_status *);
+bool status_path(void *status, const struct knarr_path_status *);
 void status_end(struct status *, bool is_done);
 
-bool status_tally_json(void *status, const struct knarr_primary_status *);
-bool status_lag_json(void *status, const struct knarr_backup_status *);
-bool status_target_json(void *status, const struct knarr_path_status *);
+bool status_primary_json(void *status, const struct knarr_primary_status *);
+bool status_backup_json(void *status, const struct knarr_backup_status *);
+bool status_path_json(void *status, const struct knarr_path_status *);
 void status_end_json(struct status *, bool is_done);
 
 #endif

@@ -41,26 +41,26 @@ begin_backups(struct status *self)
 }
 
 bool
-status_tally_json(void *context, const struct knarr_primary_status *tally)
+status_primary_json(void *context, const struct knarr_primary_status *primary)
 {
     struct status *self = context;
 
     begin(self);
     json_open(&self->json, "read_route_metrics", '{');
-    json_number(&self->json, "cache_hits", tally->cache);
-    json_number(&self->json, "backup_hits", tally->backup);
-    json_number(&self->json, "primary_hits", tally->primary);
-    json_number(&self->json, "redirect_hits", tally->redirect);
-    json_number(&self->json, "misses", tally->misses);
+    json_number(&self->json, "cache_hits", primary->cache);
+    json_number(&self->json, "backup_hits", primary->backup);
+    json_number(&self->json, "primary_hits", primary->primary);
+    json_number(&self->json, "redirect_hits", primary->redirect);
+    json_number(&self->json, "misses", primary->misses);
     json_close(&self->json, '}');
-    json_number(&self->json, "primary_set_aside", tally->set_aside);
-    json_number(&self->json, "primary_faults", tally->faults);
-    json_number(&self->json, "primary_scanned_s", tally->scanned_s);
+    json_number(&self->json, "primary_set_aside", primary->set_aside);
+    json_number(&self->json, "primary_faults", primary->faults);
+    json_number(&self->json, "primary_scanned_s", primary->scanned_s);
     return true;
 }
 
 bool
-status_lag_json(void *context, const struct knarr_backup_status *lag)
+status_backup_json(void *context, const struct knarr_backup_status *lag)
 {
     struct status *self = context;
     struct json *json = &self->json;
@@ -191,7 +191,7 @@ begin_entries(struct status *self)
 }
 
 bool
-status_target_json(void *context, const struct knarr_path_status *target)
+status_path_json(void *context, const struct knarr_path_status *target)
 {
     struct status *self = context;
     struct json *json = &self->json;

@@ -138,10 +138,10 @@ colour_of(const char *state)
 static bool
 has_colours(FILE *out)
 {
-    const char *refusal = getenv("NO_COLOR"), *terminal = getenv("TERM");
+    const char *no_color = getenv("NO_COLOR"), *terminal = getenv("TERM");
     const bool is_capable = terminal && strcmp(terminal, "dumb") != 0;
 
-    return text_is_terminal(out) && !(refusal && *refusal) && is_capable;
+    return text_is_terminal(out) && !(no_color && *no_color) && is_capable;
 }
 
 void

@@ -21,26 +21,26 @@
 
 enum { OPEN_MS = 3000, OPEN_BYTES_PER_MS = 10000 }; /* the delay for a file that stays open */
 
-struct mark {
+struct watched_directory {
     UT_hash_handle hh;
     int watch;
     char *path;
 };
 
 static void
-unmark(struct watcher *self, struct mark *mark)
+remove_watch(struct watcher *self, struct watched_directory *watched)
 {
-    inotify_rm_watch(self->inotify, mark->watch);
-    HASH_DEL(self->marks, mark);
-    free(mark->path);
-    free(mark);
+    inotify_rm_watch(self->inotify, watched->watch);
+    HASH_DEL(self->watches, watched);
+    free(watched->path);
+    free(watched);
 }
 
 void
 events_close(struct watcher *self)
 {
-    while (self->marks)
-        unmark(self, self->marks);
+    while (self->watches)
+        remove_watch(self, self->watches);
     if (self->inotify >= 0)
         close(self->inotify);
     self->inotify = -1;
@@ -49,7 +49,7 @@ events_close(struct watcher *self)
 void
 events_open(struct watcher *self)
 {
-    self->is_blind = false;
+    self->lacks_watches = false;
     if (self->inotify < 0)
         self->inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
 }
@@ -72,41 +72,41 @@ add_watch(struct watcher *self, const char *path)
 }
 
 void
-events_mark(struct watcher *self, const struct item *directory)
+events_watch(struct watcher *self, const struct copy_item *directory)
 {
     const int watch = add_watch(self, directory->path);
     const bool is_unreachable =
         errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == EACCES;
-    struct mark *mark;
+    struct watched_directory *watched;
 
-    self->is_blind |= watch < 0 && !is_unreachable;
+    self->lacks_watches |= watch < 0 && !is_unreachable;
     if (watch < 0)
         return;
-    HASH_FIND_INT(self->marks, &watch, mark);
-    if (!mark) {
-        mark = memory_new(sizeof *mark);
-        mark->watch = watch;
-        HASH_ADD_INT(self->marks, watch, mark);
+    HASH_FIND_INT(self->watches, &watch, watched);
+    if (!watched) {
+        watched = memory_new(sizeof *watched);
+        watched->watch = watch;
+        HASH_ADD_INT(self->watches, watch, watched);
     }
-    free(mark->path);
-    mark->path = memory_print("%s", directory->path);
+    free(watched->path);
+    watched->path = memory_print("%s", directory->path);
 }
 
 /* Update the paths of the watches after a rename.  `to` NULL: the directory has left. */
 static void
-move_marks(struct watcher *self, const char *from, const char *to)
+move_watches(struct watcher *self, const char *from, const char *to)
 {
-    for (struct mark *mark = self->marks, *next; mark; mark = next) {
-        char *old = mark->path;
+    for (struct watched_directory *watched = self->watches, *next; watched; watched = next) {
+        char *old = watched->path;
 
-        next = mark->hh.next;
+        next = watched->hh.next;
         if (!watch_is_within(old, from))
             continue;
         if (to) {
-            mark->path = memory_print("%s%s", to, old + strlen(from));
+            watched->path = memory_print("%s%s", to, old + strlen(from));
             free(old);
         } else {
-            unmark(self, mark);
+            remove_watch(self, watched);
         }
     }
 }
@@ -115,10 +115,11 @@ move_marks(struct watcher *self, const char *from, const char *to)
 static char *
 path_of(const struct watcher *self, const struct inotify_event *event)
 {
-    struct mark *mark;
+    struct watched_directory *watched;
 
-    HASH_FIND_INT(self->marks, &event->wd, mark);
-    return mark ? memory_print("%s%s%s", mark->path, *mark->path ? "/" : "", event->name) : NULL;
+    HASH_FIND_INT(self->watches, &event->wd, watched);
+    return watched ? memory_print("%s%s%s", watched->path, *watched->path ? "/" : "", event->name)
+                   : NULL;
 }
 
 static const struct inotify_event *
@@ -131,19 +132,19 @@ next_event(const struct inotify_event *event)
 static bool
 may_move_file(struct copy_plan *plan, char *from, char *to)
 {
-    struct item here = { .path = to }, source = { .path = from }, target = { .path = to };
+    struct copy_item here = { .path = to }, source = { .path = from }, target = { .path = to };
     struct rename_facts facts;
     enum rename_action action;
     bool may_move;
 
-    facts.has_moved_locally = !copy_look_here(plan, &source) && copy_look_here(plan, &here);
+    facts.has_moved_locally = !copy_stat_local(plan, &source) && copy_stat_local(plan, &here);
     facts.is_stored =
-        facts.has_moved_locally && copy_look_there(plan, &source) && !source.is_directory;
+        facts.has_moved_locally && copy_stat_remote(plan, &source) && !source.is_directory;
     facts.is_stored_complete =
         source.size == here.size && mtime_is_near(source.mtime_ns, here.mtime_ns);
     action = overwrite_for_rename(facts);
     may_move = action == RENAME_AND_REPLACE ||
-        (action == RENAME_IF_TARGET_IS_FREE && !copy_look_there(plan, &target));
+        (action == RENAME_IF_TARGET_IS_FREE && !copy_stat_remote(plan, &target));
     free(source.hash);
     free(target.hash);
     return may_move;
@@ -156,7 +157,8 @@ may_move_file(struct copy_plan *plan, char *from, char *to)
 static void
 follow_rename(struct watcher *self, char *from, const struct inotify_event *event, const void *end)
 {
-    struct item source = { .path = from, .is_directory = event->mask & IN_ISDIR }, target = source;
+    struct copy_item source = { .path = from, .is_directory = event->mask & IN_ISDIR },
+                     target = source;
     const struct inotify_event *other = next_event(event);
     bool stays;
 
@@ -166,15 +168,15 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
     stays = target.path && !copy_ignores(&self->plan, &target);
     work_cancel(self, from);
     if (source.is_directory)
-        move_marks(self, from, stays ? target.path : NULL);
-    if (stays && !self->plan.is_over &&
+        move_watches(self, from, stays ? target.path : NULL);
+    if (stays && !self->plan.is_aborted &&
         (source.is_directory || may_move_file(&self->plan, from, target.path))) {
         char *old = copy_uri(&self->plan, &source), *new = copy_uri(&self->plan, &target);
         struct knarr_result result;
 
         work_cancel(self, target.path);
-        knarr_move(self->plan.knarr, old, new, &watch_wish, &result);
-        copy_note(&self->plan, &result);
+        knarr_move(self->plan.knarr, old, new, &watch_write_options, &result);
+        copy_check_result(&self->plan, &result);
         free(old);
         free(new);
     }
@@ -188,22 +190,22 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
 static void
 note_write(struct watcher *self, char *path)
 {
-    struct job *job = job_find(self->paths[URGENT], path);
-    struct item item = { .path = path };
+    struct watch_job *job = job_find(self->paths[URGENT], path);
+    struct copy_item item = { .path = path };
 
-    if (job && job->is_early)
+    if (job && job->is_open)
         job_drop(&self->paths[URGENT], job);
     job = job_add(&self->later, path);
     if (job->due_ms > 0)
         return;
-    copy_look_here(&self->plan, &item);
+    copy_stat_local(&self->plan, &item);
     job->due_ms = clock_ms() + OPEN_MS + item.size / OPEN_BYTES_PER_MS;
 }
 
 static void
 take_named(struct watcher *self, char *path, const struct inotify_event *event, const void *end)
 {
-    struct job *job = job_find(self->later, path);
+    struct watch_job *job = job_find(self->later, path);
 
     if (strcmp(event->name, INTERNAL_PREFIX "-place") == 0)
         self->identity = 0; /* a watched directory has become a backup */
@@ -216,7 +218,7 @@ take_named(struct watcher *self, char *path, const struct inotify_event *event, 
     if (event->mask & IN_MOVED_FROM)
         follow_rename(self, path, event, end);
     job = job_add(&self->paths[URGENT], path);
-    job->is_early = (event->mask & (IN_CREATE | IN_ISDIR)) == IN_CREATE;
+    job->is_open = (event->mask & (IN_CREATE | IN_ISDIR)) == IN_CREATE;
     job->is_deep |= !(event->mask & IN_ATTRIB);
 }
 
@@ -224,15 +226,15 @@ static void
 take(struct watcher *self, const struct inotify_event *event, const void *end)
 {
     char *path = event->len > 0 ? path_of(self, event) : NULL;
-    struct mark *mark;
+    struct watched_directory *watched;
 
-    HASH_FIND_INT(self->marks, &event->wd, mark);
+    HASH_FIND_INT(self->watches, &event->wd, watched);
     if (event->mask & IN_Q_OVERFLOW)
         self->compare_ms = 0;
-    if (mark && (event->mask & IN_UNMOUNT || (event->mask & IN_IGNORED && !*mark->path)))
+    if (watched && (event->mask & IN_UNMOUNT || (event->mask & IN_IGNORED && !*watched->path)))
         self->identity = 0;
-    if (mark && event->mask & IN_IGNORED)
-        unmark(self, mark);
+    if (watched && event->mask & IN_IGNORED)
+        remove_watch(self, watched);
     if (path)
         take_named(self, path, event, end);
     free(path);

@@ -19,19 +19,19 @@
 #include <dirent.h>
 
 enum { PAUSE_MS = 5000, WAIT_MOST_MS = 600000, MEMORY_MS = 3600000 };
-enum { MUCH_FILES = 1000, QUARTER_FROM_FILES = 10, HALF_FROM_FILES = 3 };
+enum { MANY_FILES = 1000, QUARTER_FROM_FILES = 10, HALF_FROM_FILES = 3 };
 
 void
-guard_note(struct watcher *self, const char *path, bool was_directory)
+guard_add_loss(struct watcher *self, const char *path, bool was_directory)
 {
-    struct job *known = job_find(self->lost, path);
+    struct watch_job *known = job_find(self->lost, path);
 
     if (known)
         known->was_directory = was_directory;
-    if (known || job_find(self->doomed, path))
+    if (known || job_find(self->approved, path))
         return;
     if (clock_ms() - self->last_loss_ms > MEMORY_MS)
-        self->shrunk = 0;
+        self->recent_removals = 0;
     self->last_loss_ms = clock_ms();
     if (!self->lost)
         self->first_loss_ms = self->last_loss_ms;
@@ -43,12 +43,12 @@ guard_note(struct watcher *self, const char *path, bool was_directory)
 
 /* Return true if the local entry is gone, or has changed its kind.  An error is no absence. */
 static bool
-is_absent(struct watcher *self, struct job *job)
+is_absent(struct watcher *self, struct watch_job *job)
 {
-    struct item item = { .path = job->path };
+    struct copy_item item = { .path = job->path };
 
     self->plan.code = EXIT_DONE;
-    if (copy_look_here(&self->plan, &item))
+    if (copy_stat_local(&self->plan, &item))
         return item.is_directory != job->was_directory;
     return self->plan.code == EXIT_DONE;
 }
@@ -70,25 +70,25 @@ count_file(void *context, const struct knarr_entry *entry)
 static void
 count_stored(struct watcher *self, char *path, bool is_directory, struct count *count)
 {
-    char *uri = copy_uri(&self->plan, &(struct item){ .path = path });
+    char *uri = copy_uri(&self->plan, &(struct copy_item){ .path = path });
     struct knarr_result result;
 
     if (is_directory)
         knarr_list(self->plan.knarr, uri, 0, true, count_file, count, &result);
     else
         knarr_stat(self->plan.knarr, uri, count_file, count, &result);
-    count->has_failed |= !copy_note(&self->plan, &result) &&
+    count->has_failed |= !copy_check_result(&self->plan, &result) &&
         strcmp(result.cause, "not_found") != 0 && strcmp(result.cause, "not_a_directory") != 0;
     free(uri);
 }
 
 static bool
-is_much(uint64_t lost, uint64_t all)
+are_many(uint64_t lost, uint64_t all)
 {
     const bool is_over_half = lost >= HALF_FROM_FILES && 2 * lost > all;
     const bool is_over_quarter = lost >= QUARTER_FROM_FILES && 4 * lost > all;
 
-    return lost >= MUCH_FILES || lost >= all || is_over_half || is_over_quarter;
+    return lost >= MANY_FILES || lost >= all || is_over_half || is_over_quarter;
 }
 
 /*
@@ -115,31 +115,31 @@ is_empty(const char *path)
  * be removed. A lost directory counts for its entries.
  */
 static void
-weigh(struct watcher *self)
+assess_losses(struct watcher *self)
 {
-    struct count lost = { .most = MUCH_FILES }, stored = { .files = self->shrunk };
+    struct count lost = { .most = MANY_FILES }, stored = { .files = self->recent_removals };
     char top[] = "";
     uint64_t sum;
 
-    for (struct job *job = self->lost, *next; job && lost.files < lost.most && !lost.has_failed;
-         job = next) {
+    for (struct watch_job *job = self->lost, *next;
+         job && lost.files < lost.most && !lost.has_failed; job = next) {
         next = job->hh.next;
         if (watch_reaches(self, job->path) && is_absent(self, job))
             count_stored(self, job->path, job->was_directory, &lost);
         else
             job_drop(&self->lost, job);
     }
-    sum = self->shrunk + lost.files;
+    sum = self->recent_removals + lost.files;
     stored.most = 4 * sum;
     count_stored(self, top, true, &stored);
-    if (self->plan.is_over)
+    if (self->plan.is_aborted)
         return;
     self->is_held = lost.has_failed || stored.has_failed ||
-        (lost.files > 0 && (is_much(sum, stored.files) || is_empty(self->top)));
+        (lost.files > 0 && (are_many(sum, stored.files) || is_empty(self->top)));
     if (self->is_held)
         return;
     guard_release(self);
-    self->shrunk = sum;
+    self->recent_removals = sum;
 }
 
 /*
@@ -147,12 +147,12 @@ weigh(struct watcher *self)
  * entries, so listings come first.
  */
 void
-guard_judge(struct watcher *self)
+guard_decide(struct watcher *self)
 {
     const uint64_t now_ms = clock_ms();
     const bool has_events = self->paths[URGENT] || self->listings[URGENT];
 
-    if (self->is_comparing || self->compare_ms == 0 || has_events || self->doomed)
+    if (self->is_comparing || self->compare_ms == 0 || has_events || self->approved)
         return;
     self->is_held |= self->lost && self->mounts < self->most_mounts;
     if (self->is_held) {
@@ -161,7 +161,7 @@ guard_judge(struct watcher *self)
         self->is_held = self->lost || self->has_dropped;
     } else if (self->lost &&
         (now_ms - self->last_loss_ms >= PAUSE_MS || now_ms - self->first_loss_ms >= WAIT_MOST_MS)) {
-        weigh(self);
+        assess_losses(self);
     }
     self->is_first &= self->is_held;
 }
@@ -171,10 +171,10 @@ guard_release(struct watcher *self)
 {
     for (; self->lost; job_drop(&self->lost, self->lost))
         if (!options.no_delete)
-            job_add(&self->doomed, self->lost->path)->was_directory = self->lost->was_directory;
+            job_add(&self->approved, self->lost->path)->was_directory = self->lost->was_directory;
     self->is_held = false;
     self->is_first &= self->is_comparing;
-    self->shrunk = 0;
+    self->recent_removals = 0;
 }
 
 void
@@ -182,20 +182,20 @@ guard_step(struct watcher *self)
 {
     const uint64_t until_ms = clock_ms() + SLICE_MS;
 
-    for (; self->doomed && !self->plan.is_over && clock_ms() < until_ms;
-         job_drop(&self->doomed, self->doomed)) {
-        struct job *job = self->doomed;
+    for (; self->approved && !self->plan.is_aborted && clock_ms() < until_ms;
+         job_drop(&self->approved, self->approved)) {
+        struct watch_job *job = self->approved;
         struct knarr_result result;
         char *uri;
 
         if (!watch_reaches(self, job->path) || !is_absent(self, job))
             continue;
-        uri = copy_uri(&self->plan, &(struct item){ .path = job->path });
-        knarr_remove(self->plan.knarr, uri, job->was_directory, &watch_wish, &result);
-        if (copy_note(&self->plan, &result)) /* the name may be free for another kind now */
+        uri = copy_uri(&self->plan, &(struct copy_item){ .path = job->path });
+        knarr_remove(self->plan.knarr, uri, job->was_directory, &watch_write_options, &result);
+        if (copy_check_result(&self->plan, &result)) /* the name may be free for another kind now */
             job_add(&self->paths[URGENT], job->path)->is_deep = true;
         else
-            work_note(self, job->path, self->error.text);
+            work_record_result(self, job->path, self->error.text);
         free(uri);
     }
 }

@@ -22,9 +22,9 @@
 #include <unistd.h>
 
 enum {
-    SETTLE_MS = 50,        /* after an event, so that the steps of one save arrive together */
+    DEBOUNCE_MS = 50,      /* after an event, so that the steps of one save arrive together */
     COMPARE_MS = 86400000, /* for changes without events, such as writes through mmap() */
-    BLIND_COMPARE_MS = 60000,
+    POLL_COMPARE_MS = 60000,
     RECONNECT_MS = 500,
     STOP_S = 3,
 };
@@ -85,23 +85,23 @@ follow_top(struct watcher *self)
     } else if (!error && realpath(self->named, self->top)) {
         count_mounts(self);
         copy_plan_tops(plan);
-        folder_send(plan, &watch_wish);
+        folder_send(plan, &watch_write_options);
     } else {
-        copy_note_errno(plan, self->named, "read");
+        copy_report_errno(plan, self->named, "read");
     }
     self->unusable = self->error;
     if (plan->code != EXIT_DONE)
         return false;
     self->unusable.text[0] = '\0';
     self->identity = identity_of(self);
-    if (!plan->proofs.path)
-        proofs_init(&plan->proofs, self->top);
+    if (!plan->hashes.path)
+        hash_cache_init(&plan->hashes, self->top);
     return true;
 }
 
 /* Return true on a network file system, where the writes of other machines cause no events. */
 static bool
-is_shared(const char *path)
+is_on_network(const char *path)
 {
     struct statfs system;
     const uint32_t type = statfs(path, &system) == 0 ? (uint32_t) system.f_type : 0;
@@ -110,40 +110,40 @@ is_shared(const char *path)
 }
 
 static bool
-has_patient_work(const struct watcher *self)
+has_background_work(const struct watcher *self)
 {
     for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
-        if (lane->path && lane->rank == PATIENT)
+        if (lane->path && lane->priority == BACKGROUND)
             return true;
-    return self->paths[PATIENT] || self->listings[PATIENT] || self->large[PATIENT];
+    return self->paths[BACKGROUND] || self->listings[BACKGROUND] || self->large[BACKGROUND];
 }
 
 static void
-keep_comparing(struct watcher *self)
+schedule_comparison(struct watcher *self)
 {
     const uint64_t now_ms = clock_ms();
 
-    if (self->is_comparing && !has_patient_work(self)) {
-        proofs_save(&self->plan.proofs);
-        bytes_free(&self->plan.proofs.earlier);
-        proofs_merge(&self->plan.proofs);
+    if (self->is_comparing && !has_background_work(self)) {
+        hash_cache_save(&self->plan.hashes);
+        bytes_free(&self->plan.hashes.earlier);
+        hash_cache_merge(&self->plan.hashes);
         self->is_comparing = false;
         self->has_compared = true;
         self->report_ms = 0;
     }
     if (self->is_comparing)
         return;
-    if ((self->is_blind || self->has_dropped) && self->compare_ms > now_ms + BLIND_COMPARE_MS)
-        self->compare_ms = now_ms + BLIND_COMPARE_MS;
+    if ((self->lacks_watches || self->has_dropped) && self->compare_ms > now_ms + POLL_COMPARE_MS)
+        self->compare_ms = now_ms + POLL_COMPARE_MS;
     if (now_ms < self->compare_ms)
         return;
-    self->has_compared &= self->compare_ms > 0 && !self->is_blind && !self->has_dropped;
-    self->compare_ms = now_ms + (is_shared(self->top) ? BLIND_COMPARE_MS : COMPARE_MS);
+    self->has_compared &= self->compare_ms > 0 && !self->lacks_watches && !self->has_dropped;
+    self->compare_ms = now_ms + (is_on_network(self->top) ? POLL_COMPARE_MS : COMPARE_MS);
     self->is_comparing = true;
     self->has_dropped = false;
-    proofs_merge(&self->plan.proofs);
+    hash_cache_merge(&self->plan.hashes);
     events_open(self);
-    job_add(&self->listings[PATIENT], "");
+    job_add(&self->listings[BACKGROUND], "");
 }
 
 /* ---- reports --------------------------------------------------------------------------------- */
@@ -151,8 +151,8 @@ keep_comparing(struct watcher *self)
 static const struct folder_trouble no_trouble;
 
 static bool
-tell(struct knarr *knarr, const char *uri, enum folder_action action, struct folder_trouble trouble,
-    struct message_known_folder *known)
+send_report(struct knarr *knarr, const char *uri, enum folder_action action,
+    struct folder_trouble trouble, struct message_known_folder *known)
 {
     struct knarr_result result;
 
@@ -166,7 +166,7 @@ describe_loss(const struct watcher *self)
 {
     if (self->mounts < self->most_mounts)
         return "has lost a mounted disk";
-    if (self->is_hollow)
+    if (self->is_emptied)
         return "is empty";
     if (self->is_held && self->is_first)
         return "lacks files that the server has";
@@ -178,11 +178,11 @@ static struct folder_trouble
 describe(const struct watcher *self)
 {
     const char *loss = describe_loss(self);
-    const struct job *first = NULL;
+    const struct watch_job *first = NULL;
     size_t failed = 0;
 
-    for (const struct job *job = self->later; job; job = job->hh.next)
-        if (job->failures > (job->is_excused ? 1 : 0) && failed++ == 0)
+    for (const struct watch_job *job = self->later; job; job = job->hh.next)
+        if (job->failures > (job->gets_silent_retry ? 1 : 0) && failed++ == 0)
             first = job;
     if (*self->unusable.text)
         return folder_trouble_of(HEALTH_FOLDER_UNREADABLE, "%s", self->unusable.text);
@@ -192,7 +192,7 @@ describe(const struct watcher *self)
     if (first)
         return folder_trouble_of(HEALTH_FOLDER_FAILING, "%zu %s not sent: %s", failed,
             failed == 1 ? "path is" : "paths are", first->reason);
-    if (self->is_blind)
+    if (self->lacks_watches)
         return folder_trouble_of(HEALTH_FOLDER_POLLED, "%s is compared only once a minute",
             self->named);
     if (!self->has_compared)
@@ -204,18 +204,18 @@ describe(const struct watcher *self)
 static void
 log_state(struct watcher *self, const struct folder_trouble *trouble)
 {
-    const bool is_well = !self->plan.is_over && !*trouble->text;
-    char *remedy = health_remedy(trouble->code, self->plan.uri), *news;
+    const bool is_well = !self->plan.is_aborted && !*trouble->text;
+    char *remedy = health_remedy(trouble->code, self->plan.uri), *state;
 
-    if (self->plan.is_over)
-        news = memory_print("%s", self->error.text);
+    if (self->plan.is_aborted)
+        state = memory_print("%s", self->error.text);
     else
-        news = is_well ? memory_print("watching") : memory_print("%s (%s)", trouble->text, remedy);
-    if (!self->told || strcmp(news, self->told) != 0)
+        state = is_well ? memory_print("watching") : memory_print("%s (%s)", trouble->text, remedy);
+    if (!self->last_logged || strcmp(state, self->last_logged) != 0)
         text_line(stderr, "%sknarr: %s: %s", log_priority(is_well ? LEVEL_INFO : LEVEL_WARN),
-            self->plan.uri, news);
-    free(self->told);
-    self->told = news;
+            self->plan.uri, state);
+    free(self->last_logged);
+    self->last_logged = state;
     free(remedy);
 }
 
@@ -225,9 +225,9 @@ report(struct watcher *self)
     const struct folder_trouble trouble = describe(self);
     struct message_known_folder known;
 
-    self->plan.is_over = !tell(self->plan.knarr, self->plan.uri,
+    self->plan.is_aborted = !send_report(self->plan.knarr, self->plan.uri,
         self->is_held ? FOLDER_HOLDS : FOLDER_RUNS, trouble, &known);
-    self->report_ms = clock_ms() + (self->plan.is_over ? RECONNECT_MS : FOLDER_REPORT_MS);
+    self->report_ms = clock_ms() + (self->plan.is_aborted ? RECONNECT_MS : FOLDER_REPORT_MS);
     log_state(self, &trouble);
     if (known.is_new) { /* the server may come from a restore */
         self->compare_ms = 0;
@@ -236,7 +236,7 @@ report(struct watcher *self)
     if (known.is_confirmed && self->identity != 0) {
         if (self->is_held)
             guard_release(self);
-        self->is_hollow = false;
+        self->is_emptied = false;
         self->most_mounts = self->mounts;
         self->report_ms = 0;
     }
@@ -249,7 +249,7 @@ watch_confirm(struct call *call)
 
     if (!call_connect(call))
         return call->status;
-    if (!tell(call->knarr, call->arguments[0], FOLDER_CONFIRM, no_trouble, &known))
+    if (!send_report(call->knarr, call->arguments[0], FOLDER_CONFIRM, no_trouble, &known))
         return EXIT_FAILED;
     puts(!known.is_alive    ? "No watcher runs. The folder is forgotten, unless ov.conf names the "
                               "folder. The files stay."
@@ -264,30 +264,30 @@ watch_confirm(struct call *call)
 static void
 take_due_jobs(struct watcher *self)
 {
-    for (struct job *job = self->later, *next; job; job = next) {
+    for (struct watch_job *job = self->later, *next; job; job = next) {
         next = job->hh.next;
         if (job->due_ms > clock_ms())
             continue;
-        job_add(&self->paths[job->reason ? PATIENT : URGENT], job->path)->is_deep |=
+        job_add(&self->paths[job->reason ? BACKGROUND : URGENT], job->path)->is_deep |=
             job->reason != NULL;
         if (!job->reason)
             job_drop(&self->later, job);
     }
-    if (self->is_hollow)
-        job_add(&self->listings[PATIENT], "");
+    if (self->is_emptied)
+        job_add(&self->listings[BACKGROUND], "");
 }
 
 static void
-rest(struct watcher *self)
+await_events(struct watcher *self)
 {
     struct pollfd waits[] = { { self->inotify, POLLIN, 0 },
         { wakeup_fd(self->wakeup), POLLIN, 0 } };
-    const nfds_t count = self->plan.is_over || self->identity == 0 ? 0 : 2;
+    const nfds_t count = self->plan.is_aborted || self->identity == 0 ? 0 : 2;
     const uint64_t now_ms = clock_ms();
 
     if (now_ms < self->report_ms && !is_stopping &&
         poll(waits, count, (int) (self->report_ms - now_ms)) > 0 && waits[0].revents)
-        poll(NULL, 0, SETTLE_MS);
+        poll(NULL, 0, DEBOUNCE_MS);
 }
 
 /* Do a slice of all work.  False: nothing is left to do now. */
@@ -300,10 +300,10 @@ step(struct watcher *self)
     if (self->identity == 0)
         return true;
     work_step(self);
-    keep_comparing(self);
-    guard_judge(self);
+    schedule_comparison(self);
+    guard_decide(self);
     guard_step(self);
-    return self->doomed || work_is_ready(self);
+    return self->approved || work_is_ready(self);
 }
 
 /* Ask the loop to stop.  The alarm ends a wait for a dead server. */
@@ -320,7 +320,7 @@ run(struct watcher *self)
 {
     signal(SIGINT, on_stop);
     signal(SIGTERM, on_stop);
-    call_divert(&self->error);
+    call_capture_errors(&self->error);
     while (!is_stopping) {
         bool has_work;
 
@@ -328,32 +328,32 @@ run(struct watcher *self)
             report(self);
             take_due_jobs(self);
         }
-        has_work = !self->plan.is_over && step(self);
+        has_work = !self->plan.is_aborted && step(self);
         copy_plan_close_top(&self->plan); /* an open directory would prevent an unmount */
         if (!has_work)
-            rest(self);
+            await_events(self);
     }
-    call_divert(NULL);
+    call_capture_errors(NULL);
 }
 
 static void
 finish(struct watcher *self)
 {
-    struct proofs *proofs = &self->plan.proofs;
+    struct hash_cache *hashes = &self->plan.hashes;
     struct message_known_folder known;
 
-    tell(self->plan.knarr, self->plan.uri, FOLDER_ENDS, no_trouble, &known);
+    send_report(self->plan.knarr, self->plan.uri, FOLDER_ENDS, no_trouble, &known);
     work_close(self);
-    if (proofs->present.length > 0) {
-        bytes_add(&proofs->present, bytes_view(&proofs->earlier));
-        proofs_save(proofs);
+    if (hashes->present.length > 0) {
+        bytes_add(&hashes->present, bytes_view(&hashes->earlier));
+        hash_cache_save(hashes);
     }
     events_close(self);
     jobs_clear(&self->lost);
     copy_plan_fini(&self->plan);
     wakeup_free(&self->wakeup);
     fclose(self->mount_table);
-    free(self->told);
+    free(self->last_logged);
 }
 
 enum exit_code
@@ -369,7 +369,7 @@ watch_run(struct call *call, const char *uri)
         return EXIT_FAILED;
     if (!call_connect(call))
         return call->status;
-    if (!tell(call->knarr, uri, FOLDER_BEGINS,
+    if (!send_report(call->knarr, uri, FOLDER_BEGINS,
             folder_trouble_of(HEALTH_FOLDER_COMPARING, "the watcher starts"), &known))
         return EXIT_FAILED;
     self.is_held = known.is_held;

@@ -22,16 +22,16 @@
 #include <uthash.h>
 
 enum { LANES = 3, JOBS_MAX = 100000, SLICE_MS = 100 };
-enum rank { URGENT, PATIENT, RANKS }; /* from an event; from a comparison */
+enum priority { URGENT, BACKGROUND, PRIORITIES }; /* from an event; from a comparison */
 
 /* A queue is a pointer to its oldest job, and has each path once. */
-struct job {
+struct watch_job {
     UT_hash_handle hh;
-    bool is_deep;       /* a directory also needs a listing */
-    bool is_early;      /* the file is created, but not yet closed */
-    bool was_directory; /* in `lost`: on the server */
-    unsigned failures;  /* in `later`, like the next fields */
-    bool is_excused;    /* the first failure is not reported */
+    bool is_deep;           /* a directory also needs a listing */
+    bool is_open;           /* the file is created, but not yet closed */
+    bool was_directory;     /* in `lost`: on the server */
+    unsigned failures;      /* in `later`, like the next fields */
+    bool gets_silent_retry; /* the first failure is not reported */
     uint64_t due_ms;
     char *reason;
     char path[]; /* below the top */
@@ -40,7 +40,7 @@ struct job {
 /* A thread with its own connection, for one large file. */
 struct lane {
     struct thread *thread;
-    enum rank rank;
+    enum priority priority;
     struct wakeup *wakeup;
     char *path; /* NULL: the lane is free */
     struct copy_plan plan;
@@ -62,25 +62,25 @@ struct watcher {
     unsigned mounts, most_mounts;
     uint64_t report_ms, compare_ms; /* when these are due */
     bool is_comparing, has_compared;
-    char *told; /* the last printed state */
+    char *last_logged; /* the last printed state */
 
     /* events.c */
     int inotify;
-    struct mark *marks;
-    bool is_blind; /* a directory has no inotify watch */
+    struct watched_directory *watches;
+    bool lacks_watches; /* a directory has no inotify watch */
 
     /* work.c */
-    struct job *paths[RANKS], *listings[RANKS], *large[RANKS];
-    struct job *later; /* open files and failures */
-    bool has_dropped;  /* `later` or `lost` was full */
+    struct watch_job *paths[PRIORITIES], *listings[PRIORITIES], *large[PRIORITIES];
+    struct watch_job *later; /* open files and failures */
+    bool has_dropped;        /* `later` or `lost` was full */
     struct lane lanes[LANES];
     struct wakeup *wakeup;
 
     /* guard.c */
-    struct job *lost, *doomed; /* before and after the guard's decision */
+    struct watch_job *lost, *approved; /* before and after the guard's decision */
     uint64_t first_loss_ms, last_loss_ms;
-    uint64_t shrunk; /* recent removals, less the new files since */
-    bool is_held, is_hollow;
+    uint64_t recent_removals; /* recent removals, less the new files since */
+    bool is_held, is_emptied;
     bool is_first; /* the folder and its copy have not been equal yet */
 };
 
@@ -90,26 +90,26 @@ enum exit_code watch_confirm(struct call *);
 /* events.c */
 void events_open(struct watcher *);
 void events_close(struct watcher *);
-void events_mark(struct watcher *, const struct item *directory); /* before its listing */
+void events_watch(struct watcher *, const struct copy_item *directory); /* before its listing */
 void events_read(struct watcher *);
 
 /* work.c */
-extern const struct knarr_write_options watch_wish;
-struct job *job_find(struct job *queue, const char *path);
-struct job *job_add(struct job **queue, const char *path); /* or finds the job */
-void job_drop(struct job **queue, struct job *);           /* accepts NULL */
-void jobs_clear(struct job **queue);
+extern const struct knarr_write_options watch_write_options;
+struct watch_job *job_find(struct watch_job *queue, const char *path);
+struct watch_job *job_add(struct watch_job **queue, const char *path); /* or finds the job */
+void job_drop(struct watch_job **queue, struct watch_job *);           /* accepts NULL */
+void jobs_clear(struct watch_job **queue);
 bool watch_is_within(const char *path, const char *outer);    /* or equal */
 bool watch_reaches(const struct watcher *, const char *path); /* through real directories */
-void work_note(struct watcher *, const char *path, const char *error); /* NULL: success */
+void work_record_result(struct watcher *, const char *path, const char *error); /* NULL: success */
 void work_cancel(struct watcher *, const char *path); /* large uploads within the path */
 void work_step(struct watcher *);
 bool work_is_ready(const struct watcher *); /* for another step */
 void work_close(struct watcher *);
 
 /* guard.c */
-void guard_note(struct watcher *, const char *path, bool was_directory);
-void guard_judge(struct watcher *);
+void guard_add_loss(struct watcher *, const char *path, bool was_directory);
+void guard_decide(struct watcher *);
 void guard_release(struct watcher *);
 void guard_step(struct watcher *);
 

@@ -14,24 +14,24 @@
 #include <fcntl.h>
 
 enum { SMALL_BYTES = 1 << 20, SLICE_BYTES = 4 << 20, URGENT_BYTES = 64 << 20 };
-enum { AGAIN_MS = 1000, DOUBLINGS_MAX = 8 };
+enum { RETRY_MS = 1000, DOUBLINGS_MAX = 8 };
 
 /* No writer waits for the watcher, so the watcher waits for no backup. */
-const struct knarr_write_options watch_wish = { .acks = 0 };
+const struct knarr_write_options watch_write_options = { .acks = 0 };
 
-struct job *
-job_find(struct job *queue, const char *path)
+struct watch_job *
+job_find(struct watch_job *queue, const char *path)
 {
-    struct job *job;
+    struct watch_job *job;
 
     HASH_FIND_STR(queue, path, job);
     return job;
 }
 
-struct job *
-job_add(struct job **queue, const char *path)
+struct watch_job *
+job_add(struct watch_job **queue, const char *path)
 {
-    struct job *job = job_find(*queue, path);
+    struct watch_job *job = job_find(*queue, path);
 
     if (!job) {
         job = memory_new(sizeof *job + strlen(path) + 1);
@@ -42,7 +42,7 @@ job_add(struct job **queue, const char *path)
 }
 
 void
-job_drop(struct job **queue, struct job *job)
+job_drop(struct watch_job **queue, struct watch_job *job)
 {
     if (!job)
         return;
@@ -52,7 +52,7 @@ job_drop(struct job **queue, struct job *job)
 }
 
 void
-jobs_clear(struct job **queue)
+jobs_clear(struct watch_job **queue)
 {
     while (*queue)
         job_drop(queue, *queue);
@@ -91,9 +91,9 @@ watch_reaches(const struct watcher *self, const char *path)
  * failure is excused: often the file has just changed, or has gone.
  */
 void
-work_note(struct watcher *self, const char *path, const char *error)
+work_record_result(struct watcher *self, const char *path, const char *error)
 {
-    struct job *job = job_find(self->later, path);
+    struct watch_job *job = job_find(self->later, path);
 
     if (!error && job && job->reason) {
         free(job->reason); /* the job stays, because the file may be open */
@@ -106,8 +106,8 @@ work_note(struct watcher *self, const char *path, const char *error)
         job = job_add(&self->later, path);
         free(job->reason);
         job->reason = memory_print("%s", error);
-        job->due_ms = clock_ms() + ((uint64_t) AGAIN_MS << job->failures);
-        job->is_excused = self->has_compared;
+        job->due_ms = clock_ms() + ((uint64_t) RETRY_MS << job->failures);
+        job->gets_silent_retry = self->has_compared;
         job->failures += job->failures < DOUBLINGS_MAX;
     }
 }
@@ -115,7 +115,7 @@ work_note(struct watcher *self, const char *path, const char *error)
 static const char *
 error_of(const struct watcher *self)
 {
-    return self->plan.code != EXIT_DONE || self->plan.is_over ? self->error.text : NULL;
+    return self->plan.code != EXIT_DONE || self->plan.is_aborted ? self->error.text : NULL;
 }
 
 /* ---- large files ----------------------------------------------------------------------------- */
@@ -125,16 +125,16 @@ lane_run(void *context)
 {
     struct lane *lane = context;
     struct call call = { .command = NULL };
-    struct item item = { .path = lane->path };
+    struct copy_item item = { .path = lane->path };
 
-    call_divert(&lane->error);
+    call_capture_errors(&lane->error);
     copy_plan_clear(&lane->plan);
     if (!call_connect(&call)) {
         lane->plan.code = EXIT_FAILED;
-    } else if (copy_look_here(&lane->plan, &item) && !item.is_special) {
+    } else if (copy_stat_local(&lane->plan, &item) && !item.is_special) {
         lane->plan.knarr = call.knarr;
         copy_plan_item(&lane->plan, &item);
-        folder_send(&lane->plan, &watch_wish);
+        folder_send(&lane->plan, &watch_write_options);
     }
     knarr_close(&call.knarr);
     lane->is_done = true;
@@ -157,9 +157,9 @@ waits_for_lane(struct watcher *self, const char *path)
 }
 
 static void
-lane_begin(struct watcher *self, struct lane *lane, const char *path, enum rank rank)
+lane_begin(struct watcher *self, struct lane *lane, const char *path, enum priority priority)
 {
-    *lane = (struct lane){ .rank = rank,
+    *lane = (struct lane){ .priority = priority,
         .wakeup = self->wakeup,
         .path = memory_print("%s", path),
         .plan = { .directory = self->top,
@@ -170,7 +170,7 @@ lane_begin(struct watcher *self, struct lane *lane, const char *path, enum rank 
     lane->thread = thread_start(lane_run, lane);
     if (!lane->thread) {
         lane_run(lane);
-        call_divert(&self->error);
+        call_capture_errors(&self->error);
     }
 }
 
@@ -180,10 +180,11 @@ lane_end(struct watcher *self, struct lane *lane)
     if (lane->thread)
         thread_join(&lane->thread);
     if (!lane->is_cancelled)
-        work_note(self, lane->path, lane->plan.code != EXIT_DONE ? lane->error.text : NULL);
+        work_record_result(self, lane->path,
+            lane->plan.code != EXIT_DONE ? lane->error.text : NULL);
     if (lane->is_stale || lane->is_cancelled)
         job_add(&self->paths[URGENT], lane->path)->is_deep = true;
-    bytes_add(&self->plan.proofs.present, bytes_view(&lane->plan.proofs.present));
+    bytes_add(&self->plan.hashes.present, bytes_view(&lane->plan.hashes.present));
     copy_plan_fini(&lane->plan);
     free(lane->path);
     lane->path = NULL;
@@ -194,17 +195,18 @@ lane_end(struct watcher *self, struct lane *lane)
  * of a moderate size.
  */
 static void
-keep_lanes(struct watcher *self)
+run_lanes(struct watcher *self)
 {
     wakeup_clear(self->wakeup);
     for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
         if (lane->path && lane->is_done)
             lane_end(self, lane);
-        for (enum rank rank = URGENT; rank < (lane == self->lanes ? PATIENT : RANKS); rank++)
-            for (struct job **queue = &self->large[rank]; *queue && !lane->path;
+        for (enum priority priority = URGENT;
+             priority < (lane == self->lanes ? BACKGROUND : PRIORITIES); priority++)
+            for (struct watch_job **queue = &self->large[priority]; *queue && !lane->path;
                  job_drop(queue, *queue))
                 if (watch_reaches(self, (*queue)->path) && !waits_for_lane(self, (*queue)->path))
-                    lane_begin(self, lane, (*queue)->path, rank);
+                    lane_begin(self, lane, (*queue)->path, priority);
     }
 }
 
@@ -223,19 +225,19 @@ work_cancel(struct watcher *self, const char *path)
  * continues the job.
  */
 static bool
-examine(struct watcher *self, struct job *job, enum rank rank)
+examine(struct watcher *self, struct watch_job *job, enum priority priority)
 {
     struct copy_plan *plan = &self->plan;
-    struct item item = { .path = job->path }, there = item;
+    struct copy_item item = { .path = job->path }, there = item;
     bool is_large;
 
     if (waits_for_lane(self, job->path))
         return false;
     if (!watch_reaches(self, job->path)) /* the parent has its own job */
         return true;
-    if (!copy_look_here(plan, &item)) {
-        if (!error_of(self) && copy_look_there(plan, &there) && !copy_ignores(plan, &there))
-            guard_note(self, job->path, there.is_directory);
+    if (!copy_stat_local(plan, &item)) {
+        if (!error_of(self) && copy_stat_remote(plan, &there) && !copy_ignores(plan, &there))
+            guard_add_loss(self, job->path, there.is_directory);
         free(there.hash);
         return true;
     }
@@ -243,20 +245,20 @@ examine(struct watcher *self, struct job *job, enum rank rank)
         return true;
     is_large = !item.is_directory && item.size > SMALL_BYTES;
     if (is_large) {
-        item.is_new = !copy_look_there(plan, &there);
+        item.is_new = !copy_stat_remote(plan, &there);
         item.is_blocked = there.is_directory;
         free(there.hash);
-        job_add(&self->large[item.size > URGENT_BYTES ? PATIENT : rank], job->path);
+        job_add(&self->large[item.size > URGENT_BYTES ? BACKGROUND : priority], job->path);
     } else if (*job->path) {
         item.is_new = true;
         copy_plan_item(plan, &item);
     }
-    self->shrunk -= self->shrunk > 0 && item.is_new && !item.is_directory;
+    self->recent_removals -= self->recent_removals > 0 && item.is_new && !item.is_directory;
     if (item.is_blocked && !item.replaces_link) {
-        guard_note(self, job->path, !item.is_directory);
-        self->is_held |= self->is_first && rank == PATIENT;
+        guard_add_loss(self, job->path, !item.is_directory);
+        self->is_held |= self->is_first && priority == BACKGROUND;
     } else if (item.is_directory && (job->is_deep || job_find(self->later, job->path))) {
-        job_add(&self->listings[rank], job->path);
+        job_add(&self->listings[priority], job->path);
         return false;
     }
     return !is_large;
@@ -264,10 +266,10 @@ examine(struct watcher *self, struct job *job, enum rank rank)
 
 /* Send at most `most` paths together. After an error, each path goes alone, to find the culprit. */
 static void
-send_paths(struct watcher *self, enum rank rank, size_t most)
+send_paths(struct watcher *self, enum priority priority, size_t most)
 {
     const uint64_t until_ms = clock_ms() + SLICE_MS;
-    struct job **queue = &self->paths[rank], *job = *queue;
+    struct watch_job **queue = &self->paths[priority], *job = *queue;
     bool is_complete[KNARR_BATCH_FILES], has_failed;
     size_t count = 0;
 
@@ -275,16 +277,16 @@ send_paths(struct watcher *self, enum rank rank, size_t most)
     for (; job && count < most && !error_of(self) && self->plan.bytes_missing < SLICE_BYTES &&
          clock_ms() < until_ms;
          job = job->hh.next)
-        is_complete[count++] = examine(self, job, rank);
-    folder_send(&self->plan, &watch_wish);
+        is_complete[count++] = examine(self, job, priority);
+    folder_send(&self->plan, &watch_write_options);
     has_failed = error_of(self);
-    for (size_t i = 0; i < count && *queue && !self->plan.is_over; i++) {
+    for (size_t i = 0; i < count && *queue && !self->plan.is_aborted; i++) {
         if (has_failed && count > 1) {
-            send_paths(self, rank, 1);
+            send_paths(self, priority, 1);
             continue;
         }
         if (has_failed || is_complete[i])
-            work_note(self, (*queue)->path, error_of(self));
+            work_record_result(self, (*queue)->path, error_of(self));
         job_drop(queue, *queue);
     }
 }
@@ -293,8 +295,8 @@ send_paths(struct watcher *self, enum rank rank, size_t most)
 
 struct listing {
     struct watcher *watcher;
-    enum rank rank;
-    bool has_news; /* of a loss */
+    enum priority priority;
+    bool has_new_loss; /* of a loss */
 };
 
 /*
@@ -302,17 +304,17 @@ struct listing {
  * on the server are normal.
  */
 static void
-take_difference(void *context, const struct item *item, bool is_extra)
+take_difference(void *context, const struct copy_item *item, bool is_extra)
 {
     struct listing *listing = context;
     struct watcher *self = listing->watcher;
 
     if (!is_extra) {
-        job_add(&self->paths[listing->rank], item->path)->is_deep = true;
+        job_add(&self->paths[listing->priority], item->path)->is_deep = true;
     } else if (!options.no_delete || self->is_held) {
-        listing->has_news |=
-            !job_find(self->lost, item->path) && !job_find(self->doomed, item->path);
-        guard_note(self, item->path, item->is_directory);
+        listing->has_new_loss |=
+            !job_find(self->lost, item->path) && !job_find(self->approved, item->path);
+        guard_add_loss(self, item->path, item->is_directory);
     }
 }
 
@@ -321,26 +323,27 @@ take_difference(void *context, const struct item *item, bool is_extra)
  * may be the mount point of an absent disk.
  */
 static void
-list_directory(struct watcher *self, enum rank rank)
+list_directory(struct watcher *self, enum priority priority)
 {
-    struct item item = { .path = self->listings[rank]->path };
-    struct listing listing = { self, rank, false };
+    struct copy_item item = { .path = self->listings[priority]->path };
+    struct listing listing = { self, priority, false };
 
     copy_plan_clear(&self->plan);
-    if (watch_reaches(self, item.path) && copy_look_here(&self->plan, &item) && item.is_directory) {
-        bool is_hollow;
+    if (watch_reaches(self, item.path) && copy_stat_local(&self->plan, &item) &&
+        item.is_directory) {
+        bool is_emptied;
 
-        events_mark(self, &item);
-        is_hollow = copy_glance(&self->plan, &item, take_difference, &listing);
-        if (listing.has_news && rank == PATIENT && self->is_comparing)
-            self->is_held |= is_hollow || self->is_first;
+        events_watch(self, &item);
+        is_emptied = copy_list_differences(&self->plan, &item, take_difference, &listing);
+        if (listing.has_new_loss && priority == BACKGROUND && self->is_comparing)
+            self->is_held |= is_emptied || self->is_first;
         if (!*item.path)
-            self->is_hollow = is_hollow && options.no_delete;
+            self->is_emptied = is_emptied && options.no_delete;
     }
-    if (self->plan.is_over)
+    if (self->plan.is_aborted)
         return;
-    work_note(self, item.path, error_of(self));
-    job_drop(&self->listings[rank], self->listings[rank]);
+    work_record_result(self, item.path, error_of(self));
+    job_drop(&self->listings[priority], self->listings[priority]);
 }
 
 /*
@@ -348,31 +351,31 @@ list_directory(struct watcher *self, enum rank rank)
  * queues are short.
  */
 static bool
-may_list(const struct watcher *self, enum rank rank)
+may_list(const struct watcher *self, enum priority priority)
 {
-    return self->listings[rank] && HASH_COUNT(self->paths[rank]) < KNARR_BATCH_FILES &&
-        HASH_COUNT(self->large[rank]) < JOBS_MAX;
+    return self->listings[priority] && HASH_COUNT(self->paths[priority]) < KNARR_BATCH_FILES &&
+        HASH_COUNT(self->large[priority]) < JOBS_MAX;
 }
 
 bool
 work_is_ready(const struct watcher *self)
 {
-    return self->paths[URGENT] || self->paths[PATIENT] || may_list(self, URGENT) ||
-        may_list(self, PATIENT);
+    return self->paths[URGENT] || self->paths[BACKGROUND] || may_list(self, URGENT) ||
+        may_list(self, BACKGROUND);
 }
 
 void
 work_step(struct watcher *self)
 {
-    for (enum rank rank = URGENT; rank < RANKS; rank++) {
+    for (enum priority priority = URGENT; priority < PRIORITIES; priority++) {
         const uint64_t until_ms = clock_ms() + SLICE_MS;
 
-        while (may_list(self, rank) && !self->plan.is_over && clock_ms() < until_ms)
-            list_directory(self, rank);
-        if (self->paths[rank])
-            send_paths(self, rank, KNARR_BATCH_FILES);
+        while (may_list(self, priority) && !self->plan.is_aborted && clock_ms() < until_ms)
+            list_directory(self, priority);
+        if (self->paths[priority])
+            send_paths(self, priority, KNARR_BATCH_FILES);
     }
-    keep_lanes(self);
+    run_lanes(self);
 }
 
 void
@@ -382,11 +385,11 @@ work_close(struct watcher *self)
     for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
         if (lane->path)
             lane_end(self, lane);
-    for (enum rank rank = URGENT; rank < RANKS; rank++) {
-        jobs_clear(&self->paths[rank]);
-        jobs_clear(&self->listings[rank]);
-        jobs_clear(&self->large[rank]);
+    for (enum priority priority = URGENT; priority < PRIORITIES; priority++) {
+        jobs_clear(&self->paths[priority]);
+        jobs_clear(&self->listings[priority]);
+        jobs_clear(&self->large[priority]);
     }
     jobs_clear(&self->later);
-    jobs_clear(&self->doomed);
+    jobs_clear(&self->approved);
 }

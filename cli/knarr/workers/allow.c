@@ -8,7 +8,7 @@
 #include <czmq.h>
 
 /* The arguments and the keys of one command. */
-struct desk {
+struct key_command {
     char *directory;
     const char *backup;
     zcert_t *key; /* may be NULL */
@@ -76,9 +76,9 @@ public_key(const char *given)
 
 /* Read the arguments BACKUP [KEY]. */
 static enum exit_code
-desk_open(struct desk *self, const struct call *call)
+key_command_init(struct key_command *self, const struct call *call)
 {
-    *self = (struct desk){ .backup = call->arguments[0] };
+    *self = (struct key_command){ .backup = call->arguments[0] };
     if (!is_backup_name(self->backup))
         return call_usage(call, "'%s' is not a name of a backup", self->backup);
     self->directory = worker_directory();
@@ -93,7 +93,7 @@ desk_open(struct desk *self, const struct call *call)
 }
 
 static void
-desk_close(struct desk *self)
+key_command_fini(struct key_command *self)
 {
     roster_clear(&self->roster);
     zcert_destroy(&self->key);
@@ -103,25 +103,25 @@ desk_close(struct desk *self)
 /* ---- allow -------------------------------------------------------------------------------- */
 
 static enum exit_code
-have_server_keys(const char *directory)
+ensure_server_keys(const char *directory)
 {
     char *own = memory_print("%s/server", directory);
     enum exit_code code = EXIT_DONE;
 
     if (access(own, F_OK) != 0)
-        code = pair_make(own);
+        code = key_pair_create(own);
     free(own);
     return code;
 }
 
 static enum exit_code
-add_key(struct desk *self)
+add_key(struct key_command *self)
 {
     enum exit_code code;
     char *file;
 
     zsys_dir_create("%s", self->directory);
-    code = have_server_keys(self->directory);
+    code = ensure_server_keys(self->directory);
     if (code != EXIT_DONE)
         return code;
     file = roster_next_file(self->directory, self->backup);
@@ -136,7 +136,7 @@ add_key(struct desk *self)
  * backup with this key would be down.
  */
 static void
-warn_of_twin(const struct desk *self)
+warn_of_duplicate(const struct key_command *self)
 {
     const char *text = zcert_public_txt(self->key);
     const char *own = NULL, *other = NULL;
@@ -162,29 +162,29 @@ warn_of_twin(const struct desk *self)
 enum exit_code
 run_worker_allow(struct call *call)
 {
-    struct desk desk;
-    enum exit_code code = desk_open(&desk, call);
+    struct key_command command;
+    enum exit_code code = key_command_init(&command, call);
 
-    if (code == EXIT_DONE && !roster_has(&desk.roster, zcert_public_txt(desk.key)))
-        code = add_key(&desk);
+    if (code == EXIT_DONE && !roster_has(&command.roster, zcert_public_txt(command.key)))
+        code = add_key(&command);
     if (code == EXIT_DONE) {
-        roster_clear(&desk.roster);
-        roster_read(&desk.roster, desk.directory, desk.backup);
-        printf("whoever has the secret of %s may be the backup %s", zcert_public_txt(desk.key),
-            desk.backup);
-        if (desk.roster.count > 1)
-            printf("; %zu keys are allowed for it", desk.roster.count);
+        roster_clear(&command.roster);
+        roster_read(&command.roster, command.directory, command.backup);
+        printf("whoever has the secret of %s may be the backup %s", zcert_public_txt(command.key),
+            command.backup);
+        if (command.roster.count > 1)
+            printf("; %zu keys are allowed for it", command.roster.count);
         printf("\n");
-        warn_of_twin(&desk);
+        warn_of_duplicate(&command);
     }
-    desk_close(&desk);
+    key_command_fini(&command);
     return code;
 }
 
 /* ---- revoke ------------------------------------------------------------------------------- */
 
 static enum exit_code
-remove_keys(const struct desk *self)
+remove_keys(const struct key_command *self)
 {
     enum exit_code code = EXIT_DONE;
     bool is_found = false;
@@ -204,11 +204,11 @@ remove_keys(const struct desk *self)
 enum exit_code
 run_worker_revoke(struct call *call)
 {
-    struct desk desk;
-    enum exit_code code = desk_open(&desk, call);
+    struct key_command command;
+    enum exit_code code = key_command_init(&command, call);
 
     if (code == EXIT_DONE)
-        code = remove_keys(&desk);
-    desk_close(&desk);
+        code = remove_keys(&command);
+    key_command_fini(&command);
     return code;
 }

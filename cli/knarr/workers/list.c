@@ -14,7 +14,7 @@
 
 #include <czmq.h>
 
-enum { PATIENCE_MS = 30000 };
+enum { TIMEOUT_MS = 30000 };
 
 #define COLUMNS "%-9s  %-14s  %-15s  %-7s  %-40s  "
 
@@ -151,10 +151,10 @@ reach_hub(const struct conf *conf)
 
     if (access(path, W_OK) != 0 && errno == EACCES) {
         call_failed("warning: only the server's user sees the states. Run the command with sudo");
-    } else if (access(path, W_OK) == 0 && call_is_served()) {
+    } else if (access(path, W_OK) == 0 && call_has_server()) {
         zsys_handler_set(NULL); /* stop czmq from catching Ctrl-C */
         hub = zsock_new(ZMQ_DEALER);
-        zsock_set_rcvtimeo(hub, PATIENCE_MS);
+        zsock_set_rcvtimeo(hub, TIMEOUT_MS);
         if (zsock_connect(hub, "ipc://%s", path) != 0)
             zsock_destroy(&hub);
     }

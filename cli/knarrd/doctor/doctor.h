@@ -18,6 +18,6 @@
 #include <stdbool.h>
 
 /* Run all checks.  `config`: the argument of --config, or NULL.  True if no check failed. */
-bool doctor(const char *config, bool is_json);
+bool doctor_run(const char *config, bool is_json);
 
 #endif

@@ -30,7 +30,7 @@ enum { LEAST_PERCENT = 5, LEAST_FILES = 10000 };
 enum { COUNT_MS = 3000 };
 
 static void
-share_out(const struct conf *conf, const struct walk *walk, uint64_t wanted[BACKUPS_MAX])
+add_to_backups(const struct conf *conf, const struct walk *walk, uint64_t wanted[BACKUPS_MAX])
 {
     for (unsigned b = 0; b < conf->backup_count; b++)
         if (conf->backups[b].receives && !rules_exclusion(conf, b, walk->path, walk->entry.size))
@@ -38,11 +38,11 @@ share_out(const struct conf *conf, const struct walk *walk, uint64_t wanted[BACK
 }
 
 static void
-count_bytes(struct patient *patient, size_t number, const struct backend_kind *kind,
+count_bytes(struct doctor *doctor, size_t number, const struct backend_kind *kind,
     struct backend *backend)
 {
     const uint64_t until_ms = clock_ms() + COUNT_MS;
-    struct sight *sight = &patient->sights[number];
+    struct place_result *result = &doctor->results[number];
     struct walk *walk = memory_new(sizeof *walk);
     enum walk_step step = WALK_ENTRY;
     uint64_t bytes = 0;
@@ -53,9 +53,9 @@ count_bytes(struct patient *patient, size_t number, const struct backend_kind *k
             continue;
         bytes += walk->entry.size;
         if (number == 0)
-            share_out(patient->conf, walk, sight->wanted_bytes);
+            add_to_backups(doctor->conf, walk, result->wanted_bytes);
     }
-    sight->own_bytes = step == WALK_OVER ? bytes : UINT64_MAX;
+    result->own_bytes = step == WALK_OVER ? bytes : UINT64_MAX;
     walk_fini(walk);
     free(walk);
 }
@@ -68,10 +68,10 @@ count_bytes(struct patient *patient, size_t number, const struct backend_kind *k
  * directory of a local place is read directly.
  */
 
-enum { DEPTH_MAX = 200, LOOK_MS = 3000 };
+enum { DEPTH_MAX = 200, SEARCH_MS = 3000 };
 
 struct leftovers {
-    uint64_t temporaries, stages, looked_at;
+    uint64_t temporaries, stages, names;
     uint64_t unread; /* metadata of OpenViking that a server could not read, and renamed */
     uint64_t lost;   /* directories with redirected files whose content a start has not found */
     uint64_t until_ms;
@@ -88,7 +88,7 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
     while (!self->is_cut_short && disk->list(directory, &stream, &name, &type) > 0) {
         int below;
 
-        if (++self->looked_at % 1024 == 0 && clock_ms() > self->until_ms)
+        if (++self->names % 1024 == 0 && clock_ms() > self->until_ms)
             self->is_cut_short = true;
         self->temporaries += name_is_temporary(name);
         self->unread += strncmp(name, METAFILE_ASIDE, strlen(METAFILE_ASIDE)) == 0;
@@ -108,70 +108,72 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
 }
 
 static void
-report_unread(struct patient *patient, const char *place, const char *label, uint64_t count)
+report_unread(struct doctor *doctor, const char *place, const char *label, uint64_t count)
 {
-    char *fix = memory_print("the backups hold the files that these maps named: see knarr prune. "
-                             "Then remove the maps: find '%s' -name '" METAFILE_ASIDE "*'",
-        place);
+    char *remedy =
+        memory_print("the backups hold the files that these maps named: see knarr prune. "
+                     "Then remove the maps: find '%s' -name '" METAFILE_ASIDE "*'",
+            place);
 
-    check_warn(patient->checks, label, fix,
+    checks_warn(doctor->checks, label, remedy,
         "metadata of OpenViking that nobody could read: %" PRIu64, count);
-    free(fix);
+    free(remedy);
 }
 
 static void
-report_lost(struct patient *patient, const char *place, const char *label, uint64_t count)
+report_lost(struct doctor *doctor, const char *place, const char *label, uint64_t count)
 {
-    char *fix = memory_print("the server's log names the files (redirect_lost). Configure and "
-                             "mount their targets, and start the server again. To give the files "
-                             "up, remove these lists: find '%s' -name " LOST_MAP_NAME,
-        place);
+    char *remedy =
+        memory_print("the server's log names the files (redirect_lost). Configure and "
+                     "mount their targets, and start the server again. To give the files "
+                     "up, remove these lists: find '%s' -name " LOST_MAP_NAME,
+            place);
 
-    check_fail(patient->checks, label, fix,
+    checks_fail(doctor->checks, label, remedy,
         "directories with redirected files whose content was not found: %" PRIu64, count);
-    free(fix);
+    free(remedy);
 }
 
 static void
-look_for_leftovers(struct patient *patient, const struct conf_backend *backend, const char *label)
+check_leftovers(struct doctor *doctor, const struct conf_backend *backend, const char *label)
 {
-    struct leftovers found = { .until_ms = clock_ms() + LOOK_MS };
+    struct leftovers found = { .until_ms = clock_ms() + SEARCH_MS };
     int directory = disk->openat(AT_FDCWD, backend->place, O_RDONLY | O_DIRECTORY, 0);
     const char *part;
-    char *fix;
+    char *remedy;
 
     if (directory < 0)
         return; /* the probe has reported the error */
     count_below(&found, directory, false, 0);
     disk->close(directory);
     if (found.unread > 0)
-        report_unread(patient, backend->place, label, found.unread);
+        report_unread(doctor, backend->place, label, found.unread);
     if (found.lost > 0)
-        report_lost(patient, backend->place, label, found.lost);
-    if (patient->is_running)
+        report_lost(doctor, backend->place, label, found.lost);
+    if (doctor->is_running)
         return; /* the temporary files are in use */
     part = found.is_cut_short ? ", as far as three seconds went" : "";
     if (found.temporaries + found.stages == 0) {
-        check_pass(patient->checks, label, "none in %" PRIu64 " names%s", found.looked_at, part);
+        checks_pass(doctor->checks, label, "none in %" PRIu64 " names%s", found.names, part);
         return;
     }
-    fix = memory_print("start the server, which removes stages and trees that were set aside; "
-                       "temporaries can be removed while no server runs: "
-                       "find '%s' -name '" BACKEND_TEMPORARY "*' -prune -exec rm -rf {} +",
+    remedy = memory_print("start the server, which removes stages and trees that were set aside; "
+                          "temporaries can be removed while no server runs: "
+                          "find '%s' -name '" BACKEND_TEMPORARY "*' -prune -exec rm -rf {} +",
         backend->place);
-    check_warn(patient->checks, label, fix,
+    checks_warn(doctor->checks, label, remedy,
         "left by a crash%s: temporaries: %" PRIu64 ", stages: %" PRIu64, part, found.temporaries,
         found.stages);
-    free(fix);
+    free(remedy);
 }
 
 /* ---- the checks ------------------------------------------------------------------------------ */
 
 /* The backend under test. */
 struct tested {
-    struct patient *patient;
+    struct doctor *doctor;
     size_t number;
-    struct sight *sight;
+    struct place_result *result;
     const struct conf_backend *conf;
     const struct backend_kind *kind;
     struct backend_args args;
@@ -188,34 +190,34 @@ label_of(const struct tested *self, const char *part, char into[CHECK_LABEL_BYTE
 }
 
 static void
-look_at_space(struct tested *self)
+check_space(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
-    struct checks *checks = self->patient->checks;
+    struct checks *checks = self->doctor->checks;
     struct report report;
     struct space space;
     char size[SIZE_TEXT_BYTES];
 
     label_of(self, "space", label);
-    self->sight->space = (struct space){ UINT64_MAX, UINT64_MAX, UINT64_MAX };
+    self->result->space = (struct space){ UINT64_MAX, UINT64_MAX, UINT64_MAX };
     if (self->kind->space(self->backend, &space, &report) != DONE) {
-        check_warn(checks, label, fix_of(report.cause), "%s", report.text);
+        checks_warn(checks, label, remedy_of(report.cause), "%s", report.text);
         return;
     }
-    self->sight->space = space;
+    self->result->space = space;
     size_text(space.free_bytes, size);
     if (space.free_bytes == UINT64_MAX)
-        check_pass(checks, label, "the free space is unknown");
+        checks_pass(checks, label, "the free space is unknown");
     else if (space.free_bytes / LEAST_PERCENT < space.total_bytes / 100)
-        check_warn(checks, label, fix_of(CAUSE_NO_SPACE), "%s free, less than %d %%", size,
+        checks_warn(checks, label, remedy_of(CAUSE_NO_SPACE), "%s free, less than %d %%", size,
             LEAST_PERCENT);
     else if (space.free_files < LEAST_FILES)
-        check_warn(checks, label,
+        checks_warn(checks, label,
             "remove files there, or make the file system anew with more "
             "inodes (mkfs.ext4 -N)",
             "%s free, but only %" PRIu64 " inodes", size, space.free_files);
     else
-        check_pass(checks, label, "%s free", size);
+        checks_pass(checks, label, "%s free", size);
 }
 
 /*
@@ -236,38 +238,38 @@ is_open_to_all(const char *place)
 }
 
 static void
-look_at_access(struct tested *self)
+check_access(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
-    struct checks *checks = self->patient->checks;
+    struct checks *checks = self->doctor->checks;
     int directory = disk->openat(AT_FDCWD, self->conf->place, O_RDONLY | O_DIRECTORY, 0);
     struct stat found;
-    char *fix = NULL;
+    char *remedy = NULL;
 
     if (directory < 0 || disk->stat(directory, &found) != 0)
         return; /* the probe has reported the error */
     disk->close(directory);
     label_of(self, "access", label);
     if (found.st_mode & S_IWOTH) {
-        fix = memory_print("chmod o-w '%s'", self->conf->place);
-        check_warn(checks, label, fix, "%s has mode %04o: everybody can change it",
+        remedy = memory_print("chmod o-w '%s'", self->conf->place);
+        checks_warn(checks, label, remedy, "%s has mode %04o: everybody can change it",
             self->conf->place, (unsigned) found.st_mode & 07777);
     } else if (found.st_uid != geteuid()) {
-        fix = memory_print(
+        remedy = memory_print(
             "if the server runs as that user: sudo -u '#%u' knarr doctor; else: chown %u '%s'",
             (unsigned) found.st_uid, (unsigned) geteuid(), self->conf->place);
-        check_warn(checks, label, fix, "%s belongs to user %u, and this is user %u",
+        checks_warn(checks, label, remedy, "%s belongs to user %u, and this is user %u",
             self->conf->place, (unsigned) found.st_uid, (unsigned) geteuid());
     } else if (is_open_to_all(self->conf->place)) {
-        fix = memory_print("chmod o-rx '%s'", self->conf->place);
-        check_warn(checks, label, fix,
+        remedy = memory_print("chmod o-rx '%s'", self->conf->place);
+        checks_warn(checks, label, remedy,
             "%s has mode %04o: every user of this machine can read the files", self->conf->place,
             (unsigned) found.st_mode & 07777);
     } else {
-        check_pass(checks, label, "mode %04o, owned by user %u", (unsigned) found.st_mode & 07777,
+        checks_pass(checks, label, "mode %04o, owned by user %u", (unsigned) found.st_mode & 07777,
             (unsigned) found.st_uid);
     }
-    free(fix);
+    free(remedy);
 }
 
 /*
@@ -275,7 +277,7 @@ look_at_access(struct tested *self)
  * newest row.
  */
 static const struct catalog_backup *
-find_known(const struct patient *self, const char *name)
+find_known(const struct doctor *self, const char *name)
 {
     const struct catalog_backup *best = NULL;
 
@@ -290,9 +292,9 @@ find_known(const struct patient *self, const char *name)
 
 /* Classify the place by its marker, as the backup's actor would. */
 static enum ownership
-judge(const struct tested *self, struct report *report)
+classify_place(const struct tested *self, struct report *report)
 {
-    const struct conf *conf = self->patient->conf;
+    const struct conf *conf = self->doctor->conf;
     struct known_places *places = memory_new(sizeof *places);
     struct backend_args primary;
     enum ownership verdict;
@@ -305,77 +307,77 @@ judge(const struct tested *self, struct report *report)
     }
     places->count = (unsigned) conf->backup_count;
     for (size_t b = 0; b < conf->backup_count; b++) {
-        const struct catalog_backup *known = find_known(self->patient, conf->backups[b].name);
+        const struct catalog_backup *known = find_known(self->doctor, conf->backups[b].name);
 
         snprintf(places->backups[b].name, MARKER_NAME_BYTES, "%s", conf->backups[b].name);
         if (known)
             memcpy(places->backups[b].id, known->place_id, PLACE_ID_BYTES);
     }
     verdict = ownership_of_backup(places, (unsigned) self->number - 1, self->conf->place,
-        &self->sight->place, false, report);
+        &self->result->place, false, report);
     free(places);
     return verdict;
 }
 
 static void
-look_at_identity(struct tested *self)
+check_identity(struct tested *self)
 {
-    struct patient *patient = self->patient;
+    struct doctor *doctor = self->doctor;
     const struct conf_backend *conf = self->conf;
     char label[CHECK_LABEL_BYTES];
     struct report report;
     enum ownership verdict = PLACE_OURS;
 
     label_of(self, "identity", label);
-    if (conf != &patient->conf->primary && patient->has_catalog)
-        verdict = judge(self, &report);
+    if (conf != &doctor->conf->primary && doctor->has_catalog)
+        verdict = classify_place(self, &report);
     if (verdict != PLACE_OURS && verdict != PLACE_NEW)
-        check_fail(patient->checks, label,
+        checks_fail(doctor->checks, label,
             "correct the path if it is wrong; else follow the advice above", "%s", report.text);
-    else if (self->sight->place.marker.id[0])
-        check_pass(patient->checks, label, "marked as %s", self->sight->place.marker.id);
+    else if (self->result->place.marker.id[0])
+        checks_pass(doctor->checks, label, "marked as %s", self->result->place.marker.id);
     else
-        check_pass(patient->checks, label, "not marked yet, and %s",
-            self->sight->place.is_empty ? "empty"
-                                        : "there are files in it, which are not replicated");
+        checks_pass(doctor->checks, label, "not marked yet, and %s",
+            self->result->place.is_empty ? "empty"
+                                         : "there are files in it, which are not replicated");
 }
 
 static void
-look_at_shape(struct tested *self)
+check_shape(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
     struct report report;
 
     label_of(self, "encryption", label);
-    if (place_check_shape(&self->sight->place, &self->args, &report) != DONE)
-        check_fail(self->patient->checks, label, "follow the advice above, or use another location",
+    if (place_check_shape(&self->result->place, &self->args, &report) != DONE)
+        checks_fail(self->doctor->checks, label, "follow the advice above, or use another location",
             "%s", report.text);
     else
-        check_pass(self->patient->checks, label, "%s, as configured",
+        checks_pass(self->doctor->checks, label, "%s, as configured",
             self->conf->is_encrypted ? "encrypted" : "plain");
 }
 
 static bool
-is_directory_of_ours(const struct tested *self)
+is_local(const struct tested *self)
 {
     return strcmp(self->kind->name, "local") == 0;
 }
 
 static const char *
-fix_there(const struct tested *self, enum cause cause)
+remedy_at_place(const struct tested *self, enum cause cause)
 {
-    return self->conf->bucket ? fix_at_store(cause) : fix_of(cause);
+    return self->conf->bucket ? remedy_at_store(cause) : remedy_of(cause);
 }
 
 /* Warn if the place cannot store the attributes of a file. */
 static void
-look_at_attributes(struct tested *self)
+check_attributes(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
 
     if (!probe_loses_attributes(self->kind, self->backend))
         return;
-    check_warn(self->patient->checks, label_of(self, "attributes", label),
+    checks_warn(self->doctor->checks, label_of(self, "attributes", label),
         "for the S3 API, use a file system with extended attributes, such as ext4, XFS or btrfs",
         "the file system cannot store the attributes of files (ETag, type, metadata): %s",
         self->number == 0 ? "writes through the S3 API are refused"
@@ -383,41 +385,40 @@ look_at_attributes(struct tested *self)
 }
 
 static void
-look_further(struct tested *self)
+check_open_place(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
     struct report report;
 
-    look_at_space(self);
-    if (is_directory_of_ours(self) && !self->is_new)
-        look_at_access(self);
+    check_space(self);
+    if (is_local(self) && !self->is_new)
+        check_access(self);
     if (!(self->kind->traits & IS_PERSISTENT))
         return;
-    if (place_inspect(self->kind, &self->args, &self->sight->place, &report) == DONE) {
-        look_at_identity(self);
-        look_at_shape(self);
+    if (place_inspect(self->kind, &self->args, &self->result->place, &report) == DONE) {
+        check_identity(self);
+        check_shape(self);
     } else {
-        check_fail(self->patient->checks, label_of(self, "identity", label),
-            fix_there(self, report.cause), "%s", report.text);
+        checks_fail(self->doctor->checks, label_of(self, "identity", label),
+            remedy_at_place(self, report.cause), "%s", report.text);
     }
-    count_bytes(self->patient, self->number, self->kind, self->backend);
+    count_bytes(self->doctor, self->number, self->kind, self->backend);
     label_of(self, "leftovers", label);
-    if (is_directory_of_ours(self) && !self->is_new &&
-        (self->number == 0 || !self->patient->is_running))
-        look_for_leftovers(self->patient, self->conf, label);
+    if (is_local(self) && !self->is_new && (self->number == 0 || !self->doctor->is_running))
+        check_leftovers(self->doctor, self->conf, label);
 }
 
 static void
-look_at_store(struct tested *self)
+check_store(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
 
-    look_at_service(self->patient, &self->args, label_of(self, "service", label));
+    check_service(self->doctor, &self->args, label_of(self, "service", label));
     if (self->conf->keep_days > 0)
-        look_at_versions(self->patient, &self->args, self->conf->keep_days,
+        check_versions(self->doctor, &self->args, self->conf->keep_days,
             label_of(self, "versions", label));
-    look_at_speed(self->patient, self->kind, self->backend, label_of(self, "speed", label));
-    look_for_uploads(self->patient, &self->args, label_of(self, "uploads", label));
+    check_speed(self->doctor, self->kind, self->backend, label_of(self, "speed", label));
+    check_uploads(self->doctor, &self->args, label_of(self, "uploads", label));
 }
 
 static enum outcome
@@ -429,54 +430,53 @@ open_and_probe(struct tested *self, struct report *report)
 }
 
 static void
-look_at_one(struct tested *self)
+check_place(struct tested *self)
 {
-    struct checks *checks = self->patient->checks;
-    struct scaffold *scaffold = &self->sight->scaffold;
+    struct checks *checks = self->doctor->checks;
+    struct scaffold *scaffold = &self->result->scaffold;
     char label[CHECK_LABEL_BYTES];
     enum outcome outcome = DONE;
     struct report report;
 
-    look_at_mount(self->patient, &self->conf->resolved, label_of(self, "mount", label));
-    self->kind = backend_kind_of(self->patient->conf, self->conf);
-    backend_args_of(self->patient->conf, self->conf, &self->args);
+    check_mount(self->doctor, &self->conf->resolved, label_of(self, "mount", label));
+    self->kind = backend_kind_of(self->doctor->conf, self->conf);
+    backend_args_of(self->doctor->conf, self->conf, &self->args);
     self->args.is_trial = true;
-    if (is_directory_of_ours(self) && self->patient->is_running &&
-        access(self->conf->place, F_OK) != 0)
+    if (is_local(self) && self->doctor->is_running && access(self->conf->place, F_OK) != 0)
         outcome = report_errno(&report, errno, "cannot find %s", self->conf->place);
-    else if (is_directory_of_ours(self))
+    else if (is_local(self))
         outcome = scaffold_build(scaffold, self->conf->place, &report);
     self->is_new = scaffold->missing[0] != '\0';
     if (outcome == DONE)
         outcome = open_and_probe(self, &report);
     if (outcome == DONE)
-        check_pass(checks, self->label,
+        checks_pass(checks, self->label,
             "%s at %s: a test file was written, read, overwritten, renamed, listed and deleted%s",
             self->kind->name, self->conf->place,
             self->is_new ? ", in a directory that the first start makes" : "");
     else
-        check_fail(checks, self->label, fix_there(self, report.cause), "%s", report.text);
+        checks_fail(checks, self->label, remedy_at_place(self, report.cause), "%s", report.text);
     if (outcome == DONE && strcmp(self->kind->name, "s3") != 0)
-        look_at_attributes(self);
+        check_attributes(self);
     if (outcome == DONE && strcmp(self->kind->name, "s3") == 0)
-        look_at_store(self);
+        check_store(self);
     if (self->backend)
-        look_further(self);
+        check_open_place(self);
     self->kind->close(&self->backend);
 }
 
 void
-look_at_backend(struct patient *patient, size_t number)
+check_backend(struct doctor *doctor, size_t number)
 {
-    const struct conf *conf = patient->conf;
+    const struct conf *conf = doctor->conf;
     struct tested subject = {
-        .patient = patient,
+        .doctor = doctor,
         .number = number,
         .conf = place_at(conf, number),
-        .sight = &patient->sights[number],
+        .result = &doctor->results[number],
     };
 
     label_place(conf, number, subject.label);
-    look_at_one(&subject);
-    subject.sight->is_seen = true;
+    check_place(&subject);
+    subject.result->is_checked = true;
 }

@@ -31,13 +31,13 @@ print_lines(const char *text)
 }
 
 static void
-print_check(const char *label, const char *status, const char *detail, const char *fix)
+print_check(const char *label, const char *status, const char *detail, const char *remedy)
 {
     printf("  %s: %*s", label, LABEL_WIDTH - (int) strnlen(label, LABEL_WIDTH), "");
     colour_print(stdout, status, (int) strlen("PASS  "));
     print_lines(detail);
-    if (fix)
-        printf("      Fix: %s\n", fix);
+    if (remedy)
+        printf("      Fix: %s\n", remedy);
     fflush(stdout);
 }
 
@@ -68,7 +68,7 @@ checks_on_line(void *checks, const char *line)
 }
 
 static void
-add(struct checks *self, const char *label, enum check_status status, const char *fix,
+add(struct checks *self, const char *label, enum check_status status, const char *remedy,
     const char *format, va_list arguments)
 {
     json_t *check = json_object();
@@ -79,7 +79,7 @@ add(struct checks *self, const char *label, enum check_status status, const char
     json_object_set_new(check, "label", plain_json(label));
     json_object_set_new(check, "status", json_string(status_names[status]));
     json_object_set_new(check, "detail", plain_json(detail));
-    json_object_set_new(check, "fix", fix && *fix ? plain_json(fix) : json_null());
+    json_object_set_new(check, "fix", remedy && *remedy ? plain_json(remedy) : json_null());
     if (self->is_child) {
         json_dumpf(check, stdout, JSON_COMPACT);
         putchar('\n');
@@ -91,7 +91,7 @@ add(struct checks *self, const char *label, enum check_status status, const char
 }
 
 void
-check_pass(struct checks *self, const char *label, const char *format, ...)
+checks_pass(struct checks *self, const char *label, const char *format, ...)
 {
     va_list arguments;
 
@@ -101,22 +101,22 @@ check_pass(struct checks *self, const char *label, const char *format, ...)
 }
 
 void
-check_warn(struct checks *self, const char *label, const char *fix, const char *format, ...)
+checks_warn(struct checks *self, const char *label, const char *remedy, const char *format, ...)
 {
     va_list arguments;
 
     va_start(arguments, format);
-    add(self, label, CHECK_WARN, fix, format, arguments);
+    add(self, label, CHECK_WARN, remedy, format, arguments);
     va_end(arguments);
 }
 
 void
-check_fail(struct checks *self, const char *label, const char *fix, const char *format, ...)
+checks_fail(struct checks *self, const char *label, const char *remedy, const char *format, ...)
 {
     va_list arguments;
 
     va_start(arguments, format);
-    add(self, label, CHECK_FAIL, fix, format, arguments);
+    add(self, label, CHECK_FAIL, remedy, format, arguments);
     va_end(arguments);
 }
 
@@ -151,7 +151,7 @@ checks_end(struct checks *self)
 }
 
 const char *
-fix_of(enum cause cause)
+remedy_of(enum cause cause)
 {
     switch (cause) {
     case CAUSE_PERMISSION_DENIED:

@@ -4,7 +4,7 @@
 /*
  * doctor_checks - the checks of doctor, and their results.
  *
- * Every check ends with check_pass, check_warn or check_fail.  Warnings and failures include a
+ * Every check ends with checks_pass, checks_warn or checks_fail.  Warnings and failures include a
  * solution.
  */
 
@@ -29,18 +29,18 @@ void checks_begin(struct checks *, bool wants_json);
 bool checks_end(struct checks *);                    /* true if no check failed */
 void checks_on_line(void *checks, const char *line); /* a result from a child */
 
-void check_pass(struct checks *, const char *label, const char *format, ...)
+void checks_pass(struct checks *, const char *label, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void check_warn(struct checks *, const char *label, const char *fix, const char *format, ...)
+void checks_warn(struct checks *, const char *label, const char *remedy, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-void check_fail(struct checks *, const char *label, const char *fix, const char *format, ...)
+void checks_fail(struct checks *, const char *label, const char *remedy, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 
 /* Return the solution for a failure at a place, as far as the cause is known. */
-const char *fix_of(enum cause);
+const char *remedy_of(enum cause);
 
 /* The installation under test, as far as known. */
-struct patient {
+struct doctor {
     const struct conf *conf;
     struct checks *checks;
     char *directory; /* {workspace}/.knarr */
@@ -49,7 +49,7 @@ struct patient {
     bool has_catalog;
     struct catalog_backup *known; /* the backups in the catalog */
     size_t known_count;
-    struct sight *sights; /* the primary's, then the backups' */
+    struct place_result *results; /* the primary's, then the backups' */
 };
 
 /*
@@ -64,8 +64,8 @@ enum outcome scaffold_build(struct scaffold *, const char *place, struct report 
 void scaffold_remove(const struct scaffold *, const char *place);
 
 /* Results about one place, for the comparison of places.  Children write them to shared memory. */
-struct sight {
-    bool is_seen; /* the other members are set */
+struct place_result {
+    bool is_checked; /* the other members are set */
     struct scaffold scaffold;
     struct place place;
     struct space space;
@@ -73,46 +73,44 @@ struct sight {
     uint64_t wanted_bytes[BACKUPS_MAX]; /* the primary's: the least size of each backup */
 };
 
-/* doctor_workspace.c: look_at_workspace takes the lock, and release_workspace releases it. */
-void look_at_system(struct patient *);
-void look_at_workspace(struct patient *);
-void look_at_journal(struct patient *);
-void look_at_catalog(struct patient *);
-void look_at_disk(struct patient *);
-void release_workspace(struct patient *);
+/* doctor_workspace.c: check_workspace takes the lock, and release_workspace releases it. */
+void check_system(struct doctor *);
+void check_workspace(struct doctor *);
+void check_journal(struct doctor *);
+void check_catalog(struct doctor *);
+void check_disk(struct doctor *);
+void release_workspace(struct doctor *);
 
 /* doctor_backend.c: checks one backend; 0 is the primary. */
-void look_at_backend(struct patient *, size_t number);
+void check_backend(struct doctor *, size_t number);
 
 /* doctor_places.c: checks all places in parallel, then compares the places. */
-void look_at_places(struct patient *);
+void check_places(struct doctor *);
 void label_place(const struct conf *, size_t number, char label[CHECK_LABEL_BYTES]);
 
 /* doctor_health.c */
-void look_at_health(const struct conf *, struct checks *); /* of a running server */
-void look_at_start(struct patient *);
+void check_health(const struct conf *, struct checks *); /* of a running server */
+void check_start(struct doctor *);
 
 /* doctor_endpoint.c */
-void look_at_endpoints(struct patient *);
+void check_endpoints(struct doctor *);
 
 /* doctor_mount.c: warns if a disk is not mounted. */
-void look_at_mount(struct patient *, const struct resolved_path *, const char *label);
+void check_mount(struct doctor *, const struct resolved_path *, const char *label);
 /* Return the mount point without a disk, on the heap; or NULL.  `is_listed`: in /etc/fstab. */
 char *find_unmounted(const struct resolved_path *, bool *is_listed);
 
 /* doctor_store.c: only for object stores. */
-const char *fix_at_store(enum cause);
-void look_at_service(struct patient *, const struct backend_args *, const char *label);
+const char *remedy_at_store(enum cause);
+void check_service(struct doctor *, const struct backend_args *, const char *label);
 
 /* Check that the bucket keeps versions for `keep_days` days. */
-void look_at_versions(struct patient *, const struct backend_args *, uint64_t keep_days,
+void check_versions(struct doctor *, const struct backend_args *, uint64_t keep_days,
     const char *label);
-void look_at_speed(struct patient *, const struct backend_kind *, struct backend *,
-    const char *label);
-void look_for_uploads(struct patient *, const struct backend_args *, const char *label);
+void check_speed(struct doctor *, const struct backend_kind *, struct backend *, const char *label);
+void check_uploads(struct doctor *, const struct backend_args *, const char *label);
 /* Return true if a file that is written through one address appears at the other address. */
-bool are_one_store(const struct patient *, const struct conf_backend *,
-    const struct conf_backend *);
+bool are_one_store(const struct doctor *, const struct conf_backend *, const struct conf_backend *);
 
 /*
  * doctor_probe.c: writes, reads, overwrites, renames, lists and deletes a file below

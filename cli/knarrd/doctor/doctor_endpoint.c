@@ -14,7 +14,7 @@
 #include <czmq.h>
 
 enum { LISTEN_MS = 10000, ANSWER_SECONDS = 3, RENEWAL_DAYS = 14 };
-enum { SECRET_BYTES_LEAST = 16, SECRET_SIGNS_LEAST = 6 /* different characters */ };
+enum { SECRET_BYTES_LEAST = 16, SECRET_DISTINCT_LEAST = 6 /* different characters */ };
 
 static void
 try_endpoint(struct checks *checks, const char *label, const char *endpoint)
@@ -25,22 +25,23 @@ try_endpoint(struct checks *checks, const char *label, const char *endpoint)
         return;
     socket = zsock_new(ZMQ_ROUTER);
     if (zsock_bind(socket, "%s", endpoint) >= 0)
-        check_pass(checks, label, "%s is free", endpoint);
+        checks_pass(checks, label, "%s is free", endpoint);
     else if (errno == EADDRINUSE)
-        check_fail(checks, label,
+        checks_fail(checks, label,
             "stop the program that has it ('ss -ltnp' names it), or "
             "configure another port",
             "%s is in use by another program", endpoint);
     else
-        check_fail(checks, label, "correct the address", "cannot listen at %s: %s", endpoint,
+        checks_fail(checks, label, "correct the address", "cannot listen at %s: %s", endpoint,
             zmq_strerror(errno));
     zsock_destroy(&socket);
 }
 
 /* ---- HTTP -------------------------------------------------------------------------------- */
 
-static const char http_fix[] = "stop the program that has the port ('ss -ltnp' names it), or set "
-                               "server.port; then run: knarr reload";
+static const char http_remedy[] =
+    "stop the program that has the port ('ss -ltnp' names it), or set "
+    "server.port; then run: knarr reload";
 
 /*
  * Return true if knarr's gateway answers at the address.  Skip the certificate, which is for the
@@ -53,7 +54,7 @@ is_gateway(const struct conf_http *http)
         conf_listener_scheme(&http->listener), http->host, (unsigned) http->port);
     CURL *curl = curl_easy_init();
     struct curl_header *server;
-    bool is_so;
+    bool is_knarr;
 
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_NOBODY, 1L);
@@ -61,18 +62,18 @@ is_gateway(const struct conf_http *http)
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long) ANSWER_SECONDS);
-    is_so = curl_easy_perform(curl) == CURLE_OK &&
+    is_knarr = curl_easy_perform(curl) == CURLE_OK &&
         curl_easy_header(curl, "Server", 0, CURLH_HEADER, -1, &server) == CURLHE_OK &&
         view_begins(view_of(server->value), "knarr/");
     curl_easy_cleanup(curl);
     free(url);
-    return is_so;
+    return is_knarr;
 }
 
 static void
-try_http(struct patient *patient)
+try_http(struct doctor *doctor)
 {
-    const struct conf_http *http = &patient->conf->http;
+    const struct conf_http *http = &doctor->conf->http;
     const char *scheme = conf_listener_scheme(&http->listener);
     struct report report;
     int fd;
@@ -82,17 +83,17 @@ try_http(struct patient *patient)
     fd = listener_open(http->host, (unsigned) http->port, &report);
     if (fd >= 0)
         close(fd);
-    if (patient->is_running && fd < 0 && is_gateway(http))
-        check_pass(patient->checks, "HTTP", "%s://%s:%u answers", scheme, http->host,
+    if (doctor->is_running && fd < 0 && is_gateway(http))
+        checks_pass(doctor->checks, "HTTP", "%s://%s:%u answers", scheme, http->host,
             (unsigned) http->port);
-    else if (patient->is_running && fd >= 0 && http->port > 0)
-        check_warn(patient->checks, "HTTP", "see the server's log, at http_off and http_ended",
+    else if (doctor->is_running && fd >= 0 && http->port > 0)
+        checks_warn(doctor->checks, "HTTP", "see the server's log, at http_off and http_ended",
             "nobody serves %s://%s:%u", scheme, http->host, (unsigned) http->port);
     else if (fd >= 0)
-        check_pass(patient->checks, "HTTP", "%s://%s:%u is free", scheme, http->host,
+        checks_pass(doctor->checks, "HTTP", "%s://%s:%u is free", scheme, http->host,
             (unsigned) http->port);
     else
-        check_warn(patient->checks, "HTTP", http_fix, "the server serves without HTTP: %s",
+        checks_warn(doctor->checks, "HTTP", http_remedy, "the server serves without HTTP: %s",
             report.text);
 }
 
@@ -103,9 +104,9 @@ try_http(struct patient *patient)
  * environment and another user than this command.
  */
 static void
-report_unusable(struct patient *patient, const char *label, const char *fix, const char *reason)
+report_unusable(struct doctor *doctor, const char *label, const char *remedy, const char *reason)
 {
-    (patient->is_running ? check_warn : check_fail)(patient->checks, label, fix, "%s", reason);
+    (doctor->is_running ? checks_warn : checks_fail)(doctor->checks, label, remedy, "%s", reason);
 }
 
 static bool
@@ -116,25 +117,25 @@ is_guessable(const char *secret, const char *name)
 }
 
 static void
-warn_if_weak(struct patient *patient, const char *name, const char *secret)
+warn_if_weak(struct doctor *doctor, const char *name, const char *secret)
 {
-    size_t signs = 0;
+    size_t distinct = 0;
 
     if (!secret || secret_is_unset(secret))
         return;
     for (const char *at = secret; *at; at++)
-        signs += strchr(secret, *at) == at;
-    if (strlen(secret) < SECRET_BYTES_LEAST || signs < SECRET_SIGNS_LEAST ||
+        distinct += strchr(secret, *at) == at;
+    if (strlen(secret) < SECRET_BYTES_LEAST || distinct < SECRET_DISTINCT_LEAST ||
         is_guessable(secret, name))
-        check_warn(patient->checks, "Secrets", "make a secret with: openssl rand -hex 20",
+        checks_warn(doctor->checks, "Secrets", "make a secret with: openssl rand -hex 20",
             "the secret of '%s' is weak: shorter than %d characters, or easy to guess", name,
             SECRET_BYTES_LEAST);
 }
 
 static void
-try_secrets(struct patient *patient)
+try_secrets(struct doctor *doctor)
 {
-    const struct conf_s3 *s3 = &patient->conf->s3;
+    const struct conf_s3 *s3 = &doctor->conf->s3;
     struct report report;
     size_t usable = 0;
 
@@ -142,62 +143,62 @@ try_secrets(struct patient *patient)
         char *secret = conf_s3_secret(&s3->keys[i], &report);
 
         if (!secret)
-            report_unusable(patient, "S3 keys",
+            report_unusable(doctor, "S3 keys",
                 "set the variable for the server, or let the server's user read the file",
                 report.text);
-        warn_if_weak(patient, s3->keys[i].access_key, secret);
+        warn_if_weak(doctor, s3->keys[i].access_key, secret);
         usable += secret != NULL;
         free(secret);
     }
     if (usable == s3->key_count)
-        check_pass(patient->checks, "S3 keys", "%zu key(s), each with a secret", usable);
+        checks_pass(doctor->checks, "S3 keys", "%zu key(s), each with a secret", usable);
 }
 
 static void
-try_tls(struct patient *patient, const char *label, const char *host,
+try_tls(struct doctor *doctor, const char *label, const char *host,
     const struct conf_listener *listener)
 {
     struct report report;
     struct tls tls;
 
     if (!listener->key_file && !host_is_loopback(host))
-        check_warn(patient->checks, label,
+        checks_warn(doctor->checks, label,
             "set tls_certificate_file and tls_key_file, or listen on 127.0.0.1 behind a TLS proxy",
             "%s serves plain HTTP: the network can read files, keys and links", host);
     if (!listener->key_file)
         return;
     if (tls_init(&tls, listener, &report) != DONE)
-        report_unusable(patient, label, "correct the files, or let the server's user read them",
+        report_unusable(doctor, label, "correct the files, or let the server's user read them",
             report.text);
     else if (tls.days_left < RENEWAL_DAYS)
-        check_warn(patient->checks, label, "renew the certificate, and run knarr reload", "%s %s",
+        checks_warn(doctor->checks, label, "renew the certificate, and run knarr reload", "%s %s",
             listener->certificate_file,
             tls.days_left < 0 ? "has expired" : "expires within two weeks");
     else
-        check_pass(patient->checks, label, "the certificate has %d more days", tls.days_left);
+        checks_pass(doctor->checks, label, "the certificate has %d more days", tls.days_left);
     tls_fini(&tls);
 }
 
 static void
-try_s3_port(struct patient *patient)
+try_s3_port(struct doctor *doctor)
 {
-    const struct conf_s3 *s3 = &patient->conf->s3;
+    const struct conf_s3 *s3 = &doctor->conf->s3;
     struct report report;
     int fd = listener_open(s3->host, (unsigned) s3->port, &report);
     const bool is_free = fd >= 0;
 
-    if (!is_free && patient->is_running)
+    if (!is_free && doctor->is_running)
         fd = listener_dial(s3->host, (unsigned) s3->port);
     if (fd >= 0)
         close(fd);
-    if (is_free && patient->is_running && s3->port > 0)
-        check_warn(patient->checks, "S3 API", "run knarr reload, and see the server's log",
+    if (is_free && doctor->is_running && s3->port > 0)
+        checks_warn(doctor->checks, "S3 API", "run knarr reload, and see the server's log",
             "nobody serves %s", s3->listen);
     else if (fd >= 0)
-        check_pass(patient->checks, "S3 API", "%s %s", s3->listen,
+        checks_pass(doctor->checks, "S3 API", "%s %s", s3->listen,
             is_free ? "is free" : "accepts connections");
     else
-        check_fail(patient->checks, "S3 API",
+        checks_fail(doctor->checks, "S3 API",
             "stop the program that has the port ('ss -ltnp' names it), or set s3_api.listen", "%s",
             report.text);
 }
@@ -207,27 +208,27 @@ try_s3_port(struct patient *patient)
 static bool
 try_endpoints(void *context)
 {
-    struct patient *patient = context;
+    struct doctor *doctor = context;
 
-    patient->checks->is_child = true;
-    if (!patient->is_running) { /* otherwise the server uses the ports */
-        try_endpoint(patient->checks, "Port", patient->conf->endpoint);
-        try_endpoint(patient->checks, "Port for workers", patient->conf->worker_endpoint);
+    doctor->checks->is_child = true;
+    if (!doctor->is_running) { /* otherwise the server uses the ports */
+        try_endpoint(doctor->checks, "Port", doctor->conf->endpoint);
+        try_endpoint(doctor->checks, "Port for workers", doctor->conf->worker_endpoint);
     }
-    try_http(patient);
-    if (patient->conf->http.is_on)
-        try_tls(patient, "HTTP TLS", patient->conf->http.host, &patient->conf->http.listener);
-    warn_if_weak(patient, "server.root_api_key", patient->conf->http.root_key);
-    if (patient->conf->s3.is_on) {
-        try_s3_port(patient);
-        try_secrets(patient);
-        try_tls(patient, "S3 TLS", patient->conf->s3.host, &patient->conf->s3.listener);
+    try_http(doctor);
+    if (doctor->conf->http.is_on)
+        try_tls(doctor, "HTTP TLS", doctor->conf->http.host, &doctor->conf->http.listener);
+    warn_if_weak(doctor, "server.root_api_key", doctor->conf->http.root_key);
+    if (doctor->conf->s3.is_on) {
+        try_s3_port(doctor);
+        try_secrets(doctor);
+        try_tls(doctor, "S3 TLS", doctor->conf->s3.host, &doctor->conf->s3.listener);
     }
     return true;
 }
 
 void
-look_at_endpoints(struct patient *self)
+check_endpoints(struct doctor *self)
 {
     struct child child = { .timeout_ms = LISTEN_MS };
 

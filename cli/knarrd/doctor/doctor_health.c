@@ -43,9 +43,9 @@ report_items(struct checks *checks, const struct health *health)
         char label[CHECK_LABEL_BYTES], *sentence = health_sentence(item);
 
         if (item->is_problem && !is_tolerated)
-            check_fail(checks, label_item(item, label), item->remedy, "%s", sentence);
+            checks_fail(checks, label_item(item, label), item->remedy, "%s", sentence);
         else
-            check_warn(checks, label_item(item, label), item->remedy, "%s", sentence);
+            checks_warn(checks, label_item(item, label), item->remedy, "%s", sentence);
         free(sentence);
     }
 }
@@ -66,17 +66,17 @@ report_backups(const struct conf *conf, struct checks *checks, const struct heal
         label_place(conf, 1 + b, label);
         if (json_unpack(ask_backup(status, name), "{s:s, s:I}", "state", &state, "pending",
                 &pending) != 0)
-            check_warn(checks, label, "knarr reload",
+            checks_warn(checks, label, "knarr reload",
                 "the running server does not have this backup");
         else if (health_is_well(health, name))
-            check_pass(checks, label, "the server says: %s, pending: %" JSON_INTEGER_FORMAT, state,
+            checks_pass(checks, label, "the server says: %s, pending: %" JSON_INTEGER_FORMAT, state,
                 pending);
     }
     json_decref(status);
 }
 
 void
-look_at_health(const struct conf *conf, struct checks *checks)
+check_health(const struct conf *conf, struct checks *checks)
 {
     struct health health = ask_health(conf);
 
@@ -95,28 +95,28 @@ look_at_health(const struct conf *conf, struct checks *checks)
 static bool
 assess_start(void *context)
 {
-    const struct patient *patient = context;
+    const struct doctor *doctor = context;
     struct report refusal;
-    const bool is_refused = preflight_check(patient->conf, &refusal) == REFUSED;
-    struct health health = preflight_assess(patient->conf, is_refused ? refusal.text : NULL);
+    const bool is_refused = preflight_check(doctor->conf, &refusal) == REFUSED;
+    struct health health = preflight_assess(doctor->conf, is_refused ? refusal.text : NULL);
 
-    patient->checks->is_child = true;
-    report_items(patient->checks, &health);
+    doctor->checks->is_child = true;
+    report_items(doctor->checks, &health);
     health_fini(&health);
     return true;
 }
 
 void
-look_at_start(struct patient *self)
+check_start(struct doctor *self)
 {
     struct child child = { .timeout_ms = START_MS };
 
     child_start(&child, assess_start, self);
     children_receive(&child, 1, checks_on_line, self->checks);
     if (child.end == CHILD_TIMED_OUT)
-        check_warn(self->checks, "Server",
+        checks_warn(self->checks, "Server",
             "start the server; the first start reads all existing files",
             "the checks of a start have not ended after %d s", START_MS / 1000);
     else if (child.end == CHILD_CRASHED)
-        check_fail(self->checks, "Server", "please report this", "the check crashed");
+        checks_fail(self->checks, "Server", "please report this", "the check crashed");
 }

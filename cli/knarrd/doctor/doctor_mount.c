@@ -49,14 +49,14 @@ is_empty(const char *path)
     void *stream = NULL;
     unsigned char type;
     const char *name;
-    bool is_so;
+    bool has_no_entry;
 
     if (directory < 0)
         return errno == ENOENT;
-    is_so = disk->list(directory, &stream, &name, &type) == 0;
+    has_no_entry = disk->list(directory, &stream, &name, &type) == 0;
     disk->list_end(&stream);
     disk->close(directory);
-    return is_so;
+    return has_no_entry;
 }
 
 /* An empty directory below these is probably a mount point. */
@@ -115,16 +115,16 @@ find_unmounted(const struct resolved_path *resolved, bool *is_listed)
 }
 
 void
-look_at_mount(struct patient *patient, const struct resolved_path *resolved, const char *label)
+check_mount(struct doctor *doctor, const struct resolved_path *resolved, const char *label)
 {
     bool is_listed;
     char *point = find_unmounted(resolved, &is_listed);
 
     if (point && is_listed)
-        check_warn(patient->checks, label, "mount it, or correct the path",
+        checks_warn(doctor->checks, label, "mount it, or correct the path",
             "%s is in /etc/fstab, and nothing is mounted there", point);
     else if (point)
-        check_warn(patient->checks, label, "mount the disk, if there is to be one",
+        checks_warn(doctor->checks, label, "mount the disk, if there is to be one",
             "nothing is mounted at %s", point);
     free(point);
 }

@@ -22,7 +22,7 @@ enum {
 
 /* The work of one child: one place, or the places of all workers. */
 struct part {
-    struct patient *patient;
+    struct doctor *doctor;
     size_t number;
 };
 
@@ -42,29 +42,29 @@ is_remote(const struct conf *conf, size_t number)
 /* ---- in a child ------------------------------------------------------------------------- */
 
 static bool
-look_at_part(void *context)
+check_part(void *context)
 {
     struct part *part = context;
 
-    part->patient->checks->is_child = true;
-    look_at_backend(part->patient, part->number);
+    part->doctor->checks->is_child = true;
+    check_backend(part->doctor, part->number);
     return true;
 }
 
 static bool
-look_at_workers(void *context)
+check_workers(void *context)
 {
     struct part *part = context;
-    struct patient *patient = part->patient;
+    struct doctor *doctor = part->doctor;
     struct workers workers = { NULL, NULL };
     struct report report;
 
-    patient->checks->is_child = true;
-    if (workers_open_and_wait(&workers, patient->conf, false, &report) != DONE)
-        check_fail(patient->checks, "Workers", fix_of(report.cause), "%s", report.text);
-    for (size_t i = 1; workers.hub && i <= patient->conf->backup_count; i++)
-        if (is_remote(patient->conf, i))
-            look_at_backend(patient, i);
+    doctor->checks->is_child = true;
+    if (workers_open_and_wait(&workers, doctor->conf, false, &report) != DONE)
+        checks_fail(doctor->checks, "Workers", remedy_of(report.cause), "%s", report.text);
+    for (size_t i = 1; workers.hub && i <= doctor->conf->backup_count; i++)
+        if (is_remote(doctor->conf, i))
+            check_backend(doctor, i);
     workers_close(&workers);
     return true;
 }
@@ -72,22 +72,22 @@ look_at_workers(void *context)
 /* ---- in the parent ---------------------------------------------------------------------- */
 
 static void
-judge_end(struct patient *self, const struct child *child)
+report_child_end(struct doctor *self, const struct child *child)
 {
     const struct part *part = child->about;
     char label[CHECK_LABEL_BYTES];
 
     label_place(self->conf, part->number, label);
     if (child->end == CHILD_TIMED_OUT)
-        check_fail(self->checks, label, fix_of(CAUSE_TIMEOUT),
+        checks_fail(self->checks, label, remedy_of(CAUSE_TIMEOUT),
             "%s does not answer: it was given up after %d s",
             place_at(self->conf, part->number)->place, child->timeout_ms / 1000);
     else if (child->end == CHILD_CRASHED)
-        check_fail(self->checks, label, "please report this", "the check crashed");
+        checks_fail(self->checks, label, "please report this", "the check crashed");
 }
 
 static void
-look_side_by_side(struct patient *self)
+check_in_parallel(struct doctor *self)
 {
     struct child children[BACKUPS_MAX + 1];
     struct part parts[BACKUPS_MAX + 1];
@@ -103,27 +103,27 @@ look_side_by_side(struct patient *self)
         parts[count] = (struct part){ self, i };
         children[count] = (struct child){ .about = &parts[count],
             .timeout_ms = is_worker ? WORKERS_MS : PLACE_MS };
-        child_start(&children[count], is_worker ? look_at_workers : look_at_part, &parts[count]);
+        child_start(&children[count], is_worker ? check_workers : check_part, &parts[count]);
         count++;
     }
     children_receive(children, count, checks_on_line, self->checks);
     for (size_t i = 0; i < count; i++)
-        judge_end(self, &children[i]);
+        report_child_end(self, &children[i]);
 }
 
 /* ---- two places --------------------------------------------------------------------------- */
 
 static bool
-are_one_place(const struct patient *self, size_t a, size_t b)
+are_one_place(const struct doctor *self, size_t a, size_t b)
 {
-    const char *id = self->sights[a].place.marker.id;
+    const char *id = self->results[a].place.marker.id;
 
-    return *id && strcmp(id, self->sights[b].place.marker.id) == 0;
+    return *id && strcmp(id, self->results[b].place.marker.id) == 0;
 }
 
 /* Fail for any two backends with the same place.  Two buckets are compared with a test file. */
 static bool
-are_places_apart(struct patient *self)
+are_places_apart(struct doctor *self)
 {
     const struct conf *conf = self->conf;
     bool is_apart = true;
@@ -136,7 +136,7 @@ are_places_apart(struct patient *self)
             if (!are_one_place(self, a, b) && !are_one_store(self, one, other))
                 continue;
             is_apart = false;
-            check_fail(self->checks, "Locations",
+            checks_fail(self->checks, "Locations",
                 "give each backup its own location; if one was copied from the other on purpose, "
                 "remove the file .knarr-place from the copy",
                 "'%s' and '%s' have the same location", one->name, other->name);
@@ -151,14 +151,14 @@ are_places_apart(struct patient *self)
 static bool
 finish_places(void *context)
 {
-    struct patient *self = context;
+    struct doctor *self = context;
 
     self->checks->is_child = true;
     if (!self->is_running && are_places_apart(self))
-        check_pass(self->checks, "Locations", "each backend has its own");
+        checks_pass(self->checks, "Locations", "each backend has its own");
     for (size_t i = 0; i <= self->conf->backup_count; i++)
-        if (self->sights[i].is_seen)
-            scaffold_remove(&self->sights[i].scaffold, place_at(self->conf, i)->place);
+        if (self->results[i].is_checked)
+            scaffold_remove(&self->results[i].scaffold, place_at(self->conf, i)->place);
     return true;
 }
 
@@ -167,33 +167,33 @@ finish_places(void *context)
  * space of the old files counts as free.
  */
 static void
-compare_sizes(struct patient *self, size_t number)
+compare_sizes(struct doctor *self, size_t number)
 {
-    const struct sight *sight = &self->sights[number];
-    const uint64_t wanted = self->sights[0].wanted_bytes[number - 1];
+    const struct place_result *result = &self->results[number];
+    const uint64_t wanted = self->results[0].wanted_bytes[number - 1];
     char label[CHECK_LABEL_BYTES], name[CHECK_LABEL_BYTES];
     char needed[SIZE_TEXT_BYTES], available[SIZE_TEXT_BYTES];
-    uint64_t room = sight->space.total_bytes;
+    uint64_t capacity = result->space.total_bytes;
 
-    if (!sight->is_seen || sight->space.free_bytes == UINT64_MAX)
+    if (!result->is_checked || result->space.free_bytes == UINT64_MAX)
         return;
-    if (sight->own_bytes != UINT64_MAX)
-        room = sight->space.free_bytes + sight->own_bytes;
-    if (wanted <= room)
+    if (result->own_bytes != UINT64_MAX)
+        capacity = result->space.free_bytes + result->own_bytes;
+    if (wanted <= capacity)
         return;
     label_place(self->conf, number, name);
     snprintf(label, sizeof label, "%.140s room", name);
-    check_warn(self->checks, label, "choose a larger disk, or exclude files (\"excludes\")",
+    checks_warn(self->checks, label, "choose a larger disk, or exclude files (\"excludes\")",
         "the backup needs %s for the primary's files, and there is room for %s",
-        size_text(wanted, needed), size_text(room, available));
+        size_text(wanted, needed), size_text(capacity, available));
 }
 
 void
-look_at_places(struct patient *self)
+check_places(struct doctor *self)
 {
     struct child last = { .timeout_ms = PLACE_MS };
 
-    look_side_by_side(self);
+    check_in_parallel(self);
     for (size_t i = 1; i <= self->conf->backup_count && !self->is_running; i++)
         compare_sizes(self, i);
     child_start(&last, finish_places, self);

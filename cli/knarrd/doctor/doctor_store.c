@@ -10,12 +10,12 @@
 #include <inttypes.h>
 
 #define PROBE "/.knarr-doctor-speed"
-#define TWIN "/.knarr-doctor-twin"
+#define ALIAS_PROBE "/.knarr-doctor-twin"
 
 enum { SIZE = 4 << 20 };
 
 const char *
-fix_at_store(enum cause cause)
+remedy_at_store(enum cause cause)
 {
     switch (cause) {
     case CAUSE_PERMISSION_DENIED:
@@ -25,7 +25,7 @@ fix_at_store(enum cause cause)
     case CAUSE_NO_SPACE: return "remove something there, or let the bucket have more";
     case CAUSE_NETWORK:
     case CAUSE_TIMEOUT:
-    case CAUSE_BUSY: return fix_of(cause);
+    case CAUSE_BUSY: return remedy_of(cause);
     default: return "send this message to the provider of the service";
     }
 }
@@ -39,7 +39,7 @@ rate(uint64_t began_ns)
 }
 
 void
-look_at_speed(struct patient *patient, const struct backend_kind *kind, struct backend *backend,
+check_speed(struct doctor *doctor, const struct backend_kind *kind, struct backend *backend,
     const char *label)
 {
     char *bytes = memory_new(SIZE);
@@ -63,12 +63,12 @@ look_at_speed(struct patient *patient, const struct backend_kind *kind, struct b
     if (outcome == DONE)
         outcome = backend_change(kind, backend, &removal, NULL, &report);
     if (outcome == DONE)
-        check_pass(patient->checks, label,
+        checks_pass(doctor->checks, label,
             "%" PRIu64 ".%" PRIu64 " ms for a request, %" PRIu64 " MiB/s up, %" PRIu64
             " MiB/s down, with one at a time",
             request_us / 1000, request_us / 100 % 10, up, down);
     else
-        check_fail(patient->checks, label, fix_at_store(report.cause), "%s", report.text);
+        checks_fail(doctor->checks, label, remedy_at_store(report.cause), "%s", report.text);
     free(bytes);
 }
 
@@ -76,16 +76,16 @@ look_at_speed(struct patient *patient, const struct backend_kind *kind, struct b
 enum { SKEW_WARN_S = 60 };
 
 static void
-judge(struct patient *patient, const struct s3_traits *traits, const char *label)
+report_traits(struct doctor *doctor, const struct s3_traits *traits, const char *label)
 {
     if (!traits->checks_content)
-        check_warn(patient->checks, label, "use https, or a service that checks what it gets",
+        checks_warn(doctor->checks, label, "use https, or a service that checks what it gets",
             "the service accepts damaged uploads");
     else if (traits->skew_s > SKEW_WARN_S || traits->skew_s < -SKEW_WARN_S)
-        check_warn(patient->checks, label, "set this machine's clock, best with NTP",
+        checks_warn(doctor->checks, label, "set this machine's clock, best with NTP",
             "its clock is %" PRId64 " s ahead of ours", traits->skew_s);
     else
-        check_pass(patient->checks, label,
+        checks_pass(doctor->checks, label,
             "uploads in parts, checksums%s; its clock is %" PRId64 " s ahead of ours",
             traits->has_conditions
                 ? ", conditional writes"
@@ -94,61 +94,62 @@ judge(struct patient *patient, const struct s3_traits *traits, const char *label
 }
 
 void
-look_at_service(struct patient *patient, const struct backend_args *args, const char *label)
+check_service(struct doctor *doctor, const struct backend_args *args, const char *label)
 {
     struct s3_traits traits;
     struct report report;
 
     if (s3_examine(args, &traits, &report) == DONE)
-        judge(patient, &traits, label);
+        report_traits(doctor, &traits, label);
     else
-        check_fail(patient->checks, label, fix_at_store(report.cause), "%s", report.text);
+        checks_fail(doctor->checks, label, remedy_at_store(report.cause), "%s", report.text);
 }
 
 void
-look_at_versions(struct patient *patient, const struct backend_args *args, uint64_t keep_days,
+check_versions(struct doctor *doctor, const struct backend_args *args, uint64_t keep_days,
     const char *label)
 {
-    const char *fix = "give the bucket a lifecycle rule NoncurrentVersionExpiration, with "
-                      "NoncurrentDays as in keep_days";
+    const char *remedy = "give the bucket a lifecycle rule NoncurrentVersionExpiration, with "
+                         "NoncurrentDays as in keep_days";
     struct s3_keeping keeping;
     struct report report;
     char lock[96] = "no Object Lock is seen";
 
     if (s3_examine_keeping(args, &keeping, &report) != DONE) {
-        check_fail(patient->checks, label, fix_at_store(report.cause), "%s", report.text);
+        checks_fail(doctor->checks, label, remedy_at_store(report.cause), "%s", report.text);
         return;
     }
     if (keeping.lock_days > 0)
         snprintf(lock, sizeof lock, "Object Lock protects a version for %" PRIu64 " days",
             keeping.lock_days);
     if (!keeping.is_expiry_known)
-        check_warn(patient->checks, label, "give the keys the right s3:GetLifecycleConfiguration",
+        checks_warn(doctor->checks, label, "give the keys the right s3:GetLifecycleConfiguration",
             "the bucket keeps versions, but its lifecycle rules cannot be read; %s", lock);
     else if (keeping.expiry_days == 0)
-        check_warn(patient->checks, label, fix, "the bucket keeps old versions for ever; %s", lock);
+        checks_warn(doctor->checks, label, remedy, "the bucket keeps old versions for ever; %s",
+            lock);
     else if (keeping.expiry_days < keep_days)
-        check_fail(patient->checks, label, fix,
+        checks_fail(doctor->checks, label, remedy,
             "the bucket removes old versions after %" PRIu64 " days, but keep_days is %" PRIu64,
             keeping.expiry_days, keep_days);
     else
-        check_pass(patient->checks, label, "the bucket keeps old versions for %" PRIu64 " days; %s",
+        checks_pass(doctor->checks, label, "the bucket keeps old versions for %" PRIu64 " days; %s",
             keeping.expiry_days, lock);
 }
 
 void
-look_for_uploads(struct patient *patient, const struct backend_args *args, const char *label)
+check_uploads(struct doctor *doctor, const struct backend_args *args, const char *label)
 {
     struct s3_uploads uploads;
     struct report report;
 
     if (s3_count_uploads(args, &uploads, &report) == DONE)
-        check_pass(patient->checks, label,
+        checks_pass(doctor->checks, label,
             "%zu unfinished, and %zu that others began, or a crash; those older than a day are "
             "ended",
             uploads.noted, uploads.unnoted);
     else
-        check_warn(patient->checks, label,
+        checks_warn(doctor->checks, label,
             "let the keys list multipart uploads, or the parts of some may stay there, and cost",
             "%s", report.text);
 }
@@ -156,23 +157,23 @@ look_for_uploads(struct patient *patient, const struct backend_args *args, const
 /* ---- one bucket behind two addresses ----------------------------------------------------- */
 
 static struct backend *
-open_store(const struct patient *patient, const struct conf_backend *conf)
+open_store(const struct doctor *doctor, const struct conf_backend *conf)
 {
     struct backend_args args;
     struct backend *backend = NULL;
     struct report report;
 
-    backend_args_of(patient->conf, conf, &args);
-    backend_kind_of(patient->conf, conf)->open(&backend, &args, &report);
+    backend_args_of(doctor->conf, conf, &args);
+    backend_kind_of(doctor->conf, conf)->open(&backend, &args, &report);
     return backend;
 }
 
 bool
-are_one_store(const struct patient *patient, const struct conf_backend *one,
+are_one_store(const struct doctor *doctor, const struct conf_backend *one,
     const struct conf_backend *other)
 {
-    const struct change put = { .kind = PUT, .path = TWIN, .seq = 1, .mode = 0600 };
-    const struct change removal = { .kind = REMOVE, .path = TWIN, .seq = 2 };
+    const struct change put = { .kind = PUT, .path = ALIAS_PROBE, .seq = 1, .mode = 0600 };
+    const struct change removal = { .kind = REMOVE, .path = ALIAS_PROBE, .seq = 2 };
     const struct backend_kind *kind;
     struct backend *here, *there;
     struct report report;
@@ -182,11 +183,11 @@ are_one_store(const struct patient *patient, const struct conf_backend *one,
     if (!one->bucket || !other->bucket || strcmp(one->bucket->name, other->bucket->name) != 0 ||
         strcmp(one->bucket->prefix, other->bucket->prefix) != 0)
         return false;
-    kind = backend_kind_of(patient->conf, one);
-    here = open_store(patient, one);
-    there = open_store(patient, other);
+    kind = backend_kind_of(doctor->conf, one);
+    here = open_store(doctor, one);
+    there = open_store(doctor, other);
     is_one = backend_change(kind, here, &put, "", &report) == DONE &&
-        backend_lookup(kind, there, TWIN, &entry, &report) == DONE;
+        backend_lookup(kind, there, ALIAS_PROBE, &entry, &report) == DONE;
     backend_change(kind, here, &removal, NULL, &report);
     kind->close(&here);
     kind->close(&there);

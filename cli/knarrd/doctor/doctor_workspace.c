@@ -31,17 +31,17 @@ enum { LEAST_PERCENT = 5 };
 
 /* Return a line for each copied key file; or NULL. */
 static char *
-list_twins(const struct roster *keys)
+list_duplicates(const struct roster *keys)
 {
     char *list = NULL, *longer;
 
     for (size_t i = 0; i < keys->count; i++) {
-        const struct roster_key *twin = roster_find_duplicate(keys, i);
+        const struct roster_key *duplicate = roster_find_duplicate(keys, i);
 
-        if (!twin)
+        if (!duplicate)
             continue;
         longer = memory_print("%s%s%s has the key of %s", list ? list : "", list ? "\n" : "",
-            keys->keys[i].file, twin->file);
+            keys->keys[i].file, duplicate->file);
         free(list);
         list = longer;
     }
@@ -49,54 +49,55 @@ list_twins(const struct roster *keys)
 }
 
 static void
-look_at_directory(struct patient *self, const char *label, const char *directory, const char *whose)
+check_directory(struct doctor *self, const char *label, const char *directory, const char *whose)
 {
     struct roster keys = { NULL, 0 };
     struct report report;
     zcert_t *own;
-    char *twins;
+    char *duplicates;
 
     if (!directory)
         return;
     own = curve_load(directory, &report);
     roster_refresh(&keys, directory);
-    twins = list_twins(&keys);
+    duplicates = list_duplicates(&keys);
     if (!own)
-        check_fail(self->checks, label, fix_of(report.cause), "%s", report.text);
-    else if (twins)
-        check_warn(self->checks, label, "remove the copies", "%s", twins);
+        checks_fail(self->checks, label, remedy_of(report.cause), "%s", report.text);
+    else if (duplicates)
+        checks_warn(self->checks, label, "remove the copies", "%s", duplicates);
     else
-        check_pass(self->checks, label, "encrypted, for %s whose keys are in %s", whose, directory);
-    free(twins);
+        checks_pass(self->checks, label, "encrypted, for %s whose keys are in %s", whose,
+            directory);
+    free(duplicates);
     roster_clear(&keys);
     zcert_destroy(&own);
 }
 
 static void
-look_at_keys(struct patient *self)
+check_keys(struct doctor *self)
 {
-    look_at_directory(self, "Connections", self->conf->curve_dir, "clients");
-    look_at_directory(self, "Workers' keys", self->conf->worker_curve_dir, "workers");
+    check_directory(self, "Connections", self->conf->curve_dir, "clients");
+    check_directory(self, "Workers' keys", self->conf->worker_curve_dir, "workers");
 }
 
 /* ---- the machine ----------------------------------------------------------------------------- */
 
 static void
-look_at_clock(struct patient *self)
+check_clock(struct doctor *self)
 {
     const uint64_t seconds = clock_wall_ns() / 1000000000;
 
     if (seconds < first_second)
-        check_warn(self->checks, "Clock",
+        checks_warn(self->checks, "Clock",
             "set the time (timedatectl, chrony); nothing is ordered by it, but file times and "
             "the lag after a restart are told by it",
             "the date is before 2024");
     else
-        check_pass(self->checks, "Clock", "plausible");
+        checks_pass(self->checks, "Clock", "plausible");
 }
 
 static void
-look_at_file_limit(struct patient *self)
+check_file_limit(struct doctor *self)
 {
     const uint64_t needed = server_descriptors_needed(self->conf);
     struct rlimit limit;
@@ -104,37 +105,37 @@ look_at_file_limit(struct patient *self)
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
         return;
     if (limit.rlim_cur < needed)
-        check_warn(self->checks, "Open files",
+        checks_warn(self->checks, "Open files",
             "raise the limit: LimitNOFILE= in the unit, or ulimit -n",
             "%ju are allowed, and %zu backups may need %" PRIu64, (uintmax_t) limit.rlim_cur,
             self->conf->backup_count, needed);
     else
-        check_pass(self->checks, "Open files",
+        checks_pass(self->checks, "Open files",
             "%ju are allowed, at most %" PRIu64 " needed beside the clients",
             (uintmax_t) limit.rlim_cur, needed);
 }
 
 void
-look_at_system(struct patient *self)
+check_system(struct doctor *self)
 {
-    look_at_clock(self);
-    look_at_file_limit(self);
-    look_at_keys(self);
+    check_clock(self);
+    check_file_limit(self);
+    check_keys(self);
 }
 
 /* ---- the workspace ---------------------------------------------------------------- */
 
 static void
-build_workspace(struct patient *self)
+build_workspace(struct doctor *self)
 {
     struct scaffold scaffold;
     struct report report;
 
     if (scaffold_build(&scaffold, self->directory, &report) == DONE)
-        check_pass(self->checks, "Workspace", "%s can be made; it is not there yet",
+        checks_pass(self->checks, "Workspace", "%s can be made; it is not there yet",
             self->conf->workspace);
     else
-        check_fail(self->checks, "Workspace", fix_of(report.cause), "%s", report.text);
+        checks_fail(self->checks, "Workspace", remedy_of(report.cause), "%s", report.text);
     scaffold_remove(&scaffold, self->directory);
 }
 
@@ -142,7 +143,7 @@ build_workspace(struct patient *self)
  * Take the lock, or read the pid of the process that has the lock.  False: the error is reported.
  */
 static bool
-take_lock(struct patient *self, char holder[32])
+take_lock(struct doctor *self, char holder[32])
 {
     char *path = memory_print("%s/lock", self->directory);
     struct report report;
@@ -151,7 +152,7 @@ take_lock(struct patient *self, char holder[32])
     self->lock = disk->openat(AT_FDCWD, path, O_RDWR, 0);
     if (self->lock < 0 && errno != ENOENT) {
         report_errno_at(&report, errno, path, "cannot open %.200s", path);
-        check_fail(self->checks, "Workspace", fix_of(report.cause), "%s", report.text);
+        checks_fail(self->checks, "Workspace", remedy_of(report.cause), "%s", report.text);
         free(path);
         return false;
     }
@@ -165,43 +166,43 @@ take_lock(struct patient *self, char holder[32])
 }
 
 static void
-look_inside(struct patient *self, const struct stat *found)
+check_state_directory(struct doctor *self, const struct stat *found)
 {
     char holder[32] = "";
-    char *fix;
+    char *remedy;
 
     if (!take_lock(self, holder))
         return;
     if (self->is_running)
-        check_pass(self->checks, "Workspace", "%s: a server is running (pid %s)",
+        checks_pass(self->checks, "Workspace", "%s: a server is running (pid %s)",
             self->conf->workspace, holder);
     else if ((found->st_mode & OTHERS) == 0)
-        check_pass(self->checks, "Workspace", "%s, and no server is running",
+        checks_pass(self->checks, "Workspace", "%s, and no server is running",
             self->conf->workspace);
     if ((found->st_mode & OTHERS) == 0)
         return;
-    fix = memory_print("chmod 710 '%s'", self->directory);
-    check_warn(self->checks, "Workspace", fix, "%s has mode %04o: others may look into it",
+    remedy = memory_print("chmod 710 '%s'", self->directory);
+    checks_warn(self->checks, "Workspace", remedy, "%s has mode %04o: others may look into it",
         self->directory, (unsigned) found->st_mode & 07777);
-    free(fix);
+    free(remedy);
 }
 
 void
-look_at_workspace(struct patient *self)
+check_workspace(struct doctor *self)
 {
     struct stat found;
 
     if (disk->statat(AT_FDCWD, self->directory, &found) != 0)
         build_workspace(self);
     else if (!S_ISDIR(found.st_mode))
-        check_fail(self->checks, "Workspace", "move it away, or configure another workspace",
+        checks_fail(self->checks, "Workspace", "move it away, or configure another workspace",
             "%s is not a directory", self->directory);
     else
-        look_inside(self, &found);
+        check_state_directory(self, &found);
 }
 
 void
-release_workspace(struct patient *self)
+release_workspace(struct doctor *self)
 {
     if (self->lock >= 0)
         disk->close(self->lock);
@@ -211,22 +212,22 @@ release_workspace(struct patient *self)
 /* ---- journal, catalog ---------------------------------------------------------------- */
 
 static void
-report_journal(struct patient *self, const struct wal_found *found)
+report_journal(struct doctor *self, const struct wal_found *found)
 {
     if (found->torn_bytes > 0)
-        check_warn(self->checks, "Journal",
+        checks_warn(self->checks, "Journal",
             "start the server: it cuts them off. A write that was answered as done is in front of "
             "them",
             "%" PRIu64 " records; the last stop was a crash, and %" PRIu64
             " bytes at the end are of a write that was not finished",
             found->records, found->torn_bytes);
     else
-        check_pass(self->checks, "Journal", "%" PRIu64 " records, the last one number %" PRIu64,
+        checks_pass(self->checks, "Journal", "%" PRIu64 " records, the last one number %" PRIu64,
             found->records, found->last_seq);
 }
 
 void
-look_at_journal(struct patient *self)
+check_journal(struct doctor *self)
 {
     char *path = memory_print("%s/journal", self->directory);
     int directory = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY, 0);
@@ -234,18 +235,18 @@ look_at_journal(struct patient *self)
     struct report report;
 
     if (self->is_running) {
-        check_pass(self->checks, "Journal", "in use by the server, which read it when it started");
+        checks_pass(self->checks, "Journal", "in use by the server, which read it when it started");
     } else if (directory < 0 && errno == ENOENT) {
-        check_pass(self->checks, "Journal", "none yet");
+        checks_pass(self->checks, "Journal", "none yet");
     } else if (directory < 0) {
         report_errno_at(&report, errno, path, "cannot open %.200s", path);
-        check_fail(self->checks, "Journal", fix_of(report.cause), "%s", report.text);
+        checks_fail(self->checks, "Journal", remedy_of(report.cause), "%s", report.text);
     } else if (wal_check(directory, &found, &report) == DONE) {
         report_journal(self, &found);
     } else {
-        check_fail(self->checks, "Journal",
+        checks_fail(self->checks, "Journal",
             report.cause == CAUSE_DAMAGED ? "see docs/users/troubleshooting.md first"
-                                          : fix_of(report.cause),
+                                          : remedy_of(report.cause),
             "%s", report.text);
     }
     if (directory >= 0)
@@ -254,43 +255,43 @@ look_at_journal(struct patient *self)
 }
 
 static void
-know(void *context, const struct catalog_backup *backup)
+add_known_backup(void *context, const struct catalog_backup *backup)
 {
-    struct patient *self = context;
+    struct doctor *self = context;
 
     self->known = memory_resize(self->known, (self->known_count + 1) * sizeof *self->known);
     self->known[self->known_count++] = *backup;
 }
 
 void
-look_at_catalog(struct patient *self)
+check_catalog(struct doctor *self)
 {
     struct report report;
     enum outcome outcome;
-    char *fix;
+    char *remedy;
 
     if (self->is_running) {
-        check_pass(self->checks, "Catalog", "in use by the server");
+        checks_pass(self->checks, "Catalog", "in use by the server");
         return;
     }
-    outcome = catalog_check(self->directory, &self->has_catalog, know, self, &report);
+    outcome = catalog_check(self->directory, &self->has_catalog, add_known_backup, self, &report);
     if (outcome == DONE && self->has_catalog) {
-        check_pass(self->checks, "Catalog", "intact; known backups: %zu", self->known_count);
+        checks_pass(self->checks, "Catalog", "intact; known backups: %zu", self->known_count);
     } else if (outcome == DONE) {
-        check_pass(self->checks, "Catalog", "none yet");
+        checks_pass(self->checks, "Catalog", "none yet");
     } else if (report.cause == CAUSE_CONFIG) {
         self->has_catalog = false;
-        check_fail(self->checks, "Catalog",
+        checks_fail(self->checks, "Catalog",
             "see 'Messages of a start' in docs/users/troubleshooting.md", "%s", report.text);
     } else {
         self->has_catalog = false;
-        fix = memory_print("set it aside: mv '%s/catalog.db' '%s/catalog.db.damaged', the same "
-                           "with catalog.db-wal; the next start makes a new one, and compares "
-                           "every backup with the primary",
+        remedy = memory_print("set it aside: mv '%s/catalog.db' '%s/catalog.db.damaged', the same "
+                              "with catalog.db-wal; the next start makes a new one, and compares "
+                              "every backup with the primary",
             self->directory, self->directory);
-        check_fail(self->checks, "Catalog",
-            report.cause == CAUSE_DAMAGED ? fix : fix_of(report.cause), "%s", report.text);
-        free(fix);
+        checks_fail(self->checks, "Catalog",
+            report.cause == CAUSE_DAMAGED ? remedy : remedy_of(report.cause), "%s", report.text);
+        free(remedy);
     }
 }
 
@@ -315,28 +316,28 @@ open_nearest(const char *path)
 }
 
 void
-look_at_disk(struct patient *self)
+check_disk(struct doctor *self)
 {
-    static const char fix[] = "free some space, or put the workspace on a larger disk: without "
-                              "space for the journal every write is refused";
+    static const char remedy[] = "free some space, or put the workspace on a larger disk: without "
+                                 "space for the journal every write is refused";
     int directory = open_nearest(self->conf->workspace);
     struct statvfs found;
     uint64_t free_bytes, percent;
     char size[SIZE_TEXT_BYTES];
 
     if (directory < 0 || disk->space(directory, &found) != 0) {
-        check_warn(self->checks, "Disk", fix_of(CAUSE_IO), "the free space is unknown: %s",
+        checks_warn(self->checks, "Disk", remedy_of(CAUSE_IO), "the free space is unknown: %s",
             strerror(errno));
     } else {
         free_bytes = (uint64_t) found.f_bavail * found.f_frsize;
         percent = found.f_blocks ? found.f_bavail * 100 / found.f_blocks : 100;
         if (free_bytes < least_free_bytes)
-            check_fail(self->checks, "Disk", fix, "%s free", size_text(free_bytes, size));
+            checks_fail(self->checks, "Disk", remedy, "%s free", size_text(free_bytes, size));
         else if (percent < LEAST_PERCENT)
-            check_warn(self->checks, "Disk", fix, "%s free, %" PRIu64 " %%",
+            checks_warn(self->checks, "Disk", remedy, "%s free, %" PRIu64 " %%",
                 size_text(free_bytes, size), percent);
         else
-            check_pass(self->checks, "Disk", "%s free", size_text(free_bytes, size));
+            checks_pass(self->checks, "Disk", "%s free", size_text(free_bytes, size));
     }
     if (directory >= 0)
         disk->close(directory);
@@ -357,9 +358,9 @@ scaffold_build(struct scaffold *self, const char *place, struct report *report)
 
     self->missing[0] = '\0';
     for (char *at = path + 1; outcome == DONE; at++) {
-        const char kept = *at;
+        const char saved = *at;
 
-        if (kept != '/' && kept != '\0')
+        if (saved != '/' && saved != '\0')
             continue;
         *at = '\0';
         if (disk->mkdirat(AT_FDCWD, path, PLACE_MODE) == 0) {
@@ -369,8 +370,8 @@ scaffold_build(struct scaffold *self, const char *place, struct report *report)
             outcome =
                 report_errno_at(report, errno, whole, "cannot make the directory %.200s", path);
         }
-        *at = kept;
-        if (kept == '\0')
+        *at = saved;
+        if (saved == '\0')
             break;
     }
     free(whole);

@@ -138,10 +138,10 @@ keeps_versions(const struct conf *conf, const struct conf_backend *backup)
 {
     struct backend_args args;
     struct s3_keeping keeping;
-    struct report untold;
+    struct report ignored;
 
     backend_args_of(conf, backup, &args);
-    return s3_examine_keeping(&args, &keeping, &untold) == DONE &&
+    return s3_examine_keeping(&args, &keeping, &ignored) == DONE &&
         (keeping.expiry_days == 0 || keeping.expiry_days >= KEEP_DAYS);
 }
 

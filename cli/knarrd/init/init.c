@@ -300,7 +300,7 @@ finish(const struct setup *self)
         print_command(self, "knarr", "restore");
         return EXIT_DONE;
     }
-    if (!doctor(self->file, false)) {
+    if (!doctor_run(self->file, false)) {
         printf("\nCorrect these problems or %s, and check again:\n\n", self->file);
         print_command(self, "knarr", "doctor");
         return EXIT_FAILED;

@@ -23,12 +23,12 @@ enum {
     REPEAT_S = 86400,
 };
 
-enum verdict { UNKNOWN, WELL, NOT_WELL };
+enum lasting_verdict { UNKNOWN, WELL, NOT_WELL };
 
 /* The recent checks of the whole verdict, or of one problem. */
 struct trend {
     unsigned good, bad;
-    enum verdict verdict; /* that has lasted for notify_after_s */
+    enum lasting_verdict verdict; /* that has lasted for notify_after_s */
 };
 
 /* A problem, from its first check until its absence has lasted. */
@@ -37,7 +37,7 @@ struct incident {
     char *key; /* the code and the subject */
     struct trend trend;
     bool is_present; /* in the last check */
-    bool is_told;
+    bool is_reported;
 };
 
 struct notifier {
@@ -45,7 +45,7 @@ struct notifier {
     bool is_standby;
     struct trend trend;
     struct incident *incidents;
-    enum verdict told;
+    enum lasting_verdict reported;
     bool owes_recovery; /* the last message was a fault */
     char *flag_file;    /* exists while `owes_recovery`, for the next start */
     uint64_t repeat_ms, retry_ms, backoff_ms;
@@ -109,7 +109,7 @@ static bool
 has_new_problem(const struct notifier *self)
 {
     for (const struct incident *incident = self->incidents; incident; incident = incident->next)
-        if (incident->is_present && incident->trend.verdict == NOT_WELL && !incident->is_told)
+        if (incident->is_present && incident->trend.verdict == NOT_WELL && !incident->is_reported)
             return true;
     return false;
 }
@@ -125,35 +125,36 @@ repeat_s_of(const struct conf *conf)
 }
 
 static void
-note_told(struct notifier *self)
+record_sent(struct notifier *self)
 {
     self->owes_recovery = self->trend.verdict == NOT_WELL;
     if (self->owes_recovery)
         close(open(self->flag_file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
     else
         unlink(self->flag_file);
-    if (self->told != self->trend.verdict)
+    if (self->reported != self->trend.verdict)
         LOG(INFO, "notified", "verdict=%s", self->owes_recovery ? "not_well" : "well");
-    self->told = self->trend.verdict;
+    self->reported = self->trend.verdict;
     for (struct incident *incident = self->incidents; incident; incident = incident->next)
-        incident->is_told |= incident->is_present;
+        incident->is_reported |= incident->is_present;
     self->repeat_ms = clock_ms() + 1000 * repeat_s_of(self->conf);
     self->backoff_ms = 0;
 }
 
 static void
-tell(struct notifier *self, const char *text)
+send_verdict(struct notifier *self, const char *text)
 {
-    const enum news good_news = self->owes_recovery ? NEWS_RECOVERY : NEWS_PING;
+    const enum notification good_kind =
+        self->owes_recovery ? NOTIFICATION_RECOVERY : NOTIFICATION_PING;
     struct report report;
 
-    if (post_news(self->conf, self->trend.verdict == WELL ? good_news : NEWS_FAULT, text,
-            &report) == DONE) {
-        note_told(self);
+    if (post_notification(self->conf, self->trend.verdict == WELL ? good_kind : NOTIFICATION_FAULT,
+            text, &report) == DONE) {
+        record_sent(self);
         return;
     }
     LOG(WARN, "notify_failed", "reason=%s", log_quote(report.text));
-    self->told = UNKNOWN; /* the message may have arrived */
+    self->reported = UNKNOWN; /* the message may have arrived */
     self->retry_ms = clock_ms() + self->backoff_ms;
     self->backoff_ms = MIN(2 * self->backoff_ms + 1000, RETRY_MAX_MS);
 }
@@ -163,7 +164,7 @@ is_message_due(const struct notifier *self, bool is_well)
 {
     if (self->trend.verdict != (is_well ? WELL : NOT_WELL) || clock_ms() < self->retry_ms)
         return false;
-    return self->told != self->trend.verdict || has_new_problem(self) ||
+    return self->reported != self->trend.verdict || has_new_problem(self) ||
         clock_ms() >= self->repeat_ms;
 }
 
@@ -172,7 +173,7 @@ is_message_due(const struct notifier *self, bool is_well)
  * recovery from that lack.
  */
 static void
-follow(struct notifier *self, const struct health *health)
+on_verdict(struct notifier *self, const struct health *health)
 {
     const bool is_well = health_is_ok(health);
     const bool is_own =
@@ -185,7 +186,7 @@ follow(struct notifier *self, const struct health *health)
         return;
     summary = health_summary(health);
     text = memory_print("%s: %s", health_word(health), summary);
-    tell(self, text);
+    send_verdict(self, text);
     free(text);
     free(summary);
 }
@@ -206,7 +207,7 @@ notifier_run(const struct conf *conf, pid_t server, bool is_standby, struct repo
     for (;;) {
         struct health health = ask_health(conf);
 
-        follow(&self, &health);
+        on_verdict(&self, &health);
         health_fini(&health);
         poll(NULL, 0, (int) (conf->settings.notify_after_s * 1000 / CHECKS));
     }
@@ -218,7 +219,8 @@ notifier_test(const struct conf *conf, struct report *report)
     if (!conf->notify_url)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "there is no notify_url; run: knarr config set knarr.notify_url URL");
-    if (post_news(conf, NEWS_TEST, "This is a test message from knarr.", report) != DONE)
+    if (post_notification(conf, NOTIFICATION_TEST, "This is a test message from knarr.", report) !=
+        DONE)
         return REFUSED;
     puts(post_is_for_healthchecks(conf)
             ? "Sent a test message to the log of the check at Healthchecks."

@@ -18,10 +18,10 @@ enum {
 static const struct {
     const char *suffix, *title, *priority;
 } forms[] = {
-    [NEWS_PING] = { "", "all is well", "Priority: min" },
-    [NEWS_FAULT] = { "/fail", "not well", "Priority: high" },
-    [NEWS_RECOVERY] = { "", "well again", "Priority: default" },
-    [NEWS_TEST] = { "/log", "test", "Priority: default" },
+    [NOTIFICATION_PING] = { "", "all is well", "Priority: min" },
+    [NOTIFICATION_FAULT] = { "/fail", "not well", "Priority: high" },
+    [NOTIFICATION_RECOVERY] = { "", "well again", "Priority: default" },
+    [NOTIFICATION_TEST] = { "/log", "test", "Priority: default" },
 };
 
 bool
@@ -33,25 +33,25 @@ post_is_for_healthchecks(const struct conf *conf)
 }
 
 static char *
-url_for(const struct conf *conf, enum news news)
+url_for(const struct conf *conf, enum notification kind)
 {
     const char *url = conf->notify_url, *query = url + strcspn(url, "?#");
 
     if (!post_is_for_healthchecks(conf))
         return memory_print("%s", url);
     return memory_print("%.*s%s%s", (int) (query - url) - (query[-1] == '/'), url,
-        forms[news].suffix, query);
+        forms[kind].suffix, query);
 }
 
 static struct curl_slist *
-headers_for(enum news news)
+headers_for(enum notification kind)
 {
     struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: text/plain; charset=utf-8");
     char host[HOST_BYTES] = "", title[2 * HOST_BYTES];
 
     gethostname(host, sizeof host - 1);
-    snprintf(title, sizeof title, "Title: knarr on %s: %s", host, forms[news].title);
-    return curl_slist_append(curl_slist_append(headers, title), forms[news].priority);
+    snprintf(title, sizeof title, "Title: knarr on %s: %s", host, forms[kind].title);
+    return curl_slist_append(curl_slist_append(headers, title), forms[kind].priority);
 }
 
 /* Return the length to send, without splitting a character of UTF-8. */
@@ -100,7 +100,8 @@ perform(CURL *curl, struct report *report)
 }
 
 enum outcome
-post_news(const struct conf *conf, enum news news, const char *text, struct report *report)
+post_notification(const struct conf *conf, enum notification kind, const char *text,
+    struct report *report)
 {
     struct curl_slist *headers;
     enum outcome outcome;
@@ -113,8 +114,8 @@ post_news(const struct conf *conf, enum news news, const char *text, struct repo
     curl = curl_easy_init();
     if (!curl)
         memory_exhausted();
-    url = url_for(conf, news);
-    headers = headers_for(news);
+    url = url_for(conf, kind);
+    headers = headers_for(kind);
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, text);

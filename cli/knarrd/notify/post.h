@@ -11,10 +11,16 @@
 #include "base/outcome.h"
 #include "conf/conf.h"
 
-enum news { NEWS_PING, NEWS_FAULT, NEWS_RECOVERY, NEWS_TEST };
+enum notification {
+    NOTIFICATION_PING,
+    NOTIFICATION_FAULT,
+    NOTIFICATION_RECOVERY,
+    NOTIFICATION_TEST
+};
 
 bool post_is_for_healthchecks(const struct conf *);
 /* Send the message.  Takes at most 10 s. */
-enum outcome post_news(const struct conf *, enum news, const char *text, struct report *);
+enum outcome post_notification(const struct conf *, enum notification, const char *text,
+    struct report *);
 
 #endif

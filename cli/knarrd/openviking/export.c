@@ -28,7 +28,7 @@ struct exporting {
     struct catalog *catalog; /* or NULL */
     enum shape shape;        /* of the primary */
     struct metafile_home primary;
-    uint64_t redirected, last_kept;
+    uint64_t redirected, last_content_id;
 };
 
 /* ---- reasons to refuse ------------------------------------------------------------------- */
@@ -85,7 +85,7 @@ count_redirected(void *context, const struct catalog_redirected *redirected)
 {
     struct exporting *self = context;
 
-    self->last_kept = redirected->content_id;
+    self->last_content_id = redirected->content_id;
     if (redirected->is_released && self->redirected++ < EXPORT_NAMES_MAX)
         export_print_file(redirected->path, "is redirected");
 }
@@ -95,8 +95,8 @@ check_redirects(struct exporting *self, struct report *report)
 {
     struct catalog *catalog = self->catalog;
 
-    while (catalog_redirected_files(catalog, false, self->last_kept, PAGE_ROWS, count_redirected,
-               self) == PAGE_ROWS)
+    while (catalog_redirected_files(catalog, false, self->last_content_id, PAGE_ROWS,
+               count_redirected, self) == PAGE_ROWS)
         ;
     if (self->redirected == 0)
         return DONE;
@@ -113,7 +113,7 @@ check_redirects(struct exporting *self, struct report *report)
  * refuse, too.
  */
 static enum outcome
-check_guard(const struct exporting *self, struct report *report)
+check_encryption_record(const struct exporting *self, struct report *report)
 {
     const enum shape wanted = self->conf->encrypts ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
 
@@ -186,14 +186,14 @@ warn_of_accounts(const struct metafile_home *primary)
 {
     const struct metafile file = { primary, "/_system", "accounts.json" };
     json_t *registry = NULL;
-    struct report untold;
+    struct report ignored;
     size_t length;
     char *text;
 
-    if (metafile_read(&file, ACCOUNTS_BYTES_MAX, &text, &length, &untold) == DONE && text)
+    if (metafile_read(&file, ACCOUNTS_BYTES_MAX, &text, &length, &ignored) == DONE && text)
         registry = json_loadb(text, length, 0, NULL);
     backend_each(primary->kind, primary->backend, "/", warn_of_account,
-        json_object_get(registry, "accounts"), &untold);
+        json_object_get(registry, "accounts"), &ignored);
     json_decref(registry);
     free(text);
 }
@@ -298,7 +298,7 @@ run(struct exporting *self, struct report *report)
     if (outcome == DONE)
         outcome = export_check_files(conf, &self->primary, report);
     if (outcome == DONE)
-        outcome = check_guard(self, report);
+        outcome = check_encryption_record(self, report);
     for (size_t b = 0; b < conf->backup_count && outcome == DONE; b++)
         outcome = check_idle(self->catalog, &conf->backups[b], report);
     if (outcome == DONE) /* the commit also reports a failed read of the catalog */

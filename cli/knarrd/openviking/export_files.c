@@ -65,7 +65,7 @@ static enum flaw
 flaw_of_header(const struct conf *conf, const char *path, struct view header)
 {
     const bool is_encrypted = header.length == CIPHER_HEADER && cipher_is_encrypted(header);
-    struct report untold;
+    struct report ignored;
     struct file_key key;
     enum flaw flaw;
 
@@ -73,7 +73,7 @@ flaw_of_header(const struct conf *conf, const char *path, struct view header)
         return OTHER_FORM;
     if (!is_encrypted)
         return NO_FLAW;
-    if (file_key_unwrap(conf->keys, path, header.at, &key, &untold) != DONE)
+    if (file_key_unwrap(conf->keys, path, header.at, &key, &ignored) != DONE)
         return NO_KEY;
     flaw = key.layout == LAYOUT_SEGMENTS ? SEGMENTS : key.root > 0 ? RETIRED_KEY : NO_FLAW;
     file_key_erase(&key);
@@ -85,14 +85,14 @@ write_again(const struct search *self, const char *name)
 {
     struct metafile_home home = *self->primary;
     const struct metafile file = { &home, self->directory, name };
-    struct report untold;
+    struct report ignored;
     size_t length;
     char *text = NULL;
     bool is_written;
 
     home.encrypted.allows_other = true;
-    is_written = metafile_read(&file, SYSTEM_FILE_BYTES_MAX, &text, &length, &untold) == DONE &&
-        metafile_put(&file, (struct view){ text, length }, &untold) == DONE;
+    is_written = metafile_read(&file, SYSTEM_FILE_BYTES_MAX, &text, &length, &ignored) == DONE &&
+        metafile_put(&file, (struct view){ text, length }, &ignored) == DONE;
     free(text);
     return is_written;
 }

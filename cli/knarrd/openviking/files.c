@@ -27,14 +27,14 @@ struct copy {
     struct metafile_home primary;
     const char *directory; /* "" for the root */
     uint64_t files;
-    bool is_well;
+    bool is_ok;
 };
 
 /* A file in a place of OpenViking, read from its start. */
 struct stream {
     struct blocking place;
     struct reading reading;
-    struct report trouble;
+    struct report error;
 };
 
 static char *
@@ -56,13 +56,13 @@ uri_of(const char *path, const char *suffix)
 }
 
 static ssize_t
-read_more(void *context, void *into, size_t room)
+read_more(void *context, void *into, size_t capacity)
 {
     struct stream *self = context;
 
     self->reading.into = into;
-    self->reading.length = room;
-    if (blocking_read(self->place, &self->reading, &self->trouble) != DONE)
+    self->reading.length = capacity;
+    if (blocking_read(self->place, &self->reading, &self->error) != DONE)
         return -1;
     self->reading.offset += self->reading.got;
     return (ssize_t) self->reading.got;
@@ -118,7 +118,7 @@ send_file(struct copy *self, struct blocking place, const char *path)
     is_sent = result_is_done(&result, self->report)
         ? verify(self, place, path, uri)
         : MOVE_FAIL(self->move, "cannot copy %s: %s", path,
-              *stream.trouble.text ? stream.trouble.text : result.reason);
+              *stream.error.text ? stream.error.text : result.reason);
     free(uri);
     return is_sent;
 }
@@ -196,12 +196,12 @@ send_entry(void *context, const char *name, const struct entry *entry)
     char *path = memory_print("%s/%s", self->directory, name);
 
     if (strcmp(name, MAP_NAME) == 0)
-        self->is_well = send_map(self);
+        self->is_ok = send_map(self);
     else if (!safeguard_move_skips(path))
-        self->is_well = entry->is_directory ? send_directory(self, path)
-                                            : send_file(self, primary_of(self), path);
+        self->is_ok = entry->is_directory ? send_directory(self, path)
+                                          : send_file(self, primary_of(self), path);
     free(path);
-    return self->is_well;
+    return self->is_ok;
 }
 
 /*
@@ -223,7 +223,7 @@ send_directory(struct copy *self, const char *path)
         backend_each(self->primary.kind, self->primary.backend, *path ? path : "/", send_entry,
             self, self->report) == DONE;
     self->directory = above;
-    return is_listed && self->is_well;
+    return is_listed && self->is_ok;
 }
 
 /* ---- from knarr ---------------------------------------------------------------------------- */
@@ -264,13 +264,13 @@ fetch_entry(void *context, const struct knarr_entry *entry)
     bytes_add_text(&path, "/");
     if (view_begins(view_of(entry->name), OBJECT_SHADOWED) ||
         !object_add_part(&path, view_of(entry->name)) || path_flaw(bytes_view(&path)))
-        self->is_well =
+        self->is_ok =
             MOVE_FAIL(self->move, "%s cannot be a file; rename or remove the object", entry->uri);
     else if (!safeguard_move_skips(bytes_text(&path)))
-        self->is_well =
+        self->is_ok =
             entry->is_directory ? fetch_directory(self, path.at) : fetch_file(self, path.at, entry);
     bytes_free(&path);
-    return self->is_well;
+    return self->is_ok;
 }
 
 static bool
@@ -288,7 +288,7 @@ fetch_directory(struct copy *self, const char *path)
     knarr_list_names(self->move->knarr, uri, "", 0, fetch_entry, self, &result);
     self->directory = above;
     free(uri);
-    return self->is_well && result_is_done(&result, self->report);
+    return self->is_ok && result_is_done(&result, self->report);
 }
 
 /* ---- both ways ----------------------------------------------------------------------------- */
@@ -296,7 +296,7 @@ fetch_directory(struct copy *self, const char *path)
 static bool
 copy_all(struct move *move, const struct conf *conf, const char *directory, bool is_source)
 {
-    struct copy self = { move, &move->report, .is_well = true };
+    struct copy self = { move, &move->report, .is_ok = true };
     struct backend_args args;
     bool is_copied;
 
@@ -322,7 +322,7 @@ copy_all(struct move *move, const struct conf *conf, const char *directory, bool
  * would skip the link.
  */
 static int
-name_link(const char *path, const struct stat *about, int type, struct FTW *where)
+report_link(const char *path, const struct stat *about, int type, struct FTW *where)
 {
     (void) about, (void) where;
     if (type == FTW_SL)
@@ -335,7 +335,7 @@ files_to_knarr(struct move *move)
 {
     const char *place = move->openviking->primary.place;
 
-    if (nftw(move_text(move, "%s/.", place), name_link, OPEN_DIRECTORIES, FTW_PHYS) > 0)
+    if (nftw(move_text(move, "%s/.", place), report_link, OPEN_DIRECTORIES, FTW_PHYS) > 0)
         return MOVE_FAIL(move, "a bucket has no links; replace the link with its content");
     return copy_all(move, move->openviking, place, true);
 }

@@ -16,17 +16,17 @@ const char *
 move_text(struct move *self, const char *format, ...)
 {
     va_list values;
-    json_t *kept;
+    json_t *stored;
     char *text;
 
     va_start(values, format);
     if (vasprintf(&text, format, values) < 0)
         memory_exhausted();
     va_end(values);
-    kept = json_string_nocheck(text);
-    json_array_append_new(self->texts, kept);
+    stored = json_string_nocheck(text);
+    json_array_append_new(self->texts, stored);
     free(text);
-    return json_string_value(kept);
+    return json_string_value(stored);
 }
 
 bool
@@ -91,7 +91,7 @@ is_owner(struct move *self)
 }
 
 static bool
-count_troubled(void *count, const struct knarr_backup_status *lag)
+count_failing(void *count, const struct knarr_backup_status *lag)
 {
     *(unsigned *) count += lag->pending > 0 && (*lag->reason || strcmp(lag->state, "paused") == 0);
     return true;
@@ -105,18 +105,18 @@ static bool
 wait_for_backups(struct move *self)
 {
     struct knarr_result result;
-    struct report untold;
+    struct report ignored;
 
     puts("Waiting for the backups.");
     for (unsigned stalls = 0; stalls < STALLS_MAX;) {
-        unsigned troubled = 0;
+        unsigned failing = 0;
 
         knarr_sync_wait(self->knarr, 0, NULL, NULL, WAIT_MS, &result);
         if (result_is_done(&result, &self->report))
             return true;
-        troubled += result.outcome == KNARR_REFUSED;
-        knarr_status(self->knarr, NULL, NULL, count_troubled, NULL, &troubled, &result);
-        stalls = result_is_done(&result, &untold) && troubled == 0 ? 0 : stalls + 1;
+        failing += result.outcome == KNARR_REFUSED;
+        knarr_status(self->knarr, NULL, NULL, count_failing, NULL, &failing, &result);
+        stalls = result_is_done(&result, &ignored) && failing == 0 ? 0 : stalls + 1;
     }
     return MOVE_FAIL(self, "a backup does not take the files; see knarr --config %s sync status",
         self->knarr_file);
@@ -230,7 +230,7 @@ run(struct move *self, const char *directory, bool goes_back)
 }
 
 static bool
-told(const struct move *self, bool is_done)
+print_if_failed(const struct move *self, bool is_done)
 {
     if (!is_done)
         fprintf(stderr, "knarr init: %s\n", self->report.text);
@@ -245,11 +245,11 @@ move_openviking(const char *file, const char *directory, bool goes_back)
 
     setvbuf(stdout, NULL, _IOLBF, 0);
     log_setup(LEVEL_ERROR, false);
-    is_done = told(&self, run(&self, directory, goes_back));
+    is_done = print_if_failed(&self, run(&self, directory, goes_back));
     if (self.lock >= 0)
         close(self.lock);
     if (is_done || self.launch.is_stopped)
-        is_done = told(&self, servers_resume_openviking(&self)) && is_done;
+        is_done = print_if_failed(&self, servers_resume_openviking(&self)) && is_done;
     knarr_close(&self.knarr);
     conf_free(&self.openviking);
     conf_free(&self.own);

@@ -25,7 +25,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { LOOK_US = 100000, LOOKS_MAX = 3000, LOOKS_AFTER_END = 100 };
+enum { POLL_US = 100000, POLLS_MAX = 3000, POLLS_AFTER_END = 100 };
 
 static char **
 words_of(const struct bytes *texts)
@@ -85,12 +85,12 @@ listens(const char *host, uint64_t port)
 
 /* Wait until the port listens.  False after a timeout, or when `child` ends; `child` may be 0. */
 static bool
-comes_up(const char *host, uint64_t port, pid_t child)
+await_port(const char *host, uint64_t port, pid_t child)
 {
-    for (int i = 0; i < LOOKS_MAX && !(child && waitpid(child, NULL, WNOHANG) != 0); i++) {
+    for (int i = 0; i < POLLS_MAX && !(child && waitpid(child, NULL, WNOHANG) != 0); i++) {
         if (listens(host, port))
             return true;
-        usleep(LOOK_US);
+        usleep(POLL_US);
     }
     return false;
 }
@@ -111,7 +111,7 @@ servers_start_knarr(struct move *self)
     if (!listens(s3->host, s3->port)) {
         if (!spawn(self, &how, words, environ, &child))
             return false;
-        if (!comes_up(s3->host, s3->port, child))
+        if (!await_port(s3->host, s3->port, child))
             return MOVE_FAIL(self,
                 "knarr does not start; the reason is in %s. After a lost disk, first run: knarr "
                 "restore --config %s",
@@ -137,7 +137,7 @@ link_of(struct move *self, pid_t process, const char *name)
 
 /* Return another process that has opened the file, or 0. */
 static pid_t
-holder_of(const char *file)
+find_process_with_file(const char *file)
 {
     pid_t holder = 0;
     glob_t links = { 0 };
@@ -199,8 +199,8 @@ stop_process(struct move *self, pid_t process)
     how->is_stopped = how->unit
         ? systemctl(self, "stop")
         : kill(process, SIGTERM) == 0 || move_errno(self, "stop", "OpenViking");
-    for (int i = 0; how->is_stopped && i < LOOKS_MAX && *link_of(self, process, "exe"); i++)
-        usleep(LOOK_US);
+    for (int i = 0; how->is_stopped && i < POLLS_MAX && *link_of(self, process, "exe"); i++)
+        usleep(POLL_US);
     return how->is_stopped;
 }
 
@@ -218,12 +218,12 @@ servers_stop_openviking(struct move *self)
         return move_errno(self, "open", file);
     if (flock(self->lock, LOCK_EX | LOCK_NB) != 0 &&
         !stop_process(self,
-            holder_of(link_of(self, getpid(), move_text(self, "fd/%d", self->lock)))))
+            find_process_with_file(link_of(self, getpid(), move_text(self, "fd/%d", self->lock)))))
         return false;
-    for (int i = 0; i < LOOKS_AFTER_END; i++) { /* an ending process closes its files last */
+    for (int i = 0; i < POLLS_AFTER_END; i++) { /* an ending process closes its files last */
         if (flock(self->lock, LOCK_EX | LOCK_NB) == 0 && !listens(conf->http.host, conf->http.port))
             return true;
-        usleep(LOOK_US);
+        usleep(POLL_US);
     }
     self->launch.is_stopped = false;
     return MOVE_FAIL(self,
@@ -251,7 +251,7 @@ servers_resume_openviking(struct move *self)
         return false;
     if (child)
         printf("Started OpenViking as process %d, with the log %s.\n", child, how->log);
-    if (how->is_stopped && !comes_up(http->host, port, child))
+    if (how->is_stopped && !await_port(http->host, port, child))
         return MOVE_FAIL(self, "OpenViking does not answer at port %u; see its log",
             (unsigned) port);
     puts(listens(http->host, port) ? "OpenViking runs." : "Now start OpenViking as usual.");

@@ -243,8 +243,8 @@ settings_switch(struct move *self)
 {
     json_t *json = self->json, *agfs = agfs_of(json), *storage = section(json, "storage");
     struct bytes old = { 0 };
-    const bool is_kept = move_read(self->file, &old) ? save(self, self->old_file, old.at)
-                                                     : move_errno(self, "read", self->file);
+    const bool is_saved = move_read(self->file, &old) ? save(self, self->old_file, old.at)
+                                                      : move_errno(self, "read", self->file);
 
     bytes_free(&old);
     json_object_set_new(storage, "workspace", json_string(self->openviking->workspace));
@@ -265,7 +265,7 @@ settings_switch(struct move *self)
         !json_is_true(json_object_get(storage, "skip_process_lock")))
         json_object_update_missing_new(section(agfs, "pathlock"),
             json_pack("{s:s}", "provider", "memory"));
-    return is_kept && save_json(self, self->file, json);
+    return is_saved && save_json(self, self->file, json);
 }
 
 /*

@@ -158,18 +158,18 @@ static bool
 scan(json_t *into, bool wants_databases, struct report *report)
 {
     FTS *walk = fts_open(tops, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
-    bool is_well = true;
+    bool is_ok = true;
 
     if (!walk)
         return fail(report, "list", "the files");
-    for (FTSENT *at = fts_read(walk); at && is_well; at = fts_read(walk)) {
+    for (FTSENT *at = fts_read(walk); at && is_ok; at = fts_read(walk)) {
         const char *path = at->fts_path;
         const bool is_log = view_begins(view_of(path), "_system/") &&
             (has_suffix(path, "-wal") || has_suffix(path, "-shm") || has_suffix(path, "-journal"));
 
         errno = at->fts_errno;
         if (errno != 0 && errno != ENOENT)
-            is_well = fail(report, "list", path);
+            is_ok = fail(report, "list", path);
         else if (at->fts_info == FTS_D && wants_databases == view_begins(view_of(path), "_system"))
             json_object_set_new(into, path, json_object());
         else if (at->fts_info == FTS_F && !is_log && is_database(path) == wants_databases)
@@ -177,7 +177,7 @@ scan(json_t *into, bool wants_databases, struct report *report)
                 json_pack("{s:o}", "stamp", stamp_of(path, at->fts_statp)));
     }
     fts_close(walk);
-    return is_well;
+    return is_ok;
 }
 
 static bool
@@ -227,30 +227,30 @@ save_content(struct snapshot *self, const char *path, const json_t *stamp, json_
 {
     const off_t size = json_integer_value(json_array_get(stamp, SIZE));
     const int fd = open_file(path);
-    bool is_well = fd >= 0 || fail(self->report, "open", path);
+    bool is_ok = fd >= 0 || fail(self->report, "open", path);
     char *piece = memory_new(PIECE_BYTES);
     struct stat about;
     bool was_only_appended;
     json_t *now;
 
-    for (off_t at = 0; is_well && at < size; at += PIECE_BYTES) {
+    for (off_t at = 0; is_ok && at < size; at += PIECE_BYTES) {
         const ssize_t got = disk_read_all(fd, piece,
             (size_t) (size - at < PIECE_BYTES ? size - at : PIECE_BYTES), at);
 
-        is_well = got < 0 ? fail(self->report, "read", path)
-                          : save_piece(self, (struct view){ piece, (size_t) got }, pieces);
+        is_ok = got < 0 ? fail(self->report, "read", path)
+                        : save_piece(self, (struct view){ piece, (size_t) got }, pieces);
     }
-    now = is_well && fstat(fd, &about) == 0 ? stamp_of(path, &about) : NULL;
+    now = is_ok && fstat(fd, &about) == 0 ? stamp_of(path, &about) : NULL;
     was_only_appended = now && strstr(path, "/store/") &&
         json_equal(json_array_get(now, INODE), json_array_get(stamp, INODE)) &&
         about.st_size >= size;
-    if (is_well && !json_equal(now, stamp) && !was_only_appended)
-        is_well = has_changed(self, path);
+    if (is_ok && !json_equal(now, stamp) && !was_only_appended)
+        is_ok = has_changed(self, path);
     if (fd >= 0)
         close(fd);
     json_decref(now);
     free(piece);
-    return is_well;
+    return is_ok;
 }
 
 static bool
@@ -310,22 +310,22 @@ static bool
 save_files(struct snapshot *self, bool wants_databases)
 {
     json_t *files = json_object(), *again = json_object(), *file;
-    bool is_well = scan(files, wants_databases, self->report);
+    bool is_ok = scan(files, wants_databases, self->report);
     const char *path;
 
-    if (is_well && !wants_databases)
-        is_well = scan(again, false, self->report) &&
+    if (is_ok && !wants_databases)
+        is_ok = scan(again, false, self->report) &&
             (json_equal(files, again) || has_changed(self, "the index"));
 
     json_object_foreach(files, path, file)
     {
-        is_well = is_well && save_file(self, path, file);
+        is_ok = is_ok && save_file(self, path, file);
     }
-    if (is_well)
+    if (is_ok)
         json_object_update(self->list, files);
     json_decref(files);
     json_decref(again);
-    return is_well;
+    return is_ok;
 }
 
 /*
@@ -429,16 +429,16 @@ struct heartbeat {
     struct report last;
 };
 
-/* Report the result of the last snapshot to the server.  `news` is a new result, or NULL. */
+/* Report the result of the last snapshot to the server.  `latest` is a new result, or NULL. */
 static void
-beat(struct heartbeat *self, const struct report *news)
+beat(struct heartbeat *self, const struct report *latest)
 {
     struct knarr_result result;
     struct knarr *knarr = knarr_open(self->endpoint, NULL, &result);
 
     pthread_mutex_lock(&self->mutex);
-    if (news)
-        self->last = *news;
+    if (latest)
+        self->last = *latest;
     if (knarr)
         folder_tell(knarr, BUCKET, FOLDER_RUNS,
             folder_trouble_of(HEALTH_SNAPSHOTS_FAILING, "%s", self->last.text),
@@ -486,7 +486,7 @@ keep_saving(const struct conf *conf)
 }
 
 void
-state_keep(const struct conf *conf)
+state_start_saving(const struct conf *conf)
 {
     const pid_t server = getpid(), child = conf->openviking_workspace ? fork() : server;
 
@@ -510,63 +510,61 @@ static bool
 is_state_path(const char *path)
 {
     char *absolute = memory_print("/%s", path);
-    bool is_so = false;
+    bool is_below_top = false;
 
     for (char *const *top = tops; *top && !path_flaw(view_of(absolute)); top++)
-        is_so = is_so || view_is((struct view){ path, strcspn(path, "/") }, *top);
+        is_below_top = is_below_top || view_is((struct view){ path, strcspn(path, "/") }, *top);
     free(absolute);
-    return is_so;
+    return is_below_top;
 }
 
 static bool
 restore_file(struct knarr *knarr, const char *path, const json_t *pieces, struct report *report)
 {
     const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    bool is_well = fd >= 0 || fail(report, "create", path);
+    bool is_ok = fd >= 0 || fail(report, "create", path);
 
-    for (size_t i = 0; is_well && i < json_array_size(pieces); i++) {
+    for (size_t i = 0; is_ok && i < json_array_size(pieces); i++) {
         const char *name = json_string_value(json_array_get(pieces, i));
         char *uri = memory_print(PIECES "%s", name ? name : "");
         struct knarr_result result;
         struct bytes piece = { 0 };
 
         if (knarr_get(knarr, uri, 0, PIECE_BYTES, collect, &piece, NULL, &result) != KNARR_DONE)
-            is_well =
-                report_set(report, REFUSED, CAUSE_NOT_FOUND,
-                    "%s lacks a piece: %s. A backup that lagged needs `knarr restore --whole`",
-                    path, result.reason) == DONE;
+            is_ok = report_set(report, REFUSED, CAUSE_NOT_FOUND,
+                        "%s lacks a piece: %s. A backup that lagged needs `knarr restore --whole`",
+                        path, result.reason) == DONE;
         else if (disk_write_all(fd, piece.at, piece.length, (off_t) i * PIECE_BYTES) != 0)
-            is_well = fail(report, "write", path);
+            is_ok = fail(report, "write", path);
         bytes_free(&piece);
         free(uri);
     }
     if (fd >= 0)
         close(fd);
-    return is_well;
+    return is_ok;
 }
 
 bool
 state_restore(struct knarr *knarr, const char *workspace, struct report *report)
 {
     json_t *list = read_list(knarr, report), *file;
-    bool is_well =
-        json_is_object(list) && (chdir(workspace) == 0 || fail(report, "open", workspace));
+    bool is_ok = json_is_object(list) && (chdir(workspace) == 0 || fail(report, "open", workspace));
     const char *path;
 
-    for (char *const *top = tops; *top && is_well; top++) {
+    for (char *const *top = tops; *top && is_ok; top++) {
         char *aside = memory_print("%s.old-%llu", *top, (unsigned long long) clock_wall_ns());
 
-        is_well = rename(*top, aside) == 0 || errno == ENOENT || fail(report, "rename", *top);
+        is_ok = rename(*top, aside) == 0 || errno == ENOENT || fail(report, "rename", *top);
         free(aside);
     }
     json_object_foreach(list, path, file)
     {
         const json_t *pieces = json_object_get(file, "pieces");
 
-        is_well = is_well && is_state_path(path) &&
+        is_ok = is_ok && is_state_path(path) &&
             (pieces ? restore_file(knarr, path, pieces, report)
                     : mkdir(path, 0700) == 0 || fail(report, "create", path));
     }
     json_decref(list);
-    return is_well && state_mark(workspace, true, report);
+    return is_ok && state_mark(workspace, true, report);
 }

@@ -33,6 +33,6 @@ bool state_save(struct knarr *, const char *workspace, struct report *);
 bool state_restore(struct knarr *, const char *workspace, struct report *);
 
 /* Fork a process that saves `openviking_workspace` until the server ends. Call before threads. */
-void state_keep(const struct conf *);
+void state_start_saving(const struct conf *);
 
 #endif

@@ -71,14 +71,14 @@ expect_problems(const struct parsed *parsed, const char *const *wanted)
     for (; wanted[count]; count++) {
         const struct conf_problem *problem = &parsed->problems.at[count];
         char *line;
-        bool is_so;
+        bool matches;
 
         if (count == parsed->problems.count)
             break;
         line = memory_print("%u: %s: %s", problem->line, problem->path, problem->text);
-        is_so = strncmp(line, wanted[count], strlen(wanted[count])) == 0;
+        matches = strncmp(line, wanted[count], strlen(wanted[count])) == 0;
         free(line);
-        if (!is_so)
+        if (!matches)
             break;
     }
     if (wanted[count] || count < parsed->problems.count) {
