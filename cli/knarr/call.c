@@ -2,7 +2,7 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "cli/knarr/commands/keys.h"
+#include "cli/knarr/commands/client_keys.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"

@@ -2,10 +2,10 @@
 
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/line/several.h"
+#include "cli/knarr/local_source.h"
+#include "cli/knarr/local_target.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/receipt.h"
-#include "cli/knarr/source.h"
-#include "cli/knarr/target.h"
 
 #include <errno.h>
 #include <string.h>

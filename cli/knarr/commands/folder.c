@@ -3,15 +3,15 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/outcome.h"
-#include "cli/knarr/copy/plan.h"
+#include "cli/knarr/copy/copy_plan.h"
 #include "cli/knarr/copy/symlink.h"
 #include "cli/knarr/local.h"
+#include "cli/knarr/local_source.h"
+#include "cli/knarr/local_target.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarr/source.h"
-#include "cli/knarr/target.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -4,7 +4,7 @@
 /*
  * folder - sends and fetches directories: import, put -r and get -r.
  *
- *     plan (cli/knarr/copy/plan.h) ──▶ directories and files ──▶ modes and times of directories
+ *     plan (cli/knarr/copy/copy_plan.h) ──▶ directories and files ──▶ modes and times of directories
  *
  * Small files travel in batches, large files travel alone.  If a file fails in a batch for a reason
  * that may pass, such as a restart of the server, the file travels again, alone.

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/system/program.h"
 #include "cli/knarr/call.h"
-#include "cli/knarr/commands/keys.h"
+#include "cli/knarr/commands/client_keys.h"
 #include "cli/knarr/commands/restore.h"
 #include "cli/knarr/commands/verify.h"
 #include "cli/knarr/config/config.h"

@@ -5,10 +5,10 @@
 
 #include "cli/knarr/commands/folder.h"
 #include "cli/knarr/local.h"
+#include "cli/knarr/local_source.h"
+#include "cli/knarr/local_target.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/receipt.h"
-#include "cli/knarr/source.h"
-#include "cli/knarr/target.h"
 
 #include "base/memory.h"
 #include "base/names/uri.h"

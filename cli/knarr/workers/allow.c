@@ -1,7 +1,7 @@
 #include "cli/knarr/workers/workers.h"
 
 #include "base/memory.h"
-#include "cli/knarr/commands/keys.h"
+#include "cli/knarr/commands/client_keys.h"
 #include "cli/knarr/options.h"
 #include "conf/roster.h"
 

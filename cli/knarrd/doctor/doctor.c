@@ -4,7 +4,7 @@
 #include "actors/server/places/child.h"
 #include "base/disk.h"
 #include "base/memory.h"
-#include "cli/knarrd/cluster.h"
+#include "cli/knarrd/cluster_command.h"
 #include "cli/knarrd/doctor/doctor_checks.h"
 #include "cli/knarrd/owner.h"
 #include "conf/places.h"

@@ -55,18 +55,18 @@ const char *move_text(struct move *, const char *format, ...) __attribute__((for
 bool move_errno(struct move *, const char *verb, const char *path); /* false */
 bool move_read(const char *file, struct bytes *);                   /* sets errno, not the report */
 
-/* settings.c */
+/* move_settings.c */
 bool settings_read(struct move *);
 bool settings_are_moved(const struct move *);
 bool settings_for_knarr(struct move *, const char *directory);
 bool settings_switch(struct move *);
 bool settings_switch_back(struct move *);
 
-/* files.c */
+/* move_files.c */
 bool files_to_knarr(struct move *);
 bool files_from_knarr(struct move *, const char *directory);
 
-/* servers.c */
+/* move_servers.c */
 bool servers_start_knarr(struct move *);
 bool servers_stop_openviking(struct move *); /* and take its lock */
 bool servers_resume_openviking(struct move *);

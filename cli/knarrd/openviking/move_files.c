@@ -1,5 +1,5 @@
 /*
- * files - copies between OpenViking's directory and knarr's bucket. The backends decrypt and
+ * move_files - copies between OpenViking's directory and knarr's bucket. The backends decrypt and
  * encrypt. Every copy is read again, and compared with its source.
  */
 

@@ -1,5 +1,5 @@
 /*
- * settings - splits OpenViking's configuration in two.  knarr.conf gets the backups, the redirects
+ * move_settings - splits OpenViking's configuration in two.  knarr.conf gets the backups, the redirects
  * and the encryption.  ov.conf keeps all other settings, and gets a bucket of knarr as its storage.
  */
 

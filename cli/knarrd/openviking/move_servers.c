@@ -1,5 +1,5 @@
 /*
- * servers - starts knarr; stops OpenViking, and starts OpenViking again in the same way.
+ * move_servers - starts knarr; stops OpenViking, and starts OpenViking again in the same way.
  *
  * OpenViking holds a flock() on a file in its workspace. The lock leads to the process, and keeps a
  * new OpenViking out during the copy. $PATH is never used to find a server, because knarr also

@@ -1,8 +1,8 @@
-#ifndef CLI_KNARR_COPY_PLAN_H
-#define CLI_KNARR_COPY_PLAN_H
+#ifndef CLI_KNARR_COPY_COPY_PLAN_H
+#define CLI_KNARR_COPY_COPY_PLAN_H
 
 /*
- * plan - compares a source tree with a target tree, and lists the work.  Changes nothing.
+ * copy_plan - compares a source tree with a target tree, and lists the work.  Changes nothing.
  *
  * A file with equal size, time and hash is already there, so a second run continues an
  * interrupted copy without any saved state.  The plan lists both trees one directory at a time, and
@@ -15,7 +15,7 @@
  */
 
 #include "cli/knarr/call.h"
-#include "cli/knarr/copy/proofs.h"
+#include "cli/knarr/copy/hash_cache.h"
 #include "cli/knarr/output/progress.h"
 
 #include <stdatomic.h>

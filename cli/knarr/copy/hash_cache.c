@@ -1,8 +1,8 @@
-#include "cli/knarr/copy/proofs.h"
+#include "cli/knarr/copy/hash_cache.h"
 
 #include "base/memory.h"
 #include "cli/knarr/call.h"
-#include "cli/knarr/source.h"
+#include "cli/knarr/local_source.h"
 
 #include <errno.h>
 #include <inttypes.h>

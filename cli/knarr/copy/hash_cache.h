@@ -1,8 +1,8 @@
-#ifndef CLI_KNARR_COPY_PROOFS_H
-#define CLI_KNARR_COPY_PROOFS_H
+#ifndef CLI_KNARR_COPY_HASH_CACHE_H
+#define CLI_KNARR_COPY_HASH_CACHE_H
 
 /*
- * proofs - remembers the hashes of local files, so that the next copy need not read the files.
+ * hash_cache - remembers the hashes of local files, so that the next copy need not read the files.
  *
  * An entry says: the file with this stamp (cli/knarr/local.h) has this hash.  The entry is a 64-bit
  * digest of both, and needs no clock of the server.  Each local top has a file in the user's cache

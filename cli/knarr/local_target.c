@@ -1,4 +1,4 @@
-#include "cli/knarr/target.h"
+#include "cli/knarr/local_target.h"
 
 #include "base/disk.h"
 #include "base/memory.h"

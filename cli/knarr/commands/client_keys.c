@@ -1,4 +1,4 @@
-#include "cli/knarr/commands/keys.h"
+#include "cli/knarr/commands/client_keys.h"
 
 #include "base/memory.h"
 #include "base/system/rights.h"

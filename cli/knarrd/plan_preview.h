@@ -1,8 +1,8 @@
-#ifndef CLI_KNARRD_PLAN_H
-#define CLI_KNARRD_PLAN_H
+#ifndef CLI_KNARRD_PLAN_PREVIEW_H
+#define CLI_KNARRD_PLAN_PREVIEW_H
 
 /*
- * plan - shows the effect of a new configuration, without a change.
+ * plan_preview - shows the effect of a new configuration, without a change.
  *
  * A plan lists the changed settings.  For every backup, it counts the primary's files by the
  * policies of both configurations: files that the backup gets in addition (copy), no longer gets

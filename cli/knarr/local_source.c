@@ -1,4 +1,4 @@
-#include "cli/knarr/source.h"
+#include "cli/knarr/local_source.h"
 
 #include "base/clock.h"
 #include "base/hex.h"

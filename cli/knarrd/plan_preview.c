@@ -1,4 +1,4 @@
-#include "cli/knarrd/plan.h"
+#include "cli/knarrd/plan_preview.h"
 
 #include "actors/policy/rules.h"
 #include "actors/server/places/identity.h"

@@ -1,4 +1,4 @@
-#include "cli/knarr/copy/plan.h"
+#include "cli/knarr/copy/copy_plan.h"
 
 #include "base/memory.h"
 #include "base/mtime.h"

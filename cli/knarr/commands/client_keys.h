@@ -1,8 +1,8 @@
-#ifndef CLI_KNARR_COMMANDS_KEYS_H
-#define CLI_KNARR_COMMANDS_KEYS_H
+#ifndef CLI_KNARR_COMMANDS_CLIENT_KEYS_H
+#define CLI_KNARR_COMMANDS_CLIENT_KEYS_H
 
 /*
- * keys - certificates for encrypted connections (ZeroMQ's CURVE), in czmq's format: FILE contains
+ * client_keys - certificates for encrypted connections (ZeroMQ's CURVE), in czmq's format: FILE contains
  * the public key, and FILE_secret the public and the secret key.
  */
 

@@ -1,7 +1,7 @@
-#ifndef CLI_KNARRD_CLUSTER_H
-#define CLI_KNARRD_CLUSTER_H
+#ifndef CLI_KNARRD_CLUSTER_COMMAND_H
+#define CLI_KNARRD_CLUSTER_COMMAND_H
 /*
- * cluster - the operator's commands. They ask only etcd, and so also work without a leader.
+ * cluster_command - the operator's commands. They ask only etcd, and so also work without a leader.
  */
 #include "conf/conf.h"
 

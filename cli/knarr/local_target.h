@@ -1,8 +1,8 @@
-#ifndef CLI_KNARR_TARGET_H
-#define CLI_KNARR_TARGET_H
+#ifndef CLI_KNARR_LOCAL_TARGET_H
+#define CLI_KNARR_LOCAL_TARGET_H
 
 /*
- * target - the user's file that receives content from the server.
+ * local_target - the user's file that receives content from the server.
  *
  * The content goes to a temporary file beside the target.  The temporary file is synced and
  * renamed, so the target is always the complete old or the complete new file.  An interrupt removes

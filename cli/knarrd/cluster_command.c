@@ -1,4 +1,4 @@
-#include "cli/knarrd/cluster.h"
+#include "cli/knarrd/cluster_command.h"
 
 #include "actors/cluster/cluster.h"
 #include "actors/cluster/etcd.h"
