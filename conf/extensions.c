@@ -24,7 +24,7 @@ struct parsing {
     bool has_failed;
 };
 
-#define NO_LIST "has no end to what it matches; write the extensions out, as in (pdf|zip)"
+#define NO_LIST "matches too many texts; list the extensions, as in (pdf|zip)"
 
 static void
 fail(struct parsing *self, const char *at, const char *why)
@@ -79,7 +79,7 @@ unite(struct parsing *self, struct extensions *into, struct extensions *take)
     free(take->at);
     *take = (struct extensions){ 0 };
     if (into->count > EXTENSIONS_MAX)
-        fail(self, self->at, "makes it more than 1024 extensions");
+        fail(self, self->at, "gives more than 1024 extensions");
 }
 
 /* Append each text of `take` to each text of `into`. */
@@ -89,13 +89,13 @@ multiply(struct parsing *self, struct extensions *into, struct extensions *take)
     struct extensions product = { 0 };
 
     if (into->count * take->count > EXTENSIONS_MAX)
-        fail(self, self->at, "makes it more than 1024 extensions");
+        fail(self, self->at, "gives more than 1024 extensions");
     for (size_t i = 0; i < into->count && !self->has_failed; i++)
         for (size_t j = 0; j < take->count && !self->has_failed; j++) {
             char *text = memory_print("%s%s", into->at[i], take->at[j]);
 
             if (strlen(text) > NAME_BYTES_MAX)
-                fail(self, self->at, "makes it longer than any name");
+                fail(self, self->at, "gives an extension longer than any name");
             if (has(&product, text))
                 free(text);
             else
@@ -132,7 +132,7 @@ parse_escape(struct parsing *self, unsigned char *letter)
     const char *sign = self->at + 1;
 
     if (*sign == '\0' || !ispunct((unsigned char) *sign)) {
-        fail(self, sign, "behind a '\\' is no sign; write what it stands for, as in [0-9]");
+        fail(self, sign, "after a '\\' is no punctuation; list the characters, as in [0-9]");
         return false;
     }
     *letter = (unsigned char) *sign;
@@ -151,7 +151,7 @@ parse_member(struct parsing *self, unsigned char *letter)
     if (byte == '\0')
         fail(self, self->at, "comes before the ']' of a set");
     else if (byte < 0x20 || byte >= 0x7f || byte == '[')
-        fail(self, self->at, "cannot stand in a set");
+        fail(self, self->at, "is not allowed in a set");
     else
         self->at++;
     *letter = byte;
@@ -164,9 +164,9 @@ parse_set(struct parsing *self, struct extensions *list)
     const char *begin = self->at++;
 
     if (*self->at == '^')
-        fail(self, self->at, "in a set means all but a few; " NO_LIST);
+        fail(self, self->at, "negates the set, which then " NO_LIST);
     else if (*self->at == ']')
-        fail(self, begin, "begins a set of nothing");
+        fail(self, begin, "begins an empty set");
     while (!self->has_failed && *self->at != ']') {
         unsigned char first, last;
 
@@ -194,7 +194,7 @@ parse_group(struct parsing *self, struct extensions *list)
     if (strncmp(self->at, "?:", 2) == 0)
         self->at += 2;
     if (++self->depth > DEPTH_MAX)
-        fail(self, begin, "is in too many others");
+        fail(self, begin, "is nested too deeply");
     parse_alternatives(self, list);
     if (!self->has_failed && *self->at != ')')
         fail(self, begin, "is not closed");
@@ -224,7 +224,7 @@ parse_atom(struct parsing *self, struct extensions *list)
     } else if (byte == '^' || byte == '$') {
         fail(self, self->at, "can never match here");
     } else {
-        fail(self, self->at, "cannot stand here");
+        fail(self, self->at, "is not allowed here");
     }
 }
 
@@ -286,7 +286,7 @@ normalise(struct parsing *self, struct extensions *list)
             fail(self, self->at, "is reached with nothing matched, and that is not an extension");
         else if (strpbrk(text, "./"))
             fail(self, self->pattern,
-                "begins what has a '.' or '/' in it, which no extension has: that of 'x.tar.gz' "
+                "begins a text with '.' or '/', which is no extension: the extension of 'x.tar.gz' "
                 "is 'gz'");
         else if (!has(&normalised, text))
             add(&normalised, memory_copy(text, strlen(text)));

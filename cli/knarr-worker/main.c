@@ -176,7 +176,7 @@ main(int argc, char **argv)
         { "dir", 0, POPT_ARG_STRING, &directory, 0, "for join: the directory for the files",
             "DIR" },
         { "versions-before", 0, POPT_ARG_STRING, &before, 0,
-            "measure the kept versions that ended before this time or age", "TIME" },
+            "measure the versions that ended before this time or age", "TIME" },
         { "yes", 0, POPT_ARG_NONE, &yes, 0, "remove these versions", NULL },
         { "version", 0, POPT_ARG_NONE, &wants_version, 0, "print the version", NULL },
         POPT_AUTOHELP POPT_TABLEEND,

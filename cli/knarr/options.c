@@ -36,9 +36,9 @@ const struct poptOption change_options[] = {
     { "timeout", 0, POPT_ARG_STRING, &options.timeout, 0,
         "for --wait and --acks; default: as configured", "SECONDS" },
     { "acks", 0, POPT_ARG_STRING, &options.acks, 0,
-        "backups that must have it; default: as configured", "COUNT" },
+        "backups that must have the change; default: as configured", "COUNT" },
     { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0,
-        "print its number, size, hash, and what each backup has", NULL },
+        "print the change's number, size and hash, and the state of each backup", NULL },
     { "json", 0, POPT_ARG_NONE, &options.json, 0, "print the receipt as JSON", NULL },
     POPT_TABLEEND,
 };

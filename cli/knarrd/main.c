@@ -425,7 +425,7 @@ main(int argc, const char **argv)
         { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
             "answer in JSON (cluster, doctor, drill, plan, promote, restore)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
-            "give up redirected files that only the old location has (accept)", NULL },
+            "give up redirected files that only the old place has (accept)", NULL },
         { "accept-loss", 0, POPT_ARG_NONE, &options.accepts_loss, 0,
             "let an incomplete node lead (cluster promote)", NULL },
         { "whole", 0, POPT_ARG_NONE, &options.is_whole, 0,

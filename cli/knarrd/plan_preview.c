@@ -126,7 +126,7 @@ plan_preview_make(struct plan_preview *self, const struct conf *was, const struc
     match(self, was, is);
     if (!(kind->traits & IS_PERSISTENT))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-            "only its server knows what a primary in memory has");
+            "only the running server can list a primary in memory");
     if (strcmp(was->primary.kind, "local") == 0 && access(was->primary.place, F_OK) != 0)
         return DONE; /* the primary has no files yet, and open() would create the directory */
     outcome = place_open_reader(was, &was->primary, kind, &primary, report);
@@ -184,7 +184,7 @@ print_backup(const struct backup_preview *backup)
         printf(", until now '%s': run `knarrd backup rename %s %s`", backup->was->name,
             backup->was->name, backup->is->name);
     if (backup->change == REMOVED)
-        printf("  what it has stays there");
+        printf("  its files stay there");
     print_amount("copy", &backup->copy);
     print_amount("drop", &backup->drop);
     print_amount("move", &backup->move);

@@ -39,7 +39,7 @@ static const struct key vault_keys[] = {
     { ROW_NUMBER("kv_version", conf_vault, kv_version, 1, 1, 2, NULL) },
     { ROW_TEXT("encrypted_root_key_key", conf_vault, encrypted_root_key_key,
         "openviking-encrypted-root-key") },
-    { ROW_UNUSED("key_name", "root_key_name is what counts") },
+    { ROW_UNUSED("key_name", "use root_key_name") },
 };
 static const struct object vault = OBJECT("encryption.vault", vault_keys);
 
@@ -122,12 +122,13 @@ check_vault(struct conf_reader *self, const struct json_path *above)
     const struct json_path address = { &where, "address", 0 }, token = { &where, "token", 0 };
 
     if (!given->address)
-        complain(self, &address, "missing: where is Vault? \"https://vault.example.com:8200\"");
+        complain(self, &address,
+            "missing: the address of Vault, such as \"https://vault.example.com:8200\"");
     else if (strncmp(given->address, "http://", 7) != 0 &&
         strncmp(given->address, "https://", 8) != 0)
         complain(self, &address, "begins with neither https:// nor http://");
     if (!given->token || !*given->token)
-        complain(self, &token, "missing: Vault answers nobody without one; $VAULT_TOKEN will do");
+        complain(self, &token, "missing: a token for Vault, such as $VAULT_TOKEN");
 }
 
 void

@@ -140,7 +140,7 @@ static const struct key item_keys[] = {
     { ROW_ALLOWED("sqlfs", KEY_OBJECT) },
     { ROW_ALLOWED("backend_params", KEY_OBJECT), .may_be_null = true },
     { ROW_ALLOWED("params", KEY_OBJECT), .may_be_null = true },
-    { ROW_UNUSED("timeout", "it had none in OpenViking either"), .may_be_null = true },
+    { ROW_UNUSED("timeout", "OpenViking ignores the setting, too"), .may_be_null = true },
     { ROW_READ("encryption", read_place_encryption), .may_be_null = true },
     { ROW_READ("operations", read_operations), .may_be_null = true },
     { ROW_ALLOWED("excludes", KEY_LIST), .may_be_null = true },

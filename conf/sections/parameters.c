@@ -20,7 +20,7 @@ is_apart(struct conf_reader *self, const struct json_path *where, const struct c
     enum relation relation = resolved_path_compare(&backup->resolved, resolved);
 
     if (relation != APART)
-        complain(self, where, "%s %s %s, the location of %s", backup->place, relations[relation],
+        complain(self, where, "%s %s %s, the place of %s", backup->place, relations[relation],
             other, whose);
     return relation == APART;
 }
@@ -153,8 +153,8 @@ check_unused_parameters(struct conf_reader *self, json_t *json, const struct jso
             continue;
         if (other && other->kind && strcmp(other->kind, kind->kind) == 0 && !used)
             complain(self, &where,
-                "belongs to backend '%s', but the backend is '%s': make them one", name,
-                kind->name);
+                "belongs to backend '%s', but the backend is '%s': use the same name for both",
+                name, kind->name);
         else if (has_default_place && json_object_size(value) > 0)
             complain(self, &where,
                 "has no effect, and the backup would be in the workspace: name the directory in "

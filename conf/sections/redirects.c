@@ -161,7 +161,7 @@ check_durable(struct comparing *c, const struct json_path *where, size_t backup)
 
     if (c->reader->conf->backups[backup].is_volatile)
         complain(c->reader, where,
-            "redirect target %s is of kind '%s', which keeps nothing over a restart",
+            "redirect target %s is of kind '%s', which loses its files at a restart",
             show_text(c->reader->conf->backups[backup].name, &shown), kind);
 }
 

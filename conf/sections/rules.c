@@ -127,7 +127,7 @@ read_size_rule(struct conf_reader *self, json_t *json, const struct json_path *w
     policies_add_limit(*rules->into, max_size_mb * MIB);
     if (!json_object_get(json, "max_size_mb"))
         complain(self, &(struct json_path){ where, "max_size_mb", 0 },
-            "missing: a file is taken if it has more MiB than this");
+            "missing: the rule matches files above this size in MiB");
     if (json_object_get(json, "extensions"))
         complain(self, &(struct json_path){ where, "extensions", 0 },
             "a FileOverSizePolicy has none; they are for a FileExtensionPolicy");
@@ -232,8 +232,8 @@ read_excludes(struct conf_reader *self, json_t *item, const struct json_path *at
 
         if (json_array_size(json_object_get(rule, "target")) > 0)
             complain(self, &(struct json_path){ &at_rule, "target", 0 },
-                "exclude policy for backup %s must not contain target; what shall go elsewhere is "
-                "a rule of storage.agfs.redirects",
+                "exclude policy for backup %s must not contain target; to send files to a target, "
+                "use storage.agfs.redirects",
                 show_text(backup->name, &shown));
     }
     if (json_array_size(list) > 0 && !backup->receives)

@@ -36,7 +36,7 @@ read_primary(struct conf_reader *self, json_t *value, const struct json_path *wh
 static const struct key agfs_keys[] = {
     { ROW_ALLOWED("name", KEY_TEXT) },
     { ROW_READ("backend", read_primary) },
-    { ROW_UNUSED("path", "the workspace takes its place"), .may_be_null = true },
+    { ROW_UNUSED("path", "use storage.workspace"), .may_be_null = true },
     { ROW_ALLOWED("timeout", KEY_ANY) },
     { ROW_ALLOWED("s3", KEY_OBJECT), .may_be_null = true },
     { ROW_ALLOWED("backups", KEY_OBJECT), .may_be_null = true },
@@ -48,7 +48,7 @@ static const struct key agfs_keys[] = {
     { ROW_ALLOWED("pathlock", KEY_ANY) },
     { ROW_ALLOWED("knarr", KEY_OBJECT) },
     { ROW_UNUSED("port", DEPRECATED), .may_be_null = true },
-    { ROW_UNUSED("log_level", DEPRECATED "; ours is storage.agfs.knarr.log_level") },
+    { ROW_UNUSED("log_level", DEPRECATED "; use storage.agfs.knarr.log_level") },
     { ROW_UNUSED("url", DEPRECATED), .may_be_null = true },
     { ROW_UNUSED("mode", DEPRECATED), .may_be_null = true },
     { ROW_UNUSED("impl", DEPRECATED), .may_be_null = true },
@@ -98,9 +98,8 @@ resolve_primary_place(struct conf_reader *self, const struct json_path *at_works
     resolved_path_init(&conf->primary.resolved, conf->primary.place, conf->workspace);
     resolved_path_init(&journal, own, conf->workspace);
     if (resolved_path_compare(&conf->primary.resolved, &journal) != APART)
-        complain(self, at_workspace,
-            "%s, the location of the primary, and %s lead into one another", conf->primary.place,
-            own);
+        complain(self, at_workspace, "%s, the place of the primary, and %s overlap",
+            conf->primary.place, own);
     resolved_path_fini(&journal);
     free(own);
 }

@@ -75,7 +75,7 @@ read_headers(struct conf_reader *self, json_t *json, const struct json_path *whe
             strspn(name, HEADER_BYTES) != strlen(name) || !*name)
             complain(self, &header, "that is not a header");
         else if (is_reserved_header(name))
-            complain(self, &header, "this one is knarr's own");
+            complain(self, &header, "knarr sets this header itself");
         else {
             into->headers[count] = memory_print("%s", name);
             for (char *at = into->headers[count]; *at; at++)
@@ -203,7 +203,8 @@ static void
 check_given(struct conf_reader *self, const struct json_path *where, struct store_parameters *given)
 {
     if (!given->bucket || !*given->bucket)
-        complain(self, &(struct json_path){ where, "bucket", 0 }, "missing: in which bucket?");
+        complain(self, &(struct json_path){ where, "bucket", 0 },
+            "missing: the name of the bucket");
     else if (strpbrk(given->bucket, "/?#% "))
         complain(self, &(struct json_path){ where, "bucket", 0 }, "that is not a name of a bucket");
     if (!given->access_key && !given->secret_key)
@@ -266,7 +267,7 @@ is_apart(struct conf_reader *self, const struct json_path *above,
     into = is_within(backend->bucket->prefix, other->bucket->prefix);
     out_of = is_within(other->bucket->prefix, backend->bucket->prefix);
     if (into || out_of)
-        complain(self, &where, "%s %s %s, the location of %s", show_text(backend->place, &place),
+        complain(self, &where, "%s %s %s, the place of %s", show_text(backend->place, &place),
             into && out_of ? "is the same as"
                 : into     ? "is inside"
                            : "contains",

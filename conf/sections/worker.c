@@ -45,7 +45,7 @@ check_server(struct conf_reader *self)
 
     if (!given->server)
         complain(self, &where,
-            "missing: where the server is, for instance 'tcp://example.com:1935'");
+            "missing: the address of the server, for instance 'tcp://example.com:1935'");
     else if (strncmp(given->server, "tcp://", 6) != 0 && strncmp(given->server, "ipc://", 6) != 0)
         complain(self, &where,
             "%s is not an address of a server; for instance 'tcp://example.com:1935'",

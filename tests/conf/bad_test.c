@@ -80,13 +80,12 @@ encryption_is_checked(void)
         { "no Vault",
             "\"encryption\": {\"enabled\": true, \"provider\": \"vault\", \"vault\": {\"token\": "
             "\"t\"}}",
-            "2: encryption.vault.address: missing: where is Vault? "
+            "2: encryption.vault.address: missing: the address of Vault, such as "
             "\"https://vault.example.com:8200\"" },
         { "no token",
             "\"encryption\": {\"enabled\": true, \"provider\": \"vault\", \"vault\": {\"address\": "
             "\"http://v\"}}",
-            "2: encryption.vault.token: missing: Vault answers nobody without one; $VAULT_TOKEN "
-            "will do" },
+            "2: encryption.vault.token: missing: a token for Vault, such as $VAULT_TOKEN" },
         { "no server",
             "\"encryption\": {\"enabled\": true, \"provider\": \"vault\", \"vault\": {\"address\": "
             "\"vault:8200\", \"token\": \"t\"}}",
@@ -168,11 +167,11 @@ the_primary_is_checked(void)
         { "no text", "\"backend\": null", "2: storage.agfs.backend: Invalid RAGFS backend: null." },
         { "no bucket",
             "\"backend\": \"s3\", \"s3\": {\"access_key\": \"a\", \"secret_key\": \"b\"}",
-            "2: storage.agfs.s3.bucket: missing: in which bucket?" },
+            "2: storage.agfs.s3.bucket: missing: the name of the bucket" },
         { "our header",
             "\"backend\": \"s3\", \"s3\": {\"access_key\": \"a\", \"secret_key\": \"b\", "
             "\"bucket\": \"b\", \"headers\": {\"Host\": \"x\"}}",
-            "2: storage.agfs.s3.headers.Host: this one is knarr's own" },
+            "2: storage.agfs.s3.headers.Host: knarr sets this header itself" },
         { "misspelt", "\"backup\": {}",
             "2: storage.agfs.backup: 'backup' is not a key of storage.agfs; did you mean 'ba" },
         { "redirects", "\"redirects\": {}", "2: storage.agfs.redirects: an object is not a list" },
@@ -252,7 +251,7 @@ a_backup_is_checked(void)
         { "no bucket",
             "{\"name\": \"b\", \"backend\": \"s3\", \"s3\": {\"access_key\": \"a\", "
             "\"secret_key\": \"b\"}}",
-            "2: " B ".s3.bucket: missing: in which bucket?" },
+            "2: " B ".s3.bucket: missing: the name of the bucket" },
         { "half a key",
             "{\"name\": \"b\", \"backend\": \"s3\", \"s3\": {\"bucket\": \"b\", "
             "\"access_key\": \"a\"}}",
@@ -424,14 +423,14 @@ overlapping_directories_are_refused(void)
     enter_new_directory();
     two_backups_at("./data/backup", "./data/other", NULL, NULL);
     two_backups_at("./data/viking", "./b", A_DIR, "data/viking is the same directory as /");
-    two_backups_at("./data/x/../viking/a", "./b", A_DIR, "the location of the primary");
+    two_backups_at("./data/x/../viking/a", "./b", A_DIR, "the place of the primary");
     two_backups_at("./data", "./b", A_DIR, "data contains /");
-    two_backups_at("./data/.knarr/b", "./b", A_DIR, "the location of the journal");
+    two_backups_at("./data/.knarr/b", "./b", A_DIR, "the place of the journal");
     two_backups_at("./one", "./one/two", B_DIR, "is inside /");
-    two_backups_at("./one/two", "one//", B_DIR, "the location of backup 'a'");
+    two_backups_at("./one/two", "one//", B_DIR, "the place of backup 'a'");
     check(mkdir("data", 0755) == 0 && symlink("data", "link") == 0);
     two_backups_at("./link/viking", "./b", A_DIR, "is the same directory as /");
-    two_backups_at("./link/b", "./data/b", B_DIR, "the location of backup 'a'");
+    two_backups_at("./link/b", "./data/b", B_DIR, "the place of backup 'a'");
     check(symlink("../two", "data/_backups") == 0);
     two_backups_at("./one", "./data/_backups", NULL, NULL);
     two_backups_at("./two", "./data/_backups/b", B_DIR, "is inside /");
@@ -440,7 +439,7 @@ overlapping_directories_are_refused(void)
         struct parsed parsed = parse_text("{\"storage\":{\"workspace\":\n\"./data\"}}");
 
         expect_problems(&parsed, (const char *const[]){ "1: storage.workspace: /", NULL });
-        check(strstr(parsed.problems.at[0].text, "lead into one another"));
+        check(strstr(parsed.problems.at[0].text, "overlap"));
         parsed_free(&parsed);
     }
     leave_directory();

@@ -185,7 +185,7 @@ every_problem_is_listed_at_once(void)
             "6: storage.agfs.port: warning: has no effect: it is deprecated",
             "8: storage.agfs.backups.sync_type: 'snyc' is not 'async' or 'sync'; did you mean "
             "'sync'?",
-            "10: storage.agfs.backups.items[0].s3.bucket: missing: in which bucket?",
+            "10: storage.agfs.backups.items[0].s3.bucket: missing: the name of the bucket",
             "11: storage.agfs.backups.items[1].name: duplicate backup name 'a': items[0] has it",
             "11: storage.agfs.backups.items[1].backend: 'lcoal' is not a backend; 'local', "
             "'s3', 'memory' and 'remote' are; did you mean 'local'?",

@@ -302,9 +302,8 @@ a_volatile_target_is_refused(void)
                                "{\"name\":\"m\",\"backend\":\"memfs\"}]}}}}");
 
     expect_problems(&parsed,
-        (const char *const[]){ R
-            "[0].target[0]: redirect target 'm' is of kind 'memory', which keeps "
-            "nothing over a restart",
+        (const char *const[]){ R "[0].target[0]: redirect target 'm' is of kind 'memory', which "
+                                 "loses its files at a restart",
             NULL });
     parsed_free(&parsed);
 }

@@ -105,7 +105,8 @@ run_explain(struct call *call)
 }
 
 static const struct poptOption explain_options[] = {
-    { "size", 0, POPT_ARG_STRING, &options.size, 0, "of the file; else as it is", "BYTES" },
+    { "size", 0, POPT_ARG_STRING, &options.size, 0, "assume this size; default: the present size",
+        "BYTES" },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     POPT_TABLEEND,
 };

@@ -22,7 +22,7 @@ parse_write_mode(const struct call *call, struct knarr_write_options *write_opti
     const char *mode = options.append ? "append" : options.mode;
 
     if (!!options.append + !!options.mode + !!options.offset > 1) {
-        call_usage(call, "only one of --append, --mode and --offset makes sense");
+        call_usage(call, "give only one of --append, --mode and --offset");
         return false;
     }
     write_options->how = options.offset ? KNARR_AT_OFFSET : KNARR_REPLACE;
@@ -113,7 +113,7 @@ run_truncate(struct call *call)
     uint64_t size;
 
     if (!text)
-        return call_usage(call, "which size?");
+        return call_usage(call, "missing argument SIZE");
     if (!option_number(call, "SIZE", text, 0, &size) || !options_for_write(call, &write_options))
         return EXIT_USAGE;
     if (!call_connect(call))
@@ -126,12 +126,10 @@ static const struct poptOption write_table[] = {
     { "content", 0, POPT_ARG_STRING, &options.content, 0, "the bytes", "TEXT" },
     { "from-file", 0, POPT_ARG_STRING, &options.from_file, 0, "take the bytes from a file",
         "FILE" },
-    { "append", 0, POPT_ARG_NONE, &options.append, 0, "behind what is there", NULL },
+    { "append", 0, POPT_ARG_NONE, &options.append, 0, "add to the end of the file", NULL },
     { "mode", 0, POPT_ARG_STRING, &options.mode, 0,
-        "create (only if nothing is there), replace "
-        "(the default) or append",
-        "MODE" },
-    { "offset", 0, POPT_ARG_STRING, &options.offset, 0, "over what is there, from this byte on",
+        "create (only a new file), replace (the default) or append", "MODE" },
+    { "offset", 0, POPT_ARG_STRING, &options.offset, 0, "overwrite the file from this byte on",
         "BYTES" },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) change_options, 0, NULL, NULL },
     POPT_TABLEEND,
@@ -139,14 +137,14 @@ static const struct poptOption write_table[] = {
 
 static const struct poptOption read_table[] = {
     { "offset", 0, POPT_ARG_STRING, &options.offset, 0, "begin here", "BYTES" },
-    { "limit", 0, POPT_ARG_STRING, &options.limit, 0, "print at most so many", "BYTES" },
+    { "limit", 0, POPT_ARG_STRING, &options.limit, 0, "print at most this many bytes", "BYTES" },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) consistency_options, 0, NULL, NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) past_options, 0, NULL, NULL },
     POPT_TABLEEND,
 };
 
 static const struct poptOption truncate_table[] = {
-    { "size", 's', POPT_ARG_STRING, &options.size, 0, "the size it shall have", "BYTES" },
+    { "size", 's', POPT_ARG_STRING, &options.size, 0, "the new size", "BYTES" },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) change_options, 0, NULL, NULL },
     POPT_TABLEEND,
 };

@@ -620,7 +620,7 @@ folder_get(struct knarr *knarr, const char *uri, const char *directory,
     const struct knarr_read_options *read_options)
 {
     if (strcmp(directory, "-") == 0)
-        return call_failed("a directory cannot be printed; name one to put it in");
+        return call_failed("a directory cannot be printed; name a local directory");
     return run(&(struct folder){
         .plan = { .knarr = knarr, .directory = directory, .uri = uri },
         .direction = &download,

@@ -99,7 +99,8 @@ run_chmod(struct call *call)
 }
 
 static const struct poptOption mkdir_options[] = {
-    { "parents", 'p', POPT_ARG_NONE, &options.parents, 0, "be content if it is there", NULL },
+    { "parents", 'p', POPT_ARG_NONE, &options.parents, 0, "no error if the directory exists",
+        NULL },
     { "mode", 'm', POPT_ARG_STRING, &options.mode, 0, "permission bits, in octal", "MODE" },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) change_options, 0, NULL, NULL },
     POPT_TABLEEND,

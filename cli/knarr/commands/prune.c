@@ -183,7 +183,7 @@ run_prune(struct call *call)
 
 static const struct poptOption prune_options[] = {
     { "versions-before", 0, POPT_ARG_STRING, &options.versions_before, 0,
-        "instead, the kept versions that ended before this time or age", "TIME" },
+        "instead, the versions that ended before this time or age", "TIME" },
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "remove the files that are held or set aside",
         NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },

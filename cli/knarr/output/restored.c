@@ -54,7 +54,7 @@ print_result(const struct restored *self, const json_t *result)
     const bool may_differ_from_point = json_object_get(notes, "returned") ||
         json_object_get(notes, "unknown") || json_object_get(notes, "unproved");
 
-    print_amount(self->workspace ? "restored" : "proved", json_object_get(result, "fetched"));
+    print_amount(self->workspace ? "restored" : "verified", json_object_get(result, "fetched"));
     for (size_t i = 0; i < json_array_size(backups); i++)
         printf("%s '%s'", i == 0 ? "from" : ",", string(json_array_get(backups, i)));
     printf("%sin %s\n", json_array_size(backups) > 0 ? " " : "",

@@ -77,7 +77,7 @@ probe_workspace(struct conf *conf, struct checks *checks)
     children_receive(&child, 1, checks_on_line, checks);
     if (child.end == CHILD_TIMED_OUT)
         checks_fail(checks, "Workspace", remedy_of(CAUSE_TIMEOUT),
-            "%s does not answer: it was given up after %d s", conf->workspace, WORKSPACE_MS / 1000);
+            "%s does not answer: timeout after %d s", conf->workspace, WORKSPACE_MS / 1000);
     return child.end != CHILD_TIMED_OUT;
 }
 
@@ -116,7 +116,7 @@ check_key(struct conf *conf, struct checks *checks)
 
     if (keyring_fetch(conf, &report) != DONE) {
         checks_fail(checks, "Root key",
-            "see that Vault runs and is unsealed, and that the token may read the secret and "
+            "check that Vault runs and is unsealed, and that the token may read the secret and "
             "decrypt",
             "%s", report.text);
         return false;

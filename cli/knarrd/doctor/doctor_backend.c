@@ -115,8 +115,8 @@ report_unread(struct doctor *doctor, const char *place, const char *label, uint6
                      "Then remove the maps: find '%s' -name '" METAFILE_ASIDE "*'",
             place);
 
-    checks_warn(doctor->checks, label, remedy,
-        "metadata of OpenViking that nobody could read: %" PRIu64, count);
+    checks_warn(doctor->checks, label, remedy, "unreadable metadata files of OpenViking: %" PRIu64,
+        count);
     free(remedy);
 }
 
@@ -152,14 +152,14 @@ check_leftovers(struct doctor *doctor, const struct conf_backend *backend, const
         report_lost(doctor, backend->place, label, found.lost);
     if (doctor->is_running)
         return; /* the temporary files are in use */
-    part = found.is_cut_short ? ", as far as three seconds went" : "";
+    part = found.is_cut_short ? " (the search stopped after 3 s)" : "";
     if (found.temporaries + found.stages == 0) {
         checks_pass(doctor->checks, label, "none in %" PRIu64 " names%s", found.names, part);
         return;
     }
-    remedy = memory_print("start the server, which removes stages and trees that were set aside; "
-                          "temporaries can be removed while no server runs: "
-                          "find '%s' -name '" BACKEND_TEMPORARY "*' -prune -exec rm -rf {} +",
+    remedy = memory_print("start the server, which removes stages and deleted trees; temporaries "
+                          "can be removed while no server runs: find '%s' -name '" BACKEND_TEMPORARY
+                          "*' -prune -exec rm -rf {} +",
         backend->place);
     checks_warn(doctor->checks, label, remedy,
         "left by a crash%s: temporaries: %" PRIu64 ", stages: %" PRIu64, part, found.temporaries,
@@ -350,7 +350,7 @@ check_shape(struct tested *self)
 
     label_of(self, "encryption", label);
     if (place_check_shape(&self->result->place, &self->args, &report) != DONE)
-        checks_fail(self->doctor->checks, label, "follow the advice above, or use another location",
+        checks_fail(self->doctor->checks, label, "follow the advice above, or use another place",
             "%s", report.text);
     else
         checks_pass(self->doctor->checks, label, "%s, as configured",

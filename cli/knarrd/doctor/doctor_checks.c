@@ -155,16 +155,16 @@ remedy_of(enum cause cause)
 {
     switch (cause) {
     case CAUSE_PERMISSION_DENIED:
-        return "run the command above; without one, look at the rights there (chown, chmod) and "
-               "whether the file system is read-only";
+        return "run the command above; otherwise check the rights there (chown, chmod) and whether "
+               "the file system is read-only";
     case CAUSE_NO_SPACE:
     case CAUSE_TOO_LARGE: return "free some space there, or move the directory to a larger disk";
     case CAUSE_NOT_A_DIRECTORY:
     case CAUSE_NOT_FOUND:
         return "correct the path in the configuration, or mount the disk it is on";
     case CAUSE_NETWORK:
-    case CAUSE_TIMEOUT: return "see that the other side is up and can be reached";
+    case CAUSE_TIMEOUT: return "check that the disk or the service is up and reachable";
     case CAUSE_BUSY: return "try again; another program is changing these files";
-    default: return "look at the disk and at the kernel's log (dmesg)";
+    default: return "check the disk and the kernel's log (dmesg)";
     }
 }

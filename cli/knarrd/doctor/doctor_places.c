@@ -80,8 +80,8 @@ report_child_end(struct doctor *self, const struct child *child)
     label_place(self->conf, part->number, label);
     if (child->end == CHILD_TIMED_OUT)
         checks_fail(self->checks, label, remedy_of(CAUSE_TIMEOUT),
-            "%s does not answer: it was given up after %d s",
-            place_at(self->conf, part->number)->place, child->timeout_ms / 1000);
+            "%s does not answer: timeout after %d s", place_at(self->conf, part->number)->place,
+            child->timeout_ms / 1000);
     else if (child->end == CHILD_CRASHED)
         checks_fail(self->checks, label, "please report this", "the check crashed");
 }
@@ -136,10 +136,10 @@ are_places_apart(struct doctor *self)
             if (!are_one_place(self, a, b) && !are_one_store(self, one, other))
                 continue;
             is_apart = false;
-            checks_fail(self->checks, "Locations",
-                "give each backup its own location; if one was copied from the other on purpose, "
-                "remove the file .knarr-place from the copy",
-                "'%s' and '%s' have the same location", one->name, other->name);
+            checks_fail(self->checks, "Places",
+                "give each backup its own place; if a place was copied on purpose, remove the file "
+                ".knarr-place from the copy",
+                "'%s' and '%s' have the same place", one->name, other->name);
         }
     return is_apart;
 }
@@ -155,7 +155,7 @@ finish_places(void *context)
 
     self->checks->is_child = true;
     if (!self->is_running && are_places_apart(self))
-        checks_pass(self->checks, "Locations", "each backend has its own");
+        checks_pass(self->checks, "Places", "each backend has its own");
     for (size_t i = 0; i <= self->conf->backup_count; i++)
         if (self->results[i].is_checked)
             scaffold_remove(&self->results[i].scaffold, place_at(self->conf, i)->place);

@@ -49,7 +49,7 @@ read_back(struct probe *self, const char *path, const char *content)
 
     if (outcome == DONE && !view_equal((struct view){ bytes, reading.got }, view_of(content)))
         return report_set(self->report, REFUSED, CAUSE_DAMAGED,
-            "what was read is not what was written");
+            "the content differs from the written content");
     return outcome;
 }
 

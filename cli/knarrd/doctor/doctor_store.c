@@ -19,10 +19,10 @@ remedy_at_store(enum cause cause)
 {
     switch (cause) {
     case CAUSE_PERMISSION_DENIED:
-        return "correct the keys, or give them that right; docs/users/buckets.md has all they "
-               "need";
+        return "correct the keys, or grant the missing right; docs/users/buckets.md lists the "
+               "rights";
     case CAUSE_CONFIG: return "correct that setting";
-    case CAUSE_NO_SPACE: return "remove something there, or let the bucket have more";
+    case CAUSE_NO_SPACE: return "remove objects, or raise the bucket's quota";
     case CAUSE_NETWORK:
     case CAUSE_TIMEOUT:
     case CAUSE_BUSY: return remedy_of(cause);
@@ -79,7 +79,7 @@ static void
 report_traits(struct doctor *doctor, const struct s3_traits *traits, const char *label)
 {
     if (!traits->checks_content)
-        checks_warn(doctor->checks, label, "use https, or a service that checks what it gets",
+        checks_warn(doctor->checks, label, "use https, or a service that verifies checksums",
             "the service accepts damaged uploads");
     else if (traits->skew_s > SKEW_WARN_S || traits->skew_s < -SKEW_WARN_S)
         checks_warn(doctor->checks, label, "set this machine's clock, best with NTP",
@@ -89,7 +89,7 @@ report_traits(struct doctor *doctor, const struct s3_traits *traits, const char 
             "uploads in parts, checksums%s; its clock is %" PRId64 " s ahead of ours",
             traits->has_conditions
                 ? ", conditional writes"
-                : "; no conditional writes, so what may come late is looked at again",
+                : "; no conditional writes, so knarr checks again after a late request",
             traits->skew_s);
 }
 
@@ -145,12 +145,13 @@ check_uploads(struct doctor *doctor, const struct backend_args *args, const char
 
     if (s3_count_uploads(args, &uploads, &report) == DONE)
         checks_pass(doctor->checks, label,
-            "%zu unfinished, and %zu that others began, or a crash; those older than a day are "
-            "ended",
+            "%zu unfinished, and %zu from other programs or a crash; uploads older than a day are "
+            "aborted",
             uploads.noted, uploads.unnoted);
     else
         checks_warn(doctor->checks, label,
-            "let the keys list multipart uploads, or the parts of some may stay there, and cost",
+            "let the keys list multipart uploads; otherwise abandoned parts may stay, and cost "
+            "money",
             "%s", report.text);
 }
 

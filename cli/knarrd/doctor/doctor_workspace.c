@@ -89,8 +89,8 @@ check_clock(struct doctor *self)
 
     if (seconds < first_second)
         checks_warn(self->checks, "Clock",
-            "set the time (timedatectl, chrony); nothing is ordered by it, but file times and "
-            "the lag after a restart are told by it",
+            "set the time (timedatectl, chrony); the clock gives the times of files and versions, "
+            "and the lag after a restart",
             "the date is before 2024");
     else
         checks_pass(self->checks, "Clock", "plausible");
@@ -216,8 +216,7 @@ report_journal(struct doctor *self, const struct wal_found *found)
 {
     if (found->torn_bytes > 0)
         checks_warn(self->checks, "Journal",
-            "start the server: it cuts them off. A write that was answered as done is in front of "
-            "them",
+            "start the server: the start discards these bytes, and keeps every acknowledged write",
             "%" PRIu64 " records; the last stop was a crash, and %" PRIu64
             " bytes at the end are of a write that was not finished",
             found->records, found->torn_bytes);

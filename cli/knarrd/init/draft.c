@@ -98,7 +98,7 @@ check_empty(const char *path, struct report *report)
     while (outcome == DONE && disk->list(directory, &stream, &name, &type) > 0)
         if (name_shows_use(name))
             outcome = report_set(report, REFUSED, CAUSE_CONFIG,
-                "%.150s has files, such as '%.60s', and init takes over no files. Choose a new or "
+                "%.150s has files, such as '%.60s', and init imports no files. Choose a new or "
                 "empty directory, such as %.150s/knarr" RESTORE_HINT,
                 path, name, path);
     disk->list_end(&stream);
@@ -159,7 +159,7 @@ check_bucket(struct draft *self, const struct conf *conf, const struct conf_back
     if (outcome != DONE || self->is_for_restore || (place.is_empty && !place.marker.id[0]))
         return outcome;
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "%.200s has files, and init takes over no files. Choose a new prefix, such as "
+        "%.200s has files, and init imports no files. Choose a new prefix, such as "
         "%.100s/knarr" RESTORE_HINT,
         backup->place, backup->bucket->name);
 }

@@ -74,7 +74,7 @@ def snapshot(directory):
 def fresh(site):
     site.configure()
     checks = examine(site, 0)
-    for label in ("Config", "Workspace", "Journal", "Catalog", "Primary", "Backup b1", "Locations",
+    for label in ("Config", "Workspace", "Journal", "Catalog", "Primary", "Backup b1", "Places",
                   "Disk"):
         same(checks[label]["status"], "PASS", checks[label])
     same(checks["Backup b1 disk"]["status"], "WARN", "both are on one disk here")
@@ -249,7 +249,7 @@ def each_step(site):
         same(checks["Primary"]["status"], "PASS")
         same([n for n in os.listdir(site.path("b1")) if n.startswith(".knarr")], [], call)
     site.steer("control", "all down")
-    has(finds(site, "Backup b1", "FAIL")["Backup b1"]["fix"], "can be reached")
+    has(finds(site, "Backup b1", "FAIL")["Backup b1"]["fix"], "is up and reachable")
 
 
 def full_disk(site):

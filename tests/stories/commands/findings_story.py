@@ -60,7 +60,7 @@ def group_member(site):
     for words, code in (["verify"], 1), (["sync", "status", "--check"], 1), (["doctor"], 1), (["verify", "--repair"], 0), (["doctor"], 0):
         done = site.run(*words, user=65534, group=0, extra_groups=[])
         same((done.returncode, b"1 file missing" in done.stdout), (code, bool(code)), done)
-    has(site.run("drill", user=65534, group=0, extra_groups=[]).stdout.decode(), "proved 1 file")
+    has(site.run("drill", user=65534, group=0, extra_groups=[]).stdout.decode(), "verified 1 file")
 
 
 def emptied_backup(site):

@@ -455,7 +455,7 @@ def drill(site):
     for size in range(1, 6):  # some of these are only in the intake log
         site.write(ROOT + "a", "x" * size, "--wait")
         os.remove(site.path(PRIMARY, "a"))
-        has(site.knarr("drill"), "proved 1 file, %d B" % size)
+        has(site.knarr("drill"), "verified 1 file, %d B" % size)
     site.knarr("reload")
     site.write(ROOT + "b.zip", "excluded")
     site.write(ROOT + "c", "right")

@@ -588,7 +588,7 @@ def by_two_addresses(site, service):
     site.configure([store(service), other])
     done = site.run("doctor", name="knarrd")
     same(done.returncode, 1)
-    has(done.stdout.decode(), "'store' and 'other' have the same location")
+    has(done.stdout.decode(), "'store' and 'other' have the same place")
     same(objects(service, "openviking/"), {})
     site.configure([store(service), {**other, "s3": {**other["s3"], "prefix": "elsewhere"}}])
     same(site.run("doctor", name="knarrd").returncode, 0)
