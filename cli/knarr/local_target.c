@@ -253,7 +253,7 @@ temporary_write(const struct knarr_file *file, const char *target)
     return self;
 }
 
-/* Sync the file systems of all complete temporaries.  Usually all temporaries are on the same device. */
+/* Sync the file system of each complete file.  Usually all files are on the same device. */
 static bool
 temporaries_sync(const struct temporary *temporaries, size_t count)
 {

@@ -7,7 +7,7 @@
  *     "backend": "remote"  ──▶  "backend": "local", "local": {"local_dir": the worker's directory}
  *
  * The rest of `knarr promote` is a restore (actors/server/restore.c). The backup stays a backup with
- * its name, so redirects, excludes, encryption and kept versions need no change.
+ * its name, so redirects, excludes, encryption and versions need no change.
  */
 
 #include "conf/conf.h"

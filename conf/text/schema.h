@@ -33,7 +33,7 @@ struct key {
     const char *name;
     enum key_type type;
     bool may_be_null;
-    long into;    /* offset, or NOWHERE */
+    long into;    /* offset, or NOT_STORED */
     size_t bytes; /* for KEY_WORD: size of the enum, int or bool */
     uint64_t initial, least, most;
     const char *unit;

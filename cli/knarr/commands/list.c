@@ -34,7 +34,7 @@ print_entry(void *context, const struct knarr_entry *entry)
 }
 
 static bool
-copy_uri(void *context, const struct knarr_entry *entry)
+take_uri(void *context, const struct knarr_entry *entry)
 {
     char **uri = context;
 
@@ -70,7 +70,7 @@ run_ls(struct call *call)
         text_line(stdout, "%s:", uri);
     /* Entries begin with the server's spelling of the URI, so ask for it. */
     if (options.recursive &&
-        past_stat(call->knarr, uri, copy_uri, &listing.base, &result) != KNARR_DONE)
+        past_stat(call->knarr, uri, take_uri, &listing.base, &result) != KNARR_DONE)
         return end_listing(&listing, &result);
     if (options.json)
         json_open(&listing.json, NULL, '[');
@@ -121,7 +121,7 @@ run_tree(struct call *call)
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    if (knarr_stat(call->knarr, uri, copy_uri, &listing.base, &result) != KNARR_DONE)
+    if (knarr_stat(call->knarr, uri, take_uri, &listing.base, &result) != KNARR_DONE)
         return end_listing(&listing, &result);
     branches.base = listing.base;
     knarr_list(call->knarr, uri, depth, options.all, branches_add, &branches, &result);

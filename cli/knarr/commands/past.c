@@ -79,27 +79,29 @@ add_other(const char *backup)
 }
 
 static bool
-add_candidate(void *context, const struct knarr_backup_status *lag)
+add_candidate(void *context, const struct knarr_backup_status *status)
 {
     const bool is_behind =
-        lag->pending > 0 && clock_wall_ns() - lag->lag_ms * 1000000 <= past.at_ns;
-    struct candidate candidate = { .drawbacks = strcmp(lag->kind, "local") == 0 ? 0 : IS_REMOTE };
+        status->pending > 0 && clock_wall_ns() - status->lag_ms * 1000000 <= past.at_ns;
+    struct candidate candidate = { .drawbacks =
+                                       strcmp(status->kind, "local") == 0 ? 0 : IS_REMOTE };
     size_t at = past.count;
 
     (void) context;
-    if (at == BACKUPS_MAX || strcmp(lag->kind, "memory") == 0 || strcmp(lag->kind, "standby") == 0)
+    if (at == BACKUPS_MAX || strcmp(status->kind, "memory") == 0 ||
+        strcmp(status->kind, "standby") == 0)
         return true;
-    if (options.from && strcmp(options.from, lag->backup) != 0) {
-        add_other(lag->backup);
+    if (options.from && strcmp(options.from, status->backup) != 0) {
+        add_other(status->backup);
         return true;
     }
-    candidate.has_excludes = lag->has_excludes || lag->left_out > 0;
-    snprintf(candidate.name, sizeof candidate.name, "%s", lag->backup);
+    candidate.has_excludes = status->has_excludes || status->left_out > 0;
+    snprintf(candidate.name, sizeof candidate.name, "%s", status->backup);
     snprintf(candidate.lack, sizeof candidate.lack, "%s",
-        lag->has_excludes ? "excludes some files" : lag->gap);
+        status->has_excludes ? "excludes some files" : status->gap);
     candidate.drawbacks |= *candidate.lack ? IS_PARTIAL : 0;
     candidate.drawbacks |= is_behind ? IS_BEHIND : 0;
-    candidate.drawbacks |= strcmp(lag->state, "down") == 0 || lag_is_away(lag) ? IS_DOWN : 0;
+    candidate.drawbacks |= strcmp(status->state, "down") == 0 || lag_is_away(status) ? IS_DOWN : 0;
     for (past.count++; at > 0 && past.candidates[at - 1].drawbacks > candidate.drawbacks; at--)
         past.candidates[at] = past.candidates[at - 1];
     past.candidates[at] = candidate;

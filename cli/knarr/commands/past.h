@@ -43,7 +43,7 @@ uint64_t past_moment(void);
 
 enum exit_code run_versions(struct call *);
 
-/* restore_at.c: restore [NAME] [URI] --at TIME [--overwrite] [--dry-run] */
+/* restore_at.c: detect and run `restore --at TIME`. */
 bool restore_has_time(const struct call *);
 enum exit_code restore_at(struct call *);
 

@@ -15,15 +15,15 @@
 #include <time.h>
 
 static bool
-find_down(void *context, const struct knarr_backup_status *lag)
+find_down(void *context, const struct knarr_backup_status *status)
 {
     const struct call *call = context;
 
-    if (strcmp(lag->backup, call->arguments[0]) != 0 ||
-        (strcmp(lag->state, "down") != 0 && !lag_is_away(lag)))
+    if (strcmp(status->backup, call->arguments[0]) != 0 ||
+        (strcmp(status->state, "down") != 0 && !lag_is_away(status)))
         return true;
     text_line(stdout, "'%s' is down, so its present files are unknown: %s", call->arguments[0],
-        lag->reason);
+        status->reason);
     return true;
 }
 

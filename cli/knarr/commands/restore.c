@@ -19,11 +19,11 @@
 enum { WORDS_MAX = 8 };
 
 static bool
-find_backup(void *context, const struct knarr_backup_status *lag)
+find_backup(void *context, const struct knarr_backup_status *status)
 {
     const char **unknown = context;
 
-    if (*unknown && strcmp(*unknown, lag->backup) == 0)
+    if (*unknown && strcmp(*unknown, status->backup) == 0)
         *unknown = NULL;
     return true;
 }
@@ -94,16 +94,17 @@ run_restore(struct call *call)
  * the context, a bool, if a durable backup is not stuck.
  */
 static bool
-warn_if_stuck(void *context, const struct knarr_backup_status *lag)
+warn_if_stuck(void *context, const struct knarr_backup_status *status)
 {
     bool *has_working_backup = context;
-    const bool is_stuck = lag->pending > 0 &&
-        (strcmp(lag->state, "paused") == 0 || strcmp(lag->state, "down") == 0 || lag_is_away(lag));
+    const bool is_stuck = status->pending > 0 &&
+        (strcmp(status->state, "paused") == 0 || strcmp(status->state, "down") == 0 ||
+            lag_is_away(status));
 
     if (is_stuck)
-        call_notice("'%s' is %s, and lacks the last changes of %" PRIu64 " path%s", lag->backup,
-            lag->state, lag->pending, lag->pending == 1 ? "" : "s");
-    *has_working_backup |= !is_stuck && strcmp(lag->kind, "memory") != 0;
+        call_notice("'%s' is %s, and lacks the last changes of %" PRIu64 " path%s", status->backup,
+            status->state, status->pending, status->pending == 1 ? "" : "s");
+    *has_working_backup |= !is_stuck && strcmp(status->kind, "memory") != 0;
     return true;
 }
 

@@ -269,11 +269,11 @@ read_arguments(struct rollback *self, const struct call *call)
  * short path.
  */
 static bool
-try_name(void *context, const struct knarr_backup_status *lag)
+try_name(void *context, const struct knarr_backup_status *status)
 {
     struct rollback *self = context;
 
-    if (!options.from && self->word && strcmp(self->word, lag->backup) == 0) {
+    if (!options.from && self->word && strcmp(self->word, status->backup) == 0) {
         options.from = self->word;
         self->word = NULL;
     }

@@ -95,14 +95,15 @@ begin_adding(struct revision *revision, const char *name, json_t *take_item)
 }
 
 static bool
-check_newest(void *context, const struct knarr_backup_status *lag)
+check_newest(void *context, const struct knarr_backup_status *status)
 {
     struct revision *revision = context;
     const struct conf *conf = revision->conf;
 
-    if (strcmp(lag->backup, conf->backups[conf->backup_count - 1].name) == 0 &&
-        (strcmp(lag->state, "down") == 0 || strcmp(lag->state, "paused") == 0))
-        revision->code = call_failed("but the server cannot use the backup yet: %s", lag->reason);
+    if (strcmp(status->backup, conf->backups[conf->backup_count - 1].name) == 0 &&
+        (strcmp(status->state, "down") == 0 || strcmp(status->state, "paused") == 0))
+        revision->code =
+            call_failed("but the server cannot use the backup yet: %s", status->reason);
     return true;
 }
 
@@ -231,11 +232,11 @@ run_add_region(struct call *call)
 }
 
 static bool
-find_backup(void *context, const struct knarr_backup_status *lag)
+find_backup(void *context, const struct knarr_backup_status *status)
 {
     const char **name = context;
 
-    if (*name && strcmp(*name, lag->backup) == 0 && strcmp(lag->kind, "standby") != 0)
+    if (*name && strcmp(*name, status->backup) == 0 && strcmp(status->kind, "standby") != 0)
         *name = NULL;
     return true;
 }

@@ -156,9 +156,9 @@ suggest_backup(void *self, const char *name)
 }
 
 static bool
-suggest_status(void *self, const struct knarr_backup_status *lag)
+suggest_status(void *self, const struct knarr_backup_status *status)
 {
-    suggest(self, lag->backup, NULL);
+    suggest(self, status->backup, NULL);
     return true;
 }
 

@@ -22,15 +22,15 @@ struct backlog {
 };
 
 static bool
-add_backlog(void *context, const struct knarr_backup_status *lag)
+add_backlog(void *context, const struct knarr_backup_status *status)
 {
     struct backlog *sum = context;
 
-    if (sum->backup && strcmp(sum->backup, lag->backup) != 0)
+    if (sum->backup && strcmp(sum->backup, status->backup) != 0)
         return true;
-    sum->files += lag->pending;
-    sum->bytes += lag->pending_bytes;
-    sum->is_filling |= strcmp(lag->state, "filling") == 0 || lag->older > 0;
+    sum->files += status->pending;
+    sum->bytes += status->pending_bytes;
+    sum->is_filling |= strcmp(status->state, "filling") == 0 || status->older > 0;
     return true;
 }
 

@@ -10,7 +10,7 @@
 
 void health_print_line(const struct health *);
 void health_print_list(const struct health *);
-/* {"ok":..., "backups":..., "pending":..., "items":[{"is_problem":..., "code":..., ...}, ...]} */
+/* Print {"ok":..., "backups":..., "pending":..., "items":[{"is_problem":..., ...}, ...]} */
 void health_print_json(const struct health *, struct json *, const char *key);
 
 #endif

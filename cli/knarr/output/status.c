@@ -9,40 +9,40 @@
 #include <string.h>
 
 static void
-print_oldest(const struct knarr_backup_status *lag)
+print_oldest(const struct knarr_backup_status *status)
 {
-    if (*lag->oldest_uri && strcmp(lag->oldest_uri, "/") != 0) /* "/": the whole first copy */
-        text_line(stdout, "    oldest pending: %s", lag->oldest_uri);
-    if (*lag->reason)
-        text_line(stdout, "    reason: %s", lag->reason);
-    if (lag->probe_ms > 0)
-        printf("    next try in %.1f s\n", (double) lag->probe_ms / 1000);
+    if (*status->oldest_uri && strcmp(status->oldest_uri, "/") != 0) /* "/": the whole first copy */
+        text_line(stdout, "    oldest pending: %s", status->oldest_uri);
+    if (*status->reason)
+        text_line(stdout, "    reason: %s", status->reason);
+    if (status->probe_ms > 0)
+        printf("    next try in %.1f s\n", (double) status->probe_ms / 1000);
 }
 
 /* Print the state of the files that are older than the backup. */
 static void
-print_older(const struct knarr_backup_status *lag)
+print_older(const struct knarr_backup_status *status)
 {
-    const uint64_t left = lag->pending < lag->older ? lag->pending : lag->older;
+    const uint64_t left = status->pending < status->older ? status->pending : status->older;
 
-    if (lag->older > 0)
+    if (status->older > 0)
         printf("    filled to %" PRIu64 " %%: %" PRIu64 " of %" PRIu64
                " older files and directories are left\n",
-            100 * (lag->older - left) / lag->older, left, lag->older);
-    if (lag->left_out > 0)
-        printf("    %" PRIu64 " older %s left out: \"history\": false\n", lag->left_out,
-            lag->left_out == 1 ? "file was" : "files were");
+            100 * (status->older - left) / status->older, left, status->older);
+    if (status->left_out > 0)
+        printf("    %" PRIu64 " older %s left out: \"history\": false\n", status->left_out,
+            status->left_out == 1 ? "file was" : "files were");
 }
 
 static const char *
-whole_text(const struct knarr_backup_status *lag, char text[TEXT_FIELD_BYTES])
+whole_text(const struct knarr_backup_status *status, char text[TEXT_FIELD_BYTES])
 {
-    snprintf(text, TEXT_FIELD_BYTES, "%.1f s ago", (double) lag->whole_ms / 1000);
-    return lag->whole_ms == UINT64_MAX ? "none" : text;
+    snprintf(text, TEXT_FIELD_BYTES, "%.1f s ago", (double) status->whole_ms / 1000);
+    return status->whole_ms == UINT64_MAX ? "none" : text;
 }
 
 bool
-status_backup(void *context, const struct knarr_backup_status *lag)
+status_backup(void *context, const struct knarr_backup_status *status)
 {
     struct status *self = context;
     char bytes[TEXT_FIELD_BYTES], whole[TEXT_FIELD_BYTES];
@@ -51,55 +51,56 @@ status_backup(void *context, const struct knarr_backup_status *lag)
         puts("STATE       PENDING        BYTES        LAG      FAILING  REFUSED     WHOLE POINT  "
              "BACKUP");
     self->has_begun = true;
-    colour_print(stdout, lag->state, 8);
+    colour_print(stdout, status->state, 8);
     text_line(stdout, " %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 " %15s  %s (%s)",
-        lag->pending, size_text(lag->pending_bytes, bytes), (double) lag->lag_ms / 1000,
-        lag->quarantined, lag->dead, whole_text(lag, whole), lag->backup, lag->kind);
-    print_oldest(lag);
-    print_older(lag);
-    if (lag->versions_bytes > 0)
+        status->pending, size_text(status->pending_bytes, bytes), (double) status->lag_ms / 1000,
+        status->quarantined, status->dead, whole_text(status, whole), status->backup, status->kind);
+    print_oldest(status);
+    print_older(status);
+    if (status->versions_bytes > 0)
         printf("    %s of versions, kept for %" PRIu64 " %s\n",
-            size_text(lag->versions_bytes, bytes), lag->keep_days,
-            lag->keep_days == 1 ? "day" : "days");
+            size_text(status->versions_bytes, bytes), status->keep_days,
+            status->keep_days == 1 ? "day" : "days");
     return true;
 }
 
 static void
-begin_path(struct status *self, const struct knarr_path_status *target)
+begin_path(struct status *self, const struct knarr_path_status *path_status)
 {
-    if (self->current && strcmp(self->current, target->uri) == 0)
+    if (self->current && strcmp(self->current, path_status->uri) == 0)
         return;
     if (!self->has_targets)
         putchar('\n');
     self->has_targets = true;
     free(self->current);
-    self->current = memory_copy(target->uri, strlen(target->uri));
-    text_line(stdout, "%s  %s, seq %" PRIu64, target->uri, target->op, target->latest_seq);
+    self->current = memory_copy(path_status->uri, strlen(path_status->uri));
+    text_line(stdout, "%s  %s, seq %" PRIu64, path_status->uri, path_status->op,
+        path_status->latest_seq);
 }
 
 static const char *
-state_of(const struct knarr_path_status *target)
+state_of(const struct knarr_path_status *path_status)
 {
-    if (*target->excluded)
-        return target->in_sync ? "excluded" : "excluded, still to be removed";
-    return target->in_sync ? "in sync" : target->quarantined ? "failing" : "pending";
+    if (*path_status->excluded)
+        return path_status->in_sync ? "excluded" : "excluded, still to be removed";
+    return path_status->in_sync ? "in sync" : path_status->quarantined ? "failing" : "pending";
 }
 
 bool
-status_path(void *context, const struct knarr_path_status *target)
+status_path(void *context, const struct knarr_path_status *path_status)
 {
-    begin_path(context, target);
+    begin_path(context, path_status);
     printf("    ");
-    text_print(stdout, target->backup);
+    text_print(stdout, path_status->backup);
     printf(": ");
-    colour_print(stdout, state_of(target), 0);
-    if (*target->excluded) {
+    colour_print(stdout, state_of(path_status), 0);
+    if (*path_status->excluded) {
         printf(" by ");
-        text_print(stdout, target->excluded);
+        text_print(stdout, path_status->excluded);
     }
-    if (!target->in_sync && target->failures > 0)
-        printf(", failed rounds: %" PRIu64, target->failures);
-    text_line(stdout, "%s%s", *target->reason ? ": " : "", target->reason);
+    if (!path_status->in_sync && path_status->failures > 0)
+        printf(", failed rounds: %" PRIu64, path_status->failures);
+    text_line(stdout, "%s%s", *path_status->reason ? ": " : "", path_status->reason);
     return true;
 }
 

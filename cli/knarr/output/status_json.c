@@ -60,74 +60,74 @@ status_primary_json(void *context, const struct knarr_primary_status *primary)
 }
 
 bool
-status_backup_json(void *context, const struct knarr_backup_status *lag)
+status_backup_json(void *context, const struct knarr_backup_status *status)
 {
     struct status *self = context;
     struct json *json = &self->json;
 
     begin_backups(self);
     json_open(json, NULL, '{');
-    json_text(json, "name", lag->backup);
-    json_text(json, "kind", lag->kind);
-    json_text(json, "state", lag->state);
-    json_flag(json, "is_well", health_is_well(&self->health, lag->backup));
-    json_flag(json, "is_paused", lag->is_paused);
-    json_number(json, "pending", lag->pending);
-    json_number(json, "pending_bytes", lag->pending_bytes);
-    json_number(json, "lag_ms", lag->lag_ms);
-    if (lag->whole_ms != UINT64_MAX)
-        json_number(json, "whole_ms", lag->whole_ms);
-    json_text(json, "oldest_uri", lag->oldest_uri);
-    json_text(json, "reason", lag->reason);
-    json_number(json, "quarantined", lag->quarantined);
-    json_number(json, "dead", lag->dead);
-    json_number(json, "applied", lag->applied);
-    json_number(json, "superseded", lag->superseded);
-    json_number(json, "failures", lag->failures);
-    json_number(json, "probe_ms", lag->probe_ms);
-    json_number(json, "excluded", lag->excluded);
-    json_number(json, "promised", lag->promised);
-    json_number(json, "older", lag->older);
-    json_number(json, "held", lag->held);
-    json_number(json, "set_aside", lag->set_aside);
-    json_number(json, "missing", lag->missing);
-    json_number(json, "faults", lag->faults);
-    json_number(json, "scanned_s", lag->scanned_s);
-    json_number(json, "left_out", lag->left_out);
-    json_number(json, "keep_days", lag->keep_days);
-    json_number(json, "versions_bytes", lag->versions_bytes);
+    json_text(json, "name", status->backup);
+    json_text(json, "kind", status->kind);
+    json_text(json, "state", status->state);
+    json_flag(json, "is_well", health_is_well(&self->health, status->backup));
+    json_flag(json, "is_paused", status->is_paused);
+    json_number(json, "pending", status->pending);
+    json_number(json, "pending_bytes", status->pending_bytes);
+    json_number(json, "lag_ms", status->lag_ms);
+    if (status->whole_ms != UINT64_MAX)
+        json_number(json, "whole_ms", status->whole_ms);
+    json_text(json, "oldest_uri", status->oldest_uri);
+    json_text(json, "reason", status->reason);
+    json_number(json, "quarantined", status->quarantined);
+    json_number(json, "dead", status->dead);
+    json_number(json, "applied", status->applied);
+    json_number(json, "superseded", status->superseded);
+    json_number(json, "failures", status->failures);
+    json_number(json, "probe_ms", status->probe_ms);
+    json_number(json, "excluded", status->excluded);
+    json_number(json, "promised", status->promised);
+    json_number(json, "older", status->older);
+    json_number(json, "held", status->held);
+    json_number(json, "set_aside", status->set_aside);
+    json_number(json, "missing", status->missing);
+    json_number(json, "faults", status->faults);
+    json_number(json, "scanned_s", status->scanned_s);
+    json_number(json, "left_out", status->left_out);
+    json_number(json, "keep_days", status->keep_days);
+    json_number(json, "versions_bytes", status->versions_bytes);
     json_open(json, "reads", '{');
-    json_number(json, "hits", lag->read_hits);
-    json_number(json, "misses", lag->read_misses);
-    json_number(json, "failures", lag->read_failures);
-    json_number(json, "stale", lag->read_stale);
-    json_number(json, "rested", lag->read_rested);
+    json_number(json, "hits", status->read_hits);
+    json_number(json, "misses", status->read_misses);
+    json_number(json, "failures", status->read_failures);
+    json_number(json, "stale", status->read_stale);
+    json_number(json, "rested", status->read_rested);
     json_close(json, '}');
     json_close(json, '}');
     return true;
 }
 
 static void
-print_op(struct json *json, const struct knarr_path_status *target)
+print_op(struct json *json, const struct knarr_path_status *path_status)
 {
     json_open(json, "op", '{');
-    json_text(json, "type", lag_op_for_openviking(target->op));
-    if (strcmp(target->op, "put") == 0)
-        json_number(json, "size", target->size);
+    json_text(json, "type", lag_op_for_openviking(path_status->op));
+    if (strcmp(path_status->op, "put") == 0)
+        json_number(json, "size", path_status->size);
     json_close(json, '}');
 }
 
 static void
-keep_excluded(struct status *self, const struct knarr_path_status *target)
+keep_excluded(struct status *self, const struct knarr_path_status *path_status)
 {
     struct excluded *excluded;
 
     self->excluded =
         memory_resize(self->excluded, (self->excluded_count + 1) * sizeof *self->excluded);
     excluded = &self->excluded[self->excluded_count++];
-    excluded->backup = memory_copy(target->backup, strlen(target->backup));
-    excluded->rule = memory_copy(target->excluded, strlen(target->excluded));
-    excluded->is_removed = target->in_sync;
+    excluded->backup = memory_copy(path_status->backup, strlen(path_status->backup));
+    excluded->rule = memory_copy(path_status->excluded, strlen(path_status->excluded));
+    excluded->is_removed = path_status->in_sync;
 }
 
 static void
@@ -160,22 +160,22 @@ end_entry(struct status *self)
 }
 
 static void
-begin_entry(struct status *self, const struct knarr_path_status *target)
+begin_entry(struct status *self, const struct knarr_path_status *path_status)
 {
     struct json *json = &self->json;
 
-    if (self->current && strcmp(self->current, target->path) == 0)
+    if (self->current && strcmp(self->current, path_status->path) == 0)
         return;
     end_entry(self);
-    self->current = memory_copy(target->path, strlen(target->path));
+    self->current = memory_copy(path_status->path, strlen(path_status->path));
     self->is_synced = true;
     self->paths++;
     json_open(json, NULL, '{');
-    json_text(json, "path", target->path);
-    json_text(json, "uri", target->uri);
-    json_number(json, "latest_seq", target->latest_seq);
+    json_text(json, "path", path_status->path);
+    json_text(json, "uri", path_status->uri);
+    json_number(json, "latest_seq", path_status->latest_seq);
     json_flag(json, "primary_committed", true);
-    print_op(json, target);
+    print_op(json, path_status);
     json_open(json, "targets", '[');
 }
 
@@ -191,29 +191,29 @@ begin_entries(struct status *self)
 }
 
 bool
-status_path_json(void *context, const struct knarr_path_status *target)
+status_path_json(void *context, const struct knarr_path_status *path_status)
 {
     struct status *self = context;
     struct json *json = &self->json;
 
     begin_entries(self);
-    begin_entry(self, target);
-    if (*target->excluded) {
-        keep_excluded(self, target);
+    begin_entry(self, path_status);
+    if (*path_status->excluded) {
+        keep_excluded(self, path_status);
         return true;
     }
     json_open(json, NULL, '{');
-    json_text(json, "name", target->backup);
-    json_number(json, "acked_seq", target->acked_seq);
-    json_number(json, "retry_failures", target->failures);
-    json_flag(json, "quarantined", target->quarantined);
+    json_text(json, "name", path_status->backup);
+    json_number(json, "acked_seq", path_status->acked_seq);
+    json_number(json, "retry_failures", path_status->failures);
+    json_flag(json, "quarantined", path_status->quarantined);
     json_flag(json, "primary_committed", true);
-    json_flag(json, "in_sync", target->in_sync);
-    if (*target->reason)
-        json_text(json, "reason", target->reason);
+    json_flag(json, "in_sync", path_status->in_sync);
+    if (*path_status->reason)
+        json_text(json, "reason", path_status->reason);
     json_close(json, '}');
-    self->is_synced = self->is_synced && target->in_sync;
-    self->pending += !target->in_sync && !target->quarantined;
+    self->is_synced = self->is_synced && path_status->in_sync;
+    self->pending += !path_status->in_sync && !path_status->quarantined;
     return true;
 }
 

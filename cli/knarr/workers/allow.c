@@ -1,3 +1,6 @@
+/*
+ * allow - `knarr worker allow` and `revoke` add and remove the key files of workers.
+ */
 #include "cli/knarr/workers/workers.h"
 
 #include "base/memory.h"

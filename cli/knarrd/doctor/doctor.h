@@ -8,7 +8,7 @@
  *        └─ invalid: end
  *
  * The output looks like OpenViking's doctor: one line for each check, with PASS, WARN or FAIL, and
- * a solution.  Doctor changes nothing: a probe file or a missing directory is removed after the
+ * a remedy.  Doctor changes nothing: a probe file or a missing directory is removed after the
  * check.  While a server runs, doctor asks the server about the backups, and does not touch the
  * journal, the catalog and left-over files.
  *

@@ -469,14 +469,14 @@ void
 check_backend(struct doctor *doctor, size_t number)
 {
     const struct conf *conf = doctor->conf;
-    struct tested subject = {
+    struct tested tested = {
         .doctor = doctor,
         .number = number,
         .conf = place_at(conf, number),
         .result = &doctor->results[number],
     };
 
-    label_place(conf, number, subject.label);
-    check_place(&subject);
-    subject.result->is_checked = true;
+    label_place(conf, number, tested.label);
+    check_place(&tested);
+    tested.result->is_checked = true;
 }

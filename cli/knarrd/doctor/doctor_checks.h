@@ -5,7 +5,7 @@
  * doctor_checks - the checks of doctor, and their results.
  *
  * Every check ends with checks_pass, checks_warn or checks_fail.  Warnings and failures include a
- * solution.
+ * remedy.
  */
 
 #include "actors/catalog/catalog.h"
@@ -36,7 +36,7 @@ void checks_warn(struct checks *, const char *label, const char *remedy, const c
 void checks_fail(struct checks *, const char *label, const char *remedy, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 
-/* Return the solution for a failure at a place, as far as the cause is known. */
+/* Return the remedy for a failure at a place, as far as the cause is known. */
 const char *remedy_of(enum cause);
 
 /* The installation under test, as far as known. */

@@ -22,7 +22,7 @@ enum outcome export_workspace(const struct conf *, struct report *);
 
 enum { EXPORT_NAMES_MAX = 20 }; /* of the files that a refusal names */
 
-/* export_files.c: REFUSED if OpenViking cannot read a file of the primary.  Prints the names. */
+/* export_files.c: refuse, and print the files of the primary that OpenViking cannot read. */
 enum outcome export_check_files(const struct conf *, const struct metafile_home *primary,
     struct report *);
 void export_print_file(const char *path, const char *flaw);

@@ -91,9 +91,10 @@ is_owner(struct move *self)
 }
 
 static bool
-count_failing(void *count, const struct knarr_backup_status *lag)
+count_failing(void *count, const struct knarr_backup_status *status)
 {
-    *(unsigned *) count += lag->pending > 0 && (*lag->reason || strcmp(lag->state, "paused") == 0);
+    *(unsigned *) count +=
+        status->pending > 0 && (*status->reason || strcmp(status->state, "paused") == 0);
     return true;
 }
 

@@ -333,10 +333,10 @@ save_files(struct snapshot *self, bool wants_databases)
  * stop the snapshots.
  */
 static bool
-note_working(void *names, const struct knarr_backup_status *lag)
+note_working(void *names, const struct knarr_backup_status *status)
 {
-    if (!*lag->reason && strcmp(lag->state, "paused") != 0)
-        json_array_append_new(names, json_string(lag->backup));
+    if (!*status->reason && strcmp(status->state, "paused") != 0)
+        json_array_append_new(names, json_string(status->backup));
     return true;
 }
 
