@@ -143,8 +143,9 @@ s3_keys_text(const struct conf_s3 *s3)
     for (size_t i = 0; i < s3->key_count; i++) {
         const struct conf_s3_key *key = &s3->keys[i];
         char *buckets = list_text(key->buckets);
-        char *item = memory_print("%s (%s %s of %s)", key->access_key,
-            key->is_read_only ? "reads" : "writes", buckets, key->account);
+        const char *right = key->is_read_only ? "reads" : key->is_add_only ? "adds to" : "writes";
+        char *item =
+            memory_print("%s (%s %s of %s)", key->access_key, right, buckets, key->account);
 
         add_item(&text, item);
         free(item);

@@ -154,6 +154,7 @@ a_reload_notices_changes_and_shows_no_secret(void)
         "'keys': [{'access_key': 'k', 'secret_key_file': 'f', 'buckets': ['*']}]",
         "'keys': [{'access_key': 'k', 'secret_key': 'hush', 'buckets': ['abc']}]",
         "'keys': [{'access_key': 'k', 'secret_key': 'hush', 'buckets': ['*'], 'read_only': true}]",
+        "'keys': [{'access_key': 'k', 'secret_key': 'hush', 'buckets': ['*'], 'add_only': true}]",
         "'keys': [{'access_key': 'j', 'secret_key': 'hush', 'buckets': ['*']}, " KEY "]",
         KEYS ", 'listen': 'a:1'",
         KEYS ", 'domains': ['a.b']",
