@@ -91,17 +91,17 @@ check_all(const struct conf *conf, struct checks *checks)
     doctor->lock = -1;
     doctor->directory = memory_print("%s/.knarr", conf->workspace);
     doctor->results = child_share((BACKUPS_MAX + 1) * sizeof *doctor->results);
-    check_system(doctor);
-    check_workspace(doctor);
-    check_journal(doctor);
-    check_catalog(doctor);
-    check_endpoints(doctor);
+    doctor_check_system(doctor);
+    doctor_check_workspace(doctor);
+    doctor_check_journal(doctor);
+    doctor_check_catalog(doctor);
+    doctor_check_endpoints(doctor);
     if (doctor->is_running)
-        check_health(conf, checks);
+        doctor_check_health(conf, checks);
     else
-        check_start(doctor);
-    check_places(doctor);
-    check_disk(doctor);
+        doctor_check_start(doctor);
+    doctor_check_places(doctor);
+    doctor_check_disk(doctor);
     release_workspace(doctor);
     free(doctor->known);
     free(doctor->directory);
@@ -135,7 +135,7 @@ check_as_client(const struct conf *conf, struct checks *checks)
 {
     checks_warn(checks, "Workspace", "for all checks, run: sudo knarr doctor",
         "%s belongs to another user, so only the server's findings follow", conf->workspace);
-    check_health(conf, checks);
+    doctor_check_health(conf, checks);
 }
 
 /*

@@ -413,12 +413,12 @@ check_store(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
 
-    check_service(self->doctor, &self->args, label_of(self, "service", label));
+    doctor_check_service(self->doctor, &self->args, label_of(self, "service", label));
     if (self->conf->keep_days > 0)
-        check_versions(self->doctor, &self->args, self->conf->keep_days,
+        doctor_check_versions(self->doctor, &self->args, self->conf->keep_days,
             label_of(self, "versions", label));
-    check_speed(self->doctor, self->kind, self->backend, label_of(self, "speed", label));
-    check_uploads(self->doctor, &self->args, label_of(self, "uploads", label));
+    doctor_check_speed(self->doctor, self->kind, self->backend, label_of(self, "speed", label));
+    doctor_check_uploads(self->doctor, &self->args, label_of(self, "uploads", label));
 }
 
 static enum outcome
@@ -438,7 +438,7 @@ check_place(struct tested *self)
     enum outcome outcome = DONE;
     struct report report;
 
-    check_mount(self->doctor, &self->conf->resolved, label_of(self, "mount", label));
+    doctor_check_mount(self->doctor, &self->conf->resolved, label_of(self, "mount", label));
     self->kind = backend_kind_of(self->doctor->conf, self->conf);
     backend_args_of(self->doctor->conf, self->conf, &self->args);
     self->args.is_trial = true;
@@ -466,7 +466,7 @@ check_place(struct tested *self)
 }
 
 void
-check_backend(struct doctor *doctor, size_t number)
+doctor_check_backend(struct doctor *doctor, size_t number)
 {
     const struct conf *conf = doctor->conf;
     struct tested tested = {

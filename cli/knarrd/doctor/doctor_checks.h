@@ -73,42 +73,43 @@ struct place_result {
     uint64_t wanted_bytes[BACKUPS_MAX]; /* the primary's: the least size of each backup */
 };
 
-/* doctor_workspace.c: check_workspace takes the lock, and release_workspace releases it. */
-void check_system(struct doctor *);
-void check_workspace(struct doctor *);
-void check_journal(struct doctor *);
-void check_catalog(struct doctor *);
-void check_disk(struct doctor *);
+/* doctor_workspace.c: doctor_check_workspace() takes the lock until release_workspace(). */
+void doctor_check_system(struct doctor *);
+void doctor_check_workspace(struct doctor *);
+void doctor_check_journal(struct doctor *);
+void doctor_check_catalog(struct doctor *);
+void doctor_check_disk(struct doctor *);
 void release_workspace(struct doctor *);
 
 /* doctor_backend.c: checks one backend; 0 is the primary. */
-void check_backend(struct doctor *, size_t number);
+void doctor_check_backend(struct doctor *, size_t number);
 
 /* doctor_places.c: checks all places in parallel, then compares the places. */
-void check_places(struct doctor *);
+void doctor_check_places(struct doctor *);
 void label_place(const struct conf *, size_t number, char label[CHECK_LABEL_BYTES]);
 
 /* doctor_health.c */
-void check_health(const struct conf *, struct checks *); /* of a running server */
-void check_start(struct doctor *);
+void doctor_check_health(const struct conf *, struct checks *); /* of a running server */
+void doctor_check_start(struct doctor *);
 
 /* doctor_endpoint.c */
-void check_endpoints(struct doctor *);
+void doctor_check_endpoints(struct doctor *);
 
 /* doctor_mount.c: warns if a disk is not mounted. */
-void check_mount(struct doctor *, const struct resolved_path *, const char *label);
+void doctor_check_mount(struct doctor *, const struct resolved_path *, const char *label);
 /* Return the mount point without a disk, on the heap; or NULL.  `is_listed`: in /etc/fstab. */
 char *find_unmounted(const struct resolved_path *, bool *is_listed);
 
 /* doctor_store.c: only for object stores. */
 const char *remedy_at_store(enum cause);
-void check_service(struct doctor *, const struct backend_args *, const char *label);
+void doctor_check_service(struct doctor *, const struct backend_args *, const char *label);
 
 /* Check that the bucket keeps versions for `keep_days` days. */
-void check_versions(struct doctor *, const struct backend_args *, uint64_t keep_days,
+void doctor_check_versions(struct doctor *, const struct backend_args *, uint64_t keep_days,
     const char *label);
-void check_speed(struct doctor *, const struct backend_kind *, struct backend *, const char *label);
-void check_uploads(struct doctor *, const struct backend_args *, const char *label);
+void doctor_check_speed(struct doctor *, const struct backend_kind *, struct backend *,
+    const char *label);
+void doctor_check_uploads(struct doctor *, const struct backend_args *, const char *label);
 /* Return true if a file that is written through one address appears at the other address. */
 bool are_one_store(const struct doctor *, const struct conf_backend *, const struct conf_backend *);
 

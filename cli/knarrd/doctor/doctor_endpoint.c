@@ -228,7 +228,7 @@ try_endpoints(void *context)
 }
 
 void
-check_endpoints(struct doctor *self)
+doctor_check_endpoints(struct doctor *self)
 {
     struct child child = { .timeout_ms = LISTEN_MS };
 

@@ -76,7 +76,7 @@ report_backups(const struct conf *conf, struct checks *checks, const struct heal
 }
 
 void
-check_health(const struct conf *conf, struct checks *checks)
+doctor_check_health(const struct conf *conf, struct checks *checks)
 {
     struct health health = ask_health(conf);
 
@@ -107,7 +107,7 @@ assess_start(void *context)
 }
 
 void
-check_start(struct doctor *self)
+doctor_check_start(struct doctor *self)
 {
     struct child child = { .timeout_ms = START_MS };
 

@@ -115,7 +115,7 @@ find_unmounted(const struct resolved_path *resolved, bool *is_listed)
 }
 
 void
-check_mount(struct doctor *doctor, const struct resolved_path *resolved, const char *label)
+doctor_check_mount(struct doctor *doctor, const struct resolved_path *resolved, const char *label)
 {
     bool is_listed;
     char *point = find_unmounted(resolved, &is_listed);

@@ -47,7 +47,7 @@ check_part(void *context)
     struct part *part = context;
 
     part->doctor->checks->is_child = true;
-    check_backend(part->doctor, part->number);
+    doctor_check_backend(part->doctor, part->number);
     return true;
 }
 
@@ -64,7 +64,7 @@ check_workers(void *context)
         checks_fail(doctor->checks, "Workers", remedy_of(report.cause), "%s", report.text);
     for (size_t i = 1; workers.hub && i <= doctor->conf->backup_count; i++)
         if (is_remote(doctor->conf, i))
-            check_backend(doctor, i);
+            doctor_check_backend(doctor, i);
     workers_close(&workers);
     return true;
 }
@@ -189,7 +189,7 @@ compare_sizes(struct doctor *self, size_t number)
 }
 
 void
-check_places(struct doctor *self)
+doctor_check_places(struct doctor *self)
 {
     struct child last = { .timeout_ms = PLACE_MS };
 

@@ -39,7 +39,7 @@ rate(uint64_t began_ns)
 }
 
 void
-check_speed(struct doctor *doctor, const struct backend_kind *kind, struct backend *backend,
+doctor_check_speed(struct doctor *doctor, const struct backend_kind *kind, struct backend *backend,
     const char *label)
 {
     char *bytes = memory_new(SIZE);
@@ -94,7 +94,7 @@ report_traits(struct doctor *doctor, const struct s3_traits *traits, const char 
 }
 
 void
-check_service(struct doctor *doctor, const struct backend_args *args, const char *label)
+doctor_check_service(struct doctor *doctor, const struct backend_args *args, const char *label)
 {
     struct s3_traits traits;
     struct report report;
@@ -106,7 +106,7 @@ check_service(struct doctor *doctor, const struct backend_args *args, const char
 }
 
 void
-check_versions(struct doctor *doctor, const struct backend_args *args, uint64_t keep_days,
+doctor_check_versions(struct doctor *doctor, const struct backend_args *args, uint64_t keep_days,
     const char *label)
 {
     const char *remedy = "give the bucket a lifecycle rule NoncurrentVersionExpiration, with "
@@ -138,7 +138,7 @@ check_versions(struct doctor *doctor, const struct backend_args *args, uint64_t 
 }
 
 void
-check_uploads(struct doctor *doctor, const struct backend_args *args, const char *label)
+doctor_check_uploads(struct doctor *doctor, const struct backend_args *args, const char *label)
 {
     struct s3_uploads uploads;
     struct report report;

@@ -116,7 +116,7 @@ check_file_limit(struct doctor *self)
 }
 
 void
-check_system(struct doctor *self)
+doctor_check_system(struct doctor *self)
 {
     check_clock(self);
     check_file_limit(self);
@@ -188,7 +188,7 @@ check_state_directory(struct doctor *self, const struct stat *found)
 }
 
 void
-check_workspace(struct doctor *self)
+doctor_check_workspace(struct doctor *self)
 {
     struct stat found;
 
@@ -226,7 +226,7 @@ report_journal(struct doctor *self, const struct wal_found *found)
 }
 
 void
-check_journal(struct doctor *self)
+doctor_check_journal(struct doctor *self)
 {
     char *path = memory_print("%s/journal", self->directory);
     int directory = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY, 0);
@@ -263,7 +263,7 @@ add_known_backup(void *context, const struct catalog_backup *backup)
 }
 
 void
-check_catalog(struct doctor *self)
+doctor_check_catalog(struct doctor *self)
 {
     struct report report;
     enum outcome outcome;
@@ -315,7 +315,7 @@ open_nearest(const char *path)
 }
 
 void
-check_disk(struct doctor *self)
+doctor_check_disk(struct doctor *self)
 {
     static const char remedy[] = "free some space, or put the workspace on a larger disk: without "
                                  "space for the journal every write is refused";
