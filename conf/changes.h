@@ -4,8 +4,8 @@
 /*
  * changes - the differences between two configurations, setting by setting.
  *
- * The tables for reading a configuration (conf/text/schema.h) also control the comparison, so a new row
- * is compared automatically. Rows with .needs_restart are settings that a running server cannot
+ * The tables for reading a configuration (conf/text/schema.h) also control the comparison, so a new
+ * row is compared automatically. Rows with .needs_restart are settings that a running server cannot
  * change.
  *
  * A backup is identified by its name, not by its position in the list.

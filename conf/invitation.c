@@ -84,7 +84,7 @@ invitation_parse(struct invitation *self, const char *line)
         has_port(self->address);
 }
 
-/* ---- files ------------------------------------------------------------------------------------ */
+/* ---- files ----------------------------------------------------------------------------------- */
 
 bool
 invitation_sync_parent(const char *path)

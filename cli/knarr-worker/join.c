@@ -22,7 +22,7 @@ struct joining {
     uid_t owner; /* the user of the package's service; or OWNER_UNCHANGED */
 };
 
-/* ---- before the line is used ------------------------------------------------------------------ */
+/* ---- before the line is used ----------------------------------------------------------------- */
 
 /* Return the given path or the default, as an absolute path; NULL without a home directory. */
 static char *
@@ -257,7 +257,7 @@ join_enrol(const struct invitation *invitation, const char *public_key, struct r
     return outcome;
 }
 
-/* ---- the join ----------------------------------------------------------------------------------- */
+/* ---- the join -------------------------------------------------------------------------------- */
 
 static enum outcome
 enrol_and_save(const struct joining *self, struct report *report)

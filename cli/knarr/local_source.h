@@ -2,7 +2,8 @@
 #define CLI_KNARR_LOCAL_SOURCE_H
 
 /*
- * local_source - the user's content on the way to the server: an argument, a file, or standard input.
+ * local_source - the user's content on the way to the server: an argument, a file, or standard
+ * input.
  *
  * The user's own files may be pipes and are not part of the storage, so plain system calls read
  * them, not base/disk.

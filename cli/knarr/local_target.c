@@ -271,7 +271,7 @@ temporaries_sync(const struct temporary *temporaries, size_t count)
 }
 
 /*
- * Rename the temporary to the target, or else remove the temporary.  A network file system may report a
+ * Rename the file to the target, or else remove the file.  A network file system may report a
  * failed write only at close().
  */
 static bool

@@ -33,7 +33,9 @@ enum copy_action overwrite_for_copy(struct copy_facts);
 
 enum content_match { CONTENT_NOT_COMPARED, CONTENT_SAME, CONTENT_DIFFERENT };
 
-/* The primary's present entry, at the path of an earlier file.  A failed read counts as different. */
+/*
+ * The primary's present entry, at the path of an earlier file.  A failed read counts as different.
+ */
 struct rollback_facts {
     bool may_overwrite; /* --overwrite */
     bool is_directory;

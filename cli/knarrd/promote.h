@@ -6,8 +6,8 @@
  *
  *     "backend": "remote"  ──▶  "backend": "local", "local": {"local_dir": the worker's directory}
  *
- * The rest of `knarr promote` is a restore (actors/server/restore.c). The backup stays a backup with
- * its name, so redirects, excludes, encryption and versions need no change.
+ * The rest of `knarr promote` is a restore (actors/server/restore.c). The backup stays a backup
+ * with its name, so redirects, excludes, encryption and versions need no change.
  */
 
 #include "conf/conf.h"

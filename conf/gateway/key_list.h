@@ -4,17 +4,17 @@
 /*
  * key_list - the keys of `knarr access`.  The commands write the list, and the gateways read it.
  *
- * The list is an ordinary file, in an account that no gateway serves.  So backups and the nodes of a
- * cluster get the list like any other file.
+ * The list is an ordinary file, in an account that no gateway serves.  So backups and the nodes of
+ * a cluster get the list like any other file.
  *
  *     { "ann":    {"role": "admin", "account": "default", "user": "ann", "salt": "..."},
  *       "camera": {"role": "add-only", "account": "default", "parent": "root",
  *                  "buckets": ["photos"], "end": 1798761600, "salt": "..."},
  *       "default/bob": "revoked" }         bob's keys that are in no list open nothing
  *
- * The list has no secret.  The secret of a key is an HMAC of the name and the record, under a secret
- * of ov.conf: server.root_api_key for HTTP, and the `parent` in s3_api.keys for S3.  So a backup can
- * neither learn a key, nor plant a key, nor extend the rights of a key.
+ * The list has no secret.  The secret of a key is an HMAC of the name and the record, under a
+ * secret of ov.conf: server.root_api_key for HTTP, and the `parent` in s3_api.keys for S3.  So a
+ * backup can neither learn a key, nor plant a key, nor extend the rights of a key.
  *
  * A gateway trusts its copy for KEY_LIST_LEASE_MS, and a command waits so long after its change.
  */

@@ -131,8 +131,8 @@ key_of_parameters(json_t *json, const struct kind *kind)
 }
 
 /*
- * Report parameters that have no effect.  `has_default_place`: the backup would then be on the primary's
- * disk, although these parameters may name another place.
+ * Report parameters that have no effect.  `has_default_place`: the backup would then be on the
+ * primary's disk, although these parameters may name another place.
  */
 static void
 check_unused_parameters(struct conf_reader *self, json_t *json, const struct json_path *at_item,

@@ -2,8 +2,8 @@
 #define CLI_KNARR_COMMANDS_CLIENT_KEYS_H
 
 /*
- * client_keys - certificates for encrypted connections (ZeroMQ's CURVE), in czmq's format: FILE contains
- * the public key, and FILE_secret the public and the secret key.
+ * client_keys - certificates for encrypted connections (ZeroMQ's CURVE), in czmq's format: FILE
+ * contains the public key, and FILE_secret the public and the secret key.
  */
 
 #include "cli/knarr/call.h"
@@ -14,7 +14,9 @@ struct client_keys {
     zcert_t *server, *own;
 };
 
-/* Load the keys of --server-key and --key.  The identity borrows the keys until client_keys_fini(). */
+/*
+ * Load the keys of --server-key and --key.  The identity borrows the keys until client_keys_fini().
+ */
 enum exit_code client_keys_load(const struct call *, struct client_keys *, struct knarr_identity *);
 void client_keys_fini(struct client_keys *);
 

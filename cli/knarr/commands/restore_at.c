@@ -79,8 +79,8 @@ compare_content(struct rollback *self, const char *uri, enum copy copy)
 }
 
 /*
- * Write the earlier file to the primary.  Replace only the version `present`, because the backup may
- * miss a later version.  `present` NULL: the primary has no file.
+ * Write the earlier file to the primary.  Replace only the version `present`, because the backup
+ * may miss a later version.  `present` NULL: the primary has no file.
  */
 static void
 write_earlier(struct rollback *self, const struct knarr_entry *earlier,

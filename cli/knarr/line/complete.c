@@ -127,7 +127,8 @@ suggest(struct completion *self, const char *text, const char *description)
 }
 
 /*
- * Offer the next word of all commands that begin with `words`.  The rows of a group are neighbours.
+ * Suggest the next word of all commands that begin with `words`.  The rows of a group are
+ * neighbours.
  */
 static void
 suggest_commands(struct completion *self, const char **words)
@@ -163,7 +164,7 @@ suggest_status(void *self, const struct knarr_backup_status *status)
 }
 
 /*
- * Offer the names of the backups.  The configuration has the names even without a running server.
+ * Suggest the names of the backups.  The configuration has the names even without a running server.
  */
 static void
 suggest_backups(struct completion *self)
@@ -202,8 +203,8 @@ suggest_entry(void *context, const struct knarr_entry *entry)
 }
 
 /*
- * Offer the entries of the typed directory.  A candidate keeps the form of the typed word: a short
- * path or a URI.
+ * Suggest the entries of the typed directory.  A candidate keeps the form of the typed word: a
+ * short path or a URI.
  */
 static void
 suggest_paths(struct completion *self)
@@ -294,7 +295,7 @@ suggest_options(struct completion *self, const struct usage *usage)
 }
 
 /*
- * Offer the values of argument `index`.  After the first of several sources, the word is the
+ * Suggest the values of argument `index`.  After the first of several sources, the word is the
  * target, or else a further source.
  */
 static enum exit_code

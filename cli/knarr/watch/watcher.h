@@ -9,8 +9,8 @@
  *                    └listings┘ └─────absent paths──▶ guard.c ──▶ server
  *
  * An event only names a path. The work compares the present state of the path with the server's
- * (cli/knarr/copy/copy_plan.h), so a late or repeated event does no harm. A comparison of the whole tree
- * is the path "", and has its own queues, so events do not wait behind the comparison.
+ * (cli/knarr/copy/copy_plan.h), so a late or repeated event does no harm. A comparison of the whole
+ * tree is the path "", and has its own queues, so events do not wait behind the comparison.
  *
  * watcher.c has the loop, and reports to the server. The same thread reads the directory, so a hung
  * disk ends the reports, and the server notices the silence.

@@ -1,6 +1,7 @@
 /*
- * worker_list - `knarr worker list` prints a row for each key and each invitation.  Without keys, a row
- * for each remote backup.  The hub of the running server knows the last contact with each worker.
+ * worker_list - `knarr worker list` prints a row for each key and each invitation.  Without keys, a
+ * row for each remote backup.  The hub of the running server knows the last contact with each
+ * worker.
  */
 #include "cli/knarr/workers/workers.h"
 

@@ -1,6 +1,7 @@
 /*
- * move_settings - splits OpenViking's configuration in two.  knarr.conf gets the backups, the redirects
- * and the encryption.  ov.conf keeps all other settings, and gets a bucket of knarr as its storage.
+ * move_settings - splits OpenViking's configuration in two.  knarr.conf gets the backups, the
+ * redirects and the encryption.  ov.conf keeps all other settings, and gets a bucket of knarr as
+ * its storage.
  */
 
 #include "cli/knarrd/openviking/move.h"

@@ -14,7 +14,8 @@
  * The backups get the new pieces, then the list, then the removals of old pieces. Only a *marked*
  * workspace is saved, so the empty index on a new disk never replaces the snapshot.
  *
- * A function that returns false has written the report. The workspace becomes the working directory.
+ * A function that returns false has written the report. The workspace becomes the working
+ * directory.
  */
 
 #include "cli/knarrd/safeguards.h"
