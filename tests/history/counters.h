@@ -11,7 +11,7 @@
 
 #include <stdbool.h>
 
-/* Returns false if the line does not have this format. */
+/* Check a line.  Return false if the line does not have this format. */
 bool counters_check(const char *line, struct verdict *);
 
 #endif

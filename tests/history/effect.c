@@ -116,7 +116,7 @@ touch_all(struct touches *self, struct world *world, const struct op *op)
         touch_parents(self, top);
 }
 
-/* The new value of the operation's own path; NULL if the operation would be refused. */
+/* Return the new value of the operation's own path; NULL if the operation would be refused. */
 static const struct value *
 after_self(struct world *world, const struct value *value, struct op *op)
 {
@@ -142,7 +142,9 @@ after_one(struct world *world, const struct touch *touched, const struct value *
     }
 }
 
-/* The values that a rename brings from the source path. The renamed path itself must exist. */
+/*
+ * Return the values that a rename brings from the source path.  The renamed path itself must exist.
+ */
 static const struct possibilities *
 brought(const struct touch *touched)
 {
@@ -254,7 +256,10 @@ may_be(const struct node *node, int kind)
     return node->now.is_anything;
 }
 
-/* Can the operation have an effect? A refused operation has no effect, not even on parents. */
+/*
+ * Return true if the operation can have an effect.  A refused operation does not even create
+ * parents.
+ */
 static bool
 can_succeed(struct world *world, const struct op *op)
 {

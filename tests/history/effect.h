@@ -14,11 +14,12 @@
 void effect_applied(struct world *, struct op *, struct verdict *);
 
 /*
- * `is_first`: the operation cannot have happened earlier. Returns true if possibilities were added.
+ * Add the possible effects of an unanswered operation.  `is_first`: the operation cannot have
+ * happened earlier.  Return true if possibilities were added.
  */
 bool effect_possible(struct world *, struct op *, bool is_first);
 
-/* Does the order of the two operations matter? */
+/* Return true if the order of the two operations matters. */
 bool effect_conflicts(const struct op *, const struct op *);
 
 #endif

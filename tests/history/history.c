@@ -108,7 +108,7 @@ find_kind(const char *name, enum op_kind *kind)
     return false;
 }
 
-/* Make room for one more element. A full array doubles. */
+/* Grow an array for one more element.  A full array doubles. */
 static void *
 grow(void *at, size_t count, size_t *room, size_t each)
 {
@@ -145,7 +145,7 @@ add_begin(struct history *self, char **field)
     return true;
 }
 
-/* A client waits for its answers, so the operation is near the end. */
+/* Find an operation by its id.  Search from the end, because a client waits for its answers. */
 static struct op *
 find_op(const struct history *self, uint64_t id)
 {

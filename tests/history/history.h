@@ -51,7 +51,7 @@ extern const char *const op_names[OP_KINDS]; /* "put" */
  */
 enum fate { FATE_UNKNOWN, FATE_APPLIED, FATE_NOT_APPLIED };
 
-/* The result of observations for an operation of unknown fate. */
+/* What snapshots have shown about an operation with an unknown result. */
 enum evidence { PROOF_NONE, PROOF_APPLIED, PROOF_NOT_APPLIED };
 
 struct value;
@@ -107,7 +107,7 @@ void history_free(struct history **);
 bool history_line(struct history *, const char *line);
 /* Add all lines of a file. On failure, prints a message to stderr and returns false. */
 bool history_read(struct history *, const char *path);
-/* Call once after the last line. Sorts the history and derives the deadlines. */
+/* Call once after the last line.  Sort the history and derives the deadlines. */
 void history_seal(struct history *);
 
 /* Convert between names and the fields of a line. The caller owns the result. */

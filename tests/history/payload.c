@@ -2,7 +2,9 @@
 
 #include <string.h>
 
-/* The finaliser of splitmix64 (Steele, Lea, Flood: Fast splittable PRNGs, 2014). */
+/*
+ * Mix the bits with the finaliser of splitmix64 (Steele, Lea, Flood: Fast splittable PRNGs, 2014).
+ */
 static uint64_t
 mix(uint64_t x)
 {

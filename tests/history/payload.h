@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Bytes [offset, offset + length) of the payload of operation `id`. */
+/* Generate bytes [offset, offset + length) of the payload of operation `id`. */
 void payload_fill(uint64_t id, uint64_t offset, void *into, size_t length);
 
 #endif

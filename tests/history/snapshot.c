@@ -165,7 +165,7 @@ visit(struct snapshot *self, int dir, const char *parent, const char *name)
     return is_good;
 }
 
-/* Takes ownership of the descriptor. */
+/* Add the entries below a directory, and close its descriptor. */
 static bool
 walk(struct snapshot *self, int fd, const char *path)
 {

@@ -30,16 +30,16 @@ struct snapshot {
 
 void snapshot_free(struct snapshot *);
 
-/* On failure, these functions print a message to stderr and return false. */
+/* Take, read or print a snapshot.  After a failure, print a message to stderr and return false. */
 bool snapshot_take(struct snapshot *, const char *directory);
 bool snapshot_read(struct snapshot *, const char *file);
 void snapshot_print(const struct snapshot *, FILE *);
 
-/* True for the server's internal names. */
+/* Return true for the server's internal names. */
 bool snapshot_skips(const char *name);
-/* True for a backup's directory of such content, and for its files. */
+/* Return true for a backup's directory of priors, and for its files. */
 bool snapshot_is_prior(const char *path);
-/* A path in the account whose key encrypts the file. */
+/* Return a path in the account whose key encrypts the file. */
 const char *snapshot_owner(const char *path);
 void snapshot_add(struct snapshot *, const struct found *); /* takes the path */
 void snapshot_sort(struct snapshot *);

@@ -79,7 +79,7 @@ value_seen(struct values *values, const struct found *found)
     return self;
 }
 
-/* The file offset of the bytes of the newest operation. */
+/* Return the file offset of the bytes of the newest operation. */
 static uint64_t
 value_start(const struct value *self)
 {

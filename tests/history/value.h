@@ -32,18 +32,18 @@ extern const struct value value_anything; /* stands for values beyond the limit 
 
 void values_free(struct values *);
 
-/* The value after a writing operation on `base`; NULL if the operation would be refused. */
+/* Return the value after a writing operation on `base`; NULL if the operation would be refused. */
 struct value *value_after(struct values *, const struct value *base, struct op *);
 
-/* The value for a snapshot entry that no operation explains. */
+/* Return the value for a snapshot entry that no operation explains. */
 struct value *value_seen(struct values *, const struct found *);
 
-/* `found` may be NULL: the path is absent. */
+/* Return true if the entry matches the value.  `found` may be NULL: the path is absent. */
 bool value_is(const struct value *, const struct found *);
 
 /*
- * True if `found` is the base of this value with a part of the appended bytes. After a power cut
- * these bytes may be wrong, so only the size can be checked.
+ * Return true if `found` is the base of this value with a part of the appended bytes.  After a
+ * power cut these bytes may be wrong, so only the size can be checked.
  */
 bool value_is_begun(const struct value *, const struct found *, bool is_after_cut);
 

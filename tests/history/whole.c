@@ -56,7 +56,10 @@ read_redone(const struct whole_place *place, struct message_segment *head, struc
     bytes_free(&file);
 }
 
-/* No history has a restore, so positions also grow from one series to the next. */
+/*
+ * Build the rows from the items.  No history has a restore, so positions also grow from one series
+ * to the next.
+ */
 static struct row *
 replay_items(struct view items)
 {

@@ -20,12 +20,12 @@ struct whole_place {
     const void *context;
     uint64_t last_segment;
     bool is_bucket; /* keeps no overwritten file */
-    bool is_ahead;  /* of its manifest: the place has an intake log, or no room for a segment */
+    bool is_ahead;  /* of its manifest: the place has an intake log, or no space for a segment */
 };
 
-/* Adds nothing if the place has no whole point. */
+/* Add the rows of the place's whole point, if the place has such a point. */
 void whole_add(struct snapshot *, const struct whole_place *);
-/* $KNARR_SNAPSHOT_FULL says that the disk has been full. */
+/* The same for a real directory. $KNARR_SNAPSHOT_FULL says that the disk has been full. */
 void whole_add_directory(struct snapshot *, const char *directory);
 
 #endif

@@ -174,8 +174,8 @@ possibility_assume(struct possibility *self, struct op *op, bool is_applied)
 }
 
 /*
- * Does the set have the same value? If `wanted` assumes that `by` was applied, the match must
- * assume so, too.
+ * Return true if the set has the same value.  If `wanted` assumes that `by` was applied, the match
+ * must assume so, too.
  */
 static bool
 is_possible(const struct possibilities *set, const struct possibility *wanted, const struct op *by)
@@ -213,7 +213,7 @@ note(struct node *self, const struct value *value, const struct op *by)
     self->versions[self->version_count++] = (struct version){ .value = value, .by = by };
 }
 
-/* Can the node have `value` now, even if `op` was not applied? */
+/* Return true if the node can have `value` now, even if `op` was not applied. */
 static bool
 is_there_without(const struct node *self, const struct value *value, const struct op *op)
 {
@@ -227,8 +227,8 @@ is_there_without(const struct node *self, const struct value *value, const struc
 }
 
 /*
- * If several operations made the value, record the operation that began first. Any read since then
- * may have returned the value.
+ * Note that `by` has made an existing value again.  If several operations made the value, record
+ * the operation that began first.  Any read since then may have returned the value.
  */
 static void
 credit(struct node *self, const struct value *value, const struct op *by)

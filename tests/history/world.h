@@ -77,14 +77,17 @@ void world_fini(struct world *);
 struct node *world_node(struct world *, const char *path); /* creates missing nodes and parents */
 struct node *world_find(const struct world *, const char *path); /* or NULL */
 
-/* The next node in the tree of `top`, including `top`, parents first; NULL at the end. */
+/* Return the next node in the tree of `top`, including `top`, parents first; NULL at the end. */
 struct node *node_next(const struct node *top, const struct node *);
 
 void possibilities_add(struct possibilities *, const struct possibility *); /* skips duplicates */
 void possibilities_fini(struct possibilities *);
 
 void possibility_assume(struct possibility *, struct op *, bool is_applied);
-/* Returns false if the possibility has no assumption about the operation. */
+/*
+ * Find the assumption about an operation.  Return false if the possibility has no assumption about
+ * the operation.
+ */
 bool possibility_assumes(const struct possibility *, const struct op *, bool *is_applied);
 /*
  * Drop the "not applied" assumptions about operations that can still happen after `ns`. Used when a
@@ -95,9 +98,11 @@ void possibility_forget(struct possibility *, uint64_t ns);
 /* Take over `set` and leave `set` empty. Each newly possible value becomes a new version. */
 void node_become(struct node *, struct possibilities *set, const struct op *by);
 void node_become_value(struct node *, const struct value *, const struct op *by);
-/* The earliest version that the node may have now. */
+/* Return the earliest version that the node may have now. */
 uint32_t node_version(const struct node *);
-/* From `ns` on, reads must return a currently possible version or a later version. */
+/*
+ * Record a floor.  From `ns` on, reads must return a currently possible version or a later version.
+ */
 void node_settle(struct node *, uint64_t ns, uint64_t seq);
 void floors_add(struct floors *, struct floor);
 

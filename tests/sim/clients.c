@@ -164,7 +164,7 @@ ask(struct client *client, const struct deed *deed, uint64_t id)
     be(client, ASKING, deed->leaves_ms > 0 ? deed->leaves_ms : PATIENCE_MS);
 }
 
-/* Valid until the next call. */
+/* Return the path with the clients' top directory.  Valid until the next call. */
 static const char *
 below_root(const char *path)
 {
@@ -338,14 +338,19 @@ hear_answer(const struct client *client, const struct message_answer *m)
             m->cause == CAUSE_NONE ? "none" : cause_name(m->cause));
 }
 
-/* The server does not promise to detect external changes of a disk. */
+/*
+ * Return true if rot has struck the source of a read.  The server does not promise to detect
+ * external changes of a disk.
+ */
 static bool
 is_rotten(struct view source)
 {
     return source.length == 2 && source.at[0] == 'b' && (world->rotten >> (source.at[1] - '0') & 1);
 }
 
-/* False if more content follows. */
+/*
+ * Collect the bytes of a read, and record a complete read.  Return false if more content follows.
+ */
 static bool
 hear_content(struct client *client, struct envelope *envelope)
 {

@@ -25,7 +25,7 @@ make_directory(const struct metafile *file, struct report *report)
     return DONE;
 }
 
-/* The disk and its power do not fail during the run. */
+/* Write OpenViking's state file.  The disk and its power do not fail during the run. */
 void
 guest_run(const struct conf *conf)
 {

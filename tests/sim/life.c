@@ -47,7 +47,7 @@ life_end(enum end end)
     _exit((int) end);
 }
 
-/* A planned crash comes before a change of any disk. */
+/* Run the checks before a change of any disk, and crash here if the script says so. */
 static void
 at_change(const char *call, const char *path)
 {
@@ -78,7 +78,7 @@ spins(const char *actor)
 
 /* ---- the server's environment --------------------------------------------------------------- */
 
-/* Replaces libcrypto's function, so ids and nonces are repeatable. */
+/* Replace libcrypto's function, so that ids and nonces are repeatable. */
 int
 RAND_bytes(unsigned char *into, int count)
 {
@@ -93,7 +93,7 @@ RAND_priv_bytes(unsigned char *into, int count)
     return RAND_bytes(into, count);
 }
 
-/* The server cannot work without the primary. */
+/* Return true if faults of the primary may end the server. */
 static bool
 may_lose_primary(void)
 {

@@ -116,7 +116,10 @@ end_at_rest(void)
     sim_signal(SIGTERM);
 }
 
-/* A file that is larger than the whole memory backup never arrives. */
+/*
+ * Return true if a memory backup lacks only refused files.  A file that is larger than the whole
+ * memory backup never arrives.
+ */
 static bool
 lacks_only_large(const struct message_lag *lag, uint64_t waited_ms)
 {
@@ -124,7 +127,7 @@ lacks_only_large(const struct message_lag *lag, uint64_t waited_ms)
         lag->pending == lag->dead && waited_ms > TRIED_MS;
 }
 
-/* The time since the last progress. */
+/* Return the time since the last progress. */
 static uint64_t
 stuck_ms(struct view lags)
 {
@@ -140,8 +143,8 @@ stuck_ms(struct view lags)
 }
 
 /*
- * A store that could not open its place retries every second. Only after opening does the store
- * apply the acknowledged changes from its log.
+ * Return true if a backup may not have opened its place yet.  A backup retries every second, and
+ * only then applies the acknowledged changes from its log.
  */
 static bool
 may_be_closed(void)
@@ -149,7 +152,10 @@ may_be_closed(void)
     return sim_now_ns() < opened_ns;
 }
 
-/* True if the backup is complete, and that state is its whole point. */
+/*
+ * Check a backup's status.  Return true if the backup is complete, and that state is its whole
+ * point.
+ */
 static bool
 hear_lag(const struct message_lag *lag, uint64_t waited_ms)
 {
@@ -185,8 +191,9 @@ mend_rot(void)
 }
 
 /*
- * Writes of clients that left may still be in transit to an object store, one after the other. So
- * wait until no new change has arrived for the maximum duration of one write.
+ * Return true while more changes may arrive.  Writes of clients that left may still be in transit
+ * to an object store, one after the other.  So wait until no new change has arrived for the maximum
+ * duration of one write.
  */
 static bool
 may_come(struct view lags)
@@ -216,8 +223,9 @@ check_arranged(void)
 }
 
 /*
- * A backup that was away misses the removals of that time, so the backup has held files. The
- * operator removes these files. Then the backup must equal the primary.
+ * Prune a backup's held files, and return true if there were any.  A backup that was away misses
+ * the removals of that time, so the backup has held files.  The operator removes these files.  Then
+ * the backup must equal the primary.
  */
 static bool
 prune(const struct message_lag *lag)
@@ -280,7 +288,10 @@ hear_status(struct envelope *envelope)
     }
 }
 
-/* At rest, every finding is a defect: of the replication, or of the scan. */
+/*
+ * Check the result of the last scan.  At rest, every finding is a defect: of the replication, or of
+ * the scan.
+ */
 static void
 check_verified(struct view places)
 {

@@ -10,7 +10,7 @@
 #include <signal.h>
 #include <string.h>
 
-/* The power may fail during the rotation. */
+/* Replace the key.  The power may fail during the rotation. */
 void
 rekey_begin(bool restarts)
 {
@@ -33,7 +33,10 @@ remove_old(void)
     sim_disk_at_change = at_change;
 }
 
-/* The files of a backup that is not configured now can never be decrypted again. */
+/*
+ * Delete the key, and ask for a restart.  The files of a backup that is not configured now can
+ * never be decrypted again.
+ */
 void
 rekey_end(void)
 {

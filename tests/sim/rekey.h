@@ -12,7 +12,7 @@
 /* Rotate while the server runs. The server uses the new key after the next start, now or later. */
 void rekey_begin(bool restarts);
 
-/* Complain if a file needs the old key. Then delete the old key. */
+/* Delete the old key. */
 void rekey_end(void);
 
 #endif

@@ -20,7 +20,10 @@ enum {
     SHRINK_S = 40,
 };
 
-/* If an actor hangs, serve() itself ends the process, with the same status as at rest. */
+/*
+ * Classify an exit status.  If an actor hangs, serve() itself ends the process, with the same
+ * status as at rest.
+ */
 static enum end
 end_of(int status)
 {
@@ -41,7 +44,7 @@ live(void)
     return END_BROKEN;
 }
 
-/* True if another life follows. */
+/* Apply the end of a run to the world.  Return true if another life follows. */
 static bool
 has_next(enum end end)
 {
@@ -94,7 +97,7 @@ fails_alike(struct trial *trial, const char *rule, time_t until)
     return false;
 }
 
-/* Leave out `count` deeds from `first` on. False if the failure needs these deeds. */
+/* Leave out `count` deeds from `first` on.  Return false if the failure needs these deeds. */
 static bool
 leave_out(struct trial *trial, size_t first, size_t count, const char *rule, time_t until)
 {

@@ -18,7 +18,10 @@ struct trial {
     bool is_left_out[DEEDS_MAX]; /* of the script */
 };
 
-/* True if every promise was kept. Otherwise, the world names the broken promise. */
+/*
+ * Run a world.  Return true if every promise was kept.  Otherwise, the world names the broken
+ * promise.
+ */
 bool trial_run(const struct trial *);
 
 /*

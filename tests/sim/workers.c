@@ -23,7 +23,10 @@ static struct {
     zsock_t *ear, *stop;   /* a message in `stop` makes the program exit */
 } workers[SITES_MAX];
 
-/* A directory may have a second worker on the same machine, which waits until the first fails. */
+/*
+ * Return the backup that a worker serves.  A directory may have a second worker on the same
+ * machine, which waits until the first fails.
+ */
 static unsigned
 backup_of(unsigned site)
 {
@@ -36,7 +39,7 @@ has_two(unsigned backup)
     return settings_is_shared(&world->settings, backup);
 }
 
-/* One of two workers may be asked to exit. */
+/* Give a worker a socket on which the script can ask it to exit. */
 static void
 prepare_to_leave(unsigned site, struct worker_args *args)
 {

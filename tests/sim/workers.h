@@ -27,7 +27,9 @@ void workers_finish(void);
 void workers_disturb_network(uint64_t chance, uint64_t lasts_ms);
 void workers_disturb_machine(uint64_t chance, uint64_t lasts_ms);
 
-/* Call before a change of a disk. Does not return if the current machine crashes here. */
+/*
+ * Count a change of a disk, before the change.  Do not return if the current machine crashes here.
+ */
 void workers_change(void);
 
 #endif

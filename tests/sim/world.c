@@ -78,7 +78,10 @@ new_sight(void)
     return sight;
 }
 
-/* No client wrote the name of a version that was set aside. At the end, `prune` must remove it. */
+/*
+ * Remove the set-aside files from a snapshot.  No client wrote the name of a version that was set
+ * aside.  At the end, `prune` must remove it.
+ */
 static void
 drop_set_aside(struct snapshot *seen)
 {
@@ -106,8 +109,8 @@ see(unsigned place, struct snapshot *kept)
 }
 
 /*
- * The disk has only placeholders for redirected files. So with redirects, only the first start
- * counts.
+ * Take a snapshot of the primary.  The disk has only placeholders for redirected files.  So with
+ * redirects, only the first start counts.
  */
 void
 world_see(void)
@@ -117,7 +120,8 @@ world_see(void)
 }
 
 /*
- * Takes no simulated time. In three cases, snapshots are taken only while the backups are busy:
+ * Take snapshots of the backups, in no simulated time. In three cases, do so only while they are
+ * busy:
  *
  * - Policies keep files from backups. More backups then acknowledge a directory than have its whole
  *   content.

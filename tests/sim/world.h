@@ -69,7 +69,7 @@ extern struct simulation *world;
 
 void world_new(uint64_t seed, uint64_t chance, const struct scenario *);
 void world_tell(const char *format, ...) __attribute__((format(printf, 1, 2))); /* a history line */
-/* The first complaint is kept. */
+/* Record a broken promise.  Only the first violation counts. */
 void world_complain(const char *rule, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
@@ -79,7 +79,7 @@ enum end { END_REST = 0, END_SELF = 1, END_CUT = 40, END_KILL, END_STOP, END_BRO
 void world_see(void); /* when the server starts to serve */
 void world_see_backups(bool is_busy);
 void world_see_caches(void); /* while a server runs */
-/* Moves a snapshot to memory that outlives this process. */
+/* Move a snapshot to memory that outlives this process. */
 void world_keep(struct snapshot *, struct snapshot *seen);
 /* Write the configuration as the operator. No crash tears the file. */
 void world_write_conf(void);

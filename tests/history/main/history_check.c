@@ -59,7 +59,7 @@ load(struct snapshot *into, const char *from, const char *beside)
     return is_good;
 }
 
-/* Snapshots of backups with the same time are checked together. */
+/* Count the snapshots of backups that have the same time, and so are checked together. */
 static size_t
 sightings_together(const struct history *history, size_t from)
 {

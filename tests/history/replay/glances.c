@@ -2,7 +2,10 @@
 
 #include <inttypes.h>
 
-/* With a min_seq, a backup may lag, but must have the changes up to min_seq. */
+/*
+ * Return true if the floor applies to the read.  With a min_seq, a backup may lag, but must have
+ * the changes up to min_seq.
+ */
 static bool
 is_bound_by(const struct glance *glance, const struct floor *floor)
 {
@@ -28,8 +31,8 @@ floor_of(const struct node *node, const struct glance *glance)
 }
 
 /*
- * If a path had too many possibilities to track, an operation before `by` may have made the
- * version.
+ * Return true if the read may have returned this version.  If a path had too many possibilities to
+ * track, an operation before `by` may have made the version.
  */
 static bool
 may_show(const struct version *version, const struct glance *glance)
@@ -40,7 +43,7 @@ may_show(const struct version *version, const struct glance *glance)
         value_is(version->value, glance->source ? &glance->found : NULL);
 }
 
-/* The first matching version from `begin` on, or `end`. */
+/* Return the first matching version from `begin` on, or `end`. */
 static uint32_t
 shown(const struct node *node, const struct glance *glance, uint32_t begin, uint32_t end)
 {
@@ -66,8 +69,8 @@ accuse(const struct node *node, const struct glance *glance, uint32_t least,
 }
 
 /*
- * The position of an unanswered operation is unknown. So only a version from an answered operation
- * is a floor for later reads.
+ * Make the result of a read a floor.  The position of an unanswered operation is unknown.  So only
+ * a version from an answered operation is a floor for later reads.
  */
 static void
 remember(struct node *node, const struct glance *glance, uint32_t version)

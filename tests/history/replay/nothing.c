@@ -26,7 +26,7 @@ found_nothing(const struct op *op)
 static void
 add(const struct op ***list, size_t *count, const struct op *op)
 {
-    if ((*count & (*count - 1)) == 0) /* room for the next power of two */
+    if ((*count & (*count - 1)) == 0) /* grow to the next power of two */
         *list = memory_resize(*list, (*count ? 2 * *count : 1) * sizeof **list);
     (*list)[(*count)++] = op;
 }
@@ -60,7 +60,7 @@ note(struct deeds **all, const struct op *op)
     }
 }
 
-/* Among the writes that ended before `before_ns`, the write that began last. */
+/* Return the write that began last, among the writes that ended before `before_ns`. */
 static const struct op *
 last_write(const struct deeds *at, uint64_t before_ns)
 {

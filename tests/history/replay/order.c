@@ -48,7 +48,7 @@ collect(struct order *self, const struct history *history, struct verdict *verdi
                 op_names[op->kind], op->path, op->seq, op->acked, op->required);
         if (op->seq > 0)
             self->ops[self->count++] = op;
-        else if (!is_removal(op)) /* the removal of a missing path is no change: nothing.h */
+        else if (!is_removal(op)) /* the removal of a missing path is no change: noop_removals.h */
             verdict_add(verdict, RULE_SEQ_MISSING, "%s %s (id %" PRIu64 ")", op_names[op->kind],
                 op->path, op->id);
     }
@@ -99,7 +99,7 @@ order_fini(struct order *self)
     free(self->by_end);
 }
 
-/* The number of edges at or before `ns`. */
+/* Return the number of edges at or before `ns`. */
 static size_t
 edges_until(const struct edge *edges, size_t count, uint64_t ns)
 {

@@ -20,7 +20,7 @@ struct order {
 void order_init(struct order *, const struct history *, struct verdict *);
 void order_fini(struct order *);
 
-/* The first slot after all changes that ended before `ns`. */
+/* Return the first slot after all changes that ended before `ns`. */
 size_t order_slot_after(const struct order *, uint64_t ns);
 
 #endif

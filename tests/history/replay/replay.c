@@ -60,7 +60,7 @@ is_in_play(const struct replay *self, size_t count, const struct op *op, const s
 
 /*
  * Move to the front the operations that may act on the result of `op`, directly or in a chain.
- * Returns their number.
+ * Return their number.
  */
 static size_t
 bring_in_play(struct replay *self, const struct op *op)
@@ -91,7 +91,7 @@ let_all_happen(struct replay *self, size_t count)
     }
 }
 
-/* Every operation that is still possible may act on the result of `op`. */
+/* Let every operation that is still possible act on the result of `op`. */
 static void
 let_happen(struct replay *self, const struct op *op)
 {
@@ -139,7 +139,10 @@ replay_run_until(struct replay *self, uint64_t ns)
     retire(self, ns);
 }
 
-/* An operation that was answered with an error may still have created parent directories. */
+/*
+ * Return true if `path` is a parent of a failed operation's path.  An operation that was answered
+ * with an error may still have created parent directories.
+ */
 static bool
 is_parent_only(const struct op *op, const char *path)
 {
@@ -171,7 +174,7 @@ prove(struct replay *self, struct op *op, enum evidence proof, const char *path)
     op->proof_path = path;
 }
 
-/* Treat an assumption as proven if all possibilities that match `found` share the assumption. */
+/* Record the assumptions that all possibilities for `found` share. */
 static void
 conclude(struct replay *self, const struct node *node, const struct found *found)
 {
@@ -215,9 +218,10 @@ accuse(struct replay *self, const struct node *node, const struct found *found)
 }
 
 /*
- * The primary's last value is a version that the checker had placed earlier. If only one operation
- * made the value, and no operation brought the value back, the earlier position is wrong. A backup
- * that showed the value has then reached the last version.
+ * Move a version to the end of the order.  The primary's last value is a version that the checker
+ * had placed earlier.  If only one operation made the value, and no operation brought the value
+ * back, the earlier position is wrong.  A backup that showed the value has then reached the last
+ * version.
  */
 static void
 place_last(struct node *node, const struct value *value)
@@ -237,7 +241,7 @@ place_last(struct node *node, const struct value *value)
     }
 }
 
-/* The primary's value is the last version, regardless of the assumed order of operations. */
+/* Make the primary's value the last version, regardless of the assumed order of operations. */
 static void
 believe(struct node *node, const struct value *value, const struct found *found)
 {
@@ -284,7 +288,7 @@ see_foreign(struct replay *self, const struct snapshot *snapshot)
     }
 }
 
-/* An unfinished operation may still happen, unless a snapshot proved that it happened. */
+/* Keep the unfinished operations active, unless a snapshot has shown their effect. */
 static void
 stay_active(struct replay *self)
 {

@@ -55,7 +55,7 @@ void replay_compare(struct replay *, const struct snapshot *primary, const char 
 
 void replay_finish(struct replay *);
 
-/* The number of operations of unknown fate that were never proved or disproved. */
+/* Return the number of operations of unknown fate that were never decided by a snapshot. */
 size_t replay_undecided(const struct replay *);
 
 #endif

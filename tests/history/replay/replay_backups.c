@@ -1,3 +1,7 @@
+/*
+ * replay_backups - checks the snapshots of backups against the versions of each path.
+ */
+
 #include "tests/history/replay/replay_internal.h"
 
 #include "base/memory.h"
@@ -26,7 +30,7 @@ version_find(const struct node *node, const struct found *found, int64_t begin, 
     return -1;
 }
 
-/* A backup appends in place. Returns the version before an unfinished append, or -1. */
+/* Return the version before an unfinished append, or -1.  A backup appends in place. */
 static int64_t
 see_begun(const struct node *node, const struct found *found, bool is_after_cut)
 {
@@ -57,7 +61,10 @@ backup_number(struct replay *self, const char *name)
     return i;
 }
 
-/* Unanswered operations may have any order, until a snapshot of the primary shows the order. */
+/*
+ * Return true if `version` may really be newer than `seen`.  Unanswered operations may have any
+ * order, until a snapshot of the primary shows the order.
+ */
 static bool
 may_have_come_later(const struct node *node, size_t version, size_t seen)
 {
@@ -67,7 +74,10 @@ may_have_come_later(const struct node *node, size_t version, size_t seen)
     return true;
 }
 
-/* Returns the newest version that matches `found`. */
+/*
+ * Check that a backup's copy is a known version, and no older than before.  Return the newest
+ * version that matches `found`.
+ */
 static int64_t
 see_copy(struct replay *self, struct node *node, const char *name, const struct found *found)
 {
@@ -97,9 +107,9 @@ see_copy(struct replay *self, struct node *node, const char *name, const struct 
 }
 
 /*
- * A torn file is allowed only at a path that was absent, and is not longer than a later write.
- * Returns the version in which the path was absent, or -1. Tearing an existing file would lose
- * data.
+ * Explain a torn file.  A torn file is allowed only at a path that was absent, and is not longer
+ * than a later write.  Return the version in which the path was absent, or -1.  Tearing an existing
+ * file would lose data.
  */
 static int64_t
 see_torn(const struct node *node, const struct found *found)
@@ -121,7 +131,7 @@ see_torn(const struct node *node, const struct found *found)
 }
 
 /*
- * After a power cut: the newest version that matches `found`, or -1, which satisfies no
+ * Return the newest version that matches `found` after a power cut; or -1, which satisfies no
  * acknowledgement.
  */
 static int64_t
@@ -138,7 +148,10 @@ see_remains(const struct node *node, const struct found *found)
     return torn > begun ? torn : begun;
 }
 
-/* If the version's operation did not happen, use the earlier version with the same value. */
+/*
+ * Return the version that `acks` backups have acknowledged.  If the version's operation did not
+ * happen, use the earlier version with the same value.
+ */
 static uint32_t
 acked_version(const struct node *node, size_t acks)
 {
@@ -152,8 +165,8 @@ acked_version(const struct node *node, size_t acks)
 }
 
 /*
- * A renamed file is acknowledged at the new name. The old name may keep an older version until its
- * removal.
+ * Return true if a rename has taken the file away since this version.  A renamed file is
+ * acknowledged at the new name.  The old name may keep an older version until its removal.
  */
 static bool
 may_have_moved(const struct node *node, uint32_t version)
@@ -166,7 +179,8 @@ may_have_moved(const struct node *node, uint32_t version)
 }
 
 /*
- * A directory that was created for a file arrives with the file, or later if the file was renamed.
+ * Return true if `by` made the directory for a file that may have moved.  A directory that was
+ * created for a file arrives with the file, or later if the file was renamed.
  */
 static bool
 is_for_moved(const struct world *world, const struct node *node, const struct op *by)
@@ -200,7 +214,7 @@ check_acks(struct replay *self, const struct node *node, const int64_t *newest, 
     }
 }
 
-/* The path that surely has this file now; or NULL. */
+/* Return the path that surely has this file now; or NULL. */
 static const char *
 path_of(const struct world *world, const struct value *file)
 {
@@ -226,7 +240,7 @@ count_holders(const struct snapshot *snapshots, size_t count, const struct value
     return holders;
 }
 
-/* A rename removes no content. So `wanted` backups still have this version, under any name. */
+/* Check that `wanted` backups still have a renamed version, under any name. */
 static void
 check_kept(struct replay *self, const struct node *node, uint32_t version, size_t wanted,
     const struct snapshot *snapshots, size_t count)

@@ -13,16 +13,16 @@
 
 void replay_run_until(struct replay *, uint64_t ns);
 
-/* True if the version's operation did not happen. */
+/* Return true if the version's operation did not happen. */
 bool version_is_denied(const struct version *);
 
 /*
- * The first version from `begin` to `end`, in either direction, that matches `found` and is not
- * denied; or -1.
+ * Return the first version from `begin` to `end`, in either direction, that matches `found` and is
+ * not denied; or -1.
  */
 int64_t version_find(const struct node *, const struct found *, int64_t begin, int64_t end);
 
-/* "a file" */
+/* Describe an entry: "a file", "a directory" or "nothing". */
 const char *found_kind(const struct found *);
 
 #endif

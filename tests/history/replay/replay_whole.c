@@ -1,5 +1,6 @@
 /*
- * A backup's whole point is a state that the primary had, and the backup has its files (I14).
+ * replay_whole - checks that a backup's whole point is a state that the primary had, and that the
+ * backup has its files (I14).
  */
 #include "tests/history/replay/replay_internal.h"
 
@@ -10,7 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Under any name, or as the head of a file with appended bytes. */
+/*
+ * Return true if the backup has the content: under any name, or as the head of a file with appended
+ * bytes.
+ */
 static bool
 has_content(const struct snapshot *copy, const struct value *file)
 {
@@ -40,7 +44,10 @@ first_version_at(const struct node *node, uint64_t seq)
     return 0;
 }
 
-/* NULL: the row is right. Unanswered operations leave several versions possible. */
+/*
+ * Return the problem with a path's row, or NULL.  Unanswered operations leave several versions
+ * possible.
+ */
 static const char *
 flaw_of(const struct node *node, uint64_t seq, const struct found *row, const struct snapshot *copy)
 {

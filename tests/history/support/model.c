@@ -23,7 +23,7 @@ model_open(struct model *self)
     check(self->root >= 0);
 }
 
-/* The location of a path in the real tree. */
+/* Return the real path for a path of the model. */
 static char *
 place_of(const struct model *self, const char *path)
 {
@@ -69,7 +69,7 @@ model_see(const struct model *self, struct snapshot *into)
     free(place);
 }
 
-/* 'f', 'd', or 0 if absent. */
+/* Return 'f', 'd', or 0 if absent. */
 static char
 kind_at(const char *place)
 {

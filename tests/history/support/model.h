@@ -14,7 +14,7 @@ struct model {
 void model_open(struct model *); /* in a new temporary directory */
 void model_close(struct model *);
 
-/* Returns true on success. A failed operation has no effect. */
+/* Apply a step.  Return true on success.  A failed operation has no effect. */
 bool model_apply(struct model *, const struct step *, uint64_t id);
 
 struct snapshot;

@@ -112,7 +112,7 @@ trial_end(void)
     history_free(&trial.history);
 }
 
-/* The usual case: a history and the final primary. Returns the number of violations of `rule`. */
+/* Check a history and the final primary.  Return the number of violations of `rule`. */
 static inline size_t
 trial_judge(enum rule rule)
 {
@@ -122,7 +122,7 @@ trial_judge(enum rule rule)
     return trial.verdict.counts[rule];
 }
 
-/* True if no rule is violated. */
+/* Return true if no rule is violated. */
 static inline bool
 trial_is_well(void)
 {

@@ -3,7 +3,7 @@
 
 #define COPY(i) (&trial.copies[i])
 
-/* Three versions of /a: ids 1, 2, 3. */
+/* Write three versions of /a: ids 1, 2, 3. */
 static void
 write_three(const char *acks)
 {
@@ -55,7 +55,10 @@ a_backup_never_loses_what_it_had(void)
     check(trial.verdict.counts[RULE_WENT_BACK] == 1);
 }
 
-/* The backup has /a, and then a client renames /a to /b. `kept` is the later name there; or NULL. */
+/*
+ * Count the violations of a rename.  The backup has /a, and then a client renames /a to /b.  `kept`
+ * is the later name there; or NULL.
+ */
 static size_t
 destroyed_by_rename(const char *kept, bool is_acked)
 {
@@ -100,7 +103,10 @@ a_backup_never_holds_what_the_primary_never_had(void)
     check(trial.verdict.counts[RULE_NEVER_THERE] == 2);
 }
 
-/* 20 bytes, and 12 appended bytes, of which the backup has `length` - 20. `wrong` may name a byte. */
+/*
+ * Count the violations for 20 bytes, and 12 appended bytes, of which the backup has `length` - 20.
+ * `wrong` may name a byte.
+ */
 static size_t
 begun_append(const char *end, size_t length, size_t wrong, bool is_after_cut)
 {
@@ -351,7 +357,10 @@ after_a_power_cut_only_what_was_acknowledged_counts(void)
     trial_end();
 }
 
-/* If the file was removed, the remains of a later write destroy no data. */
+/*
+ * Check a torn file after a removal.  If the file was removed, the remains of a later write destroy
+ * no data.
+ */
 static void
 remains_of(bool has_later, bool is_gone_acknowledged)
 {

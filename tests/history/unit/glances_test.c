@@ -26,7 +26,7 @@ stale(void)
     return trial.verdict.counts[RULE_STALE];
 }
 
-/* Written 10-12, written again 20-22, removed 30-32. */
+/* Begin a history: /a is written at 10-12 and at 20-22, and removed at 30-32. */
 static void
 begin(void)
 {

@@ -16,7 +16,7 @@ enum { GAMES = 100 };
 #endif
 enum { CLIENTS_MAX = 32, TURNS_MAX = 800, FILES = 6 };
 
-/* The numbers of clients, turns and directories. The server dies in one of `life` turns. */
+/* The numbers of clients, turns and directories.  The server dies in one of `kill_one_in` turns. */
 struct size {
     unsigned clients, turns, tops, life;
 };
@@ -164,7 +164,7 @@ judge(struct game *self)
     trial_end();
 }
 
-/* Returns true if the server made the error. */
+/* Run and check one random history.  Return true if the server made the error. */
 static bool
 play(const struct size *size, uint64_t seed, enum crime crime)
 {
@@ -209,7 +209,10 @@ of_a_right_server_in_a_crowd_nothing_is_said(void)
     play_fairly(&crowd);
 }
 
-/* Later operations hide the error in some histories, but not in most. */
+/*
+ * Return true if the checker finds the error in most histories.  Later operations hide the error in
+ * some histories, but not in most.
+ */
 static bool
 is_mostly_found(enum crime crime)
 {

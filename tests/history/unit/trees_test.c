@@ -3,7 +3,7 @@
 
 #define HOLDS (&trial.primary)
 
-/* /d/a and /d/b, acknowledged. */
+/* Write /d/a and /d/b, acknowledged. */
 static void
 make_tree(void)
 {

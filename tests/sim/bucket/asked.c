@@ -1,5 +1,5 @@
 /*
- * The HTTP parts of requests to an object store, and of the answers.
+ * request - the HTTP parts of requests to an object store, and of the answers.
  */
 #include "tests/sim/bucket/service.h"
 
@@ -33,7 +33,7 @@ decode(const char *text, size_t length)
     return decoded;
 }
 
-/* "http://store/b1/copy/a?list-type=2" */
+/* Copy and parse a call with a URL such as "http://store/b1/copy/a?list-type=2" */
 void
 asked_read(struct asked *asked, const struct http_call *call)
 {

@@ -75,7 +75,7 @@ request_free(struct request *request)
     free(request);
 }
 
-/* For traces. */
+/* Return a name for traces. */
 static const char *
 name_of(const struct request *request)
 {
@@ -122,7 +122,7 @@ requests_end(bool surely)
     }
 }
 
-/* The sender no longer waits, but the request may still be executed. */
+/* Detach the sender.  The request may still be executed. */
 static void
 leave(struct request *request)
 {
@@ -134,7 +134,7 @@ leave(struct request *request)
 
 static void come_late(struct request *);
 
-/* The connection is lost, together with any part of the request that has not arrived. */
+/* Drop the connection, together with any part of the request that has not arrived. */
 static void
 give_up(struct request *request)
 {
@@ -156,7 +156,7 @@ is_change(const struct request *request)
     return request->asked.method != HTTP_GET && request->asked.method != HTTP_HEAD;
 }
 
-/* A proxy in front of the service gives this answer. */
+/* Answer as a proxy in front of the service would. */
 static void
 answer_instead(struct request *request, int status, const char *code)
 {
@@ -174,7 +174,7 @@ lose_answer(struct request *request, const char *flaw)
     request->cause = CAUSE_NETWORK;
 }
 
-/* Only changes need a late execution. */
+/* Postpone the execution of a change, or drop a read. */
 static void
 come_late(struct request *request)
 {
@@ -186,7 +186,10 @@ come_late(struct request *request)
         : NEVER;
 }
 
-/* libcurl repeats a request if the service closed the connection, or seems to have closed it. */
+/*
+ * Add a late duplicate. libcurl repeats a request if the service closed the connection, or seems to
+ * have closed it.
+ */
 static void
 send_twice(struct request *request)
 {

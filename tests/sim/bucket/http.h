@@ -10,7 +10,7 @@
 
 /* Execute the requests that are due. */
 void requests_pass(void);
-/* The server has ended. Execute or drop its pending requests now. `surely`: drop none. */
+/* Execute or drop the pending requests of a server that has ended.  `executes_all`: drop none. */
 void requests_end(bool surely);
 
 #endif

@@ -129,7 +129,10 @@ is_known(const struct walk *walk, struct view directory)
         memcmp(directory.at, walk->known.at, directory.length) == 0;
 }
 
-/* False if the directory is internal to the server, or if a file hides the directory. */
+/*
+ * Add a directory to the snapshot.  Return false if the directory is internal to the server, or if
+ * a file hides the directory.
+ */
 static bool
 see_directory(struct walk *walk, const struct object *object, struct view directory)
 {

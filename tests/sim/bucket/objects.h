@@ -35,7 +35,7 @@ struct object {
 void objects_new(void);
 struct object *objects_first(unsigned place);
 struct object *objects_find(unsigned place, const char *key); /* or NULL */
-/* Create an empty object. Replaces any object with this key. */
+/* Create an empty object.  Replace any object with this key. */
 struct object *objects_make(unsigned place, const char *key);
 void objects_remove(unsigned place, const char *key);
 void object_label(struct object *, const char *name, const char *value);

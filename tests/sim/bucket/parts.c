@@ -1,6 +1,7 @@
 /*
- * Files in worlds are small, but must still test multipart uploads. So worlds use smaller sizes than
- * a configuration allows. The linker redirects calls of conf_load() to this file.
+ * parts - shrinks the parts of uploads.  Files in worlds are small, but must still test multipart
+ * uploads.  So worlds use smaller sizes than a configuration allows.  The linker redirects calls of
+ * conf_load() to this file.
  */
 #include "conf/conf.h"
 #include "tests/sim/world.h"

@@ -16,7 +16,7 @@ enum { SKEW_MAX_S = 900 };
 
 /* ---- conditions ------------------------------------------------------------------------------ */
 
-/* With or without quotes. */
+/* Return true if the ETag matches, with or without quotes. */
 static bool
 is_tag(const char *wanted, const struct object *object)
 {
@@ -95,7 +95,10 @@ put(const struct asked *asked, struct answer *answer)
     answer_field(answer, "ETag", "\"%s\"", object->tag);
 }
 
-/* The source is like "/b1/copy/a". Our keys have no characters that a URL escapes. */
+/*
+ * Find the source of a copy.  The source is like "/b1/copy/a".  Our keys have no characters that a
+ * URL escapes.
+ */
 const struct object *
 service_source(const struct asked *asked, struct answer *answer)
 {
@@ -222,7 +225,7 @@ answer_of_bucket(const struct asked *asked, struct answer *answer)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-/* The age by the service's clock, which is always correct. */
+/* Return the age by the service's clock, which is always correct. */
 static int64_t
 age_s(const struct asked *asked, const char *signed_at)
 {

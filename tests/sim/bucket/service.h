@@ -59,9 +59,12 @@ void service_list_uploads(const struct asked *, struct answer *);
 bool service_refuses(const struct asked *, struct answer *); /* a condition of the request fails */
 struct view service_keep(struct view content);               /* a permanent copy */
 void service_label(struct object *, const struct asked *);
-/* The source of a copy. If the source is missing or differs, refuse the request and return NULL. */
+/*
+ * Return the source of a copy.  If the source is missing or differs, refuse the request and return
+ * NULL.
+ */
 const struct object *service_source(const struct asked *, struct answer *);
-/* Apply a range like "bytes=0-99". False if the content has no byte in the range. */
+/* Apply a range like "bytes=0-99".  Return false if the content has no byte in the range. */
 bool range_take(const char *range, struct view *content);
 
 /* "Fri, 24 May 2013 00:00:00 GMT", and "2013-05-24T00:00:00.000Z" in listings. */

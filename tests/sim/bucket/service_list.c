@@ -1,5 +1,5 @@
 /*
- * Lists a bucket in pages, sorted by key.
+ * service_list - lists a bucket in pages, sorted by key.
  *
  *     prefix=a/  delimiter=/    ──▶  a/  a/b  a/c      and only "a/d/" for the keys below a/d/
  *
@@ -24,7 +24,7 @@ struct page {
     struct bytes contents, prefixes;
 };
 
-/* The listed name: the object's key, or a common prefix. */
+/* Return the listed name: the object's key, or a common prefix. */
 static char *
 name_of(const struct page *page, const struct object *object)
 {
@@ -41,7 +41,7 @@ add_text(struct bytes *bytes, char *take_text)
     free(take_text);
 }
 
-/* The marker of a subdirectory is also listed as a common prefix. */
+/* Add a key or a common prefix.  The marker of a subdirectory is also listed as a common prefix. */
 static void
 add(struct page *page, const struct object *object, const char *name)
 {
@@ -61,7 +61,7 @@ add(struct page *page, const struct object *object, const char *name)
             name, date, object->tag, object->content.length));
 }
 
-/* True if the object belongs to a later page. */
+/* Add an object if it belongs on the page.  Return true if the object belongs to a later page. */
 static bool
 visit(struct page *page, const struct object *object)
 {
@@ -98,7 +98,7 @@ tell(const struct page *page, struct answer *answer)
     answer_text(answer, "</ListBucketResult>");
 }
 
-/* Some services return empty pages before the last page. */
+/* Choose the size of a page.  Some services return empty pages before the last page. */
 static uint64_t
 room_of(const char *wanted)
 {

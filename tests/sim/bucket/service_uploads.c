@@ -1,5 +1,5 @@
 /*
- * Multipart uploads.
+ * service_uploads - multipart uploads.
  *
  *     POST a?uploads ──▶ id    PUT a?partNumber=1&uploadId=id ...    POST a?uploadId=id ──▶ done
  */

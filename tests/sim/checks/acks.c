@@ -27,7 +27,7 @@ overlaps(const char *one, const char *other)
     return path_overlaps(view_of(one), view_of(other));
 }
 
-/* A rename has two paths. Other steps have one path. */
+/* Return true if a path of the step overlaps `path`.  A rename has two paths. */
 static bool
 touches(const struct step *step, const char *path)
 {

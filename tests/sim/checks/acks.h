@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 void acks_asked(size_t deed);
-/* The answer arrived, and says that `acked` backups have the change. */
+/* Check an answer, which says that `acked` backups have the change. */
 void acks_told(size_t deed, uint64_t acked);
 
 #endif

@@ -10,7 +10,10 @@
 
 enum { UNIQUE_BYTES = 8 }; /* shorter payloads may be equal by accident */
 
-/* Two of three puts have attributes. Every second chmod sets attributes instead of the mode. */
+/*
+ * Generate the attributes.  Two of three puts have attributes.  Every second chmod sets attributes
+ * instead of the mode.
+ */
 struct view
 attributes_of_deed(uint64_t id)
 {
@@ -41,7 +44,7 @@ has_written(uint64_t id, const struct step *step, const struct found *file)
     return strcmp(hash, file->hash) == 0;
 }
 
-/* Such a change ends the attributes, and may leave the content of a put. */
+/* Return true if the step may remove the attributes, but leave the content of a put. */
 static bool
 may_keep_content(const struct step *step, const struct found *file)
 {

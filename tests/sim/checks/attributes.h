@@ -13,11 +13,13 @@
 
 #include <stdint.h>
 
-/* The attributes that the deed with this id sends; mostly empty. Valid until the next call. */
+/*
+ * Return the attributes that the deed with this id sends; mostly empty.  Valid until the next call.
+ */
 struct view attributes_of_deed(uint64_t id);
-/* `who` has this file with these attributes. */
+/* Check the attributes that `who` has for a file. */
 void attributes_check_file(const char *who, const struct found *, struct view attributes);
-/* After the last life: check the files on all disks and in all buckets. */
+/* Check the files on all disks and in all buckets, after the last run. */
 void attributes_check_places(void);
 
 #endif

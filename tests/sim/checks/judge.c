@@ -42,7 +42,10 @@ read_history(void)
     return history;
 }
 
-/* If a file is too large for the memory, the backup keeps the last version that fit. */
+/*
+ * Return true if a file does not fit into a memory backup.  If a file is too large for the memory,
+ * the backup keeps the last version that fit.
+ */
 static bool
 is_too_large(const struct found *found)
 {
@@ -75,7 +78,7 @@ expect(struct snapshot *expected, unsigned place, const struct snapshot *everyth
     snapshot_sort(expected);
 }
 
-/* The status has shown the last state as the whole point (operator.c). */
+/* Check that the last state is the whole point, as the status has said (operator.c). */
 static void
 check_last_point(struct replay *replay, unsigned place, const char *name, struct snapshot *seen)
 {
@@ -112,8 +115,9 @@ compare(struct replay *replay, unsigned place, const struct snapshot *everything
 }
 
 /*
- * Redirected files leave the primary last, but before the migration is reported as complete. A file
- * that the disk fails to remove stays, but is invisible.
+ * Compare each place with the files that its rules want.  Redirected files leave the primary last,
+ * but before the migration is reported as complete.  A file that the disk fails to remove stays,
+ * but is invisible.
  */
 static void
 compare_all(struct replay *replay, const struct snapshot *everything)
@@ -125,7 +129,10 @@ compare_all(struct replay *replay, const struct snapshot *everything)
             compare(replay, i, everything);
 }
 
-/* The directories above the clients' files come from the disk. */
+/*
+ * Replace the clients' files in a snapshot with the files that a client has read.  The directories
+ * above the clients' files come from the disk.
+ */
 static void
 see_all(struct snapshot *primary)
 {

@@ -14,7 +14,7 @@ static struct {
     char hash[33], name[256];
 } taken;
 
-/* A file with that content; or NULL. */
+/* Return a file with that content; or NULL. */
 static const char *
 find_taken(const struct snapshot *place)
 {

@@ -8,7 +8,7 @@
  * plain backups on disks, of a plain primary on a disk, while no rule keeps a file away.
  */
 
-/* Call before each change of a disk. The verdict comes with the next call. */
+/* Check a change of a disk, before the change.  The next call reports a violation. */
 void last_copy_check(const char *call, const char *path);
 
 #endif

@@ -13,7 +13,7 @@
 /* Check bytes that are stored in place number `place`. The life ends if they are not encrypted. */
 void leak_check(unsigned place, const char *path, struct view bytes);
 
-/* The simulated disks, with a check of every write. */
+/* Return the simulated disks, with a check of every write. */
 const struct disk *leak_disk(void);
 
 #endif

@@ -120,7 +120,7 @@ read_for_whole(const void *place, const char *path, struct bytes *stored)
     return read_stored(*(const unsigned *) place, path, stored);
 }
 
-/* The highest name that is a hexadecimal number; or 0. */
+/* Return the highest name that is a hexadecimal number; or 0. */
 static uint64_t
 last_number(unsigned place, const char *directory)
 {
@@ -168,7 +168,10 @@ look_has(unsigned place, const char *path, const void *bytes, size_t length)
     return has;
 }
 
-/* The scripts have one line for a header, and fewer bytes than one private header has. */
+/*
+ * Decode the attributes of an object.  The scripts have one line for a header, and fewer bytes than
+ * one private header has.
+ */
 static void
 read_labels(unsigned place, const char *path, struct attributes *found)
 {

@@ -10,21 +10,26 @@
 #include "base/crypto/keys.h"
 #include "tests/history/snapshot.h"
 
-/* In an encrypted place, a file that cannot be decrypted has the hash "closed". */
+/*
+ * Take a snapshot.  In an encrypted place, a file that cannot be decrypted has the hash "closed".
+ */
 void look_at(unsigned place, struct snapshot *);
 void look_at_whole(unsigned place, struct snapshot *); /* adds as whole_add() */
-/* Does the place have the file with exactly these bytes? */
+/* Return true if the place has the file with exactly these bytes. */
 bool look_has(unsigned place, const char *path, const void *bytes, size_t length);
 
-/* The plain attributes of a file on a disk or in a bucket. */
+/* Read the plain attributes of a file on a disk or in a bucket. */
 void look_attributes(unsigned place, const char *path, struct attributes *);
 
-/* Takes no simulated time. NULL if the first start has not created keys. */
+/* Read the root keys, in no simulated time.  NULL if the first start has not created keys. */
 struct keys *look_keys(void);
-/* False if the file is missing or cannot be decrypted. Without keys, read the stored bytes. */
+/*
+ * Read a file.  Return false if the file is missing or cannot be decrypted.  Without keys, read the
+ * stored bytes.
+ */
 bool look_read(struct keys *, unsigned place, const char *path, struct bytes *content);
 
-/* True if a redo of the backup's intake log would write this file. */
+/* Return true if a redo of the backup's intake log would write this file. */
 bool look_has_logged(unsigned place, const char *path, struct view content);
 
 #endif

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-/* A directory of a bucket may vanish with its last file. */
+/* Check that a row's path exists.  A directory of a bucket may vanish with its last file. */
 static void
 check_row(void *primary, const struct catalog_row *row)
 {

@@ -34,7 +34,7 @@ ask_list(void)
         NULL);
 }
 
-/* False when all files have been read. */
+/* Request the next file.  Return false when all files have been read. */
 static bool
 ask_file(void)
 {

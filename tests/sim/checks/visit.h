@@ -10,7 +10,7 @@
 #include "transport/message.h"
 
 void visit_begin(void); /* the operator's requests follow */
-/* Handle an answer. True when the visit is complete, and world->visited has the result. */
+/* Handle an answer.  Return true when the visit is complete, and world->visited has the result. */
 bool visit_receive(struct envelope *);
 void visit_again(void); /* repeats the last request after RETRY */
 

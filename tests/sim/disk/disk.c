@@ -11,7 +11,10 @@
 #include <string.h>
 #include <utlist.h>
 
-/* As on ext4 and XFS. The other devices test the way with a temporary name. */
+/*
+ * Offer unnamed files on ordered devices, as ext4 and XFS do.  The other devices test temporary
+ * names.
+ */
 static bool
 sim_has_unnamed(int fd)
 {

@@ -49,7 +49,7 @@ struct device *sim_device(unsigned number);
 
 /* Cut and restore the power of a device. DEVICES_MAX means every device. */
 void sim_disk_cut(unsigned device);
-/* The program at this site has ended: close its descriptors. */
+/* Close the descriptors of a machine whose program has ended. */
 void sim_disk_release(unsigned site);
 void sim_disk_settle(void); /* makes every change durable */
 

@@ -1,3 +1,7 @@
+/*
+ * disk_bytes - the calls on the bytes of a simulated file, and the syncs.
+ */
+
 #include "tests/sim/disk/disk_internal.h"
 
 #include <errno.h>
@@ -96,7 +100,7 @@ sim_allocate(int fd, off_t offset, off_t bytes)
     return 0;
 }
 
-/* Makes no data durable. Pages are written back at random anyway. */
+/* Only take time.  Pages are written back at random anyway. */
 int
 sim_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
 {

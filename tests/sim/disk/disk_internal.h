@@ -18,11 +18,11 @@
 enum { CALL_NS = 2000, NAME_BYTES = 256 };
 enum { PAGE_BYTES = 4096, SECTOR_BYTES = 512, NODES_MAX = 1 << 16, CHANGES_MAX = 1 << 16 };
 
-/* NULL means zeros. The durable bytes (`sure`) are read-only: the next write makes a copy. */
+/* NULL means zeros.  The durable bytes (`durable`) are read-only: the next write makes a copy. */
 struct page {
     const unsigned char *sure;
     unsigned char *seen;
-    bool is_own;  /* `seen` is not durable, and has its own memory */
+    bool is_own;  /* `visible` is not durable, and has its own memory */
     bool is_lost; /* dropped by a failed sync: no sync writes the page until the next write */
 };
 
@@ -50,7 +50,7 @@ struct node {
     char *path;                      /* the path at creation, for messages */
 };
 
-/* The location of a name; NULL: nowhere. */
+/* A name in a directory; NULL: nowhere. */
 struct slot {
     struct node *directory;
     char *text;
@@ -76,12 +76,12 @@ struct disks {
 
 extern struct disks *disks;
 
-/* A file with the name "" is in no directory yet. */
+/* Create a file or a directory.  A file with the name "" is in no directory yet. */
 struct node *disk_node_new(struct node *parent, const char *name, mode_t mode);
 bool node_is_directory(const struct node *);
 struct name *names_find(struct name *first, const char *text);
 
-/* The change is visible, but not durable. */
+/* Create, move or remove a name.  The change is visible, but not durable. */
 void names_change(struct node *, struct slot from, struct slot to);
 
 void node_read(const struct node *, void *into, size_t bytes, uint64_t offset);
@@ -94,19 +94,25 @@ void names_sync(const struct node *directory);
 void device_sync(unsigned device);
 void device_drop(unsigned device);
 
-/* The descriptor's node. Ends the program if the descriptor is not open. */
+/* Return the descriptor's node.  End the program if the descriptor is not open. */
 struct node *disk_node(int fd);
 /* Find the node at a path, the directory of the last part, and the last part ("." if none). */
 struct node *disk_look(int fd, const char *path, struct node **directory, char last[NAME_BYTES]);
 int disk_fail(int error); /* sets errno and returns -1 */
-/* Has any sync dropped data of the file? Each descriptor reports the loss once. */
+/*
+ * Return true if a sync has dropped data on the file's device.  Each descriptor reports the loss
+ * once.
+ */
 bool disk_tells_loss(int fd);
 
 void disk_take_time(const struct node *, uint64_t ns);
-/* Call before any change. The machine may crash here, or the call may fail. */
+/*
+ * Return true if a fault strikes a change.  Call before any change.  The machine may crash here, or
+ * the call may fail.
+ */
 bool disk_refuses(const struct node *, const char *call, const char *name);
 bool disk_has_room(const struct node *, uint64_t bytes);
-/* The node's device during a fault; otherwise a healthy device. */
+/* Return the node's device during a fault; otherwise a healthy device. */
 const struct device *disk_device(const struct node *);
 
 int sim_openat(int fd, const char *path, int flags, mode_t mode);

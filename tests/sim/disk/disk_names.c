@@ -1,3 +1,7 @@
+/*
+ * disk_names - the calls on the names and the metadata of simulated files.
+ */
+
 #include "tests/sim/disk/disk_internal.h"
 
 #include "base/memory.h"
@@ -78,7 +82,7 @@ is_above(const struct node *above, const struct node *node)
     return false;
 }
 
-/* Returns 0, or the reason why `node` cannot replace `there`. */
+/* Return 0, or the reason why `node` cannot replace `there`. */
 static int
 find_obstacle(const struct node *node, const struct node *there, const struct node *directory)
 {

@@ -1,3 +1,7 @@
+/*
+ * disk_nodes - the visible state and the durable state of bytes and names.
+ */
+
 #include "tests/sim/disk/disk_internal.h"
 
 #include "tests/sim/runtime/arena.h"
@@ -224,7 +228,10 @@ is_same_slot(const struct slot *a, const struct slot *b)
     return a->directory && a->directory == b->directory && strcmp(a->text, b->text) == 0;
 }
 
-/* `later` depends on `earlier`: on a name that `earlier` gave, or on the shape of the tree. */
+/*
+ * Return true if `later` depends on `earlier`: on a name that `earlier` gave, or on the shape of
+ * the tree.
+ */
 static bool
 builds_on(const struct name_change *later, const struct name_change *earlier)
 {
@@ -350,7 +357,7 @@ device_drop(unsigned device)
 
 /* ---- power cuts ------------------------------------------------------------------------ */
 
-/* Each sector of an unsynced page gets either the old or the new content. */
+/* Give each sector of an unsynced page either the old or the new content. */
 static void
 tear(struct page *page, uint64_t kept_per_mille)
 {
@@ -407,7 +414,10 @@ count_all_links(void)
         }
 }
 
-/* Often none or all of the unsynced changes survive. Otherwise, each part survives at random. */
+/*
+ * Pick the share of changes that survive a power cut.  Often none or all of the unsynced changes
+ * survive.  Otherwise, each part survives at random.
+ */
 static uint64_t
 pick_kept(void)
 {

@@ -1,3 +1,7 @@
+/*
+ * disk_paths - descriptors, paths, and the faults of every call.
+ */
+
 #include "tests/sim/disk/disk_internal.h"
 
 #include "tests/sim/runtime/clock.h"
@@ -208,7 +212,10 @@ sim_disk_release(unsigned site)
             sim_close(FD_FIRST + i);
 }
 
-/* If a change of the lock is refused, the descriptor also loses the old lock. */
+/*
+ * Lock like flock(), without waiting.  If a change of the lock is refused, the descriptor also
+ * loses the old lock.
+ */
 int
 sim_lock(int fd, int how)
 {

@@ -12,7 +12,10 @@
 
 #define CLIENTS "/default/resources/" SIM_TOP "/"
 
-/* Policies may keep some files only on backups. A lost name is no copy. */
+/*
+ * Return true if rot may strike the file.  Policies may keep some files only on backups.  A lost
+ * name is no copy.
+ */
 static bool
 may_rot(const struct found *found)
 {
@@ -41,7 +44,7 @@ pick_file(unsigned backup, uint64_t chance)
     return picked;
 }
 
-/* The file's time does not change. */
+/* Flip a bit, or cut the file in half.  Keep the file's time. */
 static void
 change_bytes(const char *path, bool is_cut)
 {

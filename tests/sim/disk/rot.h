@@ -11,7 +11,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* One file gets other bytes with the same time, a shorter size or another name, or disappears. */
+/*
+ * Damage a backup.  One file gets other bytes with the same time, a shorter size or another name,
+ * or disappears.
+ */
 void rot_strike(unsigned backup, uint64_t chance);
 
 #endif

@@ -100,7 +100,7 @@ file_size(sqlite3_file *base, sqlite3_int64 *size)
     return SQLITE_OK;
 }
 
-/* The lock of the workspace already ensures exclusive access. */
+/* Do nothing.  The lock of the workspace already ensures exclusive access. */
 static int
 file_lock(sqlite3_file *base, int level)
 {

@@ -90,7 +90,7 @@ write_fault(struct deed *deed, struct random *random, const struct settings *set
         deed->amount = 1000;
 }
 
-/* Some files get the extension that policies match. */
+/* Give some files the extension that policies match. */
 static void
 add_extension(char path[PLAN_PATH_BYTES])
 {
@@ -100,7 +100,10 @@ add_extension(char path[PLAN_PATH_BYTES])
         strcat(path, SCRIPT_EXCLUDED);
 }
 
-/* With fewer kinds of changes, the remaining kinds interact more often. */
+/*
+ * Choose the kinds of changes.  With fewer kinds of changes, the remaining kinds interact more
+ * often.
+ */
 static unsigned
 choose_changes(struct random *random)
 {
@@ -112,7 +115,7 @@ choose_changes(struct random *random)
     return chosen;
 }
 
-/* In some worlds, a file is renamed directly after a write, as in log rotation. */
+/* Rename files directly after a write, as in log rotation, in some worlds. */
 static void
 add_rotations(struct script *self, uint64_t seed, struct plan *plan)
 {
@@ -136,7 +139,7 @@ add_rotations(struct script *self, uint64_t seed, struct plan *plan)
     }
 }
 
-/* The share of the eligible worlds that get this kind of deed. */
+/* Return the share of the eligible worlds that get this kind of deed. */
 static uint64_t
 worlds_per_mille(const struct scenario *scenario, unsigned kind)
 {
@@ -146,8 +149,8 @@ worlds_per_mille(const struct scenario *scenario, unsigned kind)
 }
 
 /*
- * In some worlds, actions of operators replace other deeds. Each kind has its own random stream. So
- * a new kind does not change the worlds without this kind.
+ * Replace some actions with work of operators, in some worlds.  Each kind has its own random
+ * stream.  So a new kind does not change the worlds without this kind.
  */
 static void
 add_operations(struct script *self, uint64_t seed, const struct scenario *scenario)
@@ -220,7 +223,7 @@ add_appends(struct script *self, uint64_t seed)
             deed->step.kind = OP_APPEND;
 }
 
-/* In some worlds, the server is killed at the start of a reload. */
+/* Kill the server at the start of a reload, in some worlds. */
 static void
 add_interruptions(struct script *self, uint64_t seed, const struct scenario *scenario)
 {
@@ -248,7 +251,10 @@ choose_path_rules(struct settings *settings, uint64_t seed)
         settings_change_policies(settings, seed);
 }
 
-/* Clients write to few of these names, so many renames find a free name. */
+/*
+ * Add renames of directories across the rules.  Clients write to few of these names, so many
+ * renames find a free name.
+ */
 static void
 add_crossings(struct script *self, uint64_t seed)
 {

@@ -72,7 +72,7 @@ struct scenario {
     bool rules_paths; /* policies match directories, and clients rename many directories */
 };
 
-/* NULL: no scenario has this name. */
+/* Find a scenario by its name, or return NULL. */
 const struct scenario *scenario_find(const char *name);
 
 void script_write(struct script *, uint64_t seed, const struct scenario *);

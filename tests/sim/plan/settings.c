@@ -199,7 +199,7 @@ choose_encryption(struct settings *s, uint64_t seed)
         s->plain = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1;
 }
 
-/* Files must not be redirected to memory. */
+/* Choose the backups in memory.  Files must not be redirected to memory. */
 static void
 choose_memory(struct settings *s, uint64_t seed)
 {
@@ -254,7 +254,10 @@ choose_stores(struct settings *s, uint64_t seed)
     choose_service(s, &random);
 }
 
-/* The primary uses the same service as the backups in buckets. */
+/*
+ * Put the primary into a bucket, in some worlds.  The primary uses the same service as the backups
+ * in buckets.
+ */
 void
 settings_choose_primary(struct settings *s, uint64_t seed, uint64_t per_mille, unsigned slips_most)
 {
@@ -272,7 +275,10 @@ settings_choose_primary(struct settings *s, uint64_t seed, uint64_t per_mille, u
         s->slips_per_mille = slips_most;
 }
 
-/* Not with the primary in a bucket: 8 MiB may then be 2,000 parts, copied in sequence. */
+/*
+ * Allow large files.  Not with the primary in a bucket: 8 MiB may then be 2,000 parts, copied in
+ * sequence.
+ */
 void
 settings_choose_sizes(struct settings *s, uint64_t seed, uint64_t per_mille)
 {
@@ -319,7 +325,10 @@ settings_choose_machine(struct settings *s, uint64_t seed, uint64_t workers_per_
     s->has_attributes = random_chance(&random, 400);
 }
 
-/* Not with the primary in a bucket: OpenViking would wait for answers before any loop runs. */
+/*
+ * Let OpenViking run.  Not with the primary in a bucket: OpenViking would wait for answers before
+ * any loop runs.
+ */
 void
 settings_choose_guests(struct settings *s, uint64_t seed, uint64_t per_mille)
 {

@@ -84,32 +84,35 @@ void settings_choose_sizes(struct settings *, uint64_t seed, uint64_t per_mille)
 /* Likewise: OpenViking sometimes runs in `per_mille` of the worlds. */
 void settings_choose_guests(struct settings *, uint64_t seed, uint64_t per_mille);
 
-/* Random changes by operators while the server runs. */
+/* Make random changes by operators while the server runs. */
 void settings_change(struct settings *, uint64_t seed);
 void settings_change_policies(struct settings *, uint64_t seed);
 /* Add a new backup, and perhaps remove a backup permanently. */
 void settings_change_backups(struct settings *, uint64_t seed);
 
 bool settings_has(const struct settings *, unsigned backup);
-/* Can a policy match this file? The path may have a prefix. */
+/* Return true if a policy can match this file.  The path may have a prefix. */
 bool settings_is_ruled(const struct settings *, const char *path);
 unsigned settings_third_targets(const struct settings *); /* like `redirects`, for RULED_THIRD */
-/* Do the policies want the path at this place? Place 0 is the primary. */
+/* Return true if the policies want the path at this place.  Place 0 is the primary. */
 bool settings_want(const struct settings *, unsigned place, const char *path);
-/* The place must encrypt every stored file. */
+/* Return true if the place must encrypt every stored file. */
 bool settings_encrypts(const struct settings *, unsigned place);
-/* The place is in the server's memory. With settings_may_lack, any file may be missing. */
+/*
+ * Return true if the place is in the server's memory.  With settings_may_lack, any file may be
+ * missing.
+ */
 bool settings_forget(const struct settings *, unsigned place);
 bool settings_is_far(const struct settings *, unsigned place);    /* on a worker */
 bool settings_is_shared(const struct settings *, unsigned place); /* by two workers */
 bool settings_is_in_bucket(const struct settings *, unsigned place);
-/* A call to a place may have to wait while other actors continue. */
+/* Return true if a call to a place may have to wait while other actors continue. */
 bool settings_waits(const struct settings *);
 bool settings_may_lack(const struct settings *, unsigned place);
 
-/* settings_conf.c: the server's configuration, as text; free() it. */
+/* Return the server's configuration as text, on the heap (settings_conf.c). */
 char *settings_conf(const struct settings *);
-/* The configuration of a backup's bucket. */
+/* Return the configuration of a backup's bucket. */
 char *settings_bucket_conf(const struct settings *, unsigned backup);
 void settings_print(const struct settings *, FILE *);
 

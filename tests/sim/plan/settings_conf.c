@@ -1,3 +1,7 @@
+/*
+ * settings_conf - writes the ov.conf of a world.
+ */
+
 #include "base/memory.h"
 #include "tests/sim/bucket/objects.h"
 #include "tests/sim/plan/settings.h"
@@ -95,7 +99,9 @@ backups_conf(const struct settings *s)
     return items;
 }
 
-/* A client may send a large file without waiting for credit. */
+/*
+ * Return the settings for large files.  A client may send a large file without waiting for credit.
+ */
 static char *
 sizes_conf(const struct settings *s)
 {

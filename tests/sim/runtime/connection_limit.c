@@ -1,6 +1,6 @@
 /*
- * Replaces the thread that counts connections (actors/runtime/connection_limit.c). A world has few
- * connections.
+ * connection_limit - replaces the thread that counts connections
+ * (actors/runtime/connection_limit.c).  A world has few connections.
  */
 #include "actors/runtime/connection_limit.h"
 

@@ -1,4 +1,7 @@
-/* Replaces base/system/coroutine.c. The stacks are on the heap, which ends with each life. */
+/*
+ * coroutine - replaces base/system/coroutine.c.  The stacks are on the heap, which ends with each
+ * life.
+ */
 
 #include "base/system/coroutine.h"
 

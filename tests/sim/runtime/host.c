@@ -210,7 +210,9 @@ finish(struct host *host)
     host->has_ended = true;
 }
 
-/* An actor that wakes up repeatedly and never waits wastes a processor. */
+/*
+ * Count a turn without work.  An actor that wakes up repeatedly and never waits wastes a processor.
+ */
 static void
 spin_check(struct host *host)
 {
@@ -356,7 +358,7 @@ pick(uint64_t *next_ns)
     return picked;
 }
 
-/* Run one action. False: no action is due before `until_ns`, and the clock has advanced. */
+/* Run one event.  False: no event is due before `until_ns`, and the clock has advanced. */
 static bool
 pass_time(uint64_t until_ns)
 {

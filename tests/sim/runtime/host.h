@@ -36,16 +36,16 @@ struct sim_host_args {
 
 void sim_host_use(const struct sim_host_args *);
 
-/* Run one action. False: no action is due before `until_ns`, and the clock has advanced. */
+/* Run one event.  False: no event is due before `until_ns`, and the clock has advanced. */
 bool sim_pass(uint64_t until_ns);
 
 bool sim_is_served(void); /* the server listens to clients */
-/* False: the server does not listen. */
+/* Send a client's message.  False: the server does not listen. */
 bool sim_send(struct view peer, const struct message *, struct body *take_body);
 /* Simulate a signal to the server. */
 void sim_signal(int signal);
 uint64_t sim_turns(void);
-/* The maximum length of any mailbox so far. */
+/* Return the maximum length of any mailbox so far. */
 size_t sim_mail_most(void);
 void sim_hosts_end(unsigned site); /* the actors of a killed worker */
 

@@ -1,5 +1,5 @@
 /*
- * The supervisor's inbox, which replaces actors/runtime/inbox.c, and signals.
+ * inbox - the supervisor's inbox, which replaces actors/runtime/inbox.c, and signals.
  */
 #include "actors/runtime/actor.h"
 

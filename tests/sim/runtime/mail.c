@@ -129,7 +129,10 @@ pick_arrival_ns(const struct lane *lane)
     return due_ns > lane->last_ns ? due_ns : lane->last_ns;
 }
 
-/* An empty body has no frame, so the message arrives without a body. */
+/*
+ * Pack a message into an envelope.  An empty body has no frame, so the message arrives without a
+ * body.
+ */
 static struct envelope *
 seal(struct view peer, const struct message *message, struct body *take_body)
 {

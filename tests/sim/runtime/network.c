@@ -54,7 +54,7 @@ arrival_ns(const struct wire *wire, int end)
     return due_ns > wire->last_ns[end] ? due_ns : wire->last_ns[end];
 }
 
-/* A frame with the destination may precede the header. */
+/* Trace a packet.  A frame with the destination may precede the header. */
 static void
 trace(const struct wire *wire, int end, const struct packet *packet)
 {
@@ -86,7 +86,10 @@ wire_post(struct wire *wire, int end, struct packet *packet)
     DL_APPEND(wire->to[end], packet);
 }
 
-/* A worker that is not admitted connects again and again, and each turn visits all wires. */
+/*
+ * Free the connections that have ended.  A worker that is not admitted connects again and again,
+ * and each turn visits all wires.
+ */
 static void
 forget_ended_wires(void)
 {
@@ -161,7 +164,10 @@ sim_far_cut(unsigned site)
     }
 }
 
-/* Sent packets still arrive. Afterwards, the other end learns that the socket is gone. */
+/*
+ * Detach a socket.  Sent packets still arrive.  Afterwards, the other end learns that the socket is
+ * gone.
+ */
 void
 wires_leave(const struct sim_socket *socket, bool is_told)
 {

@@ -37,7 +37,7 @@ struct wire {
 
 void packet_free(struct packet *);
 
-/* `to` is NULL if no socket is bound yet. Packets wait until then. */
+/* Create a connection.  `to` is NULL if no socket is bound yet.  Packets wait until then. */
 struct wire *wire_new(struct sim_socket *from, unsigned site, struct sim_socket *to,
     const char *endpoint);
 void wire_post(struct wire *, int end, struct packet *take);

@@ -79,7 +79,7 @@ find_regions(void)
     fclose(maps);
 }
 
-/* Only the end of the heap is certainly free. */
+/* Return the bytes of the heap that must be saved.  Only the end of the heap is certainly free. */
 static size_t
 heap_used(void)
 {
@@ -129,7 +129,7 @@ on_signal(int number)
     signal(number, SIG_DFL); /* the signal then occurs again */
 }
 
-/* Replaces libc's function. */
+/* Replace libc's function. */
 void
 _exit(int status)
 {

@@ -11,7 +11,7 @@
 
 void process_open(void); /* once, before any allocation */
 
-/* Run `life` as a process until the end. Returns the status, like waitpid(). */
+/* Run `program` as a process until the end.  Return the status, like waitpid(). */
 int process_run(void (*life)(void));
 
 #endif

@@ -1,6 +1,6 @@
 #include "tests/sim/runtime/random.h"
 
-/* splitmix64 (Steele, Lea, Flood, 2014) */
+/* Advance splitmix64 (Steele, Lea, Flood, 2014) */
 uint64_t
 random_next(struct random *self)
 {

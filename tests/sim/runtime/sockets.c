@@ -277,7 +277,7 @@ zmq_msg_recv(zmq_msg_t *frame, void *from, int flags)
     return (int) zmq_msg_size(frame);
 }
 
-/* Applies to the last received frame. Callers never ask about other frames. */
+/* Answer for the last received frame.  Callers never ask about other frames. */
 int
 zmq_msg_more(const zmq_msg_t *frame)
 {
@@ -353,7 +353,7 @@ sim_wait_fill(struct sim_wait *wait, struct pollfd *fds, int count, int timeout_
     }
 }
 
-/* Other descriptors are never ready. */
+/* Wait for simulated sockets and wakeups.  Other descriptors are never ready. */
 int
 poll(struct pollfd *fds, nfds_t count, int timeout_ms)
 {
@@ -397,7 +397,7 @@ zsock_fd(void *self)
     return FD_FIRST + of(self)->number;
 }
 
-/* No caller waits for the start signal of a thread. */
+/* Do nothing.  No caller waits for the start signal of a thread. */
 int
 zsock_signal(void *self, byte status)
 {

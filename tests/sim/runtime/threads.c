@@ -145,7 +145,7 @@ sim_thread_due_ns(const struct sim_thread *thread)
     return later(free_ns, thread->wait ? sim_wait_due_ns(thread->wait) : 0);
 }
 
-/* The supervisor is not a coroutine, and cannot yield. */
+/* Yield until the wait ends.  The supervisor is no coroutine, so it runs the scheduler instead. */
 void
 sim_wait(const struct sim_wait *wait)
 {

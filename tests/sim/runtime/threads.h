@@ -29,24 +29,27 @@ struct sim_wait {
     uint64_t until_ns;
 };
 
-/* `site` is the machine of a worker; 0: the server's machine. */
+/* Start a thread.  `site` is the machine of a worker; 0: the server's machine. */
 struct sim_thread *sim_thread_new(void (*run)(void *), void *arg, unsigned site);
-/* A thread with a small stack, at the running site. Free the thread after its end. */
+/* Start a thread with a small stack, at the running site.  Free the thread after its end. */
 struct sim_thread *sim_thread_small(void (*run)(void *), void *arg);
 void sim_thread_free(struct sim_thread *);
-/* The site of the running thread. */
+/* Return the site of the running thread. */
 unsigned sim_site(void);
-/* A thread that the caller schedules. sim_thread_go runs the thread until it sleeps or yields. */
+/*
+ * Create a thread that the caller schedules. sim_thread_go runs the thread until it sleeps or
+ * yields.
+ */
 struct sim_thread *sim_thread_own(void (*run)(void *), void *arg, unsigned site);
 void sim_thread_go(struct sim_thread *);
 void sim_thread_yield(void);
-/* When the thread wakes up; UINT64_MAX: the thread has ended. */
+/* Return when the thread wakes up; UINT64_MAX: the thread has ended. */
 uint64_t sim_thread_due_ns(const struct sim_thread *);
 
 void sim_wait(const struct sim_wait *);
 uint64_t sim_wait_due_ns(const struct sim_wait *);
 
-/* For the threads that no caller schedules. */
+/* Return when the next thread is due, of the threads that no caller schedules. */
 uint64_t sim_threads_due_ns(void);
 void sim_threads_turn(void); /* runs one due thread */
 

@@ -1,5 +1,5 @@
 /*
- * Replaces the thread that inspects a place (actors/server/places/timed_place.c).
+ * timed_place - replaces the thread that inspects a place (actors/server/places/timed_place.c).
  */
 
 #include "actors/server/places/timed_place.h"
@@ -34,7 +34,10 @@ look(void *arg)
     self->has_ended = true;
 }
 
-/* Actors continue meanwhile. The result is never freed, because the thread may never finish. */
+/*
+ * Inspect a place in a thread.  Actors continue meanwhile.  The result is never freed, because the
+ * thread may never finish.
+ */
 static struct look *
 look_beside(const struct look *given, uint64_t patience_ns)
 {
@@ -85,7 +88,7 @@ timed_place_call(const struct backend_kind *kind, const struct backend_args *arg
     return ended->outcome;
 }
 
-/* A world has one thread, so the places share the time. */
+/* Inspect the places in turn.  A world has one thread, so the places share the time. */
 void
 timed_place_inspect_all(struct timed_inspection *questions, size_t count, int timeout_ms)
 {

@@ -1,6 +1,6 @@
 /*
- * Replaces base/system/thread.c. A thread is a coroutine (threads.h), and the seed chooses the next one.
- * A coroutine yields only while it waits, so a mutex is always free.
+ * waits - replaces base/system/thread.c.  A thread is a coroutine (threads.h), and the seed chooses
+ * the next one.  A coroutine yields only while it waits, so a mutex is always free.
  */
 #include "tests/sim/runtime/waits.h"
 
@@ -38,7 +38,10 @@ struct wakeup {
 
 static struct wakeup *wakeups; /* newest first */
 
-/* The clock of the running actor may be ahead, so an event has a time. */
+/*
+ * Record the time of an event.  The clock of the running actor may be ahead, so an event has a
+ * time.
+ */
 static void
 happen(uint64_t *at_ns)
 {

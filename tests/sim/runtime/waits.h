@@ -9,7 +9,9 @@
 
 /* Wait until the time `*at_ns`, which other threads may change, but at most until `until_ns`. */
 void sim_await(const uint64_t *at_ns, uint64_t until_ns);
-/* When the wakeup with this descriptor was set; UINT64_MAX: not set. NULL: no such wakeup. */
+/*
+ * Return when the wakeup with this descriptor was set; UINT64_MAX: not set.  NULL: no such wakeup.
+ */
 const uint64_t *sim_wakeup_time(int fd);
 
 #endif
