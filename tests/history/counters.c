@@ -4,7 +4,7 @@
 #include <stdint.h>
 
 bool
-counters_check(const char *line, struct verdict *verdict)
+counters_check(const char *line, struct violations *violations)
 {
     uint64_t accepted, applied, superseded, excluded, dead, pending;
     char name[256];
@@ -13,7 +13,7 @@ counters_check(const char *line, struct verdict *verdict)
             name, &accepted, &applied, &superseded, &excluded, &dead, &pending) != 7)
         return false;
     if (accepted != applied + superseded + excluded + dead + pending)
-        verdict_add(verdict, RULE_COUNTERS,
+        violations_add(violations, RULE_COUNTERS,
             "%s: %" PRIu64 " accepted, but applied %" PRIu64 " + superseded %" PRIu64
             " + excluded %" PRIu64 " + dead %" PRIu64 " + pending %" PRIu64,
             name, accepted, applied, superseded, excluded, dead, pending);

@@ -7,11 +7,11 @@
  *     BACKUP ACCEPTED APPLIED SUPERSEDED EXCLUDED DEAD PENDING      one line per backup
  */
 
-#include "tests/history/verdict.h"
+#include "tests/history/violations.h"
 
 #include <stdbool.h>
 
 /* Check a line.  Return false if the line does not have this format. */
-bool counters_check(const char *line, struct verdict *);
+bool counters_check(const char *line, struct violations *);
 
 #endif

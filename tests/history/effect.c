@@ -3,7 +3,7 @@
  * directories, which are created, and for tree operations every path below. All new values are
  * computed from the state before the operation.
  *
- * If the fate of an operation is unknown, a path gets two values: without and with the operation.
+ * If the result of an operation is unknown, a path gets two values: without and with the operation.
  * If the operation cannot have happened earlier, the first value assumes "not applied". After a
  * later change of the path, the value makes no assumption, because the later change may have
  * overwritten the effect.
@@ -17,26 +17,26 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum role { SELF, PARENT, BELOW, TAKER };
+enum role { SELF, PARENT, BELOW, DESTINATION };
 
 struct touch {
     struct node *node;
-    struct node *source; /* of a TAKER; NULL: the node becomes empty */
+    struct node *source; /* of a DESTINATION; NULL: the node becomes empty */
     enum role role;
     struct possibilities after;
 };
 
 struct touches {
     struct touch *at;
-    size_t count, room;
+    size_t count, capacity;
 };
 
 static void
 touch(struct touches *self, struct node *node, enum role role, struct node *source)
 {
-    if (self->count == self->room) {
-        self->room = self->room ? self->room * 2 : 8;
-        self->at = memory_resize(self->at, self->room * sizeof *self->at);
+    if (self->count == self->capacity) {
+        self->capacity = self->capacity ? self->capacity * 2 : 8;
+        self->at = memory_resize(self->at, self->capacity * sizeof *self->at);
     }
     self->at[self->count++] = (struct touch){ .node = node, .source = source, .role = role };
 }
@@ -70,27 +70,27 @@ touch_parents(struct touches *self, const struct node *node)
 }
 
 static struct node *
-counterpart(struct world *world, const char *path, const char *from, const char *to)
+counterpart(struct path_tree *tree, const char *path, const char *from, const char *to)
 {
     char *name = memory_print("%s%s", to, path + strlen(from));
-    struct node *node = world_node(world, name);
+    struct node *node = path_tree_node(tree, name);
 
     free(name);
     return node;
 }
 
 static void
-touch_rename(struct touches *self, struct world *world, const struct op *op)
+touch_rename(struct touches *self, struct path_tree *tree, const struct op *op)
 {
-    struct node *from = world_node(world, op->path), *to = world_node(world, op->to);
+    struct node *from = path_tree_node(tree, op->path), *to = path_tree_node(tree, op->to);
 
     if (are_related(op->path, op->to))
         return;
     for (struct node *node = from; node; node = node_next(from, node))
-        counterpart(world, node->path, op->path, op->to);
+        counterpart(tree, node->path, op->path, op->to);
     for (struct node *node = to; node; node = node_next(to, node)) {
         char *name = memory_print("%s%s", op->path, node->path + strlen(op->to));
-        touch(self, node, TAKER, world_find(world, name));
+        touch(self, node, DESTINATION, path_tree_find(tree, name));
         free(name);
     }
     for (struct node *node = from; node; node = node_next(from, node))
@@ -99,12 +99,12 @@ touch_rename(struct touches *self, struct world *world, const struct op *op)
 }
 
 static void
-touch_all(struct touches *self, struct world *world, const struct op *op)
+touch_all(struct touches *self, struct path_tree *tree, const struct op *op)
 {
-    struct node *top = world_node(world, op->path);
+    struct node *top = path_tree_node(tree, op->path);
 
     if (op->kind == OP_RENAME) {
-        touch_rename(self, world, op);
+        touch_rename(self, tree, op);
         return;
     }
     touch(self, top, SELF, NULL);
@@ -118,13 +118,13 @@ touch_all(struct touches *self, struct world *world, const struct op *op)
 
 /* Return the new value of the operation's own path; NULL if the operation would be refused. */
 static const struct value *
-after_self(struct world *world, const struct value *value, struct op *op)
+after_self(struct path_tree *tree, const struct value *value, struct op *op)
 {
     switch (op->kind) {
     case OP_PUT:
     case OP_APPEND:
     case OP_WRITE_AT:
-    case OP_TRUNCATE: return value_after(&world->values, value, op);
+    case OP_TRUNCATE: return value_after(&tree->values, value, op);
     case OP_MKDIR: return value->kind == VALUE_FILE ? NULL : &value_directory;
     case OP_RENAME: return value->kind == VALUE_ABSENT ? NULL : &value_absent;
     default: return &value_absent;
@@ -132,11 +132,11 @@ after_self(struct world *world, const struct value *value, struct op *op)
 }
 
 static const struct value *
-after_one(struct world *world, const struct touch *touched, const struct value *value,
+after_one(struct path_tree *tree, const struct touch *touched, const struct value *value,
     struct op *op)
 {
     switch (touched->role) {
-    case SELF: return after_self(world, value, op);
+    case SELF: return after_self(tree, value, op);
     case PARENT: return value->kind == VALUE_FILE ? NULL : &value_directory;
     default: return &value_absent;
     }
@@ -161,27 +161,28 @@ may_bring(const struct op *op, const struct touch *touched, const struct possibi
 }
 
 static void
-work_out_applied(struct world *world, struct touch *touched, struct op *op)
+compute_applied(struct path_tree *tree, struct touch *touched, struct op *op)
 {
-    const bool is_taker = touched->role == TAKER;
-    const struct possibilities *from = is_taker ? brought(touched) : &touched->node->now;
+    const bool is_destination = touched->role == DESTINATION;
+    const struct possibilities *from = is_destination ? brought(touched) : &touched->node->now;
 
     touched->after.is_anything = from->is_anything && touched->role != PARENT;
     for (size_t i = 0; i < from->count; i++) {
         struct possibility one = from->at[i];
-        if (is_taker && !may_bring(op, touched, &one))
+        if (is_destination && !may_bring(op, touched, &one))
             continue;
-        if (is_taker)
+        if (is_destination)
             possibility_forget(&one, op->begin_ns);
         else
-            one.value = after_one(world, touched, one.value, op);
+            one.value = after_one(tree, touched, one.value, op);
         if (!one.value)
             continue;
-        if (!is_taker && !one.value->base) /* no earlier content is visible */
+        if (!is_destination && !one.value->base) /* no earlier content is visible */
             one = (struct possibility){ .value = one.value };
         possibilities_add(&touched->after, &one);
     }
-    if (!is_taker && op->kind != OP_APPEND && op->kind != OP_WRITE_AT && op->kind != OP_TRUNCATE)
+    if (!is_destination && op->kind != OP_APPEND && op->kind != OP_WRITE_AT &&
+        op->kind != OP_TRUNCATE)
         touched->after.is_anything = false;
 }
 
@@ -207,7 +208,7 @@ add_both(struct touch *touched, const struct possibility *without, const struct 
 }
 
 static void
-work_out_taker(struct touch *touched, struct op *op, bool is_first)
+compute_destination(struct touch *touched, struct op *op, bool is_first)
 {
     const struct possibilities *from = brought(touched), *now = &touched->node->now;
     const bool is_same = from->count == 1 && now->count == 1 && !from->is_anything &&
@@ -233,17 +234,17 @@ work_out_taker(struct touch *touched, struct op *op, bool is_first)
 }
 
 static void
-work_out_possible(struct world *world, struct touch *touched, struct op *op, bool is_first)
+compute_possible(struct path_tree *tree, struct touch *touched, struct op *op, bool is_first)
 {
     const struct possibilities *now = &touched->node->now;
 
     touched->after.is_anything = now->is_anything;
-    if (touched->role == TAKER) {
-        work_out_taker(touched, op, is_first);
+    if (touched->role == DESTINATION) {
+        compute_destination(touched, op, is_first);
         return;
     }
     for (size_t i = 0; i < now->count; i++)
-        add_both(touched, &now->at[i], after_one(world, touched, now->at[i].value, op), op,
+        add_both(touched, &now->at[i], after_one(tree, touched, now->at[i].value, op), op,
             is_first);
 }
 
@@ -261,9 +262,9 @@ may_be(const struct node *node, int kind)
  * parents.
  */
 static bool
-can_succeed(struct world *world, const struct op *op)
+can_succeed(struct path_tree *tree, const struct op *op)
 {
-    const struct node *node = world_node(world, op->path);
+    const struct node *node = path_tree_node(tree, op->path);
     const bool is_there = may_be(node, VALUE_FILE) || may_be(node, VALUE_DIRECTORY);
 
     switch (op->kind) {
@@ -293,24 +294,24 @@ note_acks(struct touches *touches, const struct op *op)
 }
 
 void
-effect_applied(struct world *world, struct op *op, struct verdict *verdict)
+effect_applied(struct path_tree *tree, struct op *op, struct violations *violations)
 {
     struct touches touches = { 0 };
 
-    if (!can_succeed(world, op)) {
-        verdict_add(verdict, RULE_IMPOSSIBLE, "%s %s (seq %" PRIu64 ") succeeded",
+    if (!can_succeed(tree, op)) {
+        violations_add(violations, RULE_IMPOSSIBLE, "%s %s (seq %" PRIu64 ") succeeded",
             op_names[op->kind], op->path, op->seq);
         return;
     }
-    touch_all(&touches, world, op);
+    touch_all(&touches, tree, op);
     for (size_t i = 0; i < touches.count; i++)
-        work_out_applied(world, &touches.at[i], op);
+        compute_applied(tree, &touches.at[i], op);
     for (size_t i = 0; i < touches.count; i++) {
         struct touch *touched = &touches.at[i];
         if (touched->after.count)
             node_become(touched->node, &touched->after, op);
         possibilities_fini(&touched->after);
-        node_settle(touched->node, op->end_ns, op->seq);
+        node_add_floor(touched->node, op->end_ns, op->seq);
     }
     if (op->acked)
         note_acks(&touches, op);
@@ -318,16 +319,16 @@ effect_applied(struct world *world, struct op *op, struct verdict *verdict)
 }
 
 bool
-effect_possible(struct world *world, struct op *op, bool is_first)
+effect_possible(struct path_tree *tree, struct op *op, bool is_first)
 {
     struct touches touches = { 0 };
     bool is_more = false;
 
-    if (!can_succeed(world, op))
+    if (!can_succeed(tree, op))
         return false;
-    touch_all(&touches, world, op);
+    touch_all(&touches, tree, op);
     for (size_t i = 0; i < touches.count; i++)
-        work_out_possible(world, &touches.at[i], op, is_first);
+        compute_possible(tree, &touches.at[i], op, is_first);
     for (size_t i = 0; i < touches.count; i++) {
         struct touch *touched = &touches.at[i];
         is_more |= touched->after.count > touched->node->now.count;

@@ -8,16 +8,16 @@
  *     possible   the operation may happen here, may have happened earlier, or never happens
  */
 
-#include "tests/history/verdict.h"
-#include "tests/history/world.h"
+#include "tests/history/path_tree.h"
+#include "tests/history/violations.h"
 
-void effect_applied(struct world *, struct op *, struct verdict *);
+void effect_applied(struct path_tree *, struct op *, struct violations *);
 
 /*
  * Add the possible effects of an unanswered operation.  `is_first`: the operation cannot have
  * happened earlier.  Return true if possibilities were added.
  */
-bool effect_possible(struct world *, struct op *, bool is_first);
+bool effect_possible(struct path_tree *, struct op *, bool is_first);
 
 /* Return true if the order of the two operations matters. */
 bool effect_conflicts(const struct op *, const struct op *);

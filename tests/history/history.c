@@ -73,18 +73,18 @@ history_free(struct history **history)
         free(self->ops[i]->to);
         free(self->ops[i]);
     }
-    for (size_t i = 0; i < self->sighting_count; i++) {
-        free(self->sightings[i].who);
-        free(self->sightings[i].file);
+    for (size_t i = 0; i < self->observation_count; i++) {
+        free(self->observations[i].who);
+        free(self->observations[i].file);
     }
-    for (size_t i = 0; i < self->glance_count; i++) {
-        free(self->glances[i].found.path);
-        free(self->glances[i].source);
+    for (size_t i = 0; i < self->read_count; i++) {
+        free(self->reads[i].found.path);
+        free(self->reads[i].source);
     }
     free(self->ops);
-    free(self->glances);
-    free(self->deaths_ns);
-    free(self->sightings);
+    free(self->reads);
+    free(self->server_ends_ns);
+    free(self->observations);
     free(self);
     *history = NULL;
 }
@@ -110,12 +110,12 @@ find_kind(const char *name, enum op_kind *kind)
 
 /* Grow an array for one more element.  A full array doubles. */
 static void *
-grow(void *at, size_t count, size_t *room, size_t each)
+grow(void *at, size_t count, size_t *capacity, size_t each)
 {
-    if (count < *room)
+    if (count < *capacity)
         return at;
-    *room = *room ? *room * 2 : 64;
-    return memory_resize(at, *room * each);
+    *capacity = *capacity ? *capacity * 2 : 64;
+    return memory_resize(at, *capacity * each);
 }
 
 /* Parse the last field of a `b` line. Only some kinds use the field. */
@@ -140,7 +140,7 @@ add_begin(struct history *self, char **field)
     op.client = (unsigned) client;
     op.path = field_unescape(field[6]);
     op.to = op.kind == OP_RENAME ? field_unescape(field[7]) : NULL;
-    self->ops = grow(self->ops, self->count, &self->room, sizeof *self->ops);
+    self->ops = grow(self->ops, self->count, &self->capacity, sizeof *self->ops);
     self->ops[self->count++] = memory_copy(&op, sizeof op);
     return true;
 }
@@ -173,9 +173,9 @@ add_end(struct history *self, char **field)
     op->acked = acked;
     op->acknowledged = strcmp(field[3], "done") == 0;
     if (op->acknowledged || seq > 0)
-        op->fate = FATE_APPLIED;
+        op->result = OP_RESULT_APPLIED;
     else if (strcmp(field[3], "refused") == 0)
-        op->fate = FATE_NOT_APPLIED;
+        op->result = OP_RESULT_NOT_APPLIED;
     return true;
 }
 
@@ -188,43 +188,42 @@ add_mark(struct history *self, char **field)
         return false;
     if (strcmp(field[2], "start") == 0)
         return true;
-    self->deaths_ns =
-        grow(self->deaths_ns, self->death_count, &self->death_room, sizeof *self->deaths_ns);
-    self->deaths_ns[self->death_count++] = at_ns;
+    self->server_ends_ns = grow(self->server_ends_ns, self->server_end_count,
+        &self->server_end_capacity, sizeof *self->server_ends_ns);
+    self->server_ends_ns[self->server_end_count++] = at_ns;
     return true;
 }
 
 static bool
-add_sighting(struct history *self, char **field)
+add_observation(struct history *self, char **field)
 {
-    struct sighting seen;
+    struct observation seen;
 
     if (!number(field[1], &seen.at_ns))
         return false;
     seen.who = field_unescape(field[2]);
     seen.file = field_unescape(field[3]);
     seen.is_after_cut = strcmp(field[0], "p") == 0;
-    self->sightings =
-        grow(self->sightings, self->sighting_count, &self->sighting_room, sizeof *self->sightings);
-    self->sightings[self->sighting_count++] = seen;
+    self->observations = grow(self->observations, self->observation_count,
+        &self->observation_capacity, sizeof *self->observations);
+    self->observations[self->observation_count++] = seen;
     return true;
 }
 
 static bool
-add_glance(struct history *self, char **field)
+add_read(struct history *self, char **field)
 {
-    struct glance glance = { 0 };
+    struct recorded_read read = { 0 };
 
-    if (!number(field[1], &glance.begin_ns) || !number(field[2], &glance.end_ns) ||
-        !number(field[3], &glance.min_seq) || !number(field[5], &glance.found.size) ||
-        strlen(field[6]) >= sizeof glance.found.hash)
+    if (!number(field[1], &read.begin_ns) || !number(field[2], &read.end_ns) ||
+        !number(field[3], &read.min_seq) || !number(field[5], &read.found.size) ||
+        strlen(field[6]) >= sizeof read.found.hash)
         return false;
-    strcpy(glance.found.hash, field[6]);
-    glance.source = strcmp(field[4], "-") == 0 ? NULL : field_unescape(field[4]);
-    glance.found.path = field_unescape(field[7]);
-    self->glances =
-        grow(self->glances, self->glance_count, &self->glance_room, sizeof *self->glances);
-    self->glances[self->glance_count++] = glance;
+    strcpy(read.found.hash, field[6]);
+    read.source = strcmp(field[4], "-") == 0 ? NULL : field_unescape(field[4]);
+    read.found.path = field_unescape(field[7]);
+    self->reads = grow(self->reads, self->read_count, &self->read_capacity, sizeof *self->reads);
+    self->reads[self->read_count++] = read;
     return true;
 }
 
@@ -235,10 +234,10 @@ static const struct {
 } lines[] = {
     { "b", 8, add_begin },
     { "e", 8, add_end },
-    { "r", 8, add_glance },
+    { "r", 8, add_read },
     { "m", 3, add_mark },
-    { "s", 4, add_sighting },
-    { "p", 4, add_sighting },
+    { "s", 4, add_observation },
+    { "p", 4, add_observation },
 };
 
 bool
@@ -247,15 +246,15 @@ history_line(struct history *self, const char *line)
     char *copy = memory_copy(line, strlen(line));
     char *field[FIELDS_MAX] = { NULL }, *rest = copy, *next;
     size_t count = 0;
-    bool is_good = false;
+    bool is_ok = false;
 
     while (count < FIELDS_MAX && (next = strsep(&rest, " ")))
         field[count++] = next;
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
         if (count == lines[i].fields && strcmp(field[0], lines[i].letter) == 0)
-            is_good = lines[i].add(self, field);
+            is_ok = lines[i].add(self, field);
     free(copy);
-    return is_good;
+    return is_ok;
 }
 
 bool
@@ -263,25 +262,25 @@ history_read(struct history *self, const char *path)
 {
     FILE *file = fopen(path, "re");
     char *line = NULL;
-    size_t room = 0;
+    size_t capacity = 0;
     ssize_t length;
-    bool is_good = true;
+    bool is_ok = true;
 
     if (!file) {
         fprintf(stderr, "%s: %s\n", path, strerror(errno));
         return false;
     }
-    for (size_t n = 1; is_good && (length = getline(&line, &room, file)) > 0; n++) {
+    for (size_t n = 1; is_ok && (length = getline(&line, &capacity, file)) > 0; n++) {
         if (line[length - 1] != '\n')
             break;
         line[length - 1] = '\0';
-        is_good = history_line(self, line);
-        if (!is_good)
+        is_ok = history_line(self, line);
+        if (!is_ok)
             fprintf(stderr, "%s:%zu: this is no line of a history: %s\n", path, n, line);
     }
     free(line);
     fclose(file);
-    return is_good;
+    return is_ok;
 }
 
 static int
@@ -303,24 +302,24 @@ by_number(const void *a, const void *b)
 static int
 by_end(const void *a, const void *b)
 {
-    const struct glance *x = a, *y = b;
+    const struct recorded_read *x = a, *y = b;
 
     return (x->end_ns > y->end_ns) - (x->end_ns < y->end_ns);
 }
 
 static uint64_t
-first_death_after(const struct history *self, uint64_t at_ns)
+first_end_after(const struct history *self, uint64_t at_ns)
 {
-    size_t low = 0, high = self->death_count;
+    size_t low = 0, high = self->server_end_count;
 
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
-        if (self->deaths_ns[middle] < at_ns)
+        if (self->server_ends_ns[middle] < at_ns)
             low = middle + 1;
         else
             high = middle;
     }
-    return low < self->death_count ? self->deaths_ns[low] : UINT64_MAX;
+    return low < self->server_end_count ? self->server_ends_ns[low] : UINT64_MAX;
 }
 
 void
@@ -328,13 +327,14 @@ history_seal(struct history *self)
 {
     if (self->count)
         qsort(self->ops, self->count, sizeof *self->ops, by_begin);
-    if (self->glance_count)
-        qsort(self->glances, self->glance_count, sizeof *self->glances, by_end);
-    if (self->death_count)
-        qsort(self->deaths_ns, self->death_count, sizeof *self->deaths_ns, by_number);
+    if (self->read_count)
+        qsort(self->reads, self->read_count, sizeof *self->reads, by_end);
+    if (self->server_end_count)
+        qsort(self->server_ends_ns, self->server_end_count, sizeof *self->server_ends_ns,
+            by_number);
     for (size_t i = 0; i < self->count; i++) {
         struct op *op = self->ops[i];
         op->deadline_ns =
-            op->fate == FATE_UNKNOWN ? first_death_after(self, op->begin_ns) : op->end_ns;
+            op->result == OP_RESULT_UNKNOWN ? first_end_after(self, op->begin_ns) : op->end_ns;
     }
 }

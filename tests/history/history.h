@@ -49,10 +49,10 @@ extern const char *const op_names[OP_KINDS]; /* "put" */
  * How an operation ended. An error with a seq means applied (a missed quorum). REFUSED without a
  * seq means not applied. After any other error, the operation may be applied.
  */
-enum fate { FATE_UNKNOWN, FATE_APPLIED, FATE_NOT_APPLIED };
+enum op_result { OP_RESULT_UNKNOWN, OP_RESULT_APPLIED, OP_RESULT_NOT_APPLIED };
 
 /* What snapshots have shown about an operation with an unknown result. */
-enum evidence { PROOF_NONE, PROOF_APPLIED, PROOF_NOT_APPLIED };
+enum evidence { EVIDENCE_NONE, EVIDENCE_APPLIED, EVIDENCE_NOT_APPLIED };
 
 struct value;
 
@@ -67,37 +67,37 @@ struct op {
     uint64_t end_ns;      /* UINT64_MAX if no answer came */
     uint64_t deadline_ns; /* no effect is possible after this time: the server had ended */
     bool acknowledged;    /* answered "done" */
-    enum fate fate;
+    enum op_result result;
     uint64_t seq;
     uint64_t required, acked;
 
-    enum evidence proof;
-    const char *proof_path;
+    enum evidence evidence;
+    const char *evidence_path;
     struct value *written; /* the written file, for a put */
 };
 
-struct sighting { /* an `s` or `p` line */
+struct observation { /* an `s` or `p` line */
     uint64_t at_ns;
     char *who; /* "primary" or the backup's name */
     char *file;
     bool is_after_cut; /* a `p` line */
 };
 
-struct glance { /* an `r` line */
+struct recorded_read { /* an `r` line */
     uint64_t begin_ns, end_ns, min_seq;
-    char *source;       /* the place that had the file; NULL: the file was absent */
-    struct found found; /* the path; size and hash if the file exists */
+    char *source;                /* the place that had the file; NULL: the file was absent */
+    struct snapshot_entry found; /* the path; size and hash if the file exists */
 };
 
 struct history {
     struct op **ops; /* sorted by begin time */
-    size_t count, room;
-    uint64_t *deaths_ns; /* ascending */
-    size_t death_count, death_room;
-    struct sighting *sightings; /* in the order of the file */
-    size_t sighting_count, sighting_room;
-    struct glance *glances; /* sorted by end time, after history_seal */
-    size_t glance_count, glance_room;
+    size_t count, capacity;
+    uint64_t *server_ends_ns; /* ascending */
+    size_t server_end_count, server_end_capacity;
+    struct observation *observations; /* in the order of the file */
+    size_t observation_count, observation_capacity;
+    struct recorded_read *reads; /* sorted by end time, after history_seal */
+    size_t read_count, read_capacity;
 };
 
 struct history *history_new(void);

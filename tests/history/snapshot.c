@@ -34,11 +34,11 @@ snapshot_free(struct snapshot *self)
 }
 
 void
-snapshot_add(struct snapshot *self, const struct found *found)
+snapshot_add(struct snapshot *self, const struct snapshot_entry *found)
 {
-    if (self->count == self->room) {
-        self->room = self->room ? self->room * 2 : 64;
-        self->at = memory_resize(self->at, self->room * sizeof *self->at);
+    if (self->count == self->capacity) {
+        self->capacity = self->capacity ? self->capacity * 2 : 64;
+        self->at = memory_resize(self->at, self->capacity * sizeof *self->at);
     }
     self->at[self->count++] = *found;
 }
@@ -46,7 +46,8 @@ snapshot_add(struct snapshot *self, const struct found *found)
 static int
 by_path(const void *a, const void *b)
 {
-    return strcmp(((const struct found *) a)->path, ((const struct found *) b)->path);
+    return strcmp(((const struct snapshot_entry *) a)->path,
+        ((const struct snapshot_entry *) b)->path);
 }
 
 void
@@ -56,10 +57,10 @@ snapshot_sort(struct snapshot *self)
         qsort(self->at, self->count, sizeof *self->at, by_path);
 }
 
-const struct found *
+const struct snapshot_entry *
 snapshot_find(const struct snapshot *self, const char *path)
 {
-    const struct found key = { .path = (char *) path };
+    const struct snapshot_entry key = { .path = (char *) path };
 
     if (!self->count)
         return NULL;
@@ -91,7 +92,7 @@ snapshot_owner(const char *path)
 }
 
 static bool
-complain(const char *path)
+print_error(const char *path)
 {
     fprintf(stderr, "%s: %s\n", path, strerror(errno));
     return false;
@@ -116,7 +117,7 @@ decrypt(struct view *bytes, struct bytes *plain, const char *path)
 }
 
 static bool
-hash_file(int fd, const char *path, struct found *found)
+hash_file(int fd, const char *path, struct snapshot_entry *found)
 {
     struct bytes plain = { NULL, 0, 0 };
     struct view seen;
@@ -128,7 +129,7 @@ hash_file(int fd, const char *path, struct found *found)
         got += (uint64_t) n;
     if (got != found->size) {
         free(bytes);
-        return complain(path);
+        return print_error(path);
     }
     seen = (struct view){ bytes, got };
     decrypt(&seen, &plain, path);
@@ -144,13 +145,13 @@ static bool walk(struct snapshot *, int fd, const char *path);
 static bool
 visit(struct snapshot *self, int dir, const char *parent, const char *name)
 {
-    struct found found = { .path = memory_print("%s/%s", parent, name), .hash = "-" };
+    struct snapshot_entry found = { .path = memory_print("%s/%s", parent, name), .hash = "-" };
     const int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     struct stat status;
-    bool is_good = true;
+    bool is_ok = true;
 
     if (fd < 0 || fstat(fd, &status) < 0) {
-        complain(found.path);
+        print_error(found.path);
         free(found.path);
         return false;
     }
@@ -160,9 +161,9 @@ visit(struct snapshot *self, int dir, const char *parent, const char *name)
     snapshot_add(self, &found);
     if (found.is_directory)
         return walk(self, fd, found.path);
-    is_good = hash_file(fd, found.path, &self->at[self->count - 1]);
+    is_ok = hash_file(fd, found.path, &self->at[self->count - 1]);
     close(fd);
-    return is_good;
+    return is_ok;
 }
 
 /* Add the entries below a directory, and close its descriptor. */
@@ -171,15 +172,15 @@ walk(struct snapshot *self, int fd, const char *path)
 {
     DIR *stream = fdopendir(fd);
     const struct dirent *entry;
-    bool is_good = true;
+    bool is_ok = true;
 
     if (!stream)
-        return complain(path);
-    while (is_good && (entry = readdir(stream)))
+        return print_error(path);
+    while (is_ok && (entry = readdir(stream)))
         if (!snapshot_skips(entry->d_name))
-            is_good = visit(self, fd, path, entry->d_name);
+            is_ok = visit(self, fd, path, entry->d_name);
     closedir(stream);
-    return is_good;
+    return is_ok;
 }
 
 bool
@@ -188,7 +189,7 @@ snapshot_take(struct snapshot *self, const char *directory)
     const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
     if (fd < 0)
-        return complain(directory);
+        return print_error(directory);
     if (!walk(self, fd, ""))
         return false;
     whole_add_directory(self, directory);
@@ -197,7 +198,7 @@ snapshot_take(struct snapshot *self, const char *directory)
 }
 
 static bool
-parse(char *line, struct found *found)
+parse(char *line, struct snapshot_entry *found)
 {
     char kind;
     int at = 0;
@@ -217,15 +218,15 @@ snapshot_read(struct snapshot *self, const char *file)
 {
     FILE *stream = fopen(file, "re");
     char *line = NULL;
-    size_t room = 0;
-    bool is_good = true;
+    size_t capacity = 0;
+    bool is_ok = true;
 
     if (!stream)
-        return complain(file);
-    while (is_good && getline(&line, &room, stream) > 0) {
-        struct found found;
-        is_good = parse(line, &found);
-        if (is_good)
+        return print_error(file);
+    while (is_ok && getline(&line, &capacity, stream) > 0) {
+        struct snapshot_entry found;
+        is_ok = parse(line, &found);
+        if (is_ok)
             snapshot_add(self, &found);
         else
             fprintf(stderr, "%s: this is no line of a snapshot: %s\n", file, line);
@@ -233,14 +234,14 @@ snapshot_read(struct snapshot *self, const char *file)
     free(line);
     fclose(stream);
     snapshot_sort(self);
-    return is_good;
+    return is_ok;
 }
 
 void
 snapshot_print(const struct snapshot *self, FILE *stream)
 {
     for (size_t i = 0; i < self->count; i++) {
-        const struct found *found = &self->at[i];
+        const struct snapshot_entry *found = &self->at[i];
         char *path = field_escape(found->path);
         fprintf(stream, "%c %o %" PRIu64 " %s %s\n", found->is_directory ? 'd' : 'f', found->mode,
             found->size, found->hash, path);

@@ -15,7 +15,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-struct found {
+struct snapshot_entry {
     char *path; /* "/default/resources/a.txt" */
     bool is_directory;
     unsigned mode;
@@ -24,8 +24,8 @@ struct found {
 };
 
 struct snapshot {
-    struct found *at;
-    size_t count, room;
+    struct snapshot_entry *at;
+    size_t count, capacity;
 };
 
 void snapshot_free(struct snapshot *);
@@ -41,9 +41,9 @@ bool snapshot_skips(const char *name);
 bool snapshot_is_prior(const char *path);
 /* Return a path in the account whose key encrypts the file. */
 const char *snapshot_owner(const char *path);
-void snapshot_add(struct snapshot *, const struct found *); /* takes the path */
+void snapshot_add(struct snapshot *, const struct snapshot_entry *); /* takes the path */
 void snapshot_sort(struct snapshot *);
-const struct found *snapshot_find(const struct snapshot *, const char *path); /* or NULL */
+const struct snapshot_entry *snapshot_find(const struct snapshot *, const char *path); /* or NULL */
 
 void hash_print(const void *bytes, size_t length, char hash[33]);
 

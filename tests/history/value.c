@@ -71,7 +71,7 @@ value_after(struct values *values, const struct value *base, struct op *op)
 }
 
 struct value *
-value_seen(struct values *values, const struct found *found)
+value_seen(struct values *values, const struct snapshot_entry *found)
 {
     struct value *self = value_new(values, NULL, NULL, found->size);
 
@@ -127,7 +127,7 @@ value_hash(const struct value *self)
 }
 
 bool
-value_is(const struct value *self, const struct found *found)
+value_is(const struct value *self, const struct snapshot_entry *found)
 {
     if (self->kind == VALUE_ANYTHING)
         return true;
@@ -141,7 +141,8 @@ value_is(const struct value *self, const struct found *found)
 }
 
 bool
-value_is_begun(const struct value *self, const struct found *found, bool is_after_cut)
+value_is_partial_append(const struct value *self, const struct snapshot_entry *found,
+    bool is_after_cut)
 {
     char hash[33], *bytes;
 

@@ -36,15 +36,16 @@ void values_free(struct values *);
 struct value *value_after(struct values *, const struct value *base, struct op *);
 
 /* Return the value for a snapshot entry that no operation explains. */
-struct value *value_seen(struct values *, const struct found *);
+struct value *value_seen(struct values *, const struct snapshot_entry *);
 
 /* Return true if the entry matches the value.  `found` may be NULL: the path is absent. */
-bool value_is(const struct value *, const struct found *);
+bool value_is(const struct value *, const struct snapshot_entry *);
 
 /*
  * Return true if `found` is the base of this value with a part of the appended bytes.  After a
  * power cut these bytes may be wrong, so only the size can be checked.
  */
-bool value_is_begun(const struct value *, const struct found *, bool is_after_cut);
+bool value_is_partial_append(const struct value *, const struct snapshot_entry *,
+    bool is_after_cut);
 
 #endif

@@ -98,7 +98,9 @@ add_rows(struct snapshot *snapshot, const struct whole_place *place,
     struct row *row, *next;
 
     snapshot_add(snapshot,
-        &(struct found){ .path = memory_print(WHOLE), .size = head->whole_seq, .hash = "-" });
+        &(struct snapshot_entry){ .path = memory_print(WHOLE),
+            .size = head->whole_seq,
+            .hash = "-" });
     HASH_ITER(hh, rows, row, next)
     {
         const struct message_item *item = &row->item;
@@ -106,7 +108,7 @@ add_rows(struct snapshot *snapshot, const struct whole_place *place,
 
         if (is_whole_file(item, head))
             snapshot_add(snapshot,
-                &(struct found){ .path = memory_print(WHOLE "%.*s", VIEW(path)),
+                &(struct snapshot_entry){ .path = memory_print(WHOLE "%.*s", VIEW(path)),
                     .size = item->size,
                     .hash = "-",
                     .mode = !item->excluded && !place->is_ahead &&

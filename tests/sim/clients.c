@@ -1,11 +1,11 @@
 /*
  * clients - send the requests of the script, and record the answers.
  *
- *     away ──GREET──▶ greeting ──WELCOME──▶ free ──a deed──▶ asking ──ANSWER──▶ free
- *       ▲                                                       │ timeout
- *       └───────────────────────────────────────────────────────┘
+ *     disconnected ──GREET──▶ greeting ──WELCOME──▶ idle ──action──▶ waiting ──ANSWER──▶ idle
+ *          ▲                                                            │ the client leaves
+ *          └────────────────────────────────────────────────────────────┘
  *
- * After the last deed, the operator's client takes over (operator.c).
+ * After the last action, the operator's client takes over (operator.c).
  */
 
 #include "base/memory.h"
@@ -34,23 +34,23 @@
 enum {
     MS_NS = 1000000,
     RETRY_MS = 5,
-    PATIENCE_MS = 60000, /* for an answer */
-    LOOK_MS = 20,        /* between checks of the backups' status */
-    LOOK_DEEDS = 4,      /* deeds between snapshots of the backups */
+    TIMEOUT_MS = 60000,   /* for an answer */
+    POLL_MS = 20,         /* between checks of the backups' status */
+    SNAPSHOT_ACTIONS = 4, /* actions between snapshots of the backups */
     OPERATOR = SCRIPT_CLIENTS_MAX,
 };
 
 struct client {
-    enum { AWAY, GREETING, FREE, ASKING } state;
+    enum { DISCONNECTED, GREETING, IDLE, WAITING } state;
     char name[8];
     uint64_t due_ns; /* the time of the next action or timeout */
-    size_t deed;
+    size_t action;
     uint64_t began_ns;
     struct bytes read; /* the bytes of a file received so far */
 };
 
 static struct client clients[SCRIPT_CLIENTS_MAX + 1];
-static bool has_begun; /* the server has served a client in this life */
+static bool has_begun; /* the server has served a client in this run */
 
 static struct view
 peer_of(const struct client *client)
@@ -59,7 +59,7 @@ peer_of(const struct client *client)
 }
 
 static void
-be(struct client *client, int state, uint64_t in_ms)
+set_state(struct client *client, int state, uint64_t in_ms)
 {
     client->state = state;
     client->due_ns = sim_now_ns() + in_ms * MS_NS;
@@ -71,7 +71,7 @@ clients_start(void)
     const unsigned count = world->script.settings.clients;
 
     for (unsigned i = 0; i <= OPERATOR; i++) {
-        clients[i] = (struct client){ .state = AWAY, .due_ns = UINT64_MAX };
+        clients[i] = (struct client){ .state = DISCONNECTED, .due_ns = UINT64_MAX };
         snprintf(clients[i].name, sizeof clients[i].name, "c%u", i);
         if (i < count || i == OPERATOR)
             clients[i].due_ns = sim_now_ns();
@@ -93,7 +93,7 @@ clients_next_ns(void)
 /* ---- changes ------------------------------------------------------------------------------ */
 
 static void
-say_write(const struct client *client, const struct step *step, uint64_t id, struct view uri)
+send_write(const struct client *client, const struct step *step, uint64_t id, struct view uri)
 {
     const struct message message = {
         .tag = WRITE,
@@ -103,14 +103,14 @@ say_write(const struct client *client, const struct step *step, uint64_t id, str
             .offset = step->offset,
             .size = step->streams ? UINT64_MAX : step->size,
             .acks = UINT64_MAX,
-            .attributes = attributes_of_deed(id) },
+            .attributes = attributes_of_action(id) },
     };
 
     pieces_write(peer_of(client), &message, step->size);
 }
 
 static void
-say(const struct client *client, const struct step *step, uint64_t id)
+send_step(const struct client *client, const struct step *step, uint64_t id)
 {
     char *path = memory_print("viking://resources/" ROOT "%s", step->path);
     char *target = memory_print("viking://resources/" ROOT "%s", step->to);
@@ -121,7 +121,7 @@ say(const struct client *client, const struct step *step, uint64_t id)
     switch (step->kind) {
     case OP_PUT:
     case OP_APPEND:
-    case OP_WRITE_AT: say_write(client, step, id, uri); break;
+    case OP_WRITE_AT: send_write(client, step, id, uri); break;
     case OP_TRUNCATE:
         m = (struct message){ TRUNCATE, .truncate = { id, uri, step->size, acks, false, 0 } };
         break;
@@ -137,9 +137,9 @@ say(const struct client *client, const struct step *step, uint64_t id)
     case OP_MKDIR: m = (struct message){ MAKE, .make = { id, uri, 0, acks, false, 0 } }; break;
     case OP_KINDS:
         m = (struct message){ MODE, .mode = { id, uri, step->mode, acks, false, 0 } };
-        if (attributes_of_deed(id).length > 0)
+        if (attributes_of_action(id).length > 0)
             m = (struct message){ WRITE,
-                .write = { id, uri, 5, .acks = acks, .attributes = attributes_of_deed(id) } };
+                .write = { id, uri, 5, .acks = acks, .attributes = attributes_of_action(id) } };
         break;
     }
     if (m.tag != MESSAGE_TAGS)
@@ -149,19 +149,19 @@ say(const struct client *client, const struct step *step, uint64_t id)
 }
 
 static void
-ask(struct client *client, const struct deed *deed, uint64_t id)
+begin_change(struct client *client, const struct action *action, uint64_t id)
 {
-    const struct step *step = &deed->step;
+    const struct step *step = &action->step;
     char to[PLAN_TO_BYTES];
 
     client->began_ns = sim_now_ns();
-    acks_asked(client->deed);
+    acks_on_request(client->action);
     if (!step->is_chmod)
-        world_tell("b %" PRIu64 " %" PRIu64 " %u %s %" PRIu64 " " PREFIX "%s %s\n",
+        world_record("b %" PRIu64 " %" PRIu64 " %u %s %" PRIu64 " " PREFIX "%s %s\n",
             client->began_ns, id, (unsigned) (client - clients), op_names[step->kind], step->size,
             step->path, step_to(step, PREFIX, to));
-    say(client, step, id);
-    be(client, ASKING, deed->leaves_ms > 0 ? deed->leaves_ms : PATIENCE_MS);
+    send_step(client, step, id);
+    set_state(client, WAITING, action->leaves_ms > 0 ? action->leaves_ms : TIMEOUT_MS);
 }
 
 /* Return the path with the clients' top directory.  Valid until the next call. */
@@ -175,12 +175,12 @@ below_root(const char *path)
 }
 
 static void
-read_file(struct client *client, const struct deed *deed, uint64_t id)
+read_file(struct client *client, const struct action *action, uint64_t id)
 {
     client->began_ns = sim_now_ns();
     client->read.length = 0;
-    pieces_read(peer_of(client), id, below_root(deed->step.path));
-    be(client, ASKING, PATIENCE_MS);
+    pieces_read(peer_of(client), id, below_root(action->step.path));
+    set_state(client, WAITING, TIMEOUT_MS);
 }
 
 /* ---- faults ------------------------------------------------------------------------------- */
@@ -190,75 +190,76 @@ reload(void (*change)(struct settings *, uint64_t), uint64_t amount)
 {
     change(&world->settings, amount);
     world->has_other_conf = true;
-    world->is_disarranged |= change != settings_change;
+    world->needs_migration |= change != settings_change;
     world_write_conf();
     sim_signal(SIGHUP);
 }
 
 static void
-do_fault(const struct client *client, const struct deed *deed)
+do_fault(const struct client *client, const struct action *action)
 {
-    struct device *device = sim_device(deed->device);
-    const uint64_t until_ns = sim_now_ns() + deed->lasts_ms * MS_NS;
+    struct device *device = sim_device(action->device);
+    const uint64_t until_ns = sim_now_ns() + action->lasts_ms * MS_NS;
 
-    if (deed->kind > DEED_CONF && deed->kind <= DEED_FILL && device->bad_until_ns <= sim_now_ns())
+    if (action->kind > ACTION_CONF && action->kind <= ACTION_FILL &&
+        device->bad_until_ns <= sim_now_ns())
         *device =
             (struct device){ .is_ordered = device->is_ordered, .used_bytes = device->used_bytes };
-    switch (deed->kind) {
-    case DEED_CUT:
-    case DEED_KILL:
-        world->is_kill = deed->kind == DEED_KILL;
-        world->changes_left = deed->amount + 1;
-        world->again = deed->again;
+    switch (action->kind) {
+    case ACTION_CUT:
+    case ACTION_KILL:
+        world->is_kill = action->kind == ACTION_KILL;
+        world->changes_left = action->amount + 1;
+        world->again = action->again;
         return;
-    case DEED_STOP: sim_signal(SIGTERM); return;
-    case DEED_TURN:
+    case ACTION_STOP: sim_signal(SIGTERM); return;
+    case ACTION_CLOCK:
         sim_clock()->wall_minus_ns +=
-            (deed->amount % 2 ? -1 : 1) * (int64_t) (deed->amount * MS_NS);
+            (action->amount % 2 ? -1 : 1) * (int64_t) (action->amount * MS_NS);
         return;
-    case DEED_CONF: reload(settings_change, deed->amount); return;
-    case DEED_RULES: reload(settings_change_policies, deed->amount); return;
-    case DEED_PLACES: reload(settings_change_backups, deed->amount); return;
-    case DEED_ARRANGE:
+    case ACTION_CONF: reload(settings_change, action->amount); return;
+    case ACTION_RULES: reload(settings_change_policies, action->amount); return;
+    case ACTION_PLACES: reload(settings_change_backups, action->amount); return;
+    case ACTION_ARRANGE:
         sim_send(peer_of(client),
-            &(struct message){ .tag = ARRANGE, .arrange = { client->deed + 1, true } }, NULL);
+            &(struct message){ .tag = ARRANGE, .arrange = { client->action + 1, true } }, NULL);
         return;
-    case DEED_WIRE: workers_disturb_network(deed->amount, deed->lasts_ms); return;
-    case DEED_WORKER: workers_disturb_machine(deed->amount, deed->lasts_ms); return;
-    case DEED_KEY: rekey_begin(deed->amount % 2); return;
-    case DEED_ROT: rot_strike(deed->device, deed->amount); return;
-    case DEED_SLOW: device->slow_ns = deed->amount; break;
-    case DEED_HANG: device->hangs_until_ns = until_ns; break;
-    case DEED_FAIL: device->errors_per_mille = (unsigned) deed->amount; break;
-    case DEED_DENY: device->denied_per_mille = (unsigned) deed->amount; break;
-    case DEED_LAPSE:
+    case ACTION_NETWORK: workers_disturb_network(action->amount, action->lasts_ms); return;
+    case ACTION_WORKER: workers_disturb_machine(action->amount, action->lasts_ms); return;
+    case ACTION_KEY: rekey_begin(action->amount % 2); return;
+    case ACTION_ROT: rot_strike(action->device, action->amount); return;
+    case ACTION_SLOW: device->slow_ns = action->amount; break;
+    case ACTION_HANG: device->hangs_until_ns = until_ns; break;
+    case ACTION_FAIL: device->errors_per_mille = (unsigned) action->amount; break;
+    case ACTION_DENY: device->denied_per_mille = (unsigned) action->amount; break;
+    case ACTION_FAIL_SYNC:
         world->is_damaged = true;
-        device->failed_syncs_per_mille = (unsigned) deed->amount;
+        device->failed_syncs_per_mille = (unsigned) action->amount;
         break;
-    case DEED_SHORT: device->short_per_mille = (unsigned) deed->amount; break;
-    case DEED_FILL:
-        world->filled |= 1u << deed->device;
-        device->room_bytes = deed->device == 0 ? 1 : device->used_bytes + 1;
+    case ACTION_SHORT: device->short_per_mille = (unsigned) action->amount; break;
+    case ACTION_FILL:
+        world->filled |= 1u << action->device;
+        device->capacity_bytes = action->device == 0 ? 1 : device->used_bytes + 1;
         break;
     default: return;
     }
     if (device->slow_ns < world->settings.fault_ns)
         device->slow_ns = world->settings.fault_ns;
     device->bad_until_ns = until_ns;
-    device->bad_part = deed->device == 0 ? "/viking" : NULL;
-    world->may_end_itself |= deed->device == 0;
+    device->bad_part = action->device == 0 ? "/viking" : NULL;
+    world->may_end_itself |= action->device == 0;
 }
 
-/* ---- deeds -------------------------------------------------------------------------------- */
+/* ---- actions -------------------------------------------------------------------------------- */
 
-static struct deed *
-next_deed(void)
+static struct action *
+next_action(void)
 {
-    while (world->next_deed < world->script.count) {
-        struct deed *deed = &world->script.deeds[world->next_deed++];
+    while (world->next_action < world->script.count) {
+        struct action *action = &world->script.actions[world->next_action++];
 
-        if (!deed->is_left_out)
-            return deed;
+        if (!action->is_left_out)
+            return action;
     }
     return NULL;
 }
@@ -266,30 +267,30 @@ next_deed(void)
 static void
 do_next(struct client *client)
 {
-    struct deed *deed = next_deed();
+    struct action *action = next_action();
     uint64_t id;
 
-    if (!deed) {
+    if (!action) {
         client->due_ns = UINT64_MAX;
         return;
     }
-    client->deed = (size_t) (deed - world->script.deeds);
-    if (client->deed % LOOK_DEEDS == 0)
-        world_see_backups(true);
-    id = client->deed + 1;
+    client->action = (size_t) (action - world->script.actions);
+    if (client->action % SNAPSHOT_ACTIONS == 0)
+        world_capture_backups(true);
+    id = client->action + 1;
     if (sim_traces) {
-        sim_trace("%s: deed %zu", client->name, client->deed);
-        script_print_deed(deed, stderr);
+        sim_trace("%s: action %zu", client->name, client->action);
+        script_print_action(action, stderr);
         fputc('\n', stderr);
     }
-    if (deed->kind == DEED_ASK)
-        ask(client, deed, id);
-    else if (deed->kind == DEED_READ)
-        read_file(client, deed, id);
+    if (action->kind == ACTION_CHANGE)
+        begin_change(client, action, id);
+    else if (action->kind == ACTION_READ)
+        read_file(client, action, id);
     else
-        do_fault(client, deed);
-    if (client->state == FREE)
-        be(client, FREE, deed->pause_ms);
+        do_fault(client, action);
+    if (client->state == IDLE)
+        set_state(client, IDLE, action->pause_ms);
 }
 
 /* ---- the operator --------------------------------------------------------------------------- */
@@ -304,37 +305,37 @@ are_all_done(void)
 }
 
 static void
-look_after(struct client *operator)
+run_operator(struct client *operator)
 {
-    uint64_t rest_ms = LOOK_MS;
+    uint64_t pause_ms = POLL_MS;
 
     if (!world->is_calm && are_all_done()) {
         operator_begin();
-        rest_ms += world->settings.late_ms; /* late requests of clients that left */
+        pause_ms += world->settings.late_ms; /* late requests of clients that left */
     } else if (world->is_calm) {
-        operator_look();
+        operator_poll();
     }
-    be(operator, FREE, rest_ms);
+    set_state(operator, IDLE, pause_ms);
 }
 
 /* ---- answers -------------------------------------------------------------------------------- */
 
 static void
-hear_answer(const struct client *client, const struct message_answer *m)
+on_answer(const struct client *client, const struct message_answer *m)
 {
     static const char *const outcomes[] = { "done", "retry", "refused" };
-    const struct deed *deed = &world->script.deeds[client->deed];
-    const bool is_unsure = m->outcome != DONE && m->seq == 0 &&
+    const struct action *action = &world->script.actions[client->action];
+    const bool is_uncertain = m->outcome != DONE && m->seq == 0 &&
         (m->cause == CAUSE_TIMEOUT || m->cause == CAUSE_NETWORK);
 
-    if (deed->kind == DEED_ASK && !is_unsure)
-        acks_told(client->deed, m->acked);
-    if (deed->kind == DEED_READ && m->cause == CAUSE_NOT_FOUND)
-        world_tell("r %" PRIu64 " %" PRIu64 " 0 - 0 - " PREFIX "%s\n", client->began_ns,
-            sim_now_ns(), deed->step.path);
-    if (deed->kind == DEED_ASK && !deed->step.is_chmod && !is_unsure)
-        world_tell("e %" PRIu64 " %zu %s %" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n", sim_now_ns(),
-            client->deed + 1, outcomes[m->outcome], m->seq, m->required, m->acked,
+    if (action->kind == ACTION_CHANGE && !is_uncertain)
+        acks_on_answer(client->action, m->acked);
+    if (action->kind == ACTION_READ && m->cause == CAUSE_NOT_FOUND)
+        world_record("r %" PRIu64 " %" PRIu64 " 0 - 0 - " PREFIX "%s\n", client->began_ns,
+            sim_now_ns(), action->step.path);
+    if (action->kind == ACTION_CHANGE && !action->step.is_chmod && !is_uncertain)
+        world_record("e %" PRIu64 " %zu %s %" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n", sim_now_ns(),
+            client->action + 1, outcomes[m->outcome], m->seq, m->required, m->acked,
             m->cause == CAUSE_NONE ? "none" : cause_name(m->cause));
 }
 
@@ -352,10 +353,10 @@ is_rotten(struct view source)
  * Collect the bytes of a read, and record a complete read.  Return false if more content follows.
  */
 static bool
-hear_content(struct client *client, struct envelope *envelope)
+on_content(struct client *client, struct envelope *envelope)
 {
     const struct message_content *m = &envelope_message(envelope)->content;
-    const char *path = world->script.deeds[client->deed].step.path;
+    const char *path = world->script.actions[client->action].step.path;
     struct bytes *read = &client->read;
     char hash[33];
 
@@ -366,13 +367,13 @@ hear_content(struct client *client, struct envelope *envelope)
     if (read->length != m->size)
         return true;
     hash_print(read->at ? read->at : "", read->length, hash);
-    world_tell("r %" PRIu64 " %" PRIu64 " 0 %.*s %zu %s " PREFIX "%s\n", client->began_ns,
+    world_record("r %" PRIu64 " %" PRIu64 " 0 %.*s %zu %s " PREFIX "%s\n", client->began_ns,
         sim_now_ns(), VIEW(m->source), read->length, hash, path);
     return true;
 }
 
 void
-clients_told(struct view peer, struct envelope *envelope)
+clients_on_reply(struct view peer, struct envelope *envelope)
 {
     const struct message *m = envelope_message(envelope);
     struct client *client = clients;
@@ -381,18 +382,18 @@ clients_told(struct view peer, struct envelope *envelope)
         client++;
     sim_trace_message("router", client->name, envelope);
     if (m->tag == WELCOME) {
-        be(client, FREE, 0);
+        set_state(client, IDLE, 0);
     } else if (client == &clients[OPERATOR]) {
         operator_receive(envelope);
-    } else if (client->state == ASKING &&
-        ((m->tag == ANSWER && m->answer.id == client->deed + 1) ||
-            (m->tag == CONTENT && m->content.id == client->deed + 1))) {
+    } else if (client->state == WAITING &&
+        ((m->tag == ANSWER && m->answer.id == client->action + 1) ||
+            (m->tag == CONTENT && m->content.id == client->action + 1))) {
         if (m->tag == ANSWER)
-            hear_answer(client, &m->answer);
-        if (m->tag == ANSWER || hear_content(client, envelope))
-            be(client, FREE, world->script.deeds[client->deed].pause_ms);
+            on_answer(client, &m->answer);
+        if (m->tag == ANSWER || on_content(client, envelope))
+            set_state(client, IDLE, world->script.actions[client->action].pause_ms);
         else
-            be(client, ASKING, PATIENCE_MS);
+            set_state(client, WAITING, TIMEOUT_MS);
     }
     envelope_close(&envelope);
 }
@@ -403,35 +404,33 @@ act(struct client *client)
     const struct message greeting = { .tag = GREET, .greet = { .protocol = 1 } };
 
     switch (client->state) {
-    case AWAY:
+    case DISCONNECTED:
         if (!has_begun && sim_is_served())
-            world_see();
+            world_capture_primary();
         has_begun |= sim_is_served();
         if (sim_send(peer_of(client), &greeting, NULL))
-            be(client, GREETING, PATIENCE_MS);
+            set_state(client, GREETING, TIMEOUT_MS);
         else
-            be(client, AWAY, RETRY_MS);
+            set_state(client, DISCONNECTED, RETRY_MS);
         break;
-    case GREETING:
-        world_complain("no answer", "%s greets, and nobody answers", client->name);
-        break;
-    case FREE:
+    case GREETING: world_fail("no answer", "%s greets, and nobody answers", client->name); break;
+    case IDLE:
         if (client == &clients[OPERATOR])
-            look_after(client);
+            run_operator(client);
         else
             do_next(client);
         break;
-    case ASKING:
-        if (world->script.deeds[client->deed].leaves_ms > 0) {
-            be(client, AWAY, 0);
+    case WAITING:
+        if (world->script.actions[client->action].leaves_ms > 0) {
+            set_state(client, DISCONNECTED, 0);
             break;
         }
-        world_complain("no answer", "%s has waited %d s for an answer", client->name,
-            PATIENCE_MS / 1000);
+        world_fail("no answer", "%s has waited %d s for an answer", client->name,
+            TIMEOUT_MS / 1000);
         break;
     }
     if (*world->rule)
-        life_end(END_BROKEN);
+        run_end(END_BROKEN);
 }
 
 void

@@ -2,8 +2,8 @@
  * knarr-sim - the whole server in simulated worlds (docs/contributors/simulation.md).
  *
  *     knarr-sim --seed N [--scenario S] [--trace]    one world; shrink a failure
- *               [--chance N] [--deeds LIST]          repeat a shrunk failure
- *               [--chances N]                        in N orders, until a failure
+ *               [--order N] [--actions LIST]         repeat a shrunk failure
+ *               [--orders N]                         in N orders, until a failure
  *     knarr-sim --seeds N [--from N] [--all]         N worlds, until a failure or --all
  *               [--unshrunk]                         report a failure without shrinking
  *     knarr-sim --seconds N [--from N]               for N seconds, and at least --seeds
@@ -28,23 +28,23 @@
 
 struct options {
     struct trial trial;
-    uint64_t count, seconds, chances;
+    uint64_t count, seconds, orders;
     const char *file;
-    bool goes_on, is_shrunk, has_first;
+    bool keeps_going, is_shrunk, has_first;
 };
 
-struct tally {
+struct totals {
     uint64_t runs, failures, sum;
     double simulated_s;
 };
 
 static void
-print_deeds(const struct script *script)
+print_actions(const struct script *script)
 {
     const char *between = "";
 
     for (size_t i = 0; i < script->count; i++)
-        if (!script->deeds[i].is_left_out) {
+        if (!script->actions[i].is_left_out) {
             printf("%s%zu", between, i);
             between = ",";
         }
@@ -52,52 +52,51 @@ print_deeds(const struct script *script)
 }
 
 static void
-tell_failure(const struct trial *trial)
+print_failure(const struct trial *trial)
 {
     const struct script *script = &world->script;
 
-    printf("seed %" PRIu64 " breaks %s\n  %s\n  ", trial->seed, world->rule, world->complaint);
+    printf("seed %" PRIu64 " breaks %s\n  %s\n  ", trial->seed, world->rule, world->violation);
     settings_print(&script->settings, stdout);
     for (size_t i = 0; i < script->count; i++) {
-        if (script->deeds[i].is_left_out)
+        if (script->actions[i].is_left_out)
             continue;
         printf("  %4zu  ", i);
-        script_print_deed(&script->deeds[i], stdout);
+        script_print_action(&script->actions[i], stdout);
         putchar('\n');
     }
-    printf("again, with all that was said: knarr-sim --trace --scenario %s --seed %" PRIu64
-           " --chance %" PRIu64 " --deeds ",
-        trial->scenario->name, trial->seed, trial->chance);
-    print_deeds(script);
+    printf("to repeat with a trace: knarr-sim --trace --scenario %s --seed %" PRIu64
+           " --order %" PRIu64 " --actions ",
+        trial->scenario->name, trial->seed, trial->order);
+    print_actions(script);
 }
 
 static void
-run(struct options *options, struct tally *tally)
+run(struct options *options, struct totals *totals)
 {
     struct trial trial = options->trial;
     const bool is_good = trial_run(&trial);
 
-    tally->runs++;
-    tally->sum = tally->sum * 31 + sim_sum();
-    tally->simulated_s += (double) sim_now_ns() / 1e9;
+    totals->runs++;
+    totals->sum = totals->sum * 31 + sim_sum();
+    totals->simulated_s += (double) sim_now_ns() / 1e9;
     if (is_good)
         return;
-    tally->failures++;
-    if (options->goes_on) {
-        printf("%" PRIu64 " %s: %.150s\n", trial.seed, world->rule, world->complaint);
+    totals->failures++;
+    if (options->keeps_going) {
+        printf("%" PRIu64 " %s: %.150s\n", trial.seed, world->rule, world->violation);
         return;
     }
     if (!options->is_shrunk) {
-        printf("seed %" PRIu64 " breaks %s; what does not matter for that is left out now\n",
-            trial.seed, world->rule);
+        printf("seed %" PRIu64 " breaks %s; shrinking the script\n", trial.seed, world->rule);
         fflush(stdout);
         trial_shrink(&trial);
     }
-    tell_failure(&trial);
+    print_failure(&trial);
 }
 
 static bool
-run_file(struct options *options, struct tally *tally)
+run_file(struct options *options, struct totals *totals)
 {
     FILE *file = fopen(options->file, "re");
     char line[512], scenario[32];
@@ -115,42 +114,42 @@ run_file(struct options *options, struct tally *tally)
             fclose(file);
             return false;
         }
-        run(options, tally);
+        run(options, totals);
     }
     fclose(file);
     return true;
 }
 
 static void
-run_many(struct options *options, struct tally *tally)
+run_many(struct options *options, struct totals *totals)
 {
     const time_t end = time(NULL) + (time_t) options->seconds;
 
     for (uint64_t i = 0; i < options->count || time(NULL) < end; i++) {
-        const uint64_t first = options->trial.chance;
+        const uint64_t first = options->trial.order;
 
-        for (uint64_t other = 0; other < options->chances; other++) {
-            options->trial.chance = first + other;
-            run(options, tally);
-            if (tally->failures > 0 && !options->goes_on)
+        for (uint64_t other = 0; other < options->orders; other++) {
+            options->trial.order = first + other;
+            run(options, totals);
+            if (totals->failures > 0 && !options->keeps_going)
                 return;
         }
-        options->trial.chance = first;
+        options->trial.order = first;
         options->trial.seed++;
     }
 }
 
-/* Keep only the deeds in a list like "3,17,20". */
+/* Keep only the actions in a list like "3,17,20". */
 static void
 keep_only(struct trial *trial, const char *list)
 {
     memset(trial->is_left_out, true, sizeof trial->is_left_out);
     for (char *end; *list; list = *end == ',' ? end + 1 : end) {
-        const size_t deed = strtoull(list, &end, 10);
+        const size_t action = strtoull(list, &end, 10);
 
-        if (end == list || deed >= DEEDS_MAX)
+        if (end == list || action >= ACTIONS_MAX)
             return;
-        trial->is_left_out[deed] = false;
+        trial->is_left_out[action] = false;
     }
 }
 
@@ -161,9 +160,9 @@ read_options(struct options *self, int argc, char **argv)
         { "seed", required_argument, NULL, 's' },
         { "scenario", required_argument, NULL, 'S' },
         { "trace", no_argument, NULL, 't' },
-        { "chance", required_argument, NULL, 'c' },
-        { "chances", required_argument, NULL, 'C' },
-        { "deeds", required_argument, NULL, 'd' },
+        { "order", required_argument, NULL, 'c' },
+        { "orders", required_argument, NULL, 'C' },
+        { "actions", required_argument, NULL, 'd' },
         { "seeds", required_argument, NULL, 'n' },
         { "from", required_argument, NULL, 's' },
         { "all", no_argument, NULL, 'a' },
@@ -182,14 +181,14 @@ read_options(struct options *self, int argc, char **argv)
             break;
         case 'S': self->trial.scenario = scenario_find(optarg); break;
         case 't': sim_traces = self->is_shrunk = true; break;
-        case 'c': self->trial.chance = strtoull(optarg, NULL, 10); break;
-        case 'C': self->chances = strtoull(optarg, NULL, 10); break;
+        case 'c': self->trial.order = strtoull(optarg, NULL, 10); break;
+        case 'C': self->orders = strtoull(optarg, NULL, 10); break;
         case 'd':
             keep_only(&self->trial, optarg);
             self->is_shrunk = true;
             break;
         case 'n': self->count = strtoull(optarg, NULL, 10); break;
-        case 'a': self->goes_on = true; break;
+        case 'a': self->keeps_going = true; break;
         case 'u': self->is_shrunk = true; break;
         case 'T': self->seconds = strtoull(optarg, NULL, 10); break;
         case 'f': self->file = optarg; break;
@@ -205,16 +204,16 @@ main(int argc, char **argv)
     struct options options = {
         .trial = { .seed = 1, .scenario = scenario_find("any") },
         .count = 1,
-        .chances = 1,
+        .orders = 1,
     };
-    struct tally tally = { 0 };
+    struct totals totals = { 0 };
     const time_t began = time(NULL);
 
     if (!read_options(&options, argc, argv)) {
         fprintf(stderr,
             "usage: knarr-sim --seed N | --seeds N | --seconds N | --file FILE "
             "[--scenario any|calm|crashes|devices|reloads|disks|bucket|"
-            "large|keys|guests|workers|logs|paths] [--trace]\n");
+            "large|keys|openviking|workers|logs|paths] [--trace]\n");
         return 2;
     }
     if (options.seconds > 0 && !options.has_first)
@@ -226,15 +225,15 @@ main(int argc, char **argv)
     printf("from seed %" PRIu64 "\n", options.trial.seed);
     fflush(stdout);
     if (!options.file)
-        run_many(&options, &tally);
-    else if (!run_file(&options, &tally))
+        run_many(&options, &totals);
+    else if (!run_file(&options, &totals))
         return 2;
-    if (tally.runs == 1 && tally.failures == 0)
-        printf("%u lives, %" PRIu64 " turns, at rest after %" PRIu64
+    if (totals.runs == 1 && totals.failures == 0)
+        printf("%u runs, %" PRIu64 " turns, at rest after %" PRIu64
                " ms, %zu messages waited at most\n",
-            world->lives, world->turns, world->rest_ms, world->mail_most);
-    printf("sum %016" PRIx64 "\n", tally.sum); /* of all messages and their times */
-    printf("%" PRIu64 " worlds, %" PRIu64 " broken; %.2f simulated hours in %ld s\n", tally.runs,
-        tally.failures, tally.simulated_s / 3600, (long) (time(NULL) - began));
-    return tally.failures > 0;
+            world->runs, world->turns, world->catch_up_ms, world->mail_peak);
+    printf("sum %016" PRIx64 "\n", totals.sum); /* of all messages and their times */
+    printf("%" PRIu64 " worlds, %" PRIu64 " broken; %.2f simulated hours in %ld s\n", totals.runs,
+        totals.failures, totals.simulated_s / 3600, (long) (time(NULL) - began));
+    return totals.failures > 0;
 }

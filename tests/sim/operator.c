@@ -1,7 +1,7 @@
 #include "tests/sim/operator.h"
 
+#include "tests/sim/checks/readback.h"
 #include "tests/sim/checks/trace.h"
-#include "tests/sim/checks/visit.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/rot.h"
 #include "tests/sim/rekey.h"
@@ -17,11 +17,11 @@
 
 enum {
     MS_NS = 1000000,
-    REST_MS = 30000, /* backups must finish or make progress in this time */
-    TRIED_MS = 5000, /* every pending path has been tried after this time */
+    PROGRESS_MS = 30000, /* backups must finish or make progress in this time */
+    TRIED_MS = 5000,     /* every pending path has been tried after this time */
     OPENED_MS = 1500,
-    LEFT_MS = 20000,
-    VISIT_MS = 600000, /* for clients to read every file */
+    LATE_WRITE_MS = 20000,
+    READBACK_MS = 600000, /* for clients to read every file */
     ARRANGE_ID = 2,
     PRUNE_ID = 3,
     SCAN_TRIES = 3, /* a request to a worker may only discover that the connection broke earlier */
@@ -30,11 +30,11 @@ enum {
 static enum {
     AWAITING,
     SCANNING,
-    MENDING,
+    REPAIRING,
     ARRANGING,
     CHECKING,
-    VISITING
-} task;                                  /* VISITING: the backups are complete */
+    READING_BACK
+} task;                                  /* READING_BACK: the backups are complete */
 static uint64_t since_ns;                /* the start of the task */
 static uint64_t least_pending, moved_ns; /* the fewest pending paths since then, and when */
 static uint64_t opened_ns;               /* every healthy place is open by then */
@@ -59,7 +59,7 @@ operator_begin(void)
 }
 
 static void
-turn_to(int next_task)
+begin_task(int next_task)
 {
     task = next_task;
     since_ns = sim_now_ns();
@@ -67,14 +67,14 @@ turn_to(int next_task)
 }
 
 static void
-say_arrange(bool begin)
+send_arrange(bool begin)
 {
     sim_send(view_of("op"),
         &(struct message){ .tag = ARRANGE, .arrange = { .id = ARRANGE_ID, .begin = begin } }, NULL);
 }
 
 static void
-say_verify(enum verify_work work)
+send_verify(enum verify_work work)
 {
     if (!is_asking)
         sim_send(view_of("op"),
@@ -85,34 +85,34 @@ say_verify(enum verify_work work)
 }
 
 void
-operator_look(void)
+operator_poll(void)
 {
     const struct message status = { .tag = STATUS, .status = { .id = 1, .limit = 1 } };
 
     if (since_ns == 0)
-        turn_to(AWAITING);
+        begin_task(AWAITING);
     switch (task) {
     case AWAITING: sim_send(view_of("op"), &status, NULL); break;
     case SCANNING:
-    case MENDING:
-    case CHECKING: say_verify(VERIFY_REPORT); break;
-    case ARRANGING: say_arrange(false); break;
-    case VISITING:
-        if (sim_now_ns() > since_ns + VISIT_MS * (uint64_t) MS_NS) {
-            world_complain("I5 unreadable", "some file cannot be read for %d s", VISIT_MS / 1000);
-            life_end(END_BROKEN);
+    case REPAIRING:
+    case CHECKING: send_verify(VERIFY_REPORT); break;
+    case ARRANGING: send_arrange(false); break;
+    case READING_BACK:
+        if (sim_now_ns() > since_ns + READBACK_MS * (uint64_t) MS_NS) {
+            world_fail("I5 unreadable", "some file cannot be read for %d s", READBACK_MS / 1000);
+            run_end(END_BROKEN);
         }
-        visit_again();
+        readback_retry();
         break;
     }
 }
 
 static void
-end_at_rest(void)
+end_when_idle(void)
 {
-    world->is_at_rest = !world->has_other_conf; /* or restart with the new configuration */
+    world->is_idle = !world->has_other_conf; /* or restart with the new configuration */
     world->has_other_conf = false;
-    world_see_caches();
+    world_capture_caches();
     sim_signal(SIGTERM);
 }
 
@@ -157,37 +157,37 @@ may_be_closed(void)
  * point.
  */
 static bool
-hear_lag(const struct message_lag *lag, uint64_t waited_ms)
+on_lag(const struct message_lag *lag, uint64_t waited_ms)
 {
-    const bool is_at_rest = (lag->pending == 0 || lacks_only_large(lag, waited_ms)) &&
+    const bool is_idle = (lag->pending == 0 || lacks_only_large(lag, waited_ms)) &&
         (lag->whole_ms == 0 || view_is(lag->kind, "memory")) && !view_is(lag->state, "down") &&
         !may_be_closed();
 
     if (lag->promised != lag->applied + lag->superseded + lag->excluded + lag->pending)
-        world_complain("counters",
+        world_fail("counters",
             "%.*s: promised %" PRIu64 ", but applied %" PRIu64 " + superseded %" PRIu64
             " + excluded %" PRIu64 " + pending %" PRIu64,
             VIEW(lag->backup), lag->promised, lag->applied, lag->superseded, lag->excluded,
             lag->pending);
-    if (!is_at_rest && waited_ms > REST_MS)
-        world_complain("I1 no rest",
+    if (!is_idle && waited_ms > PROGRESS_MS)
+        world_fail("I1 no progress",
             "%.*s still lacks %" PRIu64 " after %d s without a fault; it is %.*s, the oldest is "
             "%.*s: %.*s",
-            VIEW(lag->backup), lag->pending, REST_MS / 1000, VIEW(lag->state),
+            VIEW(lag->backup), lag->pending, PROGRESS_MS / 1000, VIEW(lag->state),
             VIEW(lag->oldest_uri), VIEW(lag->reason));
-    return is_at_rest;
+    return is_idle;
 }
 
 /* Add more rot at rest, which no later write covers. */
 static void
-mend_rot(void)
+add_rot_and_scan(void)
 {
     for (unsigned i = 1; i <= world->settings.backups; i++)
         if (world->rotten >> i & 1)
             for (int strikes = 0; strikes < 3; strikes++)
                 rot_strike(i, random_next(&world->random));
-    turn_to(SCANNING);
-    say_verify(VERIFY_CONTENT);
+    begin_task(SCANNING);
+    send_verify(VERIFY_CONTENT);
 }
 
 /*
@@ -196,7 +196,7 @@ mend_rot(void)
  * duration of one write.
  */
 static bool
-may_come(struct view lags)
+may_get_late_writes(struct view lags)
 {
     static uint64_t promised, quiet_ns;
     uint64_t sum = 0;
@@ -208,7 +208,7 @@ may_come(struct view lags)
         quiet_ns = sim_now_ns();
     promised = sum;
     return settings_is_in_bucket(&world->settings, 0) &&
-        sim_now_ns() - quiet_ns < LEFT_MS * (uint64_t) MS_NS;
+        sim_now_ns() - quiet_ns < LATE_WRITE_MS * (uint64_t) MS_NS;
 }
 
 /* Delete the old root key. The server may be killed directly afterwards. */
@@ -219,7 +219,7 @@ check_arranged(void)
         return;
     rekey_end();
     if (!*world->rule && random_chance(&world->random, 500))
-        life_end(END_KILL);
+        run_end(END_KILL);
 }
 
 /*
@@ -231,7 +231,7 @@ static bool
 prune(const struct message_lag *lag)
 {
     if (lag->missing > 0)
-        world_complain("I13 missing",
+        world_fail("I13 missing",
             "%.*s has %" PRIu64 " files that are gone from the primary, and nobody removed them",
             VIEW(lag->backup), lag->missing);
     if (lag->held + lag->set_aside == 0)
@@ -244,47 +244,47 @@ prune(const struct message_lag *lag)
 }
 
 static void
-begin_visit(void)
+begin_readback(void)
 {
-    turn_to(VISITING);
+    begin_task(READING_BACK);
     if (world->settings.has_redirected)
-        visit_begin();
+        readback_begin();
     else
-        end_at_rest();
+        end_when_idle();
 }
 
 static void
-hear_status(struct envelope *envelope)
+on_status(struct envelope *envelope)
 {
     struct view lags = body_view(envelope_body(envelope));
     const uint64_t waited_ms = stuck_ms(lags);
-    bool is_at_rest = !may_come(lags);
+    bool is_idle = !may_get_late_writes(lags);
     struct message m;
 
     while (message_next(&lags, &m))
         if (m.tag == LAG)
-            is_at_rest = hear_lag(&m.lag, waited_ms) && is_at_rest;
+            is_idle = on_lag(&m.lag, waited_ms) && is_idle;
     if (*world->rule)
-        life_end(END_BROKEN);
+        run_end(END_BROKEN);
     lags = body_view(envelope_body(envelope));
-    while (is_at_rest && message_next(&lags, &m))
+    while (is_idle && message_next(&lags, &m))
         if (m.tag == LAG)
-            is_at_rest = !prune(&m.lag);
+            is_idle = !prune(&m.lag);
     if (*world->rule)
-        life_end(END_BROKEN);
-    if (!is_at_rest)
+        run_end(END_BROKEN);
+    if (!is_idle)
         return;
-    world->rest_ms = (sim_now_ns() - since_ns) / MS_NS;
+    world->catch_up_ms = (sim_now_ns() - since_ns) / MS_NS;
     if (world->rotten && !is_arranged) {
-        mend_rot();
-    } else if ((world->is_disarranged || world->has_old_key) && !is_arranged) {
-        turn_to(ARRANGING);
-        say_arrange(true);
+        add_rot_and_scan();
+    } else if ((world->needs_migration || world->has_old_key) && !is_arranged) {
+        begin_task(ARRANGING);
+        send_arrange(true);
     } else if (!world->has_other_conf) {
-        turn_to(CHECKING);
-        say_verify(VERIFY_CONTENT);
+        begin_task(CHECKING);
+        send_verify(VERIFY_CONTENT);
     } else {
-        begin_visit();
+        begin_readback();
     }
 }
 
@@ -301,18 +301,18 @@ check_verified(struct view places)
     while (message_next(&places, &m)) {
         place = m.tag == VERIFIED ? m.verified.place : place;
         if (m.tag == VERIFIED && m.verified.findings.length + m.verified.unseen.length > 0)
-            world_complain("verify", "%.*s: %.*s %.*s", VIEW(place), VIEW(m.verified.findings),
+            world_fail("verify", "%.*s: %.*s %.*s", VIEW(place), VIEW(m.verified.findings),
                 VIEW(m.verified.unseen));
         if (m.tag == COUNTER && world->has_old_key && view_is(m.counter.name, "retired"))
-            world_complain("I8 old key", "%.*s has %" PRIu64 " files that need key %.*s",
-                VIEW(place), m.counter.value, VIEW(m.counter.subject));
+            world_fail("I8 old key", "%.*s has %" PRIu64 " files that need key %.*s", VIEW(place),
+                m.counter.value, VIEW(m.counter.subject));
     }
     check_arranged();
-    begin_visit();
+    begin_readback();
 }
 
 static void
-hear_verified(struct envelope *envelope)
+on_verified(struct envelope *envelope)
 {
     const struct view places = body_view(envelope_body(envelope));
     bool is_busy = false, is_unseen = false;
@@ -323,26 +323,26 @@ hear_verified(struct envelope *envelope)
         is_busy |= m.tag == VERIFIED && m.verified.is_busy;
         is_unseen |= m.tag == VERIFIED && m.verified.unseen.length > 0;
     }
-    if (is_busy && sim_now_ns() > since_ns + VISIT_MS * (uint64_t) MS_NS) {
-        world_complain("verify", "no end after %d s", VISIT_MS / 1000);
-        life_end(END_BROKEN);
+    if (is_busy && sim_now_ns() > since_ns + READBACK_MS * (uint64_t) MS_NS) {
+        world_fail("verify", "no end after %d s", READBACK_MS / 1000);
+        run_end(END_BROKEN);
     } else if (is_busy) {
         return;
     } else if (envelope_message(envelope)->tag == ANSWER ||
         (is_unseen && ++failed_scans < SCAN_TRIES)) {
-        turn_to(AWAITING);
+        begin_task(AWAITING);
     } else if (task == SCANNING) {
-        turn_to(MENDING);
-        say_verify(VERIFY_REPAIR);
-    } else if (task == MENDING) {
-        turn_to(ARRANGING);
-        say_arrange(true);
+        begin_task(REPAIRING);
+        send_verify(VERIFY_REPAIR);
+    } else if (task == REPAIRING) {
+        begin_task(ARRANGING);
+        send_arrange(true);
     } else {
         check_verified(places);
     }
 }
 
-/* Kill the server once during the migration. The next life continues the migration. */
+/* Kill the server once during the migration. The next run continues the migration. */
 static void
 may_kill(void)
 {
@@ -352,21 +352,21 @@ may_kill(void)
         return;
     world->is_interrupted = true;
     sim_trace("KILL, while files are arranged");
-    life_end(END_KILL);
+    run_end(END_KILL);
 }
 
 static void
-hear_arranged(const struct message_answer *m)
+on_arranged(const struct message_answer *m)
 {
     if (m->is_busy)
         may_kill();
     if (m->outcome == DONE && !m->is_busy) {
         is_arranged = true;
-        turn_to(AWAITING);
-    } else if (sim_now_ns() - since_ns > REST_MS * (uint64_t) MS_NS) {
-        world_complain("I5 no rest", "files are not where they belong after %d s: %.*s",
-            REST_MS / 1000, VIEW(m->reason));
-        life_end(END_BROKEN);
+        begin_task(AWAITING);
+    } else if (sim_now_ns() - since_ns > PROGRESS_MS * (uint64_t) MS_NS) {
+        world_fail("I5 no progress", "files are not where they belong after %d s: %.*s",
+            PROGRESS_MS / 1000, VIEW(m->reason));
+        run_end(END_BROKEN);
     }
 }
 
@@ -376,11 +376,11 @@ operator_receive(struct envelope *envelope)
     const struct message *m = envelope_message(envelope);
 
     if (task == AWAITING && m->tag == PAGE)
-        hear_status(envelope);
+        on_status(envelope);
     else if (is_asking && (m->tag == PAGE || m->tag == ANSWER) && m->ping.id == verify_id)
-        hear_verified(envelope);
+        on_verified(envelope);
     else if (task == ARRANGING && m->tag == ANSWER && m->answer.id == ARRANGE_ID)
-        hear_arranged(&m->answer);
-    else if (task == VISITING && visit_receive(envelope))
-        end_at_rest();
+        on_arranged(&m->answer);
+    else if (task == READING_BACK && readback_receive(envelope))
+        end_when_idle();
 }

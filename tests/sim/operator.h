@@ -2,9 +2,9 @@
 #define TESTS_SIM_OPERATOR_H
 
 /*
- * operator - manages the server after the last deed, until the final stop.
+ * operator - manages the server after the last action, until the final stop.
  *
- *     faults end ──▶ check the backups ──backups are complete──▶ visit ──▶ stop
+ *     faults end ──▶ check the backups ──backups are complete──▶ readback ──▶ stop
  *                          ▲   │ but policies or backups have changed
  *                          └── plan --apply
  */
@@ -12,7 +12,7 @@
 struct envelope;
 
 void operator_begin(void);
-void operator_look(void); /* call repeatedly after operator_begin */
+void operator_poll(void); /* call repeatedly after operator_begin */
 void operator_receive(struct envelope *);
 
 #endif

@@ -13,21 +13,21 @@ pieces_write(struct view peer, const struct message *write, uint64_t size)
 {
     const uint64_t id = write->write.id;
     struct message m = *write;
-    uint64_t said = 0;
+    uint64_t sent = 0;
 
     if (write->write.size == UINT64_MAX)
         m.write.attributes.length = 0; /* a stream sends them last */
     do {
-        const size_t length = size - said < WRITTEN_BYTES ? (size_t) (size - said) : WRITTEN_BYTES;
+        const size_t length = size - sent < WRITTEN_BYTES ? (size_t) (size - sent) : WRITTEN_BYTES;
         char *bytes = memory_new(length + 1);
         struct body body;
 
-        payload_fill(id, said, bytes, length);
+        payload_fill(id, sent, bytes, length);
         body_wrap(&body, bytes, length);
         sim_send(peer, &m, &body);
-        said += length;
-        m = (struct message){ .tag = DATA, .data = { .id = id, .offset = said } };
-    } while (said < size);
+        sent += length;
+        m = (struct message){ .tag = DATA, .data = { .id = id, .offset = sent } };
+    } while (sent < size);
     m.data.last = true;
     m.data.attributes = write->write.attributes;
     if (write->write.size == UINT64_MAX)
@@ -35,7 +35,7 @@ pieces_write(struct view peer, const struct message *write, uint64_t size)
 }
 
 static void
-ask(struct view peer, uint64_t id, const char *path, uint64_t offset, uint64_t version)
+send_read(struct view peer, uint64_t id, const char *path, uint64_t offset, uint64_t version)
 {
     char *uri = memory_print("viking://resources/%s", path);
 
@@ -53,7 +53,7 @@ ask(struct view peer, uint64_t id, const char *path, uint64_t offset, uint64_t v
 void
 pieces_read(struct view peer, uint64_t id, const char *path)
 {
-    ask(peer, id, path, 0, 0);
+    send_read(peer, id, path, 0, 0);
 }
 
 bool
@@ -65,6 +65,6 @@ pieces_receive(struct view peer, const char *path, struct envelope *envelope, st
     bytes_add(got, bytes);
     if (got->length >= m->size || bytes.length == 0)
         return true;
-    ask(peer, m->id, path, got->length, m->version);
+    send_read(peer, m->id, path, got->length, m->version);
     return false;
 }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A seed gives the same world each time, and in each build: all that was said, and when.
+# A seed gives the same world each time, and in each build: the same messages at the same times.
 #
 #     same_again.sh knarr-sim [another build of it]
 set -eu

@@ -13,10 +13,10 @@
 #include <unistd.h>
 
 enum {
-    LIVES_MAX = 500,
-    BETWEEN_LIVES_MS = 50,
+    RUNS_MAX = 500,
+    BETWEEN_RUNS_MS = 50,
     AFTER_GIVING_UP_MS = 1000, /* supervisors wait, or a bad disk would fill their log */
-    CHANCES = 3,               /* the number of orders to try for a shorter script */
+    ORDERS = 3,                /* the number of orders to try for a shorter script */
     SHRINK_S = 40,
 };
 
@@ -27,43 +27,43 @@ enum {
 static enum end
 end_of(int status)
 {
-    return status == END_REST && !world->is_at_rest ? END_STOP : (enum end) status;
+    return status == END_IDLE && !world->is_idle ? END_STOP : (enum end) status;
 }
 
 static enum end
-live(void)
+run_once(void)
 {
     int status;
 
     fflush(NULL);
-    status = process_run(life_run);
+    status = process_run(run_server);
     if (WIFEXITED(status) && end_is_known(WEXITSTATUS(status)))
         return end_of(WEXITSTATUS(status));
-    world_complain("fell", "the server ended with %s %d", WIFEXITED(status) ? "status" : "signal",
+    world_fail("crashed", "the server ended with %s %d", WIFEXITED(status) ? "status" : "signal",
         WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
     return END_BROKEN;
 }
 
-/* Apply the end of a run to the world.  Return true if another life follows. */
+/* Apply the end of a run to the world.  Return true if another run follows. */
 static bool
 has_next(enum end end)
 {
     sim_clock()->ahead_ns = 0;
     sim_clock()->now_ns +=
-        (uint64_t) (end == END_SELF ? AFTER_GIVING_UP_MS : BETWEEN_LIVES_MS) * 1000000;
-    if (end == END_REST || *world->rule)
+        (uint64_t) (end == END_SELF ? AFTER_GIVING_UP_MS : BETWEEN_RUNS_MS) * 1000000;
+    if (end == END_IDLE || *world->rule)
         return false;
-    world_see_backups(false);
+    world_capture_backups(false);
     if (end == END_CUT)
         sim_disk_cut(DEVICES_MAX);
     world->is_damaged |= end == END_CUT;
-    world->has_guest = end == END_STOP && world->script.settings.has_guests;
-    world_tell("m %" PRIu64 " %s\n", sim_now_ns(),
+    world->is_openviking_next = end == END_STOP && world->script.settings.has_openviking;
+    world_record("m %" PRIu64 " %s\n", sim_now_ns(),
         end == END_CUT        ? "cut"
             : end == END_STOP ? "stop"
                               : "kill");
-    if (++world->lives > LIVES_MAX)
-        world_complain("I1 no rest", "the server does not last: %d lives", LIVES_MAX);
+    if (++world->runs > RUNS_MAX)
+        world_fail("I1 no progress", "the server does not last: %d runs", RUNS_MAX);
     return !*world->rule;
 }
 
@@ -72,14 +72,14 @@ trial_run(const struct trial *trial)
 {
     enum end end;
 
-    world_new(trial->seed, trial->chance, trial->scenario);
+    world_new(trial->seed, trial->order, trial->scenario);
     for (size_t i = 0; i < world->script.count; i++)
-        world->script.deeds[i].is_left_out = trial->is_left_out[i];
+        world->script.actions[i].is_left_out = trial->is_left_out[i];
     do
-        end = live();
+        end = run_once();
     while (has_next(end));
-    if (end == END_REST)
-        judge();
+    if (end == END_IDLE)
+        final_check();
     return !*world->rule;
 }
 
@@ -88,22 +88,22 @@ trial_run(const struct trial *trial)
 static bool
 fails_alike(struct trial *trial, const char *rule, time_t until)
 {
-    const uint64_t chance = trial->chance;
+    const uint64_t order = trial->order;
 
-    for (trial->chance = 0; trial->chance < CHANCES; trial->chance++)
+    for (trial->order = 0; trial->order < ORDERS; trial->order++)
         if (time(NULL) < until && !trial_run(trial) && strcmp(world->rule, rule) == 0)
             return true;
-    trial->chance = chance;
+    trial->order = order;
     return false;
 }
 
-/* Leave out `count` deeds from `first` on.  Return false if the failure needs these deeds. */
+/* Leave out `count` actions from `first` on.  Return false if the failure needs these actions. */
 static bool
 leave_out(struct trial *trial, size_t first, size_t count, const char *rule, time_t until)
 {
     struct trial shorter = *trial;
 
-    for (size_t i = first; i < first + count && i < DEEDS_MAX; i++)
+    for (size_t i = first; i < first + count && i < ACTIONS_MAX; i++)
         shorter.is_left_out[i] = true;
     if (memcmp(&shorter, trial, sizeof shorter) == 0)
         return true;

@@ -2,7 +2,7 @@
 #define TESTS_SIM_TRIAL_H
 
 /*
- * trial - runs one world from the start to the verdict, and finds the shortest script with the same
+ * trial - runs one world from the start to the final check, and finds the shortest script with the same
  * failure.
  */
 
@@ -13,9 +13,9 @@
 
 struct trial {
     uint64_t seed;
-    uint64_t chance; /* selects another order of events for the script; 0: the seed's order */
+    uint64_t order; /* selects another order of events for the script; 0: the seed's order */
     const struct scenario *scenario;
-    bool is_left_out[DEEDS_MAX]; /* of the script */
+    bool is_left_out[ACTIONS_MAX]; /* of the script */
 };
 
 /*
@@ -25,7 +25,7 @@ struct trial {
 bool trial_run(const struct trial *);
 
 /*
- * Leave out the deeds that the last run's failure does not need. The world then has the final state
+ * Leave out the actions that the last run's failure does not need. The world then has the final state
  * of the shrunk run.
  */
 void trial_shrink(struct trial *);

@@ -13,14 +13,14 @@
 #include <inttypes.h>
 #include <poll.h>
 
-enum { MS_NS = 1000000, AGAIN_MS = 1000, FINISH_MS = 500, CHANGES_MAX = 12 };
+enum { MS_NS = 1000000, RESTART_MS = 1000, FINISH_MS = 500, CHANGES_MAX = 12 };
 
 static struct {
     char name[8], place[16];
-    uint64_t changes_left; /* until the worker ends; 0: no end is planned */
-    bool is_cut;           /* the end is a power cut, not only a kill */
-    uint64_t starts_ms;    /* the delay before the restart */
-    zsock_t *ear, *stop;   /* a message in `stop` makes the program exit */
+    uint64_t changes_left;       /* until the worker ends; 0: no end is planned */
+    bool is_cut;                 /* the end is a power cut, not only a kill */
+    uint64_t starts_ms;          /* the delay before the restart */
+    zsock_t *stop_reader, *stop; /* a message in `stop` makes the program exit */
 } workers[SITES_MAX];
 
 /*
@@ -41,10 +41,10 @@ has_two(unsigned backup)
 
 /* Give a worker a socket on which the script can ask it to exit. */
 static void
-prepare_to_leave(unsigned site, struct worker_args *args)
+open_stop_socket(unsigned site, struct worker_args *args)
 {
-    sim_socket_pair(&workers[site].stop, &workers[site].ear);
-    args->stop = (int) zsock_fd(workers[site].ear);
+    sim_socket_pair(&workers[site].stop, &workers[site].stop_reader);
+    args->stop = (int) zsock_fd(workers[site].stop_reader);
 }
 
 static void
@@ -55,18 +55,18 @@ serve_once(unsigned site)
         .backup = workers[site].name,
         .kind = backend_kind_find("local"),
         .backend = { .name = workers[site].name, .place = workers[site].place },
-        .rate = world->settings.far_rate,
+        .rate = world->settings.remote_rate,
         .stop = -1,
     };
     struct report report = { CAUSE_NONE, "" };
 
     if (has_two(backup_of(site)))
-        prepare_to_leave(site, &args);
+        open_stop_socket(site, &args);
     sim_trace("the worker of %s starts", args.backup);
     worker_run(&args, &report);
     sim_trace("the worker of %s ended: %s", args.backup, report.text);
     zsock_destroy(&workers[site].stop);
-    zsock_destroy(&workers[site].ear);
+    zsock_destroy(&workers[site].stop_reader);
 }
 
 static void
@@ -77,7 +77,7 @@ serve_place(void *arg)
     poll(NULL, 0, (int) workers[site].starts_ms);
     for (;;) {
         serve_once(site);
-        poll(NULL, 0, AGAIN_MS);
+        poll(NULL, 0, RESTART_MS);
     }
 }
 
@@ -93,7 +93,7 @@ is_there(unsigned site)
 {
     const unsigned backup = backup_of(site);
 
-    return site == backup ? settings_is_far(&world->settings, backup) : has_two(backup);
+    return site == backup ? settings_is_remote(&world->settings, backup) : has_two(backup);
 }
 
 void
@@ -104,8 +104,8 @@ workers_start(void)
             continue;
         snprintf(workers[i].name, sizeof workers[i].name, "b%u", backup_of(i));
         snprintf(workers[i].place, sizeof workers[i].place, "/d%u/copy", backup_of(i));
-        sim_far_delay(i, world->is_calm ? MS_NS : world->settings.far_ns);
-        start(i, random_below(&world->random, AGAIN_MS));
+        sim_network_delay(i, world->is_calm ? MS_NS : world->settings.remote_ns);
+        start(i, random_below(&world->random, RESTART_MS));
     }
 }
 
@@ -113,8 +113,8 @@ void
 workers_calm(void)
 {
     for (unsigned i = 1; i < SITES_MAX; i++) {
-        sim_far_part(i, 0);
-        sim_far_delay(i, MS_NS);
+        sim_network_partition(i, 0);
+        sim_network_delay(i, MS_NS);
         sim_site_freeze(i, 0);
         workers[i].changes_left = 0;
     }
@@ -133,7 +133,7 @@ pick(uint64_t *chance)
     unsigned count = 0, picked = 0;
 
     for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
-        if (settings_is_far(&world->settings, i) && *chance % ++count == 0)
+        if (settings_is_remote(&world->settings, i) && *chance % ++count == 0)
             picked = i;
     *chance /= SCRIPT_BACKUPS_MAX * SCRIPT_BACKUPS_MAX;
     if (picked > 0 && is_there(picked + SCRIPT_BACKUPS_MAX) && *chance / 64 % 2 == 0)
@@ -150,10 +150,10 @@ workers_disturb_network(uint64_t chance, uint64_t lasts_ms)
         return;
     if (chance % 2 == 0) {
         sim_trace("b%u: the connection breaks", site);
-        sim_far_cut(site);
+        sim_network_cut(site);
     } else {
         sim_trace("b%u: nothing gets through for %" PRIu64 " ms", site, lasts_ms);
-        sim_far_part(site, sim_now_ns() + lasts_ms * MS_NS);
+        sim_network_partition(site, sim_now_ns() + lasts_ms * MS_NS);
     }
 }
 
@@ -190,13 +190,13 @@ workers_change(void)
     sim_trace("b%u: %s", site, workers[site].is_cut ? "POWER CUT" : "KILL");
     sim_site_end(site);
     sim_hosts_end(site);
-    sim_far_end(site, !workers[site].is_cut);
+    sim_network_end(site, !workers[site].is_cut);
     workers[site].stop = NULL;
     sim_disk_release(site);
     if (workers[site].is_cut) {
         sim_disk_cut(site);
         world->is_damaged = true;
     }
-    start(site, random_below(&world->random, 10 * AGAIN_MS));
+    start(site, random_below(&world->random, 10 * RESTART_MS));
     sim_thread_yield();
 }

@@ -14,12 +14,12 @@
 
 #define WORKERS_ENDPOINT "tcp://127.0.0.1:1935"
 
-void workers_start(void); /* in each life of the server */
+void workers_start(void); /* in each run of the server */
 void workers_calm(void);  /* ends the faults of workers */
 
 /*
  * Let the workers notice the server's stop, and end their sessions. Until then, a worker's newest
- * whole point may be only in the intake log, and the judge reads whole points from the manifest.
+ * whole point may be only in the intake log, and the checker reads whole points from the manifest.
  */
 void workers_finish(void);
 

@@ -3,7 +3,7 @@
 #include "backends/place/aside.h"
 #include "base/memory.h"
 #include "tests/sim/bucket/objects.h"
-#include "tests/sim/checks/look.h"
+#include "tests/sim/checks/inspect.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/runtime/arena.h"
@@ -35,13 +35,13 @@ world_write_conf(void)
 }
 
 void
-world_new(uint64_t seed, uint64_t chance, const struct scenario *scenario)
+world_new(uint64_t seed, uint64_t order, const struct scenario *scenario)
 {
     arena_clear();
     world = arena_new(sizeof *world);
     world->history = arena_new(HISTORY_BYTES);
-    world->last_sight = &world->sights;
-    random_seed(&world->random, seed, 'w' + (chance << 8));
+    world->last_capture = &world->captures;
+    random_seed(&world->random, seed, 'w' + (order << 8));
     script_write(&world->script, seed, scenario);
     sim_clock_new(BEGIN_NS);
     sim_clock()->drift_ppm = world->script.settings.drift_ppm;
@@ -52,30 +52,30 @@ world_new(uint64_t seed, uint64_t chance, const struct scenario *scenario)
     world->settings = world->script.settings;
     objects_new();
     world_write_conf();
-    sim_disk_settle();
+    sim_disk_sync_all();
 }
 
 void
-world_keep(struct snapshot *kept, struct snapshot *seen)
+world_keep(struct snapshot *copy, struct snapshot *seen)
 {
-    kept->count = seen->count;
-    kept->at = arena_new((seen->count + 1) * sizeof *seen->at);
+    copy->count = seen->count;
+    copy->at = arena_new((seen->count + 1) * sizeof *seen->at);
     for (size_t i = 0; i < seen->count; i++) {
-        kept->at[i] = seen->at[i];
-        kept->at[i].path = arena_text(seen->at[i].path);
+        copy->at[i] = seen->at[i];
+        copy->at[i].path = arena_text(seen->at[i].path);
     }
     snapshot_free(seen);
 }
 
-static struct sight *
-new_sight(void)
+static struct capture *
+new_capture(void)
 {
-    struct sight *sight = arena_new(sizeof *sight);
+    struct capture *capture = arena_new(sizeof *capture);
 
-    sight->at_ns = sim_now_ns();
-    *world->last_sight = sight;
-    world->last_sight = &sight->next;
-    return sight;
+    capture->at_ns = sim_now_ns();
+    *world->last_capture = capture;
+    world->last_capture = &capture->next;
+    return capture;
 }
 
 /*
@@ -96,16 +96,16 @@ drop_set_aside(struct snapshot *seen)
 }
 
 static void
-see(unsigned place, struct snapshot *kept)
+take_snapshot(unsigned place, struct snapshot *copy)
 {
     struct snapshot seen = { 0 };
 
-    look_at(place, &seen);
+    inspect_snapshot(place, &seen);
     if (place > 0) {
         drop_set_aside(&seen);
-        look_at_whole(place, &seen);
+        inspect_whole_point(place, &seen);
     }
-    world_keep(kept, &seen);
+    world_keep(copy, &seen);
 }
 
 /*
@@ -113,10 +113,10 @@ see(unsigned place, struct snapshot *kept)
  * redirects, only the first start counts.
  */
 void
-world_see(void)
+world_capture_primary(void)
 {
-    if (!world->sights || !world->settings.has_redirected)
-        see(0, &new_sight()->seen[0]);
+    if (!world->captures || !world->settings.has_redirected)
+        take_snapshot(0, &new_capture()->seen[0]);
 }
 
 /*
@@ -125,53 +125,53 @@ world_see(void)
  *
  * - Policies keep files from backups. More backups then acknowledge a directory than have its whole
  *   content.
- * - Backups in memory are empty after a life.
- * - With backups in buckets, a life may end in the middle of a rename.
+ * - Backups in memory are empty after a run.
+ * - With backups in buckets, a run may end in the middle of a rename.
  */
 void
-world_see_backups(bool is_busy)
+world_capture_backups(bool is_busy)
 {
     const bool has_policies =
-        world->settings.excludes || world->settings.has_redirected || world->is_disarranged;
+        world->settings.excludes || world->settings.has_redirected || world->needs_migration;
     void (*const took)(uint64_t) = sim_disk_took;
-    struct sight *sight;
+    struct capture *capture;
 
-    if (!world->sights || world->is_damaged ||
+    if (!world->captures || world->is_damaged ||
         ((has_policies || world->settings.in_memory || world->settings.in_buckets) && !is_busy))
         return;
     sim_disk_took = NULL;
-    sight = new_sight();
-    sight->is_busy = is_busy;
+    capture = new_capture();
+    capture->is_busy = is_busy;
     for (unsigned i = 1; i <= world->settings.known_backups; i++)
-        see(i, &sight->seen[sight->backups++]);
+        take_snapshot(i, &capture->seen[capture->backups++]);
     sim_disk_took = took;
 }
 
 void
-world_see_caches(void)
+world_capture_caches(void)
 {
     for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
-        if (settings_forget(&world->settings, i))
-            see(i, &world->cached[i]);
+        if (settings_is_in_memory(&world->settings, i))
+            take_snapshot(i, &world->cached[i]);
 }
 
 void
-world_tell(const char *format, ...)
+world_record(const char *format, ...)
 {
-    const size_t room = HISTORY_BYTES - world->history_length;
+    const size_t capacity = HISTORY_BYTES - world->history_length;
     va_list args;
     int length;
 
     va_start(args, format);
-    length = vsnprintf(world->history + world->history_length, room, format, args);
+    length = vsnprintf(world->history + world->history_length, capacity, format, args);
     va_end(args);
-    if (length < 0 || (size_t) length >= room)
+    if (length < 0 || (size_t) length >= capacity)
         abort();
     world->history_length += (size_t) length;
 }
 
 void
-world_complain(const char *rule, const char *format, ...)
+world_fail(const char *rule, const char *format, ...)
 {
     va_list args;
 
@@ -179,13 +179,13 @@ world_complain(const char *rule, const char *format, ...)
         return;
     snprintf(world->rule, sizeof world->rule, "%s", rule);
     va_start(args, format);
-    vsnprintf(world->complaint, sizeof world->complaint, format, args);
+    vsnprintf(world->violation, sizeof world->violation, format, args);
     va_end(args);
-    sim_trace("BROKEN: %s: %s", world->rule, world->complaint);
+    sim_trace("BROKEN: %s: %s", world->rule, world->violation);
 }
 
 bool
 end_is_known(int status)
 {
-    return status == END_REST || status == END_SELF || (status >= END_CUT && status <= END_BROKEN);
+    return status == END_IDLE || status == END_SELF || (status >= END_CUT && status <= END_BROKEN);
 }

@@ -6,7 +6,7 @@
  * Replays a history (tests/history/history.h) in seq order, and compares the state with every
  * snapshot that the history names. The final state is compared with PRIMARY and the BACKUPs, which
  * are snapshots or directories and must be idle and equal. Prints one line per violation
- * (tests/history/verdict.h) and one line with the counts. Exits with 1 after a violation, and with
+ * (tests/history/violations.h) and one line with the counts. Exits with 1 after a violation, and with
  * 2 if an input is unreadable.
  *
  * Scope and limits of the check:
@@ -36,7 +36,7 @@
 
 #include "base/memory.h"
 #include "tests/history/counters.h"
-#include "tests/history/replay/glances.h"
+#include "tests/history/replay/reads.h"
 #include "tests/history/replay/replay.h"
 
 #include <inttypes.h>
@@ -53,114 +53,115 @@ load(struct snapshot *into, const char *from, const char *beside)
         : memory_print("%.*s/%s", (int) (slash - beside), beside, from);
     struct stat status;
     const bool is_directory = stat(path, &status) == 0 && S_ISDIR(status.st_mode);
-    const bool is_good = is_directory ? snapshot_take(into, path) : snapshot_read(into, path);
+    const bool is_ok = is_directory ? snapshot_take(into, path) : snapshot_read(into, path);
 
     free(path);
-    return is_good;
+    return is_ok;
 }
 
 /* Count the snapshots of backups that have the same time, and so are checked together. */
 static size_t
-sightings_together(const struct history *history, size_t from)
+count_simultaneous(const struct history *history, size_t from)
 {
     size_t count = 0;
 
-    while (from + count < history->sighting_count && count < BACKUPS_MAX &&
-        strcmp(history->sightings[from + count].who, "primary") != 0 &&
-        history->sightings[from + count].at_ns == history->sightings[from].at_ns)
+    while (from + count < history->observation_count && count < BACKUPS_MAX &&
+        strcmp(history->observations[from + count].who, "primary") != 0 &&
+        history->observations[from + count].at_ns == history->observations[from].at_ns)
         count++;
     return count;
 }
 
 static bool
-see(struct replay *replay, const struct history *history, const char *file, size_t *next)
+check_observation(struct replay *replay, const struct history *history, const char *file,
+    size_t *next)
 {
-    const struct sighting *sighting = &history->sightings[*next];
-    const size_t count = sightings_together(history, *next);
+    const struct observation *observation = &history->observations[*next];
+    const size_t count = count_simultaneous(history, *next);
     struct snapshot snapshots[BACKUPS_MAX] = { { 0 } };
-    bool is_good = true;
+    bool is_ok = true;
 
     *next += count > 0 ? count : 1;
-    for (size_t i = 0; i < (count > 0 ? count : 1) && is_good; i++)
-        is_good = load(&snapshots[i], sighting[i].file, file);
-    if (is_good && count == 0)
-        replay_see_primary(replay, sighting->at_ns, &snapshots[0]);
-    if (is_good && count > 0)
-        replay_see_backups(replay, sighting, count, snapshots);
+    for (size_t i = 0; i < (count > 0 ? count : 1) && is_ok; i++)
+        is_ok = load(&snapshots[i], observation[i].file, file);
+    if (is_ok && count == 0)
+        replay_check_primary(replay, observation->at_ns, &snapshots[0]);
+    if (is_ok && count > 0)
+        replay_check_backups(replay, observation, count, snapshots);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         snapshot_free(&snapshots[i]);
-    return is_good;
+    return is_ok;
 }
 
 static bool
-see_end(struct replay *replay, char **places, int count)
+check_final_state(struct replay *replay, char **places, int count)
 {
     struct snapshot primary = { 0 };
-    bool is_good = true;
+    bool is_ok = true;
 
     if (count == 0)
         return true;
-    is_good = load(&primary, places[0], "");
-    if (is_good)
-        replay_see_primary(replay, UINT64_MAX, &primary);
-    for (int i = 1; i < count && is_good; i++) {
+    is_ok = load(&primary, places[0], "");
+    if (is_ok)
+        replay_check_primary(replay, UINT64_MAX, &primary);
+    for (int i = 1; i < count && is_ok; i++) {
         struct snapshot copy = { 0 };
-        is_good = load(&copy, places[i], "");
-        if (is_good)
+        is_ok = load(&copy, places[i], "");
+        if (is_ok)
             replay_compare(replay, &primary, places[i], &copy);
         snapshot_free(&copy);
     }
     snapshot_free(&primary);
-    return is_good;
+    return is_ok;
 }
 
 static bool
-check_counters(const char *path, struct verdict *verdict)
+check_counters(const char *path, struct violations *violations)
 {
     FILE *file = fopen(path, "re");
     char line[1024];
-    bool is_good = file;
+    bool is_ok = file;
 
-    while (is_good && fgets(line, sizeof line, file))
-        is_good = counters_check(line, verdict);
+    while (is_ok && fgets(line, sizeof line, file))
+        is_ok = counters_check(line, violations);
     if (file)
         fclose(file);
-    if (!is_good)
+    if (!is_ok)
         fprintf(stderr, "%s: cannot be read as counters\n", path);
-    return is_good;
+    return is_ok;
 }
 
 static bool
-check(const char *file, char **places, int count, struct verdict *verdict)
+check(const char *file, char **places, int count, struct violations *violations)
 {
     struct history *history = history_new();
     struct replay replay;
-    bool is_good = history_read(history, file);
+    bool is_ok = history_read(history, file);
 
     history_seal(history);
-    replay_start(&replay, history, verdict);
-    for (size_t next = 0; is_good && next < history->sighting_count;)
-        is_good = see(&replay, history, file, &next);
-    is_good = is_good && see_end(&replay, places, count);
-    glances_check(&replay.world, history, verdict);
+    replay_start(&replay, history, violations);
+    for (size_t next = 0; is_ok && next < history->observation_count;)
+        is_ok = check_observation(&replay, history, file, &next);
+    is_ok = is_ok && check_final_state(&replay, places, count);
+    reads_check(&replay.tree, history, violations);
     printf("operations %zu applied %zu unknown %zu undecided %zu deaths %zu snapshots %zu "
            "reads %zu violations %zu lost %zu\n",
         history->count, replay.order.count, replay.unknown_count, replay_undecided(&replay),
-        history->death_count, history->sighting_count, history->glance_count, verdict->total,
-        verdict->counts[RULE_LOST]);
+        history->server_end_count, history->observation_count, history->read_count,
+        violations->total, violations->counts[RULE_LOST]);
     replay_finish(&replay);
     history_free(&history);
-    return is_good;
+    return is_ok;
 }
 
 int
 main(int argc, char **argv)
 {
-    struct verdict verdict = { .out = stdout };
+    struct violations violations = { .out = stdout };
     int first = 1;
 
     if (argc > 3 && strcmp(argv[1], "--counters") == 0) {
-        if (!check_counters(argv[2], &verdict))
+        if (!check_counters(argv[2], &violations))
             return 2;
         first = 3;
     }
@@ -168,7 +169,7 @@ main(int argc, char **argv)
         fprintf(stderr, "usage: history_check [--counters FILE] HISTORY [PRIMARY [BACKUP...]]\n");
         return 2;
     }
-    if (!check(argv[first], argv + first + 1, argc - first - 1, &verdict))
+    if (!check(argv[first], argv + first + 1, argc - first - 1, &violations))
         return 2;
-    return verdict.total > 0;
+    return violations.total > 0;
 }

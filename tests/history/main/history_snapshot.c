@@ -11,20 +11,20 @@
 #include <unistd.h>
 
 static bool
-write_down(const char *directory, const char *file)
+write_snapshot(const char *directory, const char *file)
 {
     struct snapshot snapshot = { 0 };
-    bool is_good = access(directory, F_OK) != 0 || snapshot_take(&snapshot, directory);
-    FILE *stream = is_good ? fopen(file, "we") : NULL;
+    bool is_ok = access(directory, F_OK) != 0 || snapshot_take(&snapshot, directory);
+    FILE *stream = is_ok ? fopen(file, "we") : NULL;
 
     if (stream) {
         snapshot_print(&snapshot, stream);
-        is_good = fclose(stream) == 0;
+        is_ok = fclose(stream) == 0;
     }
     snapshot_free(&snapshot);
-    if (!stream || !is_good)
+    if (!stream || !is_ok)
         perror(file);
-    return stream && is_good;
+    return stream && is_ok;
 }
 
 int
@@ -35,7 +35,7 @@ main(int argc, char **argv)
         return 2;
     }
     for (int i = 1; i < argc; i += 2)
-        if (!write_down(argv[i], argv[i + 1]))
+        if (!write_snapshot(argv[i], argv[i + 1]))
             return 2;
     return 0;
 }

@@ -8,7 +8,7 @@
 /* An end time, and the slot after the last change that had ended at that time. */
 struct edge {
     uint64_t ns;
-    size_t place;
+    size_t slot;
 };
 
 static int
@@ -36,38 +36,39 @@ is_removal(const struct op *op)
 }
 
 static void
-collect(struct order *self, const struct history *history, struct verdict *verdict)
+collect(struct order *self, const struct history *history, struct violations *violations)
 {
     for (size_t i = 0; i < history->count; i++) {
         struct op *op = history->ops[i];
-        if (op->fate != FATE_APPLIED)
+        if (op->result != OP_RESULT_APPLIED)
             continue;
         if (op->acknowledged && op->acked < op->required)
-            verdict_add(verdict, RULE_ACKS,
+            violations_add(violations, RULE_ACKS,
                 "%s %s (seq %" PRIu64 "): done with %" PRIu64 " of %" PRIu64 " acknowledgements",
                 op_names[op->kind], op->path, op->seq, op->acked, op->required);
         if (op->seq > 0)
             self->ops[self->count++] = op;
         else if (!is_removal(op)) /* the removal of a missing path is no change: noop_removals.h */
-            verdict_add(verdict, RULE_SEQ_MISSING, "%s %s (id %" PRIu64 ")", op_names[op->kind],
-                op->path, op->id);
+            violations_add(violations, RULE_SEQ_MISSING, "%s %s (id %" PRIu64 ")",
+                op_names[op->kind], op->path, op->id);
     }
     if (self->count)
         qsort(self->ops, self->count, sizeof *self->ops, by_seq);
 }
 
 static void
-check_order(const struct order *self, struct verdict *verdict)
+check_order(const struct order *self, struct violations *violations)
 {
     const struct op *latest = NULL;
 
     for (size_t i = 0; i < self->count; i++) {
         const struct op *op = self->ops[i];
         if (i > 0 && self->ops[i - 1]->seq == op->seq)
-            verdict_add(verdict, RULE_SEQ_TWICE, "seq %" PRIu64 ": ids %" PRIu64 " and %" PRIu64,
-                op->seq, self->ops[i - 1]->id, op->id);
+            violations_add(violations, RULE_SEQ_TWICE,
+                "seq %" PRIu64 ": ids %" PRIu64 " and %" PRIu64, op->seq, self->ops[i - 1]->id,
+                op->id);
         if (latest && op->end_ns < latest->begin_ns)
-            verdict_add(verdict, RULE_SEQ_ORDER,
+            violations_add(violations, RULE_SEQ_ORDER,
                 "%s %s (seq %" PRIu64 ") ended before %s %s (seq %" PRIu64 ") began",
                 op_names[op->kind], op->path, op->seq, op_names[latest->kind], latest->path,
                 latest->seq);
@@ -77,19 +78,19 @@ check_order(const struct order *self, struct verdict *verdict)
 }
 
 void
-order_init(struct order *self, const struct history *history, struct verdict *verdict)
+order_init(struct order *self, const struct history *history, struct violations *violations)
 {
     *self = (struct order){ .ops = memory_new((history->count + 1) * sizeof *self->ops) };
-    collect(self, history, verdict);
-    check_order(self, verdict);
+    collect(self, history, violations);
+    check_order(self, violations);
     self->by_end = memory_new((self->count + 1) * sizeof *self->by_end);
     for (size_t i = 0; i < self->count; i++)
         self->by_end[i] = (struct edge){ self->ops[i]->end_ns, i + 1 };
     if (self->count)
         qsort(self->by_end, self->count, sizeof *self->by_end, by_ns);
     for (size_t i = 1; i < self->count; i++)
-        if (self->by_end[i].place < self->by_end[i - 1].place)
-            self->by_end[i].place = self->by_end[i - 1].place;
+        if (self->by_end[i].slot < self->by_end[i - 1].slot)
+            self->by_end[i].slot = self->by_end[i - 1].slot;
 }
 
 void
@@ -120,5 +121,5 @@ order_slot_after(const struct order *self, uint64_t ns)
 {
     const size_t ended = ns > 0 ? edges_until(self->by_end, self->count, ns - 1) : 0;
 
-    return ended > 0 ? self->by_end[ended - 1].place : 0;
+    return ended > 0 ? self->by_end[ended - 1].slot : 0;
 }

@@ -9,7 +9,7 @@
  */
 
 #include "tests/history/history.h"
-#include "tests/history/verdict.h"
+#include "tests/history/violations.h"
 
 struct order {
     struct op **ops; /* applied, by seq */
@@ -17,7 +17,7 @@ struct order {
     struct edge *by_end;
 };
 
-void order_init(struct order *, const struct history *, struct verdict *);
+void order_init(struct order *, const struct history *, struct violations *);
 void order_fini(struct order *);
 
 /* Return the first slot after all changes that ended before `ns`. */

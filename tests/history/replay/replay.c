@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "tests/history/effect.h"
-#include "tests/history/replay/nothing.h"
+#include "tests/history/replay/noop_removals.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -17,18 +17,18 @@ by_slot(const void *a, const void *b)
 }
 
 void
-replay_start(struct replay *self, const struct history *history, struct verdict *verdict)
+replay_start(struct replay *self, const struct history *history, struct violations *violations)
 {
-    *self = (struct replay){ .verdict = verdict };
+    *self = (struct replay){ .violations = violations };
     self->first_ns = history->count ? history->ops[0]->begin_ns : UINT64_MAX;
-    world_init(&self->world);
-    order_init(&self->order, history, verdict);
-    nothing_check(history, verdict);
+    path_tree_init(&self->tree);
+    order_init(&self->order, history, violations);
+    noop_removals_check(history, violations);
     self->unknown = memory_new((history->count + 1) * sizeof *self->unknown);
     self->active = memory_new((history->count + 1) * sizeof *self->active);
     self->unknown_slots = memory_new((history->count + 1) * sizeof *self->unknown_slots);
     for (size_t i = 0; i < history->count; i++)
-        if (history->ops[i]->fate == FATE_UNKNOWN)
+        if (history->ops[i]->result == OP_RESULT_UNKNOWN)
             self->unknown[self->unknown_count++] = history->ops[i];
     if (self->unknown_count)
         qsort(self->unknown, self->unknown_count, sizeof *self->unknown, by_slot);
@@ -43,19 +43,19 @@ replay_finish(struct replay *self)
     free(self->unknown_slots);
     free(self->active);
     order_fini(&self->order);
-    world_fini(&self->world);
+    path_tree_fini(&self->tree);
     for (size_t i = 0; i < self->backup_count; i++)
         free(self->backups[i]);
 }
 
 static bool
-is_in_play(const struct replay *self, size_t count, const struct op *op, const struct op *after)
+is_dependent(const struct replay *self, size_t count, const struct op *op, const struct op *after)
 {
-    bool is_one = effect_conflicts(op, after);
+    bool conflicts = effect_conflicts(op, after);
 
-    for (size_t i = 0; i < count && !is_one; i++)
-        is_one = effect_conflicts(op, self->active[i]);
-    return is_one;
+    for (size_t i = 0; i < count && !conflicts; i++)
+        conflicts = effect_conflicts(op, self->active[i]);
+    return conflicts;
 }
 
 /*
@@ -63,13 +63,13 @@ is_in_play(const struct replay *self, size_t count, const struct op *op, const s
  * Return their number.
  */
 static size_t
-bring_in_play(struct replay *self, const struct op *op)
+gather_dependent(struct replay *self, const struct op *op)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < self->active_count; i++) {
         struct op *one = self->active[i];
-        if (!is_in_play(self, count, one, op))
+        if (!is_dependent(self, count, one, op))
             continue;
         self->active[i] = self->active[count];
         self->active[count] = one;
@@ -80,22 +80,22 @@ bring_in_play(struct replay *self, const struct op *op)
 
 /* Apply the first `count` operations in up to `count` rounds, to cover every order. */
 static void
-let_all_happen(struct replay *self, size_t count)
+apply_in_all_orders(struct replay *self, size_t count)
 {
     bool is_more = true;
 
     for (size_t round = 0; round < count && is_more; round++) {
         is_more = false;
         for (size_t i = 0; i < count; i++)
-            is_more |= effect_possible(&self->world, self->active[i], false);
+            is_more |= effect_possible(&self->tree, self->active[i], false);
     }
 }
 
 /* Let every operation that is still possible act on the result of `op`. */
 static void
-let_happen(struct replay *self, const struct op *op)
+apply_dependent(struct replay *self, const struct op *op)
 {
-    let_all_happen(self, bring_in_play(self, op));
+    apply_in_all_orders(self, gather_dependent(self, op));
 }
 
 /* Activate the operations that become possible before slot `slot` and before `ns`. */
@@ -107,8 +107,8 @@ activate(struct replay *self, size_t slot, uint64_t ns)
         self->unknown[self->next_unknown]->begin_ns < ns) {
         struct op *op = self->unknown[self->next_unknown++];
         self->active[self->active_count++] = op;
-        effect_possible(&self->world, op, true);
-        let_happen(self, op);
+        effect_possible(&self->tree, op, true);
+        apply_dependent(self, op);
     }
 }
 
@@ -132,8 +132,8 @@ replay_run_until(struct replay *self, uint64_t ns)
         struct op *op = self->order.ops[self->slot];
         activate(self, self->slot, UINT64_MAX);
         retire(self, op->begin_ns);
-        effect_applied(&self->world, op, self->verdict);
-        let_happen(self, op);
+        effect_applied(&self->tree, op, self->violations);
+        apply_dependent(self, op);
     }
     activate(self, self->slot, ns);
     retire(self, ns);
@@ -154,29 +154,29 @@ is_parent_only(const struct op *op, const char *path)
 }
 
 static void
-prove(struct replay *self, struct op *op, enum evidence proof, const char *path)
+record_evidence(struct replay *self, struct op *op, enum evidence evidence, const char *path)
 {
-    const bool is_applied = proof == PROOF_APPLIED;
+    const bool is_applied = evidence == EVIDENCE_APPLIED;
 
-    if (op->proof != PROOF_NONE && op->proof != proof) {
-        const char *applied = is_applied ? path : op->proof_path;
-        const char *missing = is_applied ? op->proof_path : path;
+    if (op->evidence != EVIDENCE_NONE && op->evidence != evidence) {
+        const char *applied = is_applied ? path : op->evidence_path;
+        const char *missing = is_applied ? op->evidence_path : path;
 
         if (self->may_be_half || is_parent_only(op, applied)) {
-            op->proof = PROOF_NOT_APPLIED;
-            op->proof_path = missing;
+            op->evidence = EVIDENCE_NOT_APPLIED;
+            op->evidence_path = missing;
             return;
         }
-        verdict_add(self->verdict, RULE_HALF, "%s %s (id %llu): applied on %s, and not on %s",
+        violations_add(self->violations, RULE_HALF, "%s %s (id %llu): applied on %s, and not on %s",
             op_names[op->kind], op->path, (unsigned long long) op->id, applied, missing);
     }
-    op->proof = proof;
-    op->proof_path = path;
+    op->evidence = evidence;
+    op->evidence_path = path;
 }
 
 /* Record the assumptions that all possibilities for `found` share. */
 static void
-conclude(struct replay *self, const struct node *node, const struct found *found)
+conclude(struct replay *self, const struct node *node, const struct snapshot_entry *found)
 {
     const struct possibility *first = NULL;
 
@@ -188,19 +188,19 @@ conclude(struct replay *self, const struct node *node, const struct found *found
     for (unsigned a = 0; first && a < first->assumption_count; a++) {
         struct op *op = first->about[a];
         const bool wanted = first->applied >> a & 1;
-        const enum evidence proof = wanted ? PROOF_APPLIED : PROOF_NOT_APPLIED;
+        const enum evidence evidence = wanted ? EVIDENCE_APPLIED : EVIDENCE_NOT_APPLIED;
         bool is_sure = true, is_applied = false;
         for (size_t i = 0; i < node->now.count && is_sure; i++)
             if (value_is(node->now.at[i].value, found))
                 is_sure =
                     possibility_assumes(&node->now.at[i], op, &is_applied) && is_applied == wanted;
         if (is_sure)
-            prove(self, op, proof, node->path);
+            record_evidence(self, op, evidence, node->path);
     }
 }
 
 static void
-accuse(struct replay *self, const struct node *node, const struct found *found)
+report_mismatch(struct replay *self, const struct node *node, const struct snapshot_entry *found)
 {
     const size_t last = node->version_count - 1;
     const struct op *by = node->versions[last].by;
@@ -212,9 +212,10 @@ accuse(struct replay *self, const struct node *node, const struct found *found)
 
     if (!found || older >= 0)
         rule = was_gone ? RULE_RESURRECTED : RULE_LOST;
-    verdict_add(self->verdict, rule, "%s: there is %s (%llu bytes), after %s (seq %llu, id %llu)%s",
-        node->path, found_kind(found), (unsigned long long) (found ? found->size : 0), what, seq,
-        id, older >= 0 ? ", as it was before" : "");
+    violations_add(self->violations, rule,
+        "%s: there is %s (%llu bytes), after %s (seq %llu, id %llu)%s", node->path,
+        found_kind(found), (unsigned long long) (found ? found->size : 0), what, seq, id,
+        older >= 0 ? ", as it was before" : "");
 }
 
 /*
@@ -224,7 +225,7 @@ accuse(struct replay *self, const struct node *node, const struct found *found)
  * version.
  */
 static void
-place_last(struct node *node, const struct value *value)
+move_to_end(struct node *node, const struct value *value)
 {
     const uint32_t last = (uint32_t) node->version_count - 1;
 
@@ -243,7 +244,7 @@ place_last(struct node *node, const struct value *value)
 
 /* Make the primary's value the last version, regardless of the assumed order of operations. */
 static void
-believe(struct node *node, const struct value *value, const struct found *found)
+adopt_value(struct node *node, const struct value *value, const struct snapshot_entry *found)
 {
     const int64_t last = (int64_t) node->version_count - 1;
     const bool is_last = version_find(node, found, last, last) >= 0;
@@ -252,39 +253,39 @@ believe(struct node *node, const struct value *value, const struct found *found)
         node->now.count = 0;
     node_become_value(node, value, NULL);
     if (!is_last)
-        place_last(node, value);
+        move_to_end(node, value);
 }
 
 static void
-see_path(struct replay *self, struct node *node, const struct found *found)
+check_path(struct replay *self, struct node *node, const struct snapshot_entry *found)
 {
     const struct possibilities *now = &node->now;
 
     for (size_t i = 0; i < now->count; i++)
         if (value_is(now->at[i].value, found)) {
-            believe(node, now->at[i].value, found);
+            adopt_value(node, now->at[i].value, found);
             return;
         }
-    if (!now->is_anything && self->is_told)
-        accuse(self, node, found);
+    if (!now->is_anything && self->has_baseline)
+        report_mismatch(self, node, found);
     node_become_value(node,
         !found                    ? &value_absent
             : found->is_directory ? &value_directory
-                                  : value_seen(&self->world.values, found),
+                                  : value_seen(&self->tree.values, found),
         NULL);
 }
 
 static void
-see_foreign(struct replay *self, const struct snapshot *snapshot)
+check_foreign(struct replay *self, const struct snapshot *snapshot)
 {
     for (size_t i = 0; i < snapshot->count; i++) {
-        const struct found *found = &snapshot->at[i];
-        if (world_find(&self->world, found->path))
+        const struct snapshot_entry *found = &snapshot->at[i];
+        if (path_tree_find(&self->tree, found->path))
             continue;
-        if (self->is_told)
-            verdict_add(self->verdict, RULE_FOREIGN, "%s: there is %s", found->path,
+        if (self->has_baseline)
+            violations_add(self->violations, RULE_FOREIGN, "%s: there is %s", found->path,
                 found_kind(found));
-        see_path(self, world_node(&self->world, found->path), found);
+        check_path(self, path_tree_node(&self->tree, found->path), found);
     }
 }
 
@@ -296,32 +297,32 @@ stay_active(struct replay *self)
 
     for (size_t i = 0; i < self->active_count; i++) {
         struct op *op = self->active[i];
-        if (op->proof == PROOF_APPLIED)
+        if (op->evidence == EVIDENCE_APPLIED)
             continue;
-        op->proof = PROOF_NONE;
+        op->evidence = EVIDENCE_NONE;
         self->active[kept++] = op;
     }
     self->active_count = kept;
-    let_all_happen(self, kept);
+    apply_in_all_orders(self, kept);
 }
 
 void
-replay_see_primary(struct replay *self, uint64_t at_ns, const struct snapshot *snapshot)
+replay_check_primary(struct replay *self, uint64_t at_ns, const struct snapshot *snapshot)
 {
     replay_run_until(self, at_ns);
     if (at_ns >= self->first_ns)
-        self->is_told = true; /* otherwise the snapshot is the initial state */
-    for (struct node *node = self->world.first; node; node = node->next_in_world)
+        self->has_baseline = true; /* otherwise the snapshot is the initial state */
+    for (struct node *node = self->tree.first; node; node = node->next_in_tree)
         if (*node->path)
             conclude(self, node, snapshot_find(snapshot, node->path));
-    for (struct node *node = self->world.first; node; node = node->next_in_world)
+    for (struct node *node = self->tree.first; node; node = node->next_in_tree)
         if (*node->path) {
-            see_path(self, node, snapshot_find(snapshot, node->path));
-            node_settle(node, at_ns, 0);
-            node->told = node->version_count;
+            check_path(self, node, snapshot_find(snapshot, node->path));
+            node_add_floor(node, at_ns, 0);
+            node->ordered_count = node->version_count;
         }
-    see_foreign(self, snapshot);
-    self->is_told = true;
+    check_foreign(self, snapshot);
+    self->has_baseline = true;
     stay_active(self);
 }
 
@@ -331,6 +332,6 @@ replay_undecided(const struct replay *self)
     size_t count = 0;
 
     for (size_t i = 0; i < self->unknown_count; i++)
-        count += self->unknown[i]->proof == PROOF_NONE;
+        count += self->unknown[i]->evidence == EVIDENCE_NONE;
     return count;
 }

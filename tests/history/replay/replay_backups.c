@@ -12,12 +12,13 @@
 bool
 version_is_denied(const struct version *version)
 {
-    return !version->is_sure && version->by && version->by->fate == FATE_UNKNOWN &&
-        version->by->proof == PROOF_NOT_APPLIED;
+    return !version->is_sure && version->by && version->by->result == OP_RESULT_UNKNOWN &&
+        version->by->evidence == EVIDENCE_NOT_APPLIED;
 }
 
 int64_t
-version_find(const struct node *node, const struct found *found, int64_t begin, int64_t end)
+version_find(const struct node *node, const struct snapshot_entry *found, int64_t begin,
+    int64_t end)
 {
     const int64_t step = begin <= end ? 1 : -1;
 
@@ -32,17 +33,17 @@ version_find(const struct node *node, const struct found *found, int64_t begin, 
 
 /* Return the version before an unfinished append, or -1.  A backup appends in place. */
 static int64_t
-see_begun(const struct node *node, const struct found *found, bool is_after_cut)
+match_partial_append(const struct node *node, const struct snapshot_entry *found, bool is_after_cut)
 {
     for (int64_t i = (int64_t) node->version_count - 1; i > 0; i--)
         if (!version_is_denied(&node->versions[i]) &&
-            value_is_begun(node->versions[i].value, found, is_after_cut))
+            value_is_partial_append(node->versions[i].value, found, is_after_cut))
             return i - 1;
     return -1;
 }
 
 const char *
-found_kind(const struct found *found)
+found_kind(const struct snapshot_entry *found)
 {
     if (!found)
         return "nothing";
@@ -69,7 +70,8 @@ static bool
 may_have_come_later(const struct node *node, size_t version, size_t seen)
 {
     for (size_t i = version; i <= seen; i++)
-        if (i < node->told || !node->versions[i].by || node->versions[i].by->fate != FATE_UNKNOWN)
+        if (i < node->ordered_count || !node->versions[i].by ||
+            node->versions[i].by->result != OP_RESULT_UNKNOWN)
             return false;
     return true;
 }
@@ -79,7 +81,8 @@ may_have_come_later(const struct node *node, size_t version, size_t seen)
  * version that matches `found`.
  */
 static int64_t
-see_copy(struct replay *self, struct node *node, const char *name, const struct found *found)
+check_copy(struct replay *self, struct node *node, const char *name,
+    const struct snapshot_entry *found)
 {
     const size_t backup = backup_number(self, name);
     const int64_t last = (int64_t) node->version_count - 1;
@@ -87,10 +90,10 @@ see_copy(struct replay *self, struct node *node, const char *name, const struct 
 
     if (backup == BACKUPS_MAX || node->now.is_anything)
         return last;
-    if (newest < 0 && see_begun(node, found, false) >= 0)
-        return see_begun(node, found, false);
+    if (newest < 0 && match_partial_append(node, found, false) >= 0)
+        return match_partial_append(node, found, false);
     if (newest < 0) {
-        verdict_add(self->verdict, RULE_NEVER_THERE, "%s on %s: there is %s (%llu bytes)",
+        violations_add(self->violations, RULE_NEVER_THERE, "%s on %s: there is %s (%llu bytes)",
             node->path, name, found_kind(found), (unsigned long long) (found ? found->size : 0));
         return last;
     }
@@ -98,8 +101,8 @@ see_copy(struct replay *self, struct node *node, const char *name, const struct 
     if (oldest < 0 && may_have_come_later(node, (size_t) newest, node->seen[backup]))
         oldest = newest;
     if (oldest < 0) {
-        verdict_add(self->verdict, RULE_WENT_BACK, "%s on %s: there is %s, older than once seen",
-            node->path, name, found_kind(found));
+        violations_add(self->violations, RULE_WENT_BACK,
+            "%s on %s: there is %s, older than once seen", node->path, name, found_kind(found));
         return newest;
     }
     node->seen[backup] = (uint32_t) oldest;
@@ -112,19 +115,19 @@ see_copy(struct replay *self, struct node *node, const char *name, const struct 
  * file would lose data.
  */
 static int64_t
-see_torn(const struct node *node, const struct found *found)
+match_torn(const struct node *node, const struct snapshot_entry *found)
 {
-    uint64_t most = 0;
+    uint64_t max_size = 0;
     bool is_coming = false;
 
     for (int64_t i = (int64_t) node->version_count - 1; i >= 0 && !found->is_directory; i--) {
         const struct value *value = node->versions[i].value;
         if (value->kind == VALUE_FILE) {
             is_coming = true;
-            most = value->size > most ? value->size : most;
+            max_size = value->size > max_size ? value->size : max_size;
         }
         if (value->kind == VALUE_ABSENT && !version_is_denied(&node->versions[i]) && is_coming &&
-            found->size <= most)
+            found->size <= max_size)
             return i;
     }
     return -1;
@@ -135,7 +138,7 @@ see_torn(const struct node *node, const struct found *found)
  * acknowledgement.
  */
 static int64_t
-see_remains(const struct node *node, const struct found *found)
+match_after_cut(const struct node *node, const struct snapshot_entry *found)
 {
     const int64_t last = (int64_t) node->version_count - 1;
     const int64_t newest = node->now.is_anything ? last : version_find(node, found, last, 0);
@@ -143,8 +146,8 @@ see_remains(const struct node *node, const struct found *found)
 
     if (newest >= 0)
         return newest;
-    torn = see_torn(node, found);
-    begun = see_begun(node, found, true);
+    torn = match_torn(node, found);
+    begun = match_partial_append(node, found, true);
     return torn > begun ? torn : begun;
 }
 
@@ -183,14 +186,14 @@ may_have_moved(const struct node *node, uint32_t version)
  * created for a file arrives with the file, or later if the file was renamed.
  */
 static bool
-is_for_moved(const struct world *world, const struct node *node, const struct op *by)
+is_for_moved(const struct path_tree *tree, const struct node *node, const struct op *by)
 {
     const char *path = !by ? NULL : by->kind == OP_RENAME ? by->to : by->path;
     const struct node *file = NULL;
     uint32_t version = 0;
 
     if (path && path_is_under(view_of(path), view_of(node->path)))
-        file = world_find(world, path);
+        file = path_tree_find(tree, path);
     while (file && version < file->version_count && file->versions[version].by != by)
         version++;
     return file && may_have_moved(file, version);
@@ -207,19 +210,19 @@ check_acks(struct replay *self, const struct node *node, const int64_t *newest, 
         for (size_t i = 0; i < count; i++)
             have += newest[i] >= (int64_t) wanted;
         if (wanted > 0 && have < k && !may_have_moved(node, wanted) &&
-            !is_for_moved(&self->world, node, node->acked_by[k]))
-            verdict_add(self->verdict, RULE_ACKS, "%s: %zu acknowledged %s (seq %llu), %zu have it",
-                node->path, k, by ? op_names[by->kind] : "it",
-                (unsigned long long) (by ? by->seq : 0), have);
+            !is_for_moved(&self->tree, node, node->acked_by[k]))
+            violations_add(self->violations, RULE_ACKS,
+                "%s: %zu acknowledged %s (seq %llu), %zu have it", node->path, k,
+                by ? op_names[by->kind] : "it", (unsigned long long) (by ? by->seq : 0), have);
     }
 }
 
 /* Return the path that surely has this file now; or NULL. */
 static const char *
-path_of(const struct world *world, const struct value *file)
+path_of(const struct path_tree *tree, const struct value *file)
 {
-    for (const struct node *node = world->first; node && file->kind == VALUE_FILE;
-         node = node->next_in_world)
+    for (const struct node *node = tree->first; node && file->kind == VALUE_FILE;
+         node = node->next_in_tree)
         if (!node->now.is_anything && node->now.count == 1 && node->now.at->value == file)
             return node->path;
     return NULL;
@@ -242,81 +245,82 @@ count_holders(const struct snapshot *snapshots, size_t count, const struct value
 
 /* Check that `wanted` backups still have a renamed version, under any name. */
 static void
-check_kept(struct replay *self, const struct node *node, uint32_t version, size_t wanted,
+check_renamed(struct replay *self, const struct node *node, uint32_t version, size_t wanted,
     const struct snapshot *snapshots, size_t count)
 {
     const struct value *file = node->versions[version].value;
-    const char *path = may_have_moved(node, version) ? path_of(&self->world, file) : NULL;
+    const char *path = may_have_moved(node, version) ? path_of(&self->tree, file) : NULL;
 
     if (path && count_holders(snapshots, count, file) < wanted)
-        verdict_add(self->verdict, RULE_DESTROYED,
+        violations_add(self->violations, RULE_DESTROYED,
             "%s: a backup had the content at %s, and has it under no name now", path, node->path);
 }
 
 static void
-check_destroyed(struct replay *self, const struct node *node, const struct sighting *seen,
+check_destroyed(struct replay *self, const struct node *node, const struct observation *seen,
     size_t count, const struct snapshot *snapshots)
 {
     for (size_t i = 0; i < count; i++) {
         const size_t backup = backup_number(self, seen[i].who);
 
         if (backup < BACKUPS_MAX && node->seen[backup] > 0 && !seen->is_after_cut)
-            check_kept(self, node, node->seen[backup], 1, &snapshots[i], 1);
+            check_renamed(self, node, node->seen[backup], 1, &snapshots[i], 1);
         if (acked_version(node, i + 1) > 0)
-            check_kept(self, node, acked_version(node, i + 1), i + 1, snapshots, count);
+            check_renamed(self, node, acked_version(node, i + 1), i + 1, snapshots, count);
     }
 }
 
 void
-replay_see_backups(struct replay *self, const struct sighting *seen, size_t count,
+replay_check_backups(struct replay *self, const struct observation *seen, size_t count,
     const struct snapshot *snapshots)
 {
     int64_t newest[BACKUPS_MAX];
 
     replay_run_until(self, seen->at_ns);
-    for (struct node *node = self->world.first; node; node = node->next_in_world) {
+    for (struct node *node = self->tree.first; node; node = node->next_in_tree) {
         if (!*node->path)
             continue;
         check_destroyed(self, node, seen, count, snapshots);
         for (size_t i = 0; i < count; i++) {
-            const struct found *found = snapshot_find(&snapshots[i], node->path);
-            newest[i] = seen->is_after_cut ? see_remains(node, found)
-                                           : see_copy(self, node, seen[i].who, found);
+            const struct snapshot_entry *found = snapshot_find(&snapshots[i], node->path);
+            newest[i] = seen->is_after_cut ? match_after_cut(node, found)
+                                           : check_copy(self, node, seen[i].who, found);
         }
         check_acks(self, node, newest, count);
     }
     for (size_t i = 0; i < count; i++)
-        replay_see_whole(self, seen[i].who, &snapshots[i]);
+        replay_check_whole(self, seen[i].who, &snapshots[i]);
     for (size_t i = 0; i < count && !seen->is_after_cut; i++)
         for (size_t j = 0; j < snapshots[i].count; j++)
-            if (!world_find(&self->world, snapshots[i].at[j].path) &&
+            if (!path_tree_find(&self->tree, snapshots[i].at[j].path) &&
                 !snapshot_is_prior(snapshots[i].at[j].path))
-                verdict_add(self->verdict, RULE_NEVER_THERE, "%s on %s: nothing explains it",
+                violations_add(self->violations, RULE_NEVER_THERE, "%s on %s: nothing explains it",
                     snapshots[i].at[j].path, seen[i].who);
 }
 
 void
-replay_see_busy(struct replay *self, const char *backup, const struct snapshot *copy)
+replay_check_busy(struct replay *self, const char *backup, const struct snapshot *copy)
 {
-    replay_see_whole(self, backup, copy);
+    replay_check_whole(self, backup, copy);
     for (size_t i = 0; i < copy->count; i++) {
-        const struct found *found = &copy->at[i];
-        const struct node *node = world_find(&self->world, found->path);
+        const struct snapshot_entry *found = &copy->at[i];
+        const struct node *node = path_tree_find(&self->tree, found->path);
 
         if (snapshot_is_prior(found->path))
             continue;
         if (!node ||
             (version_find(node, found, (int64_t) node->version_count - 1, 0) < 0 &&
-                see_begun(node, found, false) < 0))
-            verdict_add(self->verdict, RULE_NEVER_THERE, "%s on %s: there was %s (%llu bytes)",
-                found->path, backup, found_kind(found), (unsigned long long) found->size);
+                match_partial_append(node, found, false) < 0))
+            violations_add(self->violations, RULE_NEVER_THERE,
+                "%s on %s: there was %s (%llu bytes)", found->path, backup, found_kind(found),
+                (unsigned long long) found->size);
     }
 }
 
 static void
-differ(struct replay *self, const char *backup, const char *path, const char *how)
+report_difference(struct replay *self, const char *backup, const char *path, const char *how)
 {
-    verdict_add(self->verdict, RULE_DIFFERS, "%s on %s: %s", path, backup, how);
+    violations_add(self->violations, RULE_DIFFERS, "%s on %s: %s", path, backup, how);
 }
 
 void
@@ -324,17 +328,17 @@ replay_compare(struct replay *self, const struct snapshot *primary, const char *
     const struct snapshot *copy)
 {
     for (size_t i = 0; i < primary->count; i++) {
-        const struct found *a = &primary->at[i], *b = snapshot_find(copy, a->path);
+        const struct snapshot_entry *a = &primary->at[i], *b = snapshot_find(copy, a->path);
         if (!b)
-            differ(self, backup, a->path, "it is missing");
+            report_difference(self, backup, a->path, "it is missing");
         else if (a->is_directory != b->is_directory)
-            differ(self, backup, a->path, "it is of another kind");
+            report_difference(self, backup, a->path, "it is of another kind");
         else if (a->size != b->size || strcmp(a->hash, b->hash) != 0)
-            differ(self, backup, a->path, "its content is another");
+            report_difference(self, backup, a->path, "its content is another");
         else if (a->mode != b->mode)
-            differ(self, backup, a->path, "its mode is another");
+            report_difference(self, backup, a->path, "its mode is another");
     }
     for (size_t i = 0; i < copy->count; i++)
         if (!snapshot_find(primary, copy->at[i].path) && !snapshot_is_prior(copy->at[i].path))
-            differ(self, backup, copy->at[i].path, "it is there and not on the primary");
+            report_difference(self, backup, copy->at[i].path, "it is there and not on the primary");
 }

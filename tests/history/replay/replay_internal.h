@@ -20,9 +20,10 @@ bool version_is_denied(const struct version *);
  * Return the first version from `begin` to `end`, in either direction, that matches `found` and is
  * not denied; or -1.
  */
-int64_t version_find(const struct node *, const struct found *, int64_t begin, int64_t end);
+int64_t version_find(const struct node *, const struct snapshot_entry *, int64_t begin,
+    int64_t end);
 
 /* Describe an entry: "a file", "a directory" or "nothing". */
-const char *found_kind(const struct found *);
+const char *found_kind(const struct snapshot_entry *);
 
 #endif

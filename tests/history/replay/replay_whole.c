@@ -27,7 +27,8 @@ has_content(const struct snapshot *copy, const struct value *file)
             (longer->by->kind != OP_TRUNCATE || longer->size < file->size))
             continue;
         for (size_t i = 0; i < copy->count; i++)
-            if (strcmp(copy->at[i].hash, "-") != 0 && value_is_begun(longer, &copy->at[i], true))
+            if (strcmp(copy->at[i].hash, "-") != 0 &&
+                value_is_partial_append(longer, &copy->at[i], true))
                 return true;
         if (has_content(copy, longer))
             return true;
@@ -49,7 +50,8 @@ first_version_at(const struct node *node, uint64_t seq)
  * possible.
  */
 static const char *
-flaw_of(const struct node *node, uint64_t seq, const struct found *row, const struct snapshot *copy)
+flaw_of(const struct node *node, uint64_t seq, const struct snapshot_entry *row,
+    const struct snapshot *copy)
 {
     const char *flaw = row ? "the primary had no such file then" : "the primary had a file then";
 
@@ -70,13 +72,13 @@ flaw_of(const struct node *node, uint64_t seq, const struct found *row, const st
 }
 
 void
-replay_see_whole(struct replay *self, const char *backup, const struct snapshot *copy)
+replay_check_whole(struct replay *self, const char *backup, const struct snapshot *copy)
 {
-    const struct found *point = snapshot_find(copy, WHOLE);
+    const struct snapshot_entry *point = snapshot_find(copy, WHOLE);
 
-    for (const struct node *node = self->world.first; node && point; node = node->next_in_world) {
+    for (const struct node *node = self->tree.first; node && point; node = node->next_in_tree) {
         char *path = memory_print(WHOLE "%s", node->path);
-        const struct found *row = snapshot_find(copy, path);
+        const struct snapshot_entry *row = snapshot_find(copy, path);
         const char *flaw = *node->path ? flaw_of(node, point->size, row, copy) : NULL;
 
         if (row &&
@@ -84,7 +86,7 @@ replay_see_whole(struct replay *self, const char *backup, const struct snapshot 
                 (row + 1 < copy->at + copy->count && strcmp(row[1].path, path) == 0)))
             flaw = "two rows claim the path";
         if (flaw)
-            verdict_add(self->verdict, RULE_NOT_WHOLE, "%s on %s at seq %" PRIu64 ": %s",
+            violations_add(self->violations, RULE_NOT_WHOLE, "%s on %s at seq %" PRIu64 ": %s",
                 node->path, backup, point->size, flaw);
         free(path);
     }

@@ -18,6 +18,6 @@ void model_close(struct model *);
 bool model_apply(struct model *, const struct step *, uint64_t id);
 
 struct snapshot;
-void model_see(const struct model *, struct snapshot *);
+void model_snapshot(const struct model *, struct snapshot *);
 
 #endif

@@ -1,7 +1,7 @@
 #include "tests/check.h"
-#include "tests/history/support/trial.h"
+#include "tests/history/support/fixture.h"
 
-#define COPY(i) (&trial.copies[i])
+#define COPY(i) (&fixture.copies[i])
 
 /* Write three versions of /a: ids 1, 2, 3. */
 static void
@@ -9,50 +9,50 @@ write_three(const char *acks)
 {
     char line[64];
 
-    trial_begin();
+    fixture_begin();
     for (unsigned i = 1; i <= 3; i++) {
         snprintf(line, sizeof line, "b %u0 %u 0 put 20 /a -", i, i);
-        says(line);
+        add_line(line);
         snprintf(line, sizeof line, "e %u1 %u done %u %s none", i, i, i, acks);
-        says(line);
+        add_line(line);
     }
-    trial_replay();
+    fixture_replay();
 }
 
 static void
 a_backup_may_be_behind_and_catch_up(void)
 {
     write_three("0 0");
-    trial_see_backups(100, 1);
-    hold_payload(COPY(0), "/a", 2, 20);
-    trial_see_backups(101, 1);
-    hold_payload(COPY(0), "/a", 3, 20);
-    trial_see_backups(102, 1);
-    trial_end();
-    check(trial.verdict.total == 0);
+    fixture_check_backups(100, 1);
+    add_payload(COPY(0), "/a", 2, 20);
+    fixture_check_backups(101, 1);
+    add_payload(COPY(0), "/a", 3, 20);
+    fixture_check_backups(102, 1);
+    fixture_end();
+    check(fixture.violations.total == 0);
 }
 
 static void
 a_backup_never_goes_back(void)
 {
     write_three("0 0");
-    hold_payload(COPY(0), "/a", 2, 20);
-    trial_see_backups(100, 1);
-    hold_payload(COPY(0), "/a", 1, 20);
-    trial_see_backups(101, 1);
-    trial_end();
-    check(trial.verdict.counts[RULE_WENT_BACK] == 1);
+    add_payload(COPY(0), "/a", 2, 20);
+    fixture_check_backups(100, 1);
+    add_payload(COPY(0), "/a", 1, 20);
+    fixture_check_backups(101, 1);
+    fixture_end();
+    check(fixture.violations.counts[RULE_WENT_BACK] == 1);
 }
 
 static void
-a_backup_never_loses_what_it_had(void)
+a_backup_never_loses_a_copy(void)
 {
     write_three("0 0");
-    hold_payload(COPY(0), "/a", 2, 20);
-    trial_see_backups(100, 1);
-    trial_see_backups(101, 1);
-    trial_end();
-    check(trial.verdict.counts[RULE_WENT_BACK] == 1);
+    add_payload(COPY(0), "/a", 2, 20);
+    fixture_check_backups(100, 1);
+    fixture_check_backups(101, 1);
+    fixture_end();
+    check(fixture.violations.counts[RULE_WENT_BACK] == 1);
 }
 
 /*
@@ -62,22 +62,22 @@ a_backup_never_loses_what_it_had(void)
 static size_t
 destroyed_by_rename(const char *kept, bool is_acked)
 {
-    trial_begin();
-    says("b 10 1 0 put 20 /a -");
-    says(is_acked ? "e 11 1 done 1 1 1 none" : "e 11 1 done 1 0 0 none");
-    says("b 20 2 0 rename 0 /a /b");
-    says("e 21 2 done 2 0 0 none");
-    trial_replay();
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /a -");
+    add_line(is_acked ? "e 11 1 done 1 1 1 none" : "e 11 1 done 1 0 0 none");
+    add_line("b 20 2 0 rename 0 /a /b");
+    add_line("e 21 2 done 2 0 0 none");
+    fixture_replay();
     if (!is_acked) {
-        hold_payload(COPY(0), "/a", 1, 20);
-        trial_see_backups(15, 1);
+        add_payload(COPY(0), "/a", 1, 20);
+        fixture_check_backups(15, 1);
     }
     if (kept)
-        hold_payload(COPY(0), kept, 1, 20);
-    trial_see_backups(100, 1);
-    trial_end();
-    check(trial.verdict.total == trial.verdict.counts[RULE_DESTROYED]);
-    return trial.verdict.total;
+        add_payload(COPY(0), kept, 1, 20);
+    fixture_check_backups(100, 1);
+    fixture_end();
+    check(fixture.violations.total == fixture.violations.counts[RULE_DESTROYED]);
+    return fixture.violations.total;
 }
 
 static void
@@ -92,15 +92,15 @@ a_rename_destroys_no_copy(void)
 }
 
 static void
-a_backup_never_holds_what_the_primary_never_had(void)
+a_backup_holds_only_content_of_the_primary(void)
 {
     write_three("0 0");
-    hold_payload(COPY(0), "/a", 9, 20);
-    trial_see_backups(100, 1);
-    hold_payload(COPY(0), "/b", 1, 20);
-    trial_see_backups(101, 1);
-    trial_end();
-    check(trial.verdict.counts[RULE_NEVER_THERE] == 2);
+    add_payload(COPY(0), "/a", 9, 20);
+    fixture_check_backups(100, 1);
+    add_payload(COPY(0), "/b", 1, 20);
+    fixture_check_backups(101, 1);
+    fixture_end();
+    check(fixture.violations.counts[RULE_NEVER_THERE] == 2);
 }
 
 /*
@@ -112,19 +112,19 @@ begun_append(const char *end, size_t length, size_t wrong, bool is_after_cut)
 {
     char bytes[40] = { 0 };
 
-    trial_begin();
-    says("b 10 1 0 put 20 /a -");
-    says("e 11 1 done 1 1 1 none");
-    says("b 20 2 0 append 12 /a -");
-    says(end);
-    trial_replay();
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /a -");
+    add_line("e 11 1 done 1 1 1 none");
+    add_line("b 20 2 0 append 12 /a -");
+    add_line(end);
+    fixture_replay();
     payload_fill(1, 0, bytes, 20);
     payload_fill(2, 0, bytes + 20, 12);
     bytes[wrong] ^= 1;
-    hold(COPY(0), "/a", bytes, length);
-    trial_see_copies(100, 1, is_after_cut);
-    trial_end();
-    return trial.verdict.total;
+    add_file(COPY(0), "/a", bytes, length);
+    fixture_check_copies(100, 1, is_after_cut);
+    fixture_end();
+    return fixture.violations.total;
 }
 
 static void
@@ -143,18 +143,18 @@ a_backup_may_hold_the_start_of_an_append_that_it_has_not_acknowledged(void)
 }
 
 static void
-a_busy_backup_holds_what_was_there_at_some_time(void)
+a_busy_backup_holds_some_version_of_the_primary(void)
 {
     for (uint64_t id = 2; id <= 9; id += 7) {
         write_three("0 0");
-        hold_payload(&trial.primary, "/a", 3, 20);
-        trial_see_primary(100);
-        hold_payload(COPY(0), "/a", id, 20);
-        replay_see_busy(&trial.replay, "one", COPY(0));
+        add_payload(&fixture.primary, "/a", 3, 20);
+        fixture_check_primary(100);
+        add_payload(COPY(0), "/a", id, 20);
+        replay_check_busy(&fixture.replay, "one", COPY(0));
         snapshot_free(COPY(0));
-        trial_end();
-        check(trial.verdict.counts[RULE_NEVER_THERE] == (id == 9));
-        check(trial.verdict.total == (id == 9));
+        fixture_end();
+        check(fixture.violations.counts[RULE_NEVER_THERE] == (id == 9));
+        check(fixture.violations.total == (id == 9));
     }
 }
 
@@ -162,102 +162,102 @@ static void
 a_backup_never_holds_a_write_that_did_not_happen(void)
 {
     for (uint64_t on_primary = 1; on_primary <= 2; on_primary++) {
-        trial_begin();
-        says("b 10 1 0 put 20 /a -");
-        says("e 11 1 done 1 0 0 none");
-        says("b 20 2 0 put 20 /a -");
-        says("m 25 kill");
-        trial_replay();
-        hold_payload(&trial.primary, "/a", on_primary, 20);
-        trial_see_primary(30);
-        hold_payload(COPY(0), "/a", 2, 20);
-        trial_see_backups(31, 1);
-        trial_end();
-        check(trial.verdict.counts[RULE_NEVER_THERE] == (on_primary == 1));
-        check(trial.verdict.total == (on_primary == 1));
+        fixture_begin();
+        add_line("b 10 1 0 put 20 /a -");
+        add_line("e 11 1 done 1 0 0 none");
+        add_line("b 20 2 0 put 20 /a -");
+        add_line("m 25 kill");
+        fixture_replay();
+        add_payload(&fixture.primary, "/a", on_primary, 20);
+        fixture_check_primary(30);
+        add_payload(COPY(0), "/a", 2, 20);
+        fixture_check_backups(31, 1);
+        fixture_end();
+        check(fixture.violations.counts[RULE_NEVER_THERE] == (on_primary == 1));
+        check(fixture.violations.total == (on_primary == 1));
     }
 }
 
 /* The unanswered rename, if applied, would have moved the same file to the same path. */
 static void
-a_busy_backup_holds_what_one_of_two_moves_brought(void)
+a_busy_backup_may_hold_the_result_of_either_of_two_renames(void)
 {
-    trial_begin();
-    says("b 10 1 0 put 20 /d/a -");
-    says("e 11 1 done 1 0 0 none");
-    says("b 20 2 0 rename 0 /d /e");
-    says("m 25 kill");
-    says("m 26 start");
-    says("b 30 3 0 rename 0 /d/a /e/a");
-    says("e 31 3 done 3 0 0 none");
-    says("b 40 4 0 rename 0 /e/a /b");
-    says("e 41 4 done 4 0 0 none");
-    trial_replay();
-    hold_directory(&trial.primary, "/d");
-    hold_directory(&trial.primary, "/e");
-    hold_payload(&trial.primary, "/b", 1, 20);
-    trial_see_primary(100);
-    hold_payload(COPY(0), "/e/a", 1, 20);
-    replay_see_busy(&trial.replay, "one", COPY(0));
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /d/a -");
+    add_line("e 11 1 done 1 0 0 none");
+    add_line("b 20 2 0 rename 0 /d /e");
+    add_line("m 25 kill");
+    add_line("m 26 start");
+    add_line("b 30 3 0 rename 0 /d/a /e/a");
+    add_line("e 31 3 done 3 0 0 none");
+    add_line("b 40 4 0 rename 0 /e/a /b");
+    add_line("e 41 4 done 4 0 0 none");
+    fixture_replay();
+    add_directory(&fixture.primary, "/d");
+    add_directory(&fixture.primary, "/e");
+    add_payload(&fixture.primary, "/b", 1, 20);
+    fixture_check_primary(100);
+    add_payload(COPY(0), "/e/a", 1, 20);
+    replay_check_busy(&fixture.replay, "one", COPY(0));
     snapshot_free(COPY(0));
-    trial_end();
-    check(trial.verdict.total == 0);
+    fixture_end();
+    check(fixture.violations.total == 0);
 }
 
 static void
-as_many_backups_have_it_as_acknowledged_it(void)
+each_acknowledgement_needs_a_copy(void)
 {
     write_three("2 2");
-    hold_payload(COPY(0), "/a", 3, 20);
-    hold_payload(COPY(1), "/a", 3, 20);
-    trial_see_backups(100, 3);
-    trial_end();
-    check(trial.verdict.total == 0);
+    add_payload(COPY(0), "/a", 3, 20);
+    add_payload(COPY(1), "/a", 3, 20);
+    fixture_check_backups(100, 3);
+    fixture_end();
+    check(fixture.violations.total == 0);
 
     write_three("2 2");
-    hold_payload(COPY(0), "/a", 3, 20);
-    hold_payload(COPY(1), "/a", 2, 20);
-    trial_see_backups(100, 3);
-    trial_end();
-    check(trial.verdict.counts[RULE_ACKS] == 1);
+    add_payload(COPY(0), "/a", 3, 20);
+    add_payload(COPY(1), "/a", 2, 20);
+    fixture_check_backups(100, 3);
+    fixture_end();
+    check(fixture.violations.counts[RULE_ACKS] == 1);
 }
 
 /* The old name still has the previous version. */
 static void
-what_gets_another_name_is_acknowledged_there(void)
+a_renamed_file_is_acknowledged_at_its_new_name(void)
 {
     for (int is_moved = 0; is_moved <= 1; is_moved++) {
-        trial_begin();
-        says("b 10 1 0 put 20 /a -");
-        says("e 11 1 done 1 0 0 none");
-        says("b 20 2 0 put 20 /a -");
-        says("e 21 2 done 2 1 1 none");
+        fixture_begin();
+        add_line("b 10 1 0 put 20 /a -");
+        add_line("e 11 1 done 1 0 0 none");
+        add_line("b 20 2 0 put 20 /a -");
+        add_line("e 21 2 done 2 1 1 none");
         if (is_moved)
-            says("b 22 3 0 rename 0 /a /b");
-        trial_replay();
-        hold_payload(COPY(0), "/a", 1, 20);
-        trial_see_backups(100, 1);
-        trial_end();
-        check(trial.verdict.counts[RULE_ACKS] == !is_moved);
+            add_line("b 22 3 0 rename 0 /a /b");
+        fixture_replay();
+        add_payload(COPY(0), "/a", 1, 20);
+        fixture_check_backups(100, 1);
+        fixture_end();
+        check(fixture.violations.counts[RULE_ACKS] == !is_moved);
     }
 }
 
 /* The first rename moves the file to the path, and the second rename moves the file away. */
 static void
-so_it_is_with_a_file_that_was_moved_there(void)
+a_file_that_was_renamed_twice_is_acknowledged_at_its_last_name(void)
 {
-    trial_begin();
-    says("b 10 1 0 put 20 /a -");
-    says("e 11 1 done 1 0 0 none");
-    says("b 12 2 0 rename 0 /a /d/a");
-    says("b 13 3 1 rename 0 /d/a /b");
-    says("e 14 3 done 3 0 0 none");
-    says("e 15 2 done 2 1 1 none");
-    trial_replay();
-    hold_payload(COPY(0), "/b", 1, 20);
-    trial_see_backups(100, 1);
-    trial_end();
-    check(trial.verdict.counts[RULE_ACKS] == 0);
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /a -");
+    add_line("e 11 1 done 1 0 0 none");
+    add_line("b 12 2 0 rename 0 /a /d/a");
+    add_line("b 13 3 1 rename 0 /d/a /b");
+    add_line("e 14 3 done 3 0 0 none");
+    add_line("e 15 2 done 2 1 1 none");
+    fixture_replay();
+    add_payload(COPY(0), "/b", 1, 20);
+    fixture_check_backups(100, 1);
+    fixture_end();
+    check(fixture.violations.counts[RULE_ACKS] == 0);
 }
 
 /*
@@ -268,93 +268,93 @@ static void
 a_directory_is_acknowledged_with_the_file_that_left_it(void)
 {
     for (int is_moved = 0; is_moved <= 1; is_moved++) {
-        trial_begin();
-        says("b 8 3 2 put 20 /d/c -");
-        says("e 9 3 done 1 0 0 none");
-        says("b 10 1 0 put 20 /d/a -");
+        fixture_begin();
+        add_line("b 8 3 2 put 20 /d/c -");
+        add_line("e 9 3 done 1 0 0 none");
+        add_line("b 10 1 0 put 20 /d/a -");
         if (is_moved) {
-            says("b 11 2 1 rename 0 /d/a /b");
-            says("e 12 2 done 3 1 1 none");
+            add_line("b 11 2 1 rename 0 /d/a /b");
+            add_line("e 12 2 done 3 1 1 none");
         }
-        says("e 13 1 done 2 1 1 none");
-        trial_replay();
+        add_line("e 13 1 done 2 1 1 none");
+        fixture_replay();
         if (is_moved)
-            hold_payload(COPY(0), "/b", 1, 20);
-        trial_see_backups(100, 1);
-        trial_end();
-        check(trial.verdict.counts[RULE_ACKS] == (is_moved ? 0 : 2));
+            add_payload(COPY(0), "/b", 1, 20);
+        fixture_check_backups(100, 1);
+        fixture_end();
+        check(fixture.violations.counts[RULE_ACKS] == (is_moved ? 0 : 2));
     }
 }
 
 static void
-backups_that_acknowledged_may_have_something_later(void)
+a_later_version_satisfies_an_acknowledgement(void)
 {
-    trial_begin();
-    says("b 10 1 0 put 20 /a -");
-    says("e 11 1 done 1 1 1 none");
-    says("b 20 2 0 put 20 /a -");
-    says("e 21 2 done 2 0 0 none");
-    trial_replay();
-    hold_payload(COPY(0), "/a", 2, 20);
-    trial_see_backups(100, 1);
-    trial_end();
-    check(trial.verdict.total == 0);
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /a -");
+    add_line("e 11 1 done 1 1 1 none");
+    add_line("b 20 2 0 put 20 /a -");
+    add_line("e 21 2 done 2 0 0 none");
+    fixture_replay();
+    add_payload(COPY(0), "/a", 2, 20);
+    fixture_check_backups(100, 1);
+    fixture_end();
+    check(fixture.violations.total == 0);
 }
 
 /* A write and a removal got no answer. The removal came first. */
 static void
-a_backup_follows_writes_in_an_order_that_only_the_primary_tells(void)
+only_the_primary_shows_the_order_of_unanswered_writes(void)
 {
-    trial_begin();
-    says("b 5 3 0 put 20 /a -");
-    says("e 6 3 done 1 1 1 none");
-    says("b 10 1 0 put 20 /a -");
-    says("b 11 2 1 remove 0 /a -");
-    says("m 15 kill");
-    trial_replay();
-    trial_see_backups(16, 1);
-    hold_payload(&trial.primary, "/a", 1, 20);
-    trial_see_primary(18);
-    hold_payload(COPY(0), "/a", 1, 20);
-    trial_see_backups(20, 1);
-    trial_end();
-    check(trial.verdict.total == 0);
+    fixture_begin();
+    add_line("b 5 3 0 put 20 /a -");
+    add_line("e 6 3 done 1 1 1 none");
+    add_line("b 10 1 0 put 20 /a -");
+    add_line("b 11 2 1 remove 0 /a -");
+    add_line("m 15 kill");
+    fixture_replay();
+    fixture_check_backups(16, 1);
+    add_payload(&fixture.primary, "/a", 1, 20);
+    fixture_check_primary(18);
+    add_payload(COPY(0), "/a", 1, 20);
+    fixture_check_backups(20, 1);
+    fixture_end();
+    check(fixture.violations.total == 0);
 }
 
 static void
 an_unanswered_write_that_did_not_happen_owes_no_acks(void)
 {
-    trial_begin();
-    says("b 10 1 0 put 20 /d/a -");
-    says("b 11 2 1 put 20 /d/b -");
-    says("m 15 kill");
-    says("b 20 3 0 put 20 /d/c -");
-    says("e 21 3 done 1 1 1 none");
-    trial_replay();
-    hold_directory(&trial.primary, "/d");
-    hold_payload(&trial.primary, "/d/a", 1, 20);
-    trial_see_primary(18);
-    hold_directory(COPY(0), "/d");
-    hold_payload(COPY(0), "/d/c", 3, 20);
-    trial_see_backups(30, 1);
-    trial_end();
-    check(trial.verdict.total == 0);
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /d/a -");
+    add_line("b 11 2 1 put 20 /d/b -");
+    add_line("m 15 kill");
+    add_line("b 20 3 0 put 20 /d/c -");
+    add_line("e 21 3 done 1 1 1 none");
+    fixture_replay();
+    add_directory(&fixture.primary, "/d");
+    add_payload(&fixture.primary, "/d/a", 1, 20);
+    fixture_check_primary(18);
+    add_directory(COPY(0), "/d");
+    add_payload(COPY(0), "/d/c", 3, 20);
+    fixture_check_backups(30, 1);
+    fixture_end();
+    check(fixture.violations.total == 0);
 }
 
 static void
-after_a_power_cut_only_what_was_acknowledged_counts(void)
+after_a_power_cut_only_acknowledged_changes_count(void)
 {
     write_three("0 0");
-    hold(COPY(0), "/a", "", 0);
-    trial_see_copies(100, 1, true);
-    check(trial.verdict.total == 0);
-    trial_end();
+    add_file(COPY(0), "/a", "", 0);
+    fixture_check_copies(100, 1, true);
+    check(fixture.violations.total == 0);
+    fixture_end();
 
     write_three("1 1");
-    hold(COPY(0), "/a", "", 0);
-    trial_see_copies(100, 1, true);
-    check(trial.verdict.counts[RULE_ACKS] == 1);
-    trial_end();
+    add_file(COPY(0), "/a", "", 0);
+    fixture_check_copies(100, 1, true);
+    check(fixture.violations.counts[RULE_ACKS] == 1);
+    fixture_end();
 }
 
 /*
@@ -362,48 +362,48 @@ after_a_power_cut_only_what_was_acknowledged_counts(void)
  * no data.
  */
 static void
-remains_of(bool has_later, bool is_gone_acknowledged)
+check_torn_file(bool has_later, bool is_gone_acknowledged)
 {
-    trial_begin();
-    says("b 10 1 0 put 20 /a -");
-    says("e 11 1 done 1 1 1 none");
-    says("b 20 2 0 remove 0 /a -");
-    says(is_gone_acknowledged ? "e 21 2 done 2 1 1 none" : "e 21 2 done 2 0 0 none");
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /a -");
+    add_line("e 11 1 done 1 1 1 none");
+    add_line("b 20 2 0 remove 0 /a -");
+    add_line(is_gone_acknowledged ? "e 21 2 done 2 1 1 none" : "e 21 2 done 2 0 0 none");
     if (has_later)
-        says("b 30 3 0 put 20 /a -");
-    trial_replay();
-    hold(COPY(0), "/a", "", 0);
-    trial_see_copies(100, 1, true);
-    check(trial.verdict.counts[RULE_ACKS] == !has_later);
-    trial_end();
+        add_line("b 30 3 0 put 20 /a -");
+    fixture_replay();
+    add_file(COPY(0), "/a", "", 0);
+    fixture_check_copies(100, 1, true);
+    check(fixture.violations.counts[RULE_ACKS] == !has_later);
+    fixture_end();
 }
 
 static void
-after_a_power_cut_remains_may_lie_where_nothing_was(void)
+a_power_cut_may_tear_a_file_at_a_free_path(void)
 {
     for (int i = 0; i < 4; i++)
-        remains_of(i & 1, i & 2);
+        check_torn_file(i & 1, i & 2);
 }
 
 static void
-remains_are_files_no_longer_than_what_was_on_its_way(void)
+a_torn_file_is_no_longer_than_its_write(void)
 {
     static const char bytes[40];
 
     for (int is_long = 0; is_long <= 1; is_long++) {
-        trial_begin();
-        says("b 10 1 0 put 20 /a -");
-        says("e 11 1 done 1 1 1 none");
-        says("b 20 2 0 remove 0 /a -");
-        says("b 30 3 0 put 20 /a -");
-        trial_replay();
+        fixture_begin();
+        add_line("b 10 1 0 put 20 /a -");
+        add_line("e 11 1 done 1 1 1 none");
+        add_line("b 20 2 0 remove 0 /a -");
+        add_line("b 30 3 0 put 20 /a -");
+        fixture_replay();
         if (is_long)
-            hold(COPY(0), "/a", bytes, sizeof bytes);
+            add_file(COPY(0), "/a", bytes, sizeof bytes);
         else
-            hold_directory(COPY(0), "/a");
-        trial_see_copies(100, 1, true);
-        check(trial.verdict.counts[RULE_ACKS] == 1);
-        trial_end();
+            add_directory(COPY(0), "/a");
+        fixture_check_copies(100, 1, true);
+        check(fixture.violations.counts[RULE_ACKS] == 1);
+        fixture_end();
     }
 }
 
@@ -412,23 +412,23 @@ remains_are_files_no_longer_than_what_was_on_its_way(void)
  * the write.
  */
 static void
-a_backup_that_has_what_the_primary_shows_last_keeps_it(void)
+a_backup_must_keep_the_last_version_of_the_primary(void)
 {
-    trial_begin();
-    says("b 5 3 0 put 20 /a -");
-    says("e 6 3 done 1 1 1 none");
-    says("b 10 1 0 put 20 /a -");
-    says("b 11 2 1 remove 0 /a -");
-    says("m 15 kill");
-    trial_replay();
-    hold_payload(COPY(0), "/a", 1, 20);
-    trial_see_backups(16, 1);
-    hold_payload(&trial.primary, "/a", 1, 20);
-    trial_see_primary(18);
-    check(trial.verdict.total == 0);
-    trial_see_backups(20, 1);
-    check(trial.verdict.counts[RULE_WENT_BACK] == 1);
-    trial_end();
+    fixture_begin();
+    add_line("b 5 3 0 put 20 /a -");
+    add_line("e 6 3 done 1 1 1 none");
+    add_line("b 10 1 0 put 20 /a -");
+    add_line("b 11 2 1 remove 0 /a -");
+    add_line("m 15 kill");
+    fixture_replay();
+    add_payload(COPY(0), "/a", 1, 20);
+    fixture_check_backups(16, 1);
+    add_payload(&fixture.primary, "/a", 1, 20);
+    fixture_check_primary(18);
+    check(fixture.violations.total == 0);
+    fixture_check_backups(20, 1);
+    check(fixture.violations.counts[RULE_WENT_BACK] == 1);
+    fixture_end();
 }
 
 /*
@@ -436,93 +436,93 @@ a_backup_that_has_what_the_primary_shows_last_keeps_it(void)
  * and gets the first write before any snapshot of the primary.
  */
 static void
-writes_that_nobody_answered_come_in_any_order_until_the_primary_tells(void)
+unanswered_writes_have_any_order_until_a_snapshot_of_the_primary(void)
 {
-    trial_begin();
-    says("b 5 3 0 put 20 /a -");
-    says("e 6 3 done 1 0 0 none");
-    says("b 10 1 0 put 20 /a -");
-    says("b 11 2 1 put 20 /a -");
-    says("m 15 kill");
-    trial_replay();
-    hold_payload(COPY(0), "/a", 2, 20);
-    trial_see_backups(16, 1);
-    hold_payload(COPY(0), "/a", 1, 20);
-    trial_see_backups(20, 1);
-    hold_payload(&trial.primary, "/a", 1, 20);
-    trial_see_primary(22);
-    check(trial.verdict.total == 0);
-    hold_payload(COPY(0), "/a", 2, 20);
-    trial_see_backups(24, 1);
-    check(trial.verdict.counts[RULE_WENT_BACK] == 1);
-    trial_end();
+    fixture_begin();
+    add_line("b 5 3 0 put 20 /a -");
+    add_line("e 6 3 done 1 0 0 none");
+    add_line("b 10 1 0 put 20 /a -");
+    add_line("b 11 2 1 put 20 /a -");
+    add_line("m 15 kill");
+    fixture_replay();
+    add_payload(COPY(0), "/a", 2, 20);
+    fixture_check_backups(16, 1);
+    add_payload(COPY(0), "/a", 1, 20);
+    fixture_check_backups(20, 1);
+    add_payload(&fixture.primary, "/a", 1, 20);
+    fixture_check_primary(22);
+    check(fixture.violations.total == 0);
+    add_payload(COPY(0), "/a", 2, 20);
+    fixture_check_backups(24, 1);
+    check(fixture.violations.counts[RULE_WENT_BACK] == 1);
+    fixture_end();
 }
 
 /* An answered change keeps its position, regardless of unanswered changes nearby. */
 static void
-what_was_answered_does_not_come_again(void)
+an_older_answered_version_must_not_return(void)
 {
-    trial_begin();
-    says("b 5 3 0 put 20 /a -");
-    says("e 6 3 done 1 0 0 none");
-    says("b 10 1 0 put 20 /a -");
-    says("m 15 kill");
-    trial_replay();
-    hold_payload(COPY(0), "/a", 1, 20);
-    trial_see_backups(16, 1);
-    hold_payload(COPY(0), "/a", 3, 20);
-    trial_see_backups(20, 1);
-    check(trial.verdict.counts[RULE_WENT_BACK] == 1);
-    trial_end();
+    fixture_begin();
+    add_line("b 5 3 0 put 20 /a -");
+    add_line("e 6 3 done 1 0 0 none");
+    add_line("b 10 1 0 put 20 /a -");
+    add_line("m 15 kill");
+    fixture_replay();
+    add_payload(COPY(0), "/a", 1, 20);
+    fixture_check_backups(16, 1);
+    add_payload(COPY(0), "/a", 3, 20);
+    fixture_check_backups(20, 1);
+    check(fixture.violations.counts[RULE_WENT_BACK] == 1);
+    fixture_end();
 }
 
 /*
  * A backup may have an outcome that the checker dropped, even after later changes on the primary.
  */
 static void
-of_a_crowd_a_backup_may_show_any_outcome(void)
+after_many_unanswered_writes_a_backup_may_show_any_outcome(void)
 {
     char line[64], bytes[32];
 
-    trial_begin();
+    fixture_begin();
     for (unsigned id = 10; id < 20; id++) {
         snprintf(line, sizeof line, "b %u %u %u append 4 /a -", id, id, id);
-        says(line);
+        add_line(line);
     }
-    says("m 30 kill");
-    says("b 40 40 0 put 20 /a -");
-    says("e 41 40 done 9 0 0 none");
-    trial_replay();
+    add_line("m 30 kill");
+    add_line("b 40 40 0 put 20 /a -");
+    add_line("e 41 40 done 9 0 0 none");
+    fixture_replay();
     for (unsigned i = 0; i < 8; i++)
         payload_fill(i + 11, 0, bytes + 4 * i, 4);
-    hold(&trial.primary, "/a", bytes, sizeof bytes);
-    trial_see_primary(35);
-    hold(COPY(0), "/a", bytes, 28);
-    trial_see_backups(50, 1);
-    check(trial.verdict.total == 0);
-    trial_end();
+    add_file(&fixture.primary, "/a", bytes, sizeof bytes);
+    fixture_check_primary(35);
+    add_file(COPY(0), "/a", bytes, 28);
+    fixture_check_backups(50, 1);
+    check(fixture.violations.total == 0);
+    fixture_end();
 }
 
 static size_t
 differences(const char *path, uint64_t id, unsigned mode, bool is_directory)
 {
-    trial_begin();
-    trial_replay();
-    hold_payload(&trial.primary, "/a", 1, 20);
+    fixture_begin();
+    fixture_replay();
+    add_payload(&fixture.primary, "/a", 1, 20);
     if (is_directory)
-        hold_directory(COPY(0), path);
+        add_directory(COPY(0), path);
     else
-        hold_payload(COPY(0), path, id, 20);
+        add_payload(COPY(0), path, id, 20);
     COPY(0)->at[0].mode = mode;
-    replay_compare(&trial.replay, &trial.primary, "one", COPY(0));
-    snapshot_free(&trial.primary);
+    replay_compare(&fixture.replay, &fixture.primary, "one", COPY(0));
+    snapshot_free(&fixture.primary);
     snapshot_free(COPY(0));
-    trial_end();
-    return trial.verdict.counts[RULE_DIFFERS];
+    fixture_end();
+    return fixture.violations.counts[RULE_DIFFERS];
 }
 
 static void
-a_backup_at_rest_equals_the_primary(void)
+an_idle_backup_equals_the_primary(void)
 {
     check(differences("/a", 1, 0644, false) == 0);
     check(differences("/a", 2, 0644, false) == 1);
@@ -534,43 +534,42 @@ a_backup_at_rest_equals_the_primary(void)
 static const struct test tests[] = {
     { "a backup may be behind and catch up", a_backup_may_be_behind_and_catch_up },
     { "a backup never goes back", a_backup_never_goes_back },
-    { "a backup never loses what it had", a_backup_never_loses_what_it_had },
+    { "a backup never loses a copy", a_backup_never_loses_a_copy },
     { "a backup may hold the start of an append that it has not acknowledged",
         a_backup_may_hold_the_start_of_an_append_that_it_has_not_acknowledged },
-    { "a backup never holds what the primary never had",
-        a_backup_never_holds_what_the_primary_never_had },
-    { "a busy backup holds what was there at some time",
-        a_busy_backup_holds_what_was_there_at_some_time },
-    { "a busy backup holds what one of two moves brought",
-        a_busy_backup_holds_what_one_of_two_moves_brought },
+    { "a backup holds only content of the primary", a_backup_holds_only_content_of_the_primary },
+    { "a busy backup holds some version of the primary",
+        a_busy_backup_holds_some_version_of_the_primary },
+    { "a busy backup may hold the result of either of two renames",
+        a_busy_backup_may_hold_the_result_of_either_of_two_renames },
     { "a backup never holds a write that did not happen",
         a_backup_never_holds_a_write_that_did_not_happen },
-    { "as many backups have it as acknowledged it", as_many_backups_have_it_as_acknowledged_it },
-    { "what gets another name is acknowledged there",
-        what_gets_another_name_is_acknowledged_there },
+    { "each acknowledgement needs a copy", each_acknowledgement_needs_a_copy },
+    { "a renamed file is acknowledged at its new name",
+        a_renamed_file_is_acknowledged_at_its_new_name },
     { "a directory is acknowledged with the file that left it",
         a_directory_is_acknowledged_with_the_file_that_left_it },
-    { "so it is with a file that was moved there", so_it_is_with_a_file_that_was_moved_there },
-    { "backups that acknowledged may have something later",
-        backups_that_acknowledged_may_have_something_later },
-    { "a backup follows writes in an order that only the primary tells",
-        a_backup_follows_writes_in_an_order_that_only_the_primary_tells },
+    { "a file that was renamed twice is acknowledged at its last name",
+        a_file_that_was_renamed_twice_is_acknowledged_at_its_last_name },
+    { "a later version satisfies an acknowledgement",
+        a_later_version_satisfies_an_acknowledgement },
+    { "only the primary shows the order of unanswered writes",
+        only_the_primary_shows_the_order_of_unanswered_writes },
     { "an unanswered write that did not happen owes no acks",
         an_unanswered_write_that_did_not_happen_owes_no_acks },
-    { "after a power cut only what was acknowledged counts",
-        after_a_power_cut_only_what_was_acknowledged_counts },
-    { "after a power cut remains may lie where nothing was",
-        after_a_power_cut_remains_may_lie_where_nothing_was },
-    { "remains are files no longer than what was on its way",
-        remains_are_files_no_longer_than_what_was_on_its_way },
-    { "a backup that has what the primary shows last keeps it",
-        a_backup_that_has_what_the_primary_shows_last_keeps_it },
-    { "writes that nobody answered come in any order until the primary tells",
-        writes_that_nobody_answered_come_in_any_order_until_the_primary_tells },
-    { "what was answered does not come again", what_was_answered_does_not_come_again },
-    { "of a crowd a backup may show any outcome", of_a_crowd_a_backup_may_show_any_outcome },
+    { "after a power cut only acknowledged changes count",
+        after_a_power_cut_only_acknowledged_changes_count },
+    { "a power cut may tear a file at a free path", a_power_cut_may_tear_a_file_at_a_free_path },
+    { "a torn file is no longer than its write", a_torn_file_is_no_longer_than_its_write },
+    { "a backup must keep the last version of the primary",
+        a_backup_must_keep_the_last_version_of_the_primary },
+    { "unanswered writes have any order until a snapshot of the primary",
+        unanswered_writes_have_any_order_until_a_snapshot_of_the_primary },
+    { "an older answered version must not return", an_older_answered_version_must_not_return },
+    { "after many unanswered writes a backup may show any outcome",
+        after_many_unanswered_writes_a_backup_may_show_any_outcome },
     { "a rename destroys no copy", a_rename_destroys_no_copy },
-    { "a backup at rest equals the primary", a_backup_at_rest_equals_the_primary },
+    { "an idle backup equals the primary", an_idle_backup_equals_the_primary },
 };
 
 TEST_MAIN(tests)

@@ -1,20 +1,20 @@
 #include "tests/check.h"
 #include "tests/history/counters.h"
-#include "tests/history/support/trial.h"
+#include "tests/history/support/fixture.h"
 
 #include <time.h>
 
 static size_t
 broken(enum rule rule, const char *first, const char *second)
 {
-    trial_begin();
-    says("b 10 1 0 put 20 /a -");
-    says("b 12 2 1 put 20 /b -");
-    says(first);
-    says(second);
-    hold_payload(&trial.primary, "/a", 1, 20);
-    hold_payload(&trial.primary, "/b", 2, 20);
-    return trial_judge(rule);
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /a -");
+    add_line("b 12 2 1 put 20 /b -");
+    add_line(first);
+    add_line(second);
+    add_payload(&fixture.primary, "/a", 1, 20);
+    add_payload(&fixture.primary, "/b", 2, 20);
+    return fixture_count(rule);
 }
 
 static void
@@ -25,7 +25,7 @@ two_changes_never_have_one_seq(void)
 }
 
 static void
-seqs_follow_real_time_where_it_decides(void)
+seqs_of_changes_without_overlap_follow_real_time(void)
 {
     check(broken(RULE_SEQ_ORDER, "e 11 1 done 6 0 0 none", "e 21 2 done 5 0 0 none") == 1);
     check(broken(RULE_SEQ_ORDER, "e 20 1 done 6 0 0 none", "e 21 2 done 5 0 0 none") == 0);
@@ -35,10 +35,10 @@ static void
 an_acknowledgement_names_a_seq(void)
 {
     check(broken(RULE_SEQ_MISSING, "e 20 1 done 0 0 0 none", "e 21 2 done 5 0 0 none") == 1);
-    trial_begin();
-    says("b 10 1 0 remove 0 /a -");
-    says("e 11 1 done 0 0 0 none");
-    check(trial_is_well());
+    fixture_begin();
+    add_line("b 10 1 0 remove 0 /a -");
+    add_line("e 11 1 done 0 0 0 none");
+    check(fixture_is_valid());
 }
 
 static void
@@ -51,17 +51,17 @@ done_means_that_as_many_acknowledged_as_were_required(void)
 static void
 counters_add_up(void)
 {
-    struct verdict verdict = { 0 };
+    struct violations violations = { 0 };
 
-    check(counters_check("local-backup 10 4 3 1 1 1", &verdict));
-    check(verdict.total == 0);
-    check(counters_check("local-backup 10 4 3 1 1 0", &verdict));
-    check(verdict.counts[RULE_COUNTERS] == 1);
-    check(!counters_check("local-backup 10 4", &verdict));
+    check(counters_check("local-backup 10 4 3 1 1 1", &violations));
+    check(violations.total == 0);
+    check(counters_check("local-backup 10 4 3 1 1 0", &violations));
+    check(violations.counts[RULE_COUNTERS] == 1);
+    check(!counters_check("local-backup 10 4", &violations));
 }
 
 static void
-lines_that_are_none_are_refused(void)
+invalid_lines_are_refused(void)
 {
     static const char *const lines[] = { "", "b", "b x 1 0 put 20 /a -", "b 1 1 0 chew 20 /a -",
         "b 1 1 0 rename 0 /a -", "b 1 1 0 put 20 /a /b", "e 1 99 done 1 0 0 none", "m 1",
@@ -76,7 +76,7 @@ lines_that_are_none_are_refused(void)
 }
 
 static void
-names_survive_being_fields(void)
+escaping_preserves_a_name(void)
 {
     static const char name[] = "/a b%c\n\xc3\xa4";
     char *field = field_escape(name), *back = field_unescape(field);
@@ -93,33 +93,34 @@ a_hundred_thousand_operations_take_seconds(void)
     const clock_t start = clock();
     char line[256];
 
-    trial_begin();
+    fixture_begin();
     for (unsigned i = 1; i <= 100000; i++) {
         const unsigned t = i * 10;
         snprintf(line, sizeof line, "b %u %u 0 %s 100 /d%u/f%u -", t, i, i % 3 ? "put" : "append",
             i % 10, i % 1000);
-        says(line);
+        add_line(line);
         if (i % 100 == 0) {
             snprintf(line, sizeof line, "m %u kill", t + 1);
-            says(line);
+            add_line(line);
             continue;
         }
         snprintf(line, sizeof line, "e %u %u done %u 0 0 none", t + 1, i, i);
-        says(line);
+        add_line(line);
     }
-    check(trial_judge(RULE_LOST) > 900);
+    check(fixture_count(RULE_LOST) > 900);
     check((clock() - start) / CLOCKS_PER_SEC < 10);
 }
 
 static const struct test tests[] = {
     { "two changes never have one seq", two_changes_never_have_one_seq },
-    { "seqs follow real time where it decides", seqs_follow_real_time_where_it_decides },
+    { "seqs of changes without overlap follow real time",
+        seqs_of_changes_without_overlap_follow_real_time },
     { "an acknowledgement names a seq", an_acknowledgement_names_a_seq },
     { "done means that as many acknowledged as were required",
         done_means_that_as_many_acknowledged_as_were_required },
     { "counters add up", counters_add_up },
-    { "lines that are none are refused", lines_that_are_none_are_refused },
-    { "names survive being fields", names_survive_being_fields },
+    { "invalid lines are refused", invalid_lines_are_refused },
+    { "escaping preserves a name", escaping_preserves_a_name },
     { "a hundred thousand operations take seconds", a_hundred_thousand_operations_take_seconds },
 };
 

@@ -36,11 +36,11 @@ struct http {
     uint64_t cancelled_ns; /* of the current call; NEVER: not cancelled */
 };
 
-struct request {
-    struct request *prev, *next;
+struct transfer {
+    struct transfer *prev, *next;
     struct http *http; /* NULL: the sender no longer waits */
     struct http_call *call;
-    struct asked asked;
+    struct service_request request;
     struct answer answer;
     uint64_t done_ns; /* the time of execution; NEVER: no execution is pending */
     uint64_t ends_ns;
@@ -49,139 +49,139 @@ struct request {
     enum cause cause;
 };
 
-static struct request *requests; /* oldest first */
+static struct transfer *transfers; /* oldest first */
 
 /* ---- execution ------------------------------------------------------------------------------- */
 
-static struct request *
+static struct transfer *
 next_done(uint64_t until_ns)
 {
-    struct request *request, *next = NULL;
+    struct transfer *transfer, *next = NULL;
 
-    DL_FOREACH(requests, request)
+    DL_FOREACH(transfers, transfer)
     {
-        if (request->done_ns <= until_ns && (!next || request->done_ns < next->done_ns))
-            next = request;
+        if (transfer->done_ns <= until_ns && (!next || transfer->done_ns < next->done_ns))
+            next = transfer;
     }
     return next;
 }
 
 static void
-request_free(struct request *request)
+transfer_free(struct transfer *transfer)
 {
-    DL_DELETE(requests, request);
-    asked_free(&request->asked);
-    answer_free(&request->answer);
-    free(request);
+    DL_DELETE(transfers, transfer);
+    service_request_free(&transfer->request);
+    answer_free(&transfer->answer);
+    free(transfer);
 }
 
 /* Return a name for traces. */
 static const char *
-name_of(const struct request *request)
+name_of(const struct transfer *transfer)
 {
-    return request->asked.key ? request->asked.key : request->asked.query;
+    return transfer->request.key ? transfer->request.key : transfer->request.query;
 }
 
 static void
-carry_out(struct request *request)
+execute(struct transfer *transfer)
 {
-    struct answer untold = { 0 };
-    const bool is_told = request->answer.status == 0;
+    struct answer ignored = { 0 };
+    const bool is_delivered = transfer->answer.status == 0;
 
-    if (!request->http)
-        sim_trace("b%u: late comes %s %s", request->asked.place,
-            http_methods[request->asked.method], name_of(request));
-    request->done_ns = NEVER;
-    service_answer(&request->asked,
-        is_told ? &request->answer : &untold); /* the life may end here */
-    answer_free(&untold);
-    if (!request->http)
-        request_free(request);
+    if (!transfer->http)
+        sim_trace("b%u: late comes %s %s", transfer->request.place,
+            http_methods[transfer->request.method], name_of(transfer));
+    transfer->done_ns = NEVER;
+    service_answer(&transfer->request,
+        is_delivered ? &transfer->answer : &ignored); /* the run may end here */
+    answer_free(&ignored);
+    if (!transfer->http)
+        transfer_free(transfer);
 }
 
 void
-requests_pass(void)
+requests_execute_due(void)
 {
-    struct request *request;
+    struct transfer *transfer;
 
-    while ((request = next_done(sim_now_ns())))
-        carry_out(request);
+    while ((transfer = next_done(sim_now_ns())))
+        execute(transfer);
 }
 
 void
-requests_end(bool surely)
+requests_end(bool executes_all)
 {
-    struct request *request;
+    struct transfer *transfer;
 
-    requests_pass();
-    while ((request = next_done(NEVER - 1))) {
-        if (surely || random_chance(&world->random, 500))
-            carry_out(request);
+    requests_execute_due();
+    while ((transfer = next_done(NEVER - 1))) {
+        if (executes_all || random_chance(&world->random, 500))
+            execute(transfer);
         else
-            request->done_ns = NEVER;
+            transfer->done_ns = NEVER;
     }
 }
 
 /* Detach the sender.  The request may still be executed. */
 static void
-leave(struct request *request)
+detach(struct transfer *transfer)
 {
-    request->http = NULL;
-    request->call = NULL;
-    if (request->done_ns == NEVER)
-        request_free(request);
+    transfer->http = NULL;
+    transfer->call = NULL;
+    if (transfer->done_ns == NEVER)
+        transfer_free(transfer);
 }
 
-static void come_late(struct request *);
+static void execute_late(struct transfer *);
 
 /* Drop the connection, together with any part of the request that has not arrived. */
 static void
-give_up(struct request *request)
+give_up(struct transfer *transfer)
 {
-    if (request->done_ns != NEVER) {
-        request->ends_ns = sim_now_ns();
+    if (transfer->done_ns != NEVER) {
+        transfer->ends_ns = sim_now_ns();
         if (random_chance(&world->random, 500))
-            come_late(request);
+            execute_late(transfer);
         else
-            request->done_ns = NEVER;
+            transfer->done_ns = NEVER;
     }
-    leave(request);
+    detach(transfer);
 }
 
 /* ---- faults ---------------------------------------------------------------------------------- */
 
 static bool
-is_change(const struct request *request)
+is_change(const struct transfer *transfer)
 {
-    return request->asked.method != HTTP_GET && request->asked.method != HTTP_HEAD;
+    return transfer->request.method != HTTP_GET && transfer->request.method != HTTP_HEAD;
 }
 
 /* Answer as a proxy in front of the service would. */
 static void
-answer_instead(struct request *request, int status, const char *code)
+answer_instead(struct transfer *transfer, int status, const char *code)
 {
     char date[DATE_BYTES];
 
     date_print(sim_date_ns(), DATE_HEADER, date);
-    answer_field(&request->answer, "Date", "%s", date);
-    answer_refuse(&request->answer, status, code);
+    answer_field(&transfer->answer, "Date", "%s", date);
+    answer_refuse(&transfer->answer, status, code);
 }
 
 static void
-lose_answer(struct request *request, const char *flaw)
+lose_answer(struct transfer *transfer, const char *flaw)
 {
-    request->flaw = flaw;
-    request->cause = CAUSE_NETWORK;
+    transfer->flaw = flaw;
+    transfer->cause = CAUSE_NETWORK;
 }
 
 /* Postpone the execution of a change, or drop a read. */
 static void
-come_late(struct request *request)
+execute_late(struct transfer *transfer)
 {
     const uint64_t from_ns =
-        request->ends_ns < request->until_ns ? request->ends_ns : request->until_ns;
+        transfer->ends_ns < transfer->until_ns ? transfer->ends_ns : transfer->until_ns;
 
-    request->done_ns = is_change(request)
+    transfer->done_ns = is_change(transfer)
         ? from_ns + random_below(&world->random, LATE_MS * (uint64_t) MS_NS)
         : NEVER;
 }
@@ -191,90 +191,90 @@ come_late(struct request *request)
  * have closed it.
  */
 static void
-send_twice(struct request *request)
+send_twice(struct transfer *transfer)
 {
-    struct request *first = memory_new(sizeof *first);
+    struct transfer *first = memory_new(sizeof *first);
 
-    asked_read(&first->asked, request->call);
-    first->asked.came_ns = request->asked.came_ns;
-    first->ends_ns = request->ends_ns;
-    first->until_ns = request->until_ns;
-    come_late(first);
-    DL_APPEND(requests, first);
-    request->call->sent = 2;
+    service_request_read(&first->request, transfer->call);
+    first->request.came_ns = transfer->request.came_ns;
+    first->ends_ns = transfer->ends_ns;
+    first->until_ns = transfer->until_ns;
+    execute_late(first);
+    DL_APPEND(transfers, first);
+    transfer->call->sent = 2;
 }
 
 static void
-slip(struct request *request, enum slip slip)
+inject_fault(struct transfer *transfer, enum request_fault request_fault)
 {
-    switch (slip) {
-    case SLIP_BUSY:
-        request->done_ns = NEVER;
-        answer_instead(request, 503, "SlowDown");
+    switch (request_fault) {
+    case REQUEST_BUSY:
+        transfer->done_ns = NEVER;
+        answer_instead(transfer, 503, "SlowDown");
         break;
-    case SLIP_CONFUSED:
+    case REQUEST_UNCERTAIN:
         if (random_chance(&world->random, 500))
-            request->done_ns = NEVER;
-        answer_instead(request, 500, "InternalError");
+            transfer->done_ns = NEVER;
+        answer_instead(transfer, 500, "InternalError");
         break;
-    case SLIP_UNREACHED:
-        request->done_ns = NEVER;
-        request->call->sent = 0;
-        lose_answer(request, "connection refused");
+    case REQUEST_UNREACHABLE:
+        transfer->done_ns = NEVER;
+        transfer->call->sent = 0;
+        lose_answer(transfer, "connection refused");
         break;
-    case SLIP_UNHEARD: lose_answer(request, "connection reset"); break;
-    case SLIP_LATE:
-        lose_answer(request, "connection reset");
-        come_late(request);
+    case REQUEST_ANSWER_LOST: lose_answer(transfer, "connection reset"); break;
+    case REQUEST_LATE:
+        lose_answer(transfer, "connection reset");
+        execute_late(transfer);
         break;
-    case SLIP_TWICE:
-        if (is_change(request))
-            send_twice(request);
+    case REQUEST_TWICE:
+        if (is_change(transfer))
+            send_twice(transfer);
         break;
-    case SLIPS: break;
+    case REQUEST_FAULTS: break;
     }
 }
 
 /* Turn the faults of a disk into faults of the service. */
 static void
-suffer(struct request *request, const struct device *device)
+apply_device_fault(struct transfer *transfer, const struct device *device)
 {
     struct random *random = &world->random;
 
     if (random_chance(random, device->errors_per_mille)) {
-        slip(request, (enum slip) random_below(random, SLIPS));
+        inject_fault(transfer, (enum request_fault) random_below(random, REQUEST_FAULTS));
     } else if (random_chance(random, device->failed_syncs_per_mille)) {
-        slip(request, SLIP_UNHEARD);
+        inject_fault(transfer, REQUEST_ANSWER_LOST);
     } else if (random_chance(random, device->short_per_mille)) {
-        slip(request, SLIP_LATE);
+        inject_fault(transfer, REQUEST_LATE);
     } else if (random_chance(random, device->denied_per_mille)) {
-        request->done_ns = NEVER;
-        answer_instead(request, 403, "AccessDenied");
-    } else if (device->room_bytes > 0 && request->asked.method == HTTP_PUT) {
-        request->done_ns = NEVER;
-        answer_instead(request, 403, "QuotaExceeded");
+        transfer->done_ns = NEVER;
+        answer_instead(transfer, 403, "AccessDenied");
+    } else if (device->capacity_bytes > 0 && transfer->request.method == HTTP_PUT) {
+        transfer->done_ns = NEVER;
+        answer_instead(transfer, 403, "QuotaExceeded");
     }
 }
 
 static void
-choose_slip(struct request *request)
+choose_fault(struct transfer *transfer)
 {
     const struct settings *settings = &world->settings;
-    enum slip chosen;
+    enum request_fault chosen;
 
-    if (world->is_calm || settings->slips == 0 ||
-        !random_chance(&world->random, settings->slips_per_mille))
+    if (world->is_calm || settings->request_faults == 0 ||
+        !random_chance(&world->random, settings->request_faults_per_mille))
         return;
     do
-        chosen = (enum slip) random_below(&world->random, SLIPS);
-    while (!(settings->slips >> chosen & 1));
-    slip(request, chosen);
+        chosen = (enum request_fault) random_below(&world->random, REQUEST_FAULTS);
+    while (!(settings->request_faults >> chosen & 1));
+    inject_fault(transfer, chosen);
 }
 
 /* ---- timing ---------------------------------------------------------------------------------- */
 
 static uint64_t
-way_ns(void)
+one_way_ns(void)
 {
     const uint64_t usual_ns = world->is_calm ? MS_NS : world->settings.answer_ns;
 
@@ -283,41 +283,41 @@ way_ns(void)
 
 /* Give up a request that takes too long. */
 static void
-limit(struct request *request)
+limit(struct transfer *transfer)
 {
-    const uint64_t until_ns = request->until_ns;
+    const uint64_t until_ns = transfer->until_ns;
 
-    if (request->ends_ns <= until_ns)
+    if (transfer->ends_ns <= until_ns)
         return;
-    request->ends_ns = until_ns;
-    request->flaw = "it does not answer";
-    request->cause = CAUSE_TIMEOUT;
-    if (request->done_ns > until_ns + LATE_MS * (uint64_t) MS_NS)
-        request->done_ns = NEVER;
+    transfer->ends_ns = until_ns;
+    transfer->flaw = "it does not answer";
+    transfer->cause = CAUSE_TIMEOUT;
+    if (transfer->done_ns > until_ns + LATE_MS * (uint64_t) MS_NS)
+        transfer->done_ns = NEVER;
 }
 
 static void
-plan(struct request *request)
+plan(struct transfer *transfer)
 {
-    const struct device *device = sim_device(request->asked.place);
-    const uint64_t own_ms = request->call->stall_ms;
+    const struct device *device = sim_device(transfer->request.place);
+    const uint64_t own_ms = transfer->call->stall_ms;
     const uint64_t now_ns = sim_now_ns();
-    const uint64_t stall_ms = own_ms > 0 ? own_ms : request->http->stall_ms;
+    const uint64_t stall_ms = own_ms > 0 ? own_ms : transfer->http->stall_ms;
     const bool is_bad = device->bad_until_ns > now_ns;
 
-    request->until_ns = now_ns + stall_ms * MS_NS;
-    request->done_ns = now_ns + way_ns();
-    request->asked.came_ns = sim_date_ns() + request->done_ns - sim_now_ns();
+    transfer->until_ns = now_ns + stall_ms * MS_NS;
+    transfer->done_ns = now_ns + one_way_ns();
+    transfer->request.came_ns = sim_date_ns() + transfer->done_ns - sim_now_ns();
     if (is_bad)
-        request->done_ns += device->slow_ns;
-    if (is_bad && device->hangs_until_ns > request->done_ns)
-        request->done_ns = device->hangs_until_ns;
-    request->ends_ns = request->done_ns + way_ns();
+        transfer->done_ns += device->slow_ns;
+    if (is_bad && device->hangs_until_ns > transfer->done_ns)
+        transfer->done_ns = device->hangs_until_ns;
+    transfer->ends_ns = transfer->done_ns + one_way_ns();
     if (is_bad)
-        suffer(request, device);
+        apply_device_fault(transfer, device);
     else
-        choose_slip(request);
-    limit(request);
+        choose_fault(transfer);
+    limit(transfer);
 }
 
 /* ---- backends/s3/request/http.h -------------------------------------------------------------- */
@@ -355,16 +355,16 @@ http_date(const char *text)
 
 /* Copy as much of the answer as fits. */
 static enum outcome
-take(const struct request *request, struct report *report)
+take(const struct transfer *transfer, struct report *report)
 {
-    const struct bytes *body = &request->answer.body;
-    struct http_call *call = request->call;
+    const struct bytes *body = &transfer->answer.body;
+    struct http_call *call = transfer->call;
 
-    if (request->flaw)
-        return report_set(report, RETRY, request->cause, "http://store: %s", request->flaw);
-    call->status = request->answer.status;
-    for (size_t i = 0; i < request->answer.field_count; i++)
-        http_header_add(call, request->answer.fields[i].name, request->answer.fields[i].value);
+    if (transfer->flaw)
+        return report_set(report, RETRY, transfer->cause, "http://store: %s", transfer->flaw);
+    call->status = transfer->answer.status;
+    for (size_t i = 0; i < transfer->answer.field_count; i++)
+        http_header_add(call, transfer->answer.fields[i].name, transfer->answer.fields[i].value);
     if (call->method == HTTP_HEAD || body->length == 0)
         return DONE;
     if (!call->into || call->status / 100 != 2) {
@@ -378,40 +378,40 @@ take(const struct request *request, struct report *report)
     return report_set(report, REFUSED, CAUSE_TOO_LARGE, "http://store: the answer is too long");
 }
 
-static struct request *
+static struct transfer *
 send_request(struct http *http, struct http_call *call)
 {
-    struct request *request = memory_new(sizeof *request);
+    struct transfer *transfer = memory_new(sizeof *transfer);
 
-    requests_pass();
+    requests_execute_due();
     http_call_reset(call);
     call->sent = 1;
-    request->http = http;
-    request->call = call;
-    asked_read(&request->asked, call);
-    if (is_change(request) && sim_disk_at_change)
+    transfer->http = http;
+    transfer->call = call;
+    service_request_read(&transfer->request, call);
+    if (is_change(transfer) && sim_disk_at_change)
         sim_disk_at_change(http_methods[call->method], call->url);
-    DL_APPEND(requests, request);
-    plan(request);
-    return request;
+    DL_APPEND(transfers, transfer);
+    plan(transfer);
+    return transfer;
 }
 
 enum outcome
 http_do(struct http *http, struct http_call *call, struct report *report)
 {
-    struct request *request = send_request(http, call);
+    struct transfer *transfer = send_request(http, call);
     enum outcome outcome;
 
     http->cancelled_ns = NEVER;
-    sim_await(&http->cancelled_ns, request->ends_ns);
-    requests_pass();
+    sim_await(&http->cancelled_ns, transfer->ends_ns);
+    requests_execute_due();
     if (call->is_cancelled) {
-        give_up(request);
+        give_up(transfer);
         return report_set(report, RETRY, CAUSE_NETWORK, "http://store: cancelled");
     }
-    outcome = take(request, report);
-    sim_trace("b%u: %d%s to %s %s", request->asked.place, call->status,
-        request->flaw ? " no answer" : "", http_methods[call->method], name_of(request));
-    leave(request);
+    outcome = take(transfer, report);
+    sim_trace("b%u: %d%s to %s %s", transfer->request.place, call->status,
+        transfer->flaw ? " no answer" : "", http_methods[call->method], name_of(transfer));
+    detach(transfer);
     return outcome;
 }

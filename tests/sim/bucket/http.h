@@ -9,8 +9,8 @@
 #include <stdbool.h>
 
 /* Execute the requests that are due. */
-void requests_pass(void);
+void requests_execute_due(void);
 /* Execute or drop the pending requests of a server that has ended.  `executes_all`: drop none. */
-void requests_end(bool surely);
+void requests_end(bool executes_all);
 
 #endif

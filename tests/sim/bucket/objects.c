@@ -134,13 +134,13 @@ is_known(const struct walk *walk, struct view directory)
  * a file hides the directory.
  */
 static bool
-see_directory(struct walk *walk, const struct object *object, struct view directory)
+add_directory(struct walk *walk, const struct object *object, struct view directory)
 {
     const bool is_marker = directory.length == strlen(object->key);
     const unsigned mode = is_marker ? mode_of(object) : 0;
     char *key = memory_copy(directory.at, directory.length - 1);
     const bool is_seen = !snapshot_skips(strrchr(key, '/') + 1) && !objects_find(walk->place, key);
-    const struct found found = { .path = memory_print("%s", key + strlen(OBJECTS_PREFIX)),
+    const struct snapshot_entry found = { .path = memory_print("%s", key + strlen(OBJECTS_PREFIX)),
         .is_directory = true,
         .mode = mode ? mode : DIRECTORY_MODE,
         .hash = "-" };
@@ -156,14 +156,14 @@ see_directory(struct walk *walk, const struct object *object, struct view direct
 
 /* Visit the object's parent directories, from the top. */
 static bool
-see_directories(struct walk *walk, const struct object *object)
+add_directories(struct walk *walk, const struct object *object)
 {
     const char *end = strchr(object->key, '/');
 
     while ((end = strchr(end + 1, '/'))) {
         const struct view directory = { object->key, (size_t) (end + 1 - object->key) };
 
-        if (!is_known(walk, directory) && !see_directory(walk, object, directory))
+        if (!is_known(walk, directory) && !add_directory(walk, object, directory))
             return false;
     }
     return true;
@@ -173,7 +173,7 @@ static void
 add_file(struct snapshot *snapshot, const struct object *object)
 {
     const char *path = object->key + strlen(OBJECTS_PREFIX);
-    struct found found = { .path = memory_copy(path, strlen(path)),
+    struct snapshot_entry found = { .path = memory_copy(path, strlen(path)),
         .mode = mode_of(object),
         .size = object->content.length };
 
@@ -191,7 +191,7 @@ objects_snapshot(struct snapshot *snapshot, unsigned place)
     {
         const char *name = strrchr(object->key, '/') + 1;
 
-        if (!snapshot_skips(name) && see_directories(&walk, object) && *name)
+        if (!snapshot_skips(name) && add_directories(&walk, object) && *name)
             add_file(snapshot, object);
     }
     snapshot_sort(snapshot);

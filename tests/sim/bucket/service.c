@@ -26,17 +26,17 @@ is_tag(const char *wanted, const struct object *object)
 }
 
 bool
-service_refuses(const struct asked *asked, struct answer *answer)
+service_refuses(const struct service_request *request, struct answer *answer)
 {
-    const struct object *there = objects_find(asked->place, asked->key);
-    const char *same = asked_header(asked, "if-match");
-    const bool is_new = asked_header(asked, "if-none-match");
+    const struct object *there = objects_find(request->place, request->key);
+    const char *same = service_request_header(request, "if-match");
+    const bool is_new = service_request_header(request, "if-none-match");
 
     if ((!same && !is_new) || world->settings.conditions == CONDITIONS_IGNORED)
         return false;
     if (world->settings.conditions == CONDITIONS_REFUSED)
         answer_refuse(answer, 501, "NotImplemented");
-    else if (same && !there && asked->method != HTTP_DELETE)
+    else if (same && !there && request->method != HTTP_DELETE)
         answer_refuse(answer, 404, "NoSuchKey");
     else if (same ? !there || !is_tag(same, there) : there != NULL)
         answer_refuse(answer, 412, "PreconditionFailed");
@@ -48,19 +48,19 @@ service_refuses(const struct asked *asked, struct answer *answer)
 /* ---- one object ------------------------------------------------------------------------------ */
 
 void
-service_label(struct object *object, const struct asked *asked)
+service_label(struct object *object, const struct service_request *request)
 {
-    for (char **header = asked->headers; *header; header++) {
+    for (char **header = request->headers; *header; header++) {
         char *name = memory_copy(*header, strcspn(*header, ":"));
 
         if (strncmp(name, "x-amz-meta-", 11) == 0 || strcmp(name, "content-type") == 0)
-            object_label(object, name, asked_header(asked, name));
+            object_label(object, name, service_request_header(request, name));
         free(name);
     }
 }
 
 struct view
-service_keep(struct view content)
+service_copy(struct view content)
 {
     char *kept = arena_new(content.length + 1);
 
@@ -81,17 +81,17 @@ fill(struct object *object, struct view content)
 }
 
 static void
-put(const struct asked *asked, struct answer *answer)
+put(const struct service_request *request, struct answer *answer)
 {
-    const struct view body = { asked->body.at, asked->body.length };
+    const struct view body = { request->body.at, request->body.length };
     struct object *object;
 
-    if (service_refuses(asked, answer))
+    if (service_refuses(request, answer))
         return;
-    leak_check(asked->place, asked->key, body);
-    object = objects_make(asked->place, asked->key);
-    fill(object, service_keep(body));
-    service_label(object, asked);
+    leak_check(request->place, request->key, body);
+    object = objects_make(request->place, request->key);
+    fill(object, service_copy(body));
+    service_label(object, request);
     answer_field(answer, "ETag", "\"%s\"", object->tag);
 }
 
@@ -100,11 +100,11 @@ put(const struct asked *asked, struct answer *answer)
  * URL escapes.
  */
 const struct object *
-service_source(const struct asked *asked, struct answer *answer)
+service_source(const struct service_request *request, struct answer *answer)
 {
-    const char *bucket = asked_header(asked, "x-amz-copy-source") + 1;
-    const char *same = asked_header(asked, "x-amz-copy-source-if-match");
-    const struct object *source = objects_find(asked->place, strchr(bucket, '/') + 1);
+    const char *bucket = service_request_header(request, "x-amz-copy-source") + 1;
+    const char *same = service_request_header(request, "x-amz-copy-source-if-match");
+    const struct object *source = objects_find(request->place, strchr(bucket, '/') + 1);
 
     if (!source)
         answer_refuse(answer, 404, "NoSuchKey");
@@ -116,22 +116,22 @@ service_source(const struct asked *asked, struct answer *answer)
 }
 
 static void
-copy(const struct asked *asked, struct answer *answer)
+copy(const struct service_request *request, struct answer *answer)
 {
-    const struct object *source = service_source(asked, answer);
-    const bool relabels = asked_header(asked, "x-amz-metadata-directive");
+    const struct object *source = service_source(request, answer);
+    const bool relabels = service_request_header(request, "x-amz-metadata-directive");
     struct object *made;
 
     if (!source)
         return;
-    if (!relabels && strcmp(source->key, asked->key) == 0) {
+    if (!relabels && strcmp(source->key, request->key) == 0) {
         answer_refuse(answer, 400, "InvalidRequest");
         return;
     }
-    made = objects_make(asked->place, asked->key);
+    made = objects_make(request->place, request->key);
     fill(made, source->content);
     if (relabels)
-        service_label(made, asked);
+        service_label(made, request);
     for (size_t i = 0; i < source->label_count && !relabels; i++)
         object_label(made, source->labels[i].name, source->labels[i].value);
     answer_text(answer, "<CopyObjectResult><ETag>\"%s\"</ETag></CopyObjectResult>", made->tag);
@@ -152,10 +152,10 @@ range_take(const char *range, struct view *content)
 }
 
 static void
-get(const struct asked *asked, struct answer *answer)
+get(const struct service_request *request, struct answer *answer)
 {
-    const struct object *object = objects_find(asked->place, asked->key);
-    const char *range = asked_header(asked, "range");
+    const struct object *object = objects_find(request->place, request->key);
+    const char *range = service_request_header(request, "range");
     char date[DATE_BYTES];
     struct view content;
 
@@ -185,74 +185,74 @@ get(const struct asked *asked, struct answer *answer)
 }
 
 static void
-delete_one(const struct asked *asked, struct answer *answer)
+delete_one(const struct service_request *request, struct answer *answer)
 {
-    if (service_refuses(asked, answer))
+    if (service_refuses(request, answer))
         return;
-    objects_remove(asked->place, asked->key);
+    objects_remove(request->place, request->key);
     answer->status = 204;
 }
 
 /* ---- the bucket ------------------------------------------------------------------------------ */
 
 static void
-on_doomed(void *context, const char *path, char *text)
+on_deleted_key(void *context, const char *path, char *text)
 {
-    const struct asked *asked = context;
+    const struct service_request *request = context;
 
     if (strcmp(path, "Delete/Object/Key") == 0)
-        objects_remove(asked->place, text);
+        objects_remove(request->place, text);
 }
 
 static void
-delete_many(const struct asked *asked, struct answer *answer)
+delete_many(const struct service_request *request, struct answer *answer)
 {
-    xml_read((struct view){ asked->body.at, asked->body.length }, on_doomed,
-        (void *) (uintptr_t) asked);
+    xml_read((struct view){ request->body.at, request->body.length }, on_deleted_key,
+        (void *) (uintptr_t) request);
     answer_text(answer, "<DeleteResult></DeleteResult>");
 }
 
 static void
-answer_of_bucket(const struct asked *asked, struct answer *answer)
+answer_of_bucket(const struct service_request *request, struct answer *answer)
 {
-    if (asked_has(asked, "delete"))
-        delete_many(asked, answer);
-    else if (asked_has(asked, "uploads"))
-        service_list_uploads(asked, answer);
+    if (service_request_has(request, "delete"))
+        delete_many(request, answer);
+    else if (service_request_has(request, "uploads"))
+        service_list_uploads(request, answer);
     else
-        service_list(asked, answer);
+        service_list(request, answer);
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
 /* Return the age by the service's clock, which is always correct. */
 static int64_t
-age_s(const struct asked *asked, const char *signed_at)
+age_s(const struct service_request *request, const char *signed_at)
 {
     struct tm parts = { 0 };
 
     strptime(signed_at, "%Y%m%dT%H%M%SZ", &parts);
-    return (int64_t) (asked->came_ns / 1000000000) - timegm(&parts);
+    return (int64_t) (request->came_ns / 1000000000) - timegm(&parts);
 }
 
 static const char *
-refusal(const struct asked *asked)
+refusal(const struct service_request *request)
 {
-    const int64_t age = age_s(asked, asked_header(asked, "x-amz-date"));
+    const int64_t age = age_s(request, service_request_header(request, "x-amz-date"));
 
     return age > SKEW_MAX_S || age < -SKEW_MAX_S ? "RequestTimeTooSkewed" : NULL;
 }
 
 void
-service_answer(const struct asked *asked, struct answer *answer)
+service_answer(const struct service_request *request, struct answer *answer)
 {
-    static void (*const verbs[HTTP_METHODS])(const struct asked *, struct answer *) = {
+    static void (*const verbs[HTTP_METHODS])(const struct service_request *, struct answer *) = {
         [HTTP_GET] = get,
         [HTTP_HEAD] = get,
         [HTTP_PUT] = put,
         [HTTP_DELETE] = delete_one,
     };
-    const char *code = refusal(asked);
+    const char *code = refusal(request);
     char date[DATE_BYTES];
 
     date_print(sim_date_ns(), DATE_HEADER, date);
@@ -260,12 +260,12 @@ service_answer(const struct asked *asked, struct answer *answer)
     answer->status = 200;
     if (code)
         answer_refuse(answer, 403, code);
-    else if (!asked->key)
-        answer_of_bucket(asked, answer);
-    else if (asked_has(asked, "uploads") || asked_has(asked, "uploadId"))
-        service_uploads(asked, answer);
-    else if (asked_header(asked, "x-amz-copy-source"))
-        copy(asked, answer);
+    else if (!request->key)
+        answer_of_bucket(request, answer);
+    else if (service_request_has(request, "uploads") || service_request_has(request, "uploadId"))
+        service_uploads(request, answer);
+    else if (service_request_header(request, "x-amz-copy-source"))
+        copy(request, answer);
     else
-        verbs[asked->method](asked, answer);
+        verbs[request->method](request, answer);
 }

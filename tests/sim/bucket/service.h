@@ -13,7 +13,7 @@
 #include "tests/sim/bucket/objects.h"
 
 /* A request. Owns its memory, because the sender may be gone. */
-struct asked {
+struct service_request {
     enum http_method method;
     unsigned place;
     char *key;      /* NULL: a request for the bucket */
@@ -34,11 +34,12 @@ struct answer {
     struct bytes body;
 };
 
-void asked_read(struct asked *, const struct http_call *);
-void asked_free(struct asked *);
-const char *asked_header(const struct asked *, const char *name);
-char *asked_value(const struct asked *, const char *name); /* of the query; free it; or NULL */
-bool asked_has(const struct asked *, const char *name);
+void service_request_read(struct service_request *, const struct http_call *);
+void service_request_free(struct service_request *);
+const char *service_request_header(const struct service_request *, const char *name);
+char *service_request_value(const struct service_request *,
+    const char *name); /* of the query; free it; or NULL */
+bool service_request_has(const struct service_request *, const char *name);
 
 void answer_field(struct answer *, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -46,24 +47,25 @@ void answer_text(struct answer *, const char *format, ...) __attribute__((format
 void answer_refuse(struct answer *, int status, const char *code);
 void answer_free(struct answer *);
 
-void service_answer(const struct asked *, struct answer *);
+void service_answer(const struct service_request *, struct answer *);
 
 /* service_list.c */
-void service_list(const struct asked *, struct answer *);
+void service_list(const struct service_request *, struct answer *);
 
 /* service_uploads.c: multipart uploads, and the list of unfinished uploads */
-void service_uploads(const struct asked *, struct answer *);
-void service_list_uploads(const struct asked *, struct answer *);
+void service_uploads(const struct service_request *, struct answer *);
+void service_list_uploads(const struct service_request *, struct answer *);
 
 /* Shared by the files of the service. */
-bool service_refuses(const struct asked *, struct answer *); /* a condition of the request fails */
-struct view service_keep(struct view content);               /* a permanent copy */
-void service_label(struct object *, const struct asked *);
+bool service_refuses(const struct service_request *,
+    struct answer *);                          /* a condition of the request fails */
+struct view service_copy(struct view content); /* a permanent copy */
+void service_label(struct object *, const struct service_request *);
 /*
  * Return the source of a copy.  If the source is missing or differs, refuse the request and return
  * NULL.
  */
-const struct object *service_source(const struct asked *, struct answer *);
+const struct object *service_source(const struct service_request *, struct answer *);
 /* Apply a range like "bytes=0-99".  Return false if the content has no byte in the range. */
 bool range_take(const char *range, struct view *content);
 

@@ -18,7 +18,7 @@ enum { BLANK_PER_MILLE = 100 };
 
 struct page {
     const char *prefix, *delimiter, *after;
-    uint64_t room;
+    uint64_t capacity;
     char *last; /* the last name in the page */
     bool has_more;
     struct bytes contents, prefixes;
@@ -48,7 +48,7 @@ add(struct page *page, const struct object *object, const char *name)
     const char *below = object->key + strlen(page->prefix);
     char date[DATE_BYTES];
 
-    page->room--;
+    page->capacity--;
     if (*page->delimiter && strstr(below, page->delimiter)) {
         add_text(&page->prefixes,
             memory_print("<CommonPrefixes><Prefix>%s</Prefix></CommonPrefixes>", name));
@@ -74,7 +74,7 @@ visit(struct page *page, const struct object *object)
         free(name);
         return false;
     }
-    if (page->room == 0) {
+    if (page->capacity == 0) {
         free(name);
         return true;
     }
@@ -85,7 +85,7 @@ visit(struct page *page, const struct object *object)
 }
 
 static void
-tell(const struct page *page, struct answer *answer)
+answer_page(const struct page *page, struct answer *answer)
 {
     answer_text(answer,
         "<ListBucketResult><EncodingType>url</EncodingType><IsTruncated>%s</IsTruncated>",
@@ -100,33 +100,35 @@ tell(const struct page *page, struct answer *answer)
 
 /* Choose the size of a page.  Some services return empty pages before the last page. */
 static uint64_t
-room_of(const char *wanted)
+choose_page_size(const char *wanted)
 {
-    const uint64_t most = world->settings.page_keys,
-                   keys = wanted ? strtoull(wanted, NULL, 10) : most;
+    const uint64_t max = world->settings.page_keys,
+                   keys = wanted ? strtoull(wanted, NULL, 10) : max;
 
-    if (most < 1000 && random_chance(&world->random, BLANK_PER_MILLE))
+    if (max < 1000 && random_chance(&world->random, BLANK_PER_MILLE))
         return 0;
-    return keys < most ? keys : most;
+    return keys < max ? keys : max;
 }
 
 void
-service_list(const struct asked *asked, struct answer *answer)
+service_list(const struct service_request *request, struct answer *answer)
 {
-    char *prefix = asked_value(asked, "prefix"), *delimiter = asked_value(asked, "delimiter"),
-         *token = asked_value(asked, "continuation-token"),
-         *after = asked_value(asked, "start-after"), *keys = asked_value(asked, "max-keys");
+    char *prefix = service_request_value(request, "prefix"),
+         *delimiter = service_request_value(request, "delimiter"),
+         *token = service_request_value(request, "continuation-token"),
+         *after = service_request_value(request, "start-after"),
+         *keys = service_request_value(request, "max-keys");
     struct page page = { .prefix = prefix ? prefix : "",
         .delimiter = delimiter ? delimiter : "",
         .after = token ? token
             : after    ? after
                        : BEGINNING,
-        .room = room_of(keys) };
+        .capacity = choose_page_size(keys) };
 
-    for (const struct object *object = objects_first(asked->place); object && !page.has_more;
+    for (const struct object *object = objects_first(request->place); object && !page.has_more;
          object = object->next)
         page.has_more = visit(&page, object);
-    tell(&page, answer);
+    answer_page(&page, answer);
     bytes_free(&page.contents);
     bytes_free(&page.prefixes);
     free(page.last);

@@ -33,14 +33,14 @@ struct upload {
 };
 
 static struct upload *
-find(const struct asked *asked)
+find(const struct service_request *request)
 {
-    char *id = asked_value(asked, "uploadId");
+    char *id = service_request_value(request, "uploadId");
     struct upload *upload;
 
-    DL_FOREACH(*objects_uploads(asked->place), upload)
+    DL_FOREACH(*objects_uploads(request->place), upload)
     {
-        if (strcmp(upload->id, id) == 0 && strcmp(upload->key, asked->key) == 0)
+        if (strcmp(upload->id, id) == 0 && strcmp(upload->key, request->key) == 0)
             break;
     }
     free(id);
@@ -48,18 +48,18 @@ find(const struct asked *asked)
 }
 
 static void
-begin(const struct asked *asked, struct answer *answer)
+begin(const struct service_request *request, struct answer *answer)
 {
     struct upload *upload = arena_new(sizeof *upload);
     char id[32];
 
     snprintf(id, sizeof id, "%016" PRIx64, random_next(&world->random));
     upload->id = arena_text(id);
-    upload->key = arena_text(asked->key);
+    upload->key = arena_text(request->key);
     upload->labelled = arena_new(sizeof *upload->labelled);
     upload->begun_ns = sim_date_ns();
-    service_label(upload->labelled, asked);
-    DL_APPEND(*objects_uploads(asked->place), upload);
+    service_label(upload->labelled, request);
+    DL_APPEND(*objects_uploads(request->place), upload);
     answer_text(answer,
         "<InitiateMultipartUploadResult><UploadId>%s</UploadId></InitiateMultipartUploadResult>",
         id);
@@ -74,9 +74,9 @@ by_number(const struct part *a, const struct part *b)
 }
 
 static const struct part *
-add_part(struct upload *upload, const struct asked *asked, struct view content)
+add_part(struct upload *upload, const struct service_request *request, struct view content)
 {
-    char *number = asked_value(asked, "partNumber");
+    char *number = service_request_value(request, "partNumber");
     struct part *part = arena_new(sizeof *part), *before;
 
     part->number = (unsigned) strtoul(number, NULL, 10);
@@ -91,36 +91,37 @@ add_part(struct upload *upload, const struct asked *asked, struct view content)
 }
 
 static void
-put_part(struct upload *upload, const struct asked *asked, struct answer *answer)
+put_part(struct upload *upload, const struct service_request *request, struct answer *answer)
 {
-    const struct view body = { asked->body.at, asked->body.length };
+    const struct view body = { request->body.at, request->body.length };
 
-    leak_check(asked->place, asked->key, body);
-    answer_field(answer, "ETag", "\"%s\"", add_part(upload, asked, service_keep(body))->tag);
+    leak_check(request->place, request->key, body);
+    answer_field(answer, "ETag", "\"%s\"", add_part(upload, request, service_copy(body))->tag);
 }
 
 static void
-copy_part(struct upload *upload, const struct asked *asked, struct answer *answer)
+copy_part(struct upload *upload, const struct service_request *request, struct answer *answer)
 {
-    const struct object *source = service_source(asked, answer);
+    const struct object *source = service_source(request, answer);
     struct view content;
 
     if (!source)
         return;
     content = source->content;
-    if (!range_take(asked_header(asked, "x-amz-copy-source-range"), &content))
+    if (!range_take(service_request_header(request, "x-amz-copy-source-range"), &content))
         answer_refuse(answer, 400, "InvalidRequest");
     else
         answer_text(answer, "<CopyPartResult><ETag>\"%s\"</ETag></CopyPartResult>",
-            add_part(upload, asked, content)->tag);
+            add_part(upload, request, content)->tag);
 }
 
 static void
-list_parts(const struct upload *upload, const struct asked *asked, struct answer *answer)
+list_parts(const struct upload *upload, const struct service_request *request,
+    struct answer *answer)
 {
-    char *marker = asked_value(asked, "part-number-marker");
+    char *marker = service_request_value(request, "part-number-marker");
     const unsigned after = marker ? (unsigned) strtoul(marker, NULL, 10) : 0;
-    uint64_t room = world->settings.page_keys;
+    uint64_t capacity = world->settings.page_keys;
     const struct part *part;
 
     free(marker);
@@ -129,7 +130,7 @@ list_parts(const struct upload *upload, const struct asked *asked, struct answer
     {
         if (part->number <= after)
             continue;
-        if (room-- == 0)
+        if (capacity-- == 0)
             break;
         answer_text(answer,
             "<Part><PartNumber>%u</PartNumber><ETag>\"%s\"</ETag><Size>%zu</Size></Part>",
@@ -181,16 +182,16 @@ on_part(void *context, const char *path, char *text)
 }
 
 static void
-make(const struct asked *asked, const struct upload *upload, const struct whole *whole,
+make(const struct service_request *request, const struct upload *upload, const struct whole *whole,
     struct answer *answer)
 {
-    struct object *object = objects_make(asked->place, asked->key);
+    struct object *object = objects_make(request->place, request->key);
     const struct object *labelled = upload->labelled;
     char tag[S3_MD5_BYTES];
 
     s3_md5((struct view){ whole->hashes.at, whole->hashes.length }, tag);
     snprintf(object->tag, sizeof object->tag, "%s-%u", tag, whole->count);
-    object->content = service_keep((struct view){ whole->content.at, whole->content.length });
+    object->content = service_copy((struct view){ whole->content.at, whole->content.length });
     object->made_ns = sim_date_ns();
     memcpy(object->labels, labelled->labels, sizeof object->labels);
     object->label_count = labelled->label_count;
@@ -200,55 +201,55 @@ make(const struct asked *asked, const struct upload *upload, const struct whole 
 }
 
 static void
-complete(struct upload *upload, const struct asked *asked, struct answer *answer)
+complete(struct upload *upload, const struct service_request *request, struct answer *answer)
 {
     struct whole whole = { .upload = upload };
 
-    if (service_refuses(asked, answer))
+    if (service_refuses(request, answer))
         return;
-    xml_read((struct view){ asked->body.at, asked->body.length }, on_part, &whole);
+    xml_read((struct view){ request->body.at, request->body.length }, on_part, &whole);
     if (whole.is_wrong || whole.count == 0) {
         answer_refuse(answer, 400, "InvalidPart");
     } else {
-        make(asked, upload, &whole, answer);
-        DL_DELETE(*objects_uploads(asked->place), upload);
+        make(request, upload, &whole, answer);
+        DL_DELETE(*objects_uploads(request->place), upload);
     }
     bytes_free(&whole.content);
     bytes_free(&whole.hashes);
 }
 
 void
-service_uploads(const struct asked *asked, struct answer *answer)
+service_uploads(const struct service_request *request, struct answer *answer)
 {
-    struct upload *upload = asked_has(asked, "uploads") ? NULL : find(asked);
+    struct upload *upload = service_request_has(request, "uploads") ? NULL : find(request);
 
-    if (asked_has(asked, "uploads")) {
-        begin(asked, answer);
+    if (service_request_has(request, "uploads")) {
+        begin(request, answer);
     } else if (!upload) {
         answer_refuse(answer, 404, "NoSuchUpload");
-    } else if (asked->method == HTTP_GET) {
-        list_parts(upload, asked, answer);
-    } else if (asked->method == HTTP_POST) {
-        complete(upload, asked, answer);
-    } else if (asked->method == HTTP_DELETE) {
-        DL_DELETE(*objects_uploads(asked->place), upload);
+    } else if (request->method == HTTP_GET) {
+        list_parts(upload, request, answer);
+    } else if (request->method == HTTP_POST) {
+        complete(upload, request, answer);
+    } else if (request->method == HTTP_DELETE) {
+        DL_DELETE(*objects_uploads(request->place), upload);
         answer->status = 204;
-    } else if (asked_header(asked, "x-amz-copy-source")) {
-        copy_part(upload, asked, answer);
+    } else if (service_request_header(request, "x-amz-copy-source")) {
+        copy_part(upload, request, answer);
     } else {
-        put_part(upload, asked, answer);
+        put_part(upload, request, answer);
     }
 }
 
 /* List the unfinished uploads, in one page. */
 void
-service_list_uploads(const struct asked *asked, struct answer *answer)
+service_list_uploads(const struct service_request *request, struct answer *answer)
 {
-    char *prefix = asked_value(asked, "prefix"), date[DATE_BYTES];
+    char *prefix = service_request_value(request, "prefix"), date[DATE_BYTES];
     const struct upload *upload;
 
     answer_text(answer, "<ListMultipartUploadsResult>");
-    DL_FOREACH(*objects_uploads(asked->place), upload)
+    DL_FOREACH(*objects_uploads(request->place), upload)
     {
         if (prefix && strncmp(upload->key, prefix, strlen(prefix)) != 0)
             continue;

@@ -3,22 +3,22 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "tests/history/payload.h"
-#include "tests/sim/checks/look.h"
+#include "tests/sim/checks/inspect.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* Requests of this life. A request may still run after its client has left without an answer. */
+/* Requests of this run. A request may still run after its client has left without an answer. */
 static struct {
     bool is_under_way, is_disturbed;
-} asked[DEEDS_MAX];
+} asked[ACTIONS_MAX];
 
 static const struct step *
-step_of(size_t deed)
+step_of(size_t action)
 {
-    return &world->script.deeds[deed].step;
+    return &world->script.actions[action].step;
 }
 
 static bool
@@ -41,14 +41,14 @@ disturbs(const struct step *one, const struct step *other)
 }
 
 void
-acks_asked(size_t deed)
+acks_on_request(size_t action)
 {
-    const struct step *step = step_of(deed);
+    const struct step *step = step_of(action);
 
-    asked[deed].is_under_way = true;
-    for (size_t i = 0; i < deed; i++)
+    asked[action].is_under_way = true;
+    for (size_t i = 0; i < action; i++)
         if (asked[i].is_under_way && disturbs(step, step_of(i)))
-            asked[i].is_disturbed = asked[deed].is_disturbed = true;
+            asked[i].is_disturbed = asked[action].is_disturbed = true;
 }
 
 /*
@@ -64,27 +64,27 @@ count_copies(const struct step *step, uint64_t id)
 
     payload_fill(id, 0, bytes, step->size);
     for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
-        if (!settings_forget(&world->settings, i))
-            count += look_has(i, path, bytes, step->size) ||
-                (world->is_damaged && settings_is_far(&world->settings, i) &&
-                    look_has_logged(i, path, (struct view){ bytes, step->size }));
+        if (!settings_is_in_memory(&world->settings, i))
+            count += inspect_has(i, path, bytes, step->size) ||
+                (world->is_damaged && settings_is_remote(&world->settings, i) &&
+                    inspect_has_logged(i, path, (struct view){ bytes, step->size }));
     free(path);
     free(bytes);
     return count;
 }
 
 void
-acks_told(size_t deed, uint64_t acked)
+acks_on_answer(size_t action, uint64_t acked)
 {
-    const struct step *step = step_of(deed);
+    const struct step *step = step_of(action);
     unsigned count;
 
-    asked[deed].is_under_way = false;
-    if (acked == 0 || world->rotten || asked[deed].is_disturbed || step->kind != OP_PUT ||
+    asked[action].is_under_way = false;
+    if (acked == 0 || world->rotten || asked[action].is_disturbed || step->kind != OP_PUT ||
         step->is_chmod)
         return;
-    count = count_copies(step, deed + 1);
+    count = count_copies(step, action + 1);
     if (count < acked)
-        world_complain("I2 acknowledged", "%s: %" PRIu64 " backups are said to have it, but %u do",
+        world_fail("I2 acknowledged", "%s: %" PRIu64 " backups are said to have it, but %u do",
             step->path, acked, count);
 }

@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-void acks_asked(size_t deed);
+void acks_on_request(size_t action);
 /* Check an answer, which says that `acked` backups have the change. */
-void acks_told(size_t deed, uint64_t acked);
+void acks_on_answer(size_t action, uint64_t acked);
 
 #endif

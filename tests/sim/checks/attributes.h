@@ -14,11 +14,11 @@
 #include <stdint.h>
 
 /*
- * Return the attributes that the deed with this id sends; mostly empty.  Valid until the next call.
+ * Return the attributes that the action with this id sends; mostly empty.  Valid until the next call.
  */
-struct view attributes_of_deed(uint64_t id);
+struct view attributes_of_action(uint64_t id);
 /* Check the attributes that `who` has for a file. */
-void attributes_check_file(const char *who, const struct found *, struct view attributes);
+void attributes_check_file(const char *who, const struct snapshot_entry *, struct view attributes);
 /* Check the files on all disks and in all buckets, after the last run. */
 void attributes_check_places(void);
 

@@ -62,7 +62,7 @@ static bool
 found(void *context, const char *name, const struct entry *entry)
 {
     const struct walk *walk = context;
-    struct found found = {
+    struct snapshot_entry found = {
         .is_directory = entry->is_directory,
         .mode = entry->mode,
         .hash = "-",

@@ -1,6 +1,6 @@
 #include "tests/sim/checks/last_copy.h"
 
-#include "tests/sim/checks/look.h"
+#include "tests/sim/checks/inspect.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/world.h"
 
@@ -29,9 +29,9 @@ check_taken(void)
 {
     struct snapshot copies = { 0 };
 
-    look_at(taken.backup, &copies);
+    inspect_snapshot(taken.backup, &copies);
     if (!find_taken(&copies) && !world->rotten)
-        world_complain("I13 destroyed", "b%u has given up its last copy of %s", taken.backup,
+        world_fail("I13 destroyed", "b%u has given up its last copy of %s", taken.backup,
             taken.name);
     snapshot_free(&copies);
     taken.backup = 0;
@@ -44,7 +44,7 @@ note_taken(unsigned backup, const char *path, struct view content)
     const char *name;
 
     hash_print(content.at, content.length, taken.hash);
-    look_at(0, &primary);
+    inspect_snapshot(0, &primary);
     name = find_taken(&primary);
     if (name && strcmp(name, path) != 0) {
         taken.backup = backup;
@@ -68,7 +68,7 @@ last_copy_check(const char *call, const char *path)
     if (root == 0 || settings_encrypts(&world->settings, 0) ||
         settings_is_in_bucket(&world->settings, 0) ||
         (strstr(path, "/.knarr") && !snapshot_is_prior(path + root)) || strstr(path, "/.knarr~") ||
-        world->settings.excludes || world->settings.has_redirected || world->is_disarranged)
+        world->settings.excludes || world->settings.has_redirected || world->needs_migration)
         return;
     if (sim_disk_read(path, &content) && content.length >= UNIQUE_BYTES &&
         memcmp(content.at, zeros, UNIQUE_BYTES) != 0)

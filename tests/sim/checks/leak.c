@@ -11,7 +11,7 @@ enum { MARK_BYTES = 8, SLOTS = 1 << 14 };
 /* The first bytes of each write of the script. Other data matches only by accident. */
 static struct {
     uint64_t mark;
-    size_t deed;
+    size_t action;
 } marks[SLOTS];
 
 static size_t
@@ -28,16 +28,16 @@ static void
 learn_marks(void)
 {
     for (size_t i = 0; i < world->script.count; i++) {
-        const struct step *step = &world->script.deeds[i].step;
+        const struct step *step = &world->script.actions[i].step;
         uint64_t mark;
         size_t slot;
 
-        if (world->script.deeds[i].kind != DEED_ASK || step->size < MARK_BYTES)
+        if (world->script.actions[i].kind != ACTION_CHANGE || step->size < MARK_BYTES)
             continue;
         payload_fill(i + 1, 0, &mark, sizeof mark);
         slot = slot_of(mark);
         marks[slot].mark = mark;
-        marks[slot].deed = i;
+        marks[slot].action = i;
     }
 }
 
@@ -56,8 +56,8 @@ leak_check(unsigned place, const char *path, struct view bytes)
         slot = slot_of(mark);
         if (marks[slot].mark == 0)
             continue;
-        world_complain("I8 plain", "%s gets what deed %zu writes as it is", path, marks[slot].deed);
-        life_end(END_BROKEN);
+        world_fail("I8 plain", "%s gets what action %zu writes as it is", path, marks[slot].action);
+        run_end(END_BROKEN);
     }
 }
 

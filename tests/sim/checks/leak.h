@@ -10,7 +10,7 @@
 #include "base/disk.h"
 #include "base/view.h"
 
-/* Check bytes that are stored in place number `place`. The life ends if they are not encrypted. */
+/* Check bytes that are stored in place number `place`. The run ends if they are not encrypted. */
 void leak_check(unsigned place, const char *path, struct view bytes);
 
 /* Return the simulated disks, with a check of every write. */

@@ -3,7 +3,7 @@
 #include "actors/catalog/catalog.h"
 #include "actors/journal/journal.h"
 #include "base/disk.h"
-#include "tests/sim/checks/look.h"
+#include "tests/sim/checks/inspect.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/vfs.h"
 #include "tests/sim/world.h"
@@ -16,11 +16,11 @@ check_row(void *primary, const struct catalog_row *row)
 {
     if (!row->is_doubted && !snapshot_find(primary, row->path) &&
         (row->kind != MKDIR || !settings_is_in_bucket(&world->settings, 0)))
-        world_complain("rows", "%s has a row, but does not exist", row->path);
+        world_fail("rows", "%s has a row, but does not exist", row->path);
 }
 
 static void
-check_path(struct catalog *catalog, struct keys *keys, const struct found *found)
+check_path(struct catalog *catalog, struct keys *keys, const struct snapshot_entry *found)
 {
     struct bytes content = { 0 };
     uint8_t hash[CONTENT_HASH_BYTES];
@@ -30,16 +30,16 @@ check_path(struct catalog *catalog, struct keys *keys, const struct found *found
     if (row.is_doubted)
         return;
     if (!has_row || found->is_directory != (row.kind == MKDIR))
-        world_complain("rows", "%s has no row of its kind", found->path);
+        world_fail("rows", "%s has no row of its kind", found->path);
     if (found->is_directory || content_hash_view(row.hash).length == 0)
         return;
     if (row.size != found->size || row.mode != found->mode)
-        world_complain("rows", "%s has another size or mode than its row", found->path);
-    if (look_read(keys, 0, found->path, &content) &&
+        world_fail("rows", "%s has another size or mode than its row", found->path);
+    if (inspect_read(keys, 0, found->path, &content) &&
         !settings_is_ruled(&world->settings, found->path)) {
         content_hash_of(bytes_view(&content), hash);
         if (memcmp(hash, row.hash, sizeof hash) != 0)
-            world_complain("rows", "%s has another hash than its row", found->path);
+            world_fail("rows", "%s has another hash than its row", found->path);
     }
     bytes_free(&content);
 }
@@ -47,7 +47,7 @@ check_path(struct catalog *catalog, struct keys *keys, const struct found *found
 void
 rows_check(const struct snapshot *primary)
 {
-    struct keys *keys = settings_encrypts(&world->settings, 0) ? look_keys() : NULL;
+    struct keys *keys = settings_encrypts(&world->settings, 0) ? inspect_keys() : NULL;
     const struct disk *const was = disk;
     struct snapshot paths = *primary;
     struct catalog *catalog;
@@ -57,7 +57,7 @@ rows_check(const struct snapshot *primary)
     sim_vfs_use(&world->random);
     if (catalog_open(&catalog, "/d0/data/.knarr", &report) != DONE ||
         catalog_use_keys(catalog, keys, keys != NULL, &report) != DONE) {
-        world_complain("rows", "%s", report.text);
+        world_fail("rows", "%s", report.text);
     } else if (journal_is_at_rest(catalog)) { /* else only a recovery completes the rows */
         catalog_rows(catalog, "/", "", SIZE_MAX, check_row, &paths);
         for (size_t i = 0; i < paths.count; i++)

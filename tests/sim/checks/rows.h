@@ -7,6 +7,6 @@
 
 #include "tests/history/snapshot.h"
 
-void rows_check(const struct snapshot *primary); /* after the last life */
+void rows_check(const struct snapshot *primary); /* after the last run */
 
 #endif

@@ -20,14 +20,14 @@ struct line {
 static void
 put(struct line *line, const char *format, ...)
 {
-    const size_t room = sizeof line->text - line->length;
+    const size_t capacity = sizeof line->text - line->length;
     va_list args;
     int more;
 
     va_start(args, format);
-    more = vsnprintf(line->text + line->length, room, format, args);
+    more = vsnprintf(line->text + line->length, capacity, format, args);
     va_end(args);
-    line->length += more > 0 && (size_t) more < room ? (size_t) more : 0;
+    line->length += more > 0 && (size_t) more < capacity ? (size_t) more : 0;
 }
 
 void

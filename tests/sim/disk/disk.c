@@ -63,11 +63,11 @@ sim_disk_new(struct random *random)
         snprintf(name, sizeof name, "d%u", i);
         disk_node_new(disks->root, name, S_IFDIR | 0755)->device = i;
     }
-    sim_disk_settle();
+    sim_disk_sync_all();
 }
 
 void
-sim_disk_settle(void)
+sim_disk_sync_all(void)
 {
     for (unsigned i = 0; i < DEVICES_MAX; i++)
         device_sync(i);
@@ -104,8 +104,8 @@ sim_disk_read(const char *path, struct bytes *content)
 
     if (!node || node_is_directory(node))
         return false;
-    node_read(node, bytes_more(content, node->seen.size), node->seen.size, 0);
-    content->length += node->seen.size;
+    node_read(node, bytes_more(content, node->visible.size), node->visible.size, 0);
+    content->length += node->visible.size;
     return true;
 }
 
@@ -114,23 +114,23 @@ sim_disk_xattr(const char *path)
 {
     const struct node *node = find(path);
 
-    return node ? node->seen.attributes : view_of("");
+    return node ? node->visible.attributes : view_of("");
 }
 
 static void
-see(struct snapshot *snapshot, const struct node *node, const char *path)
+add_entry(struct snapshot *snapshot, const struct node *node, const char *path)
 {
-    struct found found = {
+    struct snapshot_entry found = {
         .path = memory_copy(path, strlen(path)),
         .is_directory = node_is_directory(node),
-        .mode = node->seen.mode & 07777,
+        .mode = node->visible.mode & 07777,
         .hash = "-",
     };
 
     if (!found.is_directory) {
-        char *bytes = memory_new(node->seen.size + 1);
+        char *bytes = memory_new(node->visible.size + 1);
 
-        found.size = node->seen.size;
+        found.size = node->visible.size;
         node_read(node, bytes, found.size, 0);
         hash_print(bytes, found.size, found.hash);
         free(bytes);
@@ -148,7 +148,7 @@ walk(struct snapshot *snapshot, const struct node *directory, const char *path)
         char *below = memory_print("%s/%s", path, name->text);
 
         if (!snapshot_skips(name->text)) {
-            see(snapshot, name->node, below);
+            add_entry(snapshot, name->node, below);
             walk(snapshot, name->node, below);
         }
         free(below);

@@ -32,7 +32,7 @@ struct device {
     uint64_t used_bytes;
     uint64_t bad_until_ns;           /* the end of the faults below */
     const char *bad_part;            /* only paths with this substring have faults; or NULL */
-    uint64_t room_bytes;             /* 0 is unlimited */
+    uint64_t capacity_bytes;         /* 0 is unlimited */
     unsigned errors_per_mille;       /* changes that fail with EIO */
     unsigned denied_per_mille;       /* changes that fail with EACCES */
     unsigned failed_syncs_per_mille; /* syncs that fail and drop the pages */
@@ -51,7 +51,7 @@ struct device *sim_device(unsigned number);
 void sim_disk_cut(unsigned device);
 /* Close the descriptors of a machine whose program has ended. */
 void sim_disk_release(unsigned site);
-void sim_disk_settle(void); /* makes every change durable */
+void sim_disk_sync_all(void); /* makes every change durable */
 
 /* Append the file's bytes to `content`. False if the file does not exist. */
 struct bytes;

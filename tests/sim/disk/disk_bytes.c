@@ -19,10 +19,10 @@ sim_pread(int fd, void *into, size_t bytes, off_t offset)
     disk_take_time(node, CALL_NS);
     if (node_is_directory(node))
         return disk_fail(EISDIR);
-    if (at >= node->seen.size)
+    if (at >= node->visible.size)
         return 0;
-    if (bytes > node->seen.size - at)
-        bytes = node->seen.size - at;
+    if (bytes > node->visible.size - at)
+        bytes = node->visible.size - at;
     node_read(node, into, bytes, at);
     return (ssize_t) bytes;
 }
@@ -32,9 +32,9 @@ sim_pwrite(int fd, const void *from, size_t bytes, off_t offset)
 {
     struct node *node = disk_node(fd);
     const uint64_t end = (uint64_t) offset + bytes;
-    const uint64_t more = end > node->seen.size ? end - node->seen.size : 0;
+    const uint64_t more = end > node->visible.size ? end - node->visible.size : 0;
 
-    if (disk_refuses(node, "write", "") || !disk_has_room(node, more))
+    if (disk_refuses(node, "write", "") || !disk_has_space(node, more))
         return -1;
     if (bytes > 1 && random_chance(disks->random, disk_device(node)->short_per_mille))
         bytes = 1 + random_below(disks->random, bytes - 1);
@@ -93,9 +93,9 @@ sim_allocate(int fd, off_t offset, off_t bytes)
     const uint64_t end = (uint64_t) (offset + bytes);
 
     if (disk_refuses(node, "allocate", "") ||
-        !disk_has_room(node, end > node->seen.size ? end - node->seen.size : 0))
+        !disk_has_space(node, end > node->visible.size ? end - node->visible.size : 0))
         return -1;
-    if (end > node->seen.size)
+    if (end > node->visible.size)
         node_resize(node, end);
     return 0;
 }
@@ -163,9 +163,9 @@ sim_syncfs(int fd)
     if (is_failed(node, "syncfs")) {
         device_drop(node->device);
         disks->devices[node->device].losses++;
-        disk_tells_loss(fd);
+        disk_reports_loss(fd);
         return disk_fail(EIO);
     }
     device_sync(node->device);
-    return disk_tells_loss(fd) ? disk_fail(EIO) : 0;
+    return disk_reports_loss(fd) ? disk_fail(EIO) : 0;
 }

@@ -20,8 +20,8 @@ enum { PAGE_BYTES = 4096, SECTOR_BYTES = 512, NODES_MAX = 1 << 16, CHANGES_MAX =
 
 /* NULL means zeros.  The durable bytes (`durable`) are read-only: the next write makes a copy. */
 struct page {
-    const unsigned char *sure;
-    unsigned char *seen;
+    const unsigned char *durable;
+    unsigned char *visible;
     bool is_own;  /* `visible` is not durable, and has its own memory */
     bool is_lost; /* dropped by a failed sync: no sync writes the page until the next write */
 };
@@ -43,11 +43,11 @@ struct name {
 struct node {
     unsigned number, device;
     unsigned links;
-    struct inode seen, sure;
+    struct inode visible, durable;
     struct page *pages;
-    size_t page_room;
-    struct name *names, *sure_names; /* of a directory */
-    char *path;                      /* the path at creation, for messages */
+    size_t page_capacity;
+    struct name *names, *durable_names; /* of a directory */
+    char *path;                         /* the path at creation, for messages */
 };
 
 /* A name in a directory; NULL: nowhere. */
@@ -97,13 +97,13 @@ void device_drop(unsigned device);
 /* Return the descriptor's node.  End the program if the descriptor is not open. */
 struct node *disk_node(int fd);
 /* Find the node at a path, the directory of the last part, and the last part ("." if none). */
-struct node *disk_look(int fd, const char *path, struct node **directory, char last[NAME_BYTES]);
+struct node *disk_lookup(int fd, const char *path, struct node **directory, char last[NAME_BYTES]);
 int disk_fail(int error); /* sets errno and returns -1 */
 /*
  * Return true if a sync has dropped data on the file's device.  Each descriptor reports the loss
  * once.
  */
-bool disk_tells_loss(int fd);
+bool disk_reports_loss(int fd);
 
 void disk_take_time(const struct node *, uint64_t ns);
 /*
@@ -111,7 +111,7 @@ void disk_take_time(const struct node *, uint64_t ns);
  * the call may fail.
  */
 bool disk_refuses(const struct node *, const char *call, const char *name);
-bool disk_has_room(const struct node *, uint64_t bytes);
+bool disk_has_space(const struct node *, uint64_t bytes);
 /* Return the node's device during a fault; otherwise a healthy device. */
 const struct device *disk_device(const struct node *);
 
@@ -136,7 +136,7 @@ int sim_linkat(int from_fd, const char *from, int to_fd, const char *to);
 int sim_unlinkat(int fd, const char *path, int flags);
 int sim_chmod(int fd, mode_t mode);
 int sim_utimens(int fd, const struct timespec times[2]);
-ssize_t sim_getxattr(int fd, const char *name, void *into, size_t room);
+ssize_t sim_getxattr(int fd, const char *name, void *into, size_t capacity);
 int sim_setxattr(int fd, const char *name, const void *from, size_t bytes);
 int sim_space(int fd, struct statvfs *found);
 void sim_list_end(void **stream);

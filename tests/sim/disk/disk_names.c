@@ -23,11 +23,11 @@ describe(const struct node *node, struct stat *found)
     *found = (struct stat){
         .st_dev = 1 + node->device,
         .st_ino = 1 + node->number,
-        .st_mode = node->seen.mode,
+        .st_mode = node->visible.mode,
         .st_nlink = node->links,
-        .st_size = (off_t) node->seen.size,
-        .st_mtim = node->seen.mtime,
-        .st_ctim = node->seen.ctime,
+        .st_size = (off_t) node->visible.size,
+        .st_mtim = node->visible.mtime,
+        .st_ctim = node->visible.ctime,
     };
 }
 
@@ -43,7 +43,7 @@ sim_statat(int fd, const char *path, struct stat *found)
 {
     char last[NAME_BYTES];
     struct node *directory;
-    const struct node *node = disk_look(fd, path, &directory, last);
+    const struct node *node = disk_lookup(fd, path, &directory, last);
 
     if (!node)
         return -1;
@@ -58,10 +58,10 @@ sim_mkdirat(int fd, const char *path, mode_t mode)
     char last[NAME_BYTES];
     struct node *directory;
 
-    if (disk_look(fd, path, &directory, last))
+    if (disk_lookup(fd, path, &directory, last))
         return disk_fail(EEXIST);
     if (!directory || errno != ENOENT || disk_refuses(directory, "mkdir", last) ||
-        !disk_has_room(directory, 0))
+        !disk_has_space(directory, 0))
         return -1;
     disk_node_new(directory, last, S_IFDIR | mode);
     return 0;
@@ -102,12 +102,12 @@ sim_renameat(int from_fd, const char *from, int to_fd, const char *to)
 {
     char from_name[NAME_BYTES], to_name[NAME_BYTES];
     struct node *from_directory, *to_directory, *there;
-    struct node *node = disk_look(from_fd, from, &from_directory, from_name);
+    struct node *node = disk_lookup(from_fd, from, &from_directory, from_name);
     int obstacle;
 
     if (!node)
         return -1;
-    there = disk_look(to_fd, to, &to_directory, to_name);
+    there = disk_lookup(to_fd, to, &to_directory, to_name);
     if (!to_directory)
         return -1;
     if (to_directory->device != node->device)
@@ -129,11 +129,11 @@ sim_linkat(int from_fd, const char *from, int to_fd, const char *to)
 {
     char from_name[NAME_BYTES], to_name[NAME_BYTES];
     struct node *from_directory, *to_directory;
-    struct node *node = disk_look(from_fd, from, &from_directory, from_name);
+    struct node *node = disk_lookup(from_fd, from, &from_directory, from_name);
 
     if (!node)
         return -1;
-    if (disk_look(to_fd, to, &to_directory, to_name))
+    if (disk_lookup(to_fd, to, &to_directory, to_name))
         return disk_fail(EEXIST);
     if (!to_directory || disk_refuses(to_directory, "link", to_name))
         return -1;
@@ -146,7 +146,7 @@ int
 sim_unlinkat(int fd, const char *path, int flags)
 {
     char last[NAME_BYTES];
-    struct node *directory, *node = disk_look(fd, path, &directory, last);
+    struct node *directory, *node = disk_lookup(fd, path, &directory, last);
     const bool wants_directory = flags & AT_REMOVEDIR;
 
     if (!node)
@@ -159,7 +159,7 @@ sim_unlinkat(int fd, const char *path, int flags)
         return -1;
     names_change(node, (struct slot){ directory, arena_text(last) }, (struct slot){ NULL, NULL });
     if (node->links == 0)
-        disks->devices[node->device].used_bytes -= node->seen.size;
+        disks->devices[node->device].used_bytes -= node->visible.size;
     return 0;
 }
 
@@ -170,7 +170,7 @@ sim_chmod(int fd, mode_t mode)
 
     if (disk_refuses(node, "chmod", ""))
         return -1;
-    node->seen.mode = (node->seen.mode & S_IFMT) | (mode & 07777);
+    node->visible.mode = (node->visible.mode & S_IFMT) | (mode & 07777);
     return 0;
 }
 
@@ -182,22 +182,22 @@ sim_utimens(int fd, const struct timespec times[2])
     if (disk_refuses(node, "utimens", ""))
         return -1;
     if (times[1].tv_nsec != UTIME_OMIT)
-        node->seen.mtime = times[1];
+        node->visible.mtime = times[1];
     return 0;
 }
 
 static struct view *
 xattr_of(struct node *node, const char *name)
 {
-    return strcmp(name, SUMS_XATTR) == 0 ? &node->seen.sums : &node->seen.attributes;
+    return strcmp(name, SUMS_XATTR) == 0 ? &node->visible.sums : &node->visible.attributes;
 }
 
 ssize_t
-sim_getxattr(int fd, const char *name, void *into, size_t room)
+sim_getxattr(int fd, const char *name, void *into, size_t capacity)
 {
     const struct view *value = xattr_of(disk_node(fd), name);
 
-    if (!value->at || value->length > room)
+    if (!value->at || value->length > capacity)
         return disk_fail(value->at ? ERANGE : ENODATA);
     memcpy(into, value->at, value->length);
     return (ssize_t) value->length;
@@ -218,13 +218,13 @@ int
 sim_space(int fd, struct statvfs *found)
 {
     const struct device *device = disk_device(disk_node(fd));
-    const uint64_t room = device->room_bytes ? device->room_bytes : (uint64_t) 1 << 40;
-    const uint64_t left = room > device->used_bytes ? room - device->used_bytes : 0;
+    const uint64_t capacity = device->capacity_bytes ? device->capacity_bytes : (uint64_t) 1 << 40;
+    const uint64_t left = capacity > device->used_bytes ? capacity - device->used_bytes : 0;
 
     *found = (struct statvfs){
         .f_bsize = PAGE_BYTES,
         .f_frsize = PAGE_BYTES,
-        .f_blocks = room / PAGE_BYTES,
+        .f_blocks = capacity / PAGE_BYTES,
         .f_bfree = left / PAGE_BYTES,
         .f_bavail = left / PAGE_BYTES,
         .f_files = NODES_MAX,

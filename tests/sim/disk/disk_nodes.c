@@ -19,7 +19,7 @@ struct disks *disks;
 bool
 node_is_directory(const struct node *node)
 {
-    return S_ISDIR(node->seen.mode);
+    return S_ISDIR(node->visible.mode);
 }
 
 /* ---- bytes -------------------------------------------------------------------------- */
@@ -53,12 +53,12 @@ page_free(const unsigned char *bytes)
 
 /* Make the visible bytes durable. */
 static void
-page_settle(struct page *page)
+page_persist(struct page *page)
 {
     if (!page->is_own || page->is_lost)
         return;
-    page_free(page->sure);
-    page->sure = page->seen;
+    page_free(page->durable);
+    page->durable = page->visible;
     page->is_own = false;
 }
 
@@ -66,22 +66,22 @@ static void
 page_forget(struct page *page)
 {
     if (page->is_own)
-        page_free(page->seen);
-    page->seen = (unsigned char *) (uintptr_t) page->sure;
+        page_free(page->visible);
+    page->visible = (unsigned char *) (uintptr_t) page->durable;
     page->is_own = page->is_lost = false;
 }
 
 static struct page *
 page_at(struct node *node, size_t number)
 {
-    if (number >= node->page_room) {
-        const size_t room = (number + 1) * 2;
-        struct page *pages = arena_new(room * sizeof *pages);
+    if (number >= node->page_capacity) {
+        const size_t capacity = (number + 1) * 2;
+        struct page *pages = arena_new(capacity * sizeof *pages);
 
-        if (node->page_room > 0)
-            memcpy(pages, node->pages, node->page_room * sizeof *pages);
+        if (node->page_capacity > 0)
+            memcpy(pages, node->pages, node->page_capacity * sizeof *pages);
         node->pages = pages;
-        node->page_room = room;
+        node->page_capacity = capacity;
     }
     return &node->pages[number];
 }
@@ -97,16 +97,16 @@ is_same(const unsigned char *page, const void *bytes, size_t start, size_t lengt
 static void
 page_write(struct page *page, const void *from, size_t start, size_t length)
 {
-    if (is_same(page->seen, from, start, length) && !page->is_lost)
+    if (is_same(page->visible, from, start, length) && !page->is_lost)
         return;
     if (!page->is_own)
-        page->seen = page_new(page->seen);
+        page->visible = page_new(page->visible);
     page->is_own = true;
     page->is_lost = false;
-    memcpy(page->seen + start, from, length);
+    memcpy(page->visible + start, from, length);
     if (random_chance(disks->random, WRITTEN_BACK_PER_MILLE)) {
-        page_free(page->sure);
-        page->sure = page_new(page->seen);
+        page_free(page->durable);
+        page->durable = page_new(page->visible);
     }
 }
 
@@ -117,7 +117,8 @@ node_read(const struct node *node, void *into, size_t bytes, uint64_t offset)
 
     for (size_t done = 0, piece; done < bytes; done += piece) {
         const size_t number = (offset + done) / PAGE_BYTES, start = (offset + done) % PAGE_BYTES;
-        const unsigned char *page = number < node->page_room ? node->pages[number].seen : NULL;
+        const unsigned char *page =
+            number < node->page_capacity ? node->pages[number].visible : NULL;
 
         piece = PAGE_BYTES - start < bytes - done ? PAGE_BYTES - start : bytes - done;
         if (page)
@@ -132,9 +133,9 @@ touch(struct node *node)
 {
     const uint64_t now_ns = sim_wall_ns() + disks->tick++;
 
-    node->seen.mtime.tv_sec = (time_t) (now_ns / 1000000000);
-    node->seen.mtime.tv_nsec = (long) (now_ns % 1000000000);
-    node->seen.ctime = node->seen.mtime;
+    node->visible.mtime.tv_sec = (time_t) (now_ns / 1000000000);
+    node->visible.mtime.tv_nsec = (long) (now_ns % 1000000000);
+    node->visible.ctime = node->visible.mtime;
 }
 
 void
@@ -147,8 +148,8 @@ node_write(struct node *node, const void *from, size_t bytes, uint64_t offset)
         page_write(page_at(node, (offset + done) / PAGE_BYTES), (const char *) from + done, start,
             piece);
     }
-    if (offset + bytes > node->seen.size)
-        node->seen.size = offset + bytes;
+    if (offset + bytes > node->visible.size)
+        node->visible.size = offset + bytes;
     touch(node);
 }
 
@@ -157,13 +158,13 @@ node_resize(struct node *node, uint64_t size)
 {
     static const char zeros[PAGE_BYTES];
 
-    for (uint64_t at = size; at < node->seen.size;) {
+    for (uint64_t at = size; at < node->visible.size;) {
         const uint64_t left = PAGE_BYTES - at % PAGE_BYTES;
 
         page_write(page_at(node, at / PAGE_BYTES), zeros, at % PAGE_BYTES, left);
         at += left;
     }
-    node->seen.size = size;
+    node->visible.size = size;
     touch(node);
 }
 
@@ -246,7 +247,7 @@ builds_on(const struct name_change *later, const struct name_change *earlier)
 }
 
 static void
-choose_grounds(void)
+choose_dependencies(void)
 {
     for (size_t later = disks->change_count; later-- > 0;)
         for (size_t i = 0; i < later && disks->changes[later].is_chosen; i++)
@@ -256,11 +257,11 @@ choose_grounds(void)
 
 /* Make the chosen changes durable. The remaining changes stay pending. */
 static void
-settle_chosen(void)
+persist_chosen(void)
 {
     size_t left = 0;
 
-    choose_grounds();
+    choose_dependencies();
     for (size_t i = 0; i < disks->change_count; i++) {
         const struct name_change change = disks->changes[i];
 
@@ -269,9 +270,9 @@ settle_chosen(void)
             continue;
         }
         if (change.from.directory)
-            put_name(&change.from.directory->sure_names, change.from.text, NULL);
+            put_name(&change.from.directory->durable_names, change.from.text, NULL);
         if (change.to.directory)
-            put_name(&change.to.directory->sure_names, change.to.text, change.node);
+            put_name(&change.to.directory->durable_names, change.to.text, change.node);
     }
     disks->change_count = left;
 }
@@ -285,7 +286,7 @@ names_sync(const struct node *directory)
         change->is_chosen =
             change->from.directory == directory || change->to.directory == directory;
     }
-    settle_chosen();
+    persist_chosen();
 }
 
 /* ---- syncs ----------------------------------------------------------------------------- */
@@ -300,7 +301,7 @@ disk_node_new(struct node *parent, const char *name, mode_t mode)
     node->number = disks->node_count;
     disks->nodes[disks->node_count++] = node;
     node->device = parent ? parent->device : 0;
-    node->seen.mode = node->sure.mode = mode;
+    node->visible.mode = node->durable.mode = mode;
     node->path = arena_text(name);
     touch(node);
     if (parent) {
@@ -317,22 +318,22 @@ disk_node_new(struct node *parent, const char *name, mode_t mode)
 void
 node_sync(struct node *node, bool has_attributes)
 {
-    for (size_t i = 0; i < node->page_room; i++)
-        page_settle(&node->pages[i]);
-    node->sure.size = node->seen.size;
+    for (size_t i = 0; i < node->page_capacity; i++)
+        page_persist(&node->pages[i]);
+    node->durable.size = node->visible.size;
     if (has_attributes)
-        node->sure = node->seen;
+        node->durable = node->visible;
     if (disks->devices[node->device].is_ordered && disks->change_count > 0) {
         for (size_t i = 0; i < disks->change_count; i++)
             disks->changes[i].is_chosen = disks->changes[i].node->device == node->device;
-        settle_chosen();
+        persist_chosen();
     }
 }
 
 void
 node_drop(struct node *node)
 {
-    for (size_t i = 0; i < node->page_room; i++)
+    for (size_t i = 0; i < node->page_capacity; i++)
         node->pages[i].is_lost |= node->pages[i].is_own && random_chance(disks->random, 500);
 }
 
@@ -341,7 +342,7 @@ device_sync(unsigned device)
 {
     for (size_t i = 0; i < disks->change_count; i++)
         disks->changes[i].is_chosen = disks->changes[i].node->device == device;
-    settle_chosen();
+    persist_chosen();
     for (unsigned i = 0; i < disks->node_count; i++)
         if (disks->nodes[i]->device == device)
             node_sync(disks->nodes[i], true);
@@ -361,31 +362,31 @@ device_drop(unsigned device)
 static void
 tear(struct page *page, uint64_t kept_per_mille)
 {
-    unsigned char *left = page_new(page->sure);
+    unsigned char *left = page_new(page->durable);
 
     for (size_t at = 0; at < PAGE_BYTES && !page->is_lost; at += SECTOR_BYTES)
         if (random_chance(disks->random, kept_per_mille))
-            memcpy(left + at, page->seen + at, SECTOR_BYTES);
-    page_free(page->sure);
-    page->sure = left;
+            memcpy(left + at, page->visible + at, SECTOR_BYTES);
+    page_free(page->durable);
+    page->durable = left;
     page_forget(page);
 }
 
 static void
 cut_node(struct node *node, uint64_t kept_per_mille)
 {
-    for (size_t i = 0; i < node->page_room; i++)
+    for (size_t i = 0; i < node->page_capacity; i++)
         if (node->pages[i].is_own)
             tear(&node->pages[i], kept_per_mille);
     if (random_chance(disks->random, kept_per_mille))
-        node->sure.size = node->seen.size;
+        node->durable.size = node->visible.size;
     if (random_chance(disks->random, kept_per_mille)) {
-        const uint64_t size = node->sure.size;
+        const uint64_t size = node->durable.size;
 
-        node->sure = node->seen;
-        node->sure.size = size;
+        node->durable = node->visible;
+        node->durable.size = size;
     }
-    node->seen = node->sure;
+    node->visible = node->durable;
 }
 
 static void
@@ -394,7 +395,7 @@ copy_names(struct node *node)
     const struct name *name;
 
     node->names = NULL;
-    DL_FOREACH(node->sure_names, name)
+    DL_FOREACH(node->durable_names, name)
     {
         put_name(&node->names, name->text, name->node);
     }
@@ -449,7 +450,7 @@ sim_disk_cut(unsigned device)
         change->is_chosen = (device == DEVICES_MAX || change->node->device == device) &&
             random_chance(disks->random, names_kept);
     }
-    settle_chosen();
+    persist_chosen();
     drop_changes(device);
     for (unsigned i = 0; i < disks->node_count; i++) {
         if (device != DEVICES_MAX && disks->nodes[i]->device != device)

@@ -46,7 +46,7 @@ disk_node(int fd)
 }
 
 bool
-disk_tells_loss(int fd)
+disk_reports_loss(int fd)
 {
     const unsigned losses = disks->devices[disk_node(fd)->device].losses;
     const bool is_news = fds[fd - FD_FIRST].losses != losses;
@@ -98,11 +98,11 @@ disk_refuses(const struct node *node, const char *call, const char *name)
 }
 
 bool
-disk_has_room(const struct node *node, uint64_t bytes)
+disk_has_space(const struct node *node, uint64_t bytes)
 {
     const struct device *device = disk_device(node);
 
-    if (device->room_bytes == 0 || device->used_bytes + bytes <= device->room_bytes)
+    if (device->capacity_bytes == 0 || device->used_bytes + bytes <= device->capacity_bytes)
         return true;
     errno = ENOSPC;
     return false;
@@ -141,7 +141,7 @@ walk(int fd, const char *path, char last[NAME_BYTES])
 }
 
 struct node *
-disk_look(int fd, const char *path, struct node **directory, char last[NAME_BYTES])
+disk_lookup(int fd, const char *path, struct node **directory, char last[NAME_BYTES])
 {
     const struct name *name;
 
@@ -171,10 +171,10 @@ int
 sim_openat(int fd, const char *path, int flags, mode_t mode)
 {
     char last[NAME_BYTES];
-    struct node *directory, *node = disk_look(fd, path, &directory, last);
+    struct node *directory, *node = disk_lookup(fd, path, &directory, last);
 
     if (node && (flags & O_TMPFILE) == O_TMPFILE)
-        return disk_refuses(node, "create", "") || !disk_has_room(node, 0)
+        return disk_refuses(node, "create", "") || !disk_has_space(node, 0)
             ? -1
             : open_node(disk_node_new(node, "", S_IFREG | mode));
     if (!node && (errno != ENOENT || !directory || !(flags & O_CREAT)))
@@ -186,7 +186,7 @@ sim_openat(int fd, const char *path, int flags, mode_t mode)
     if (node && node_is_directory(node) && (flags & O_ACCMODE) != O_RDONLY)
         return disk_fail(EISDIR);
     if (!node) {
-        if (disk_refuses(directory, "create", last) || !disk_has_room(directory, 0))
+        if (disk_refuses(directory, "create", last) || !disk_has_space(directory, 0))
             return -1;
         node = disk_node_new(directory, last, S_IFREG | mode);
     }

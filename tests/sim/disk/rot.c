@@ -17,7 +17,7 @@
  * name is no copy.
  */
 static bool
-may_rot(const struct found *found)
+may_rot(const struct snapshot_entry *found)
 {
     return !found->is_directory && strncmp(found->path, CLIENTS, strlen(CLIENTS)) == 0 &&
         !strstr(found->path, "-lost") &&
@@ -88,7 +88,7 @@ rot_strike(unsigned backup, uint64_t chance)
         return;
     sim_trace("%s rots", path);
     world->rotten |= 1U << backup;
-    world->is_disarranged = world->is_damaged = true;
+    world->needs_migration = world->is_damaged = true;
     sim_disk_at_change = NULL;
     switch (chance % 4) {
     case 0: change_bytes(path, false); break;

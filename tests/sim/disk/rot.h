@@ -5,7 +5,7 @@
  * rot - data on a backup's disk changes after a successful sync.
  *
  * Rot strikes the files of clients, except files that exist only on backups and so have no other
- * copy. Operators mend rot in the usual way, with `knarr verify --repair`.
+ * copy. Operators repair rot in the usual way, with `knarr verify --repair`.
  */
 
 #include <stdbool.h>

@@ -206,10 +206,10 @@ vfs_access(sqlite3_vfs *vfs, const char *path, int flags, int *is_there)
 }
 
 static int
-vfs_full_path(sqlite3_vfs *vfs, const char *path, int room, char *into)
+vfs_full_path(sqlite3_vfs *vfs, const char *path, int capacity, char *into)
 {
     (void) vfs;
-    return snprintf(into, (size_t) room, "%s", path) < room ? SQLITE_OK : SQLITE_CANTOPEN;
+    return snprintf(into, (size_t) capacity, "%s", path) < capacity ? SQLITE_OK : SQLITE_CANTOPEN;
 }
 
 static int
@@ -249,9 +249,9 @@ vfs_days(sqlite3_vfs *vfs, double *days)
 }
 
 static int
-vfs_error(sqlite3_vfs *vfs, int room, char *into)
+vfs_error(sqlite3_vfs *vfs, int capacity, char *into)
 {
-    (void) vfs, (void) room, (void) into;
+    (void) vfs, (void) capacity, (void) into;
     return errno;
 }
 

@@ -4,30 +4,30 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DEEDS_LEAST = 20, DEEDS_MOST = 260 };
+enum { SCRIPT_LENGTH_MIN = 20, SCRIPT_LENGTH_MAX = 260 };
 
 #define BIT(kind) (1U << (kind))
-#define ENDS (BIT(DEED_CUT) | BIT(DEED_KILL) | BIT(DEED_STOP))
-#define CONF BIT(DEED_CONF)
-#define OPERATIONS (BIT(DEED_RULES) | BIT(DEED_PLACES) | BIT(DEED_ARRANGE) | BIT(DEED_KEY))
+#define ENDS (BIT(ACTION_CUT) | BIT(ACTION_KILL) | BIT(ACTION_STOP))
+#define CONF BIT(ACTION_CONF)
+#define OPERATIONS (BIT(ACTION_RULES) | BIT(ACTION_PLACES) | BIT(ACTION_ARRANGE) | BIT(ACTION_KEY))
 
 /* Every kind of event, in the usual share of the worlds. */
-#define ANYTHING                                                                       \
-    .faults = ~0U, .has_stores = true, .buckets_per_mille = 40, .slips_per_mille = 50, \
+#define ANYTHING                                                                                \
+    .faults = ~0U, .has_stores = true, .buckets_per_mille = 40, .request_faults_per_mille = 50, \
     .workers_per_mille = 200
 
 static const struct scenario scenarios[] = {
-    { "any", ANYTHING, .large_per_mille = 10, .guests_per_mille = 50 },
+    { "any", ANYTHING, .large_per_mille = 10, .openviking_per_mille = 50 },
     { "calm", .workers_per_mille = 200 },
     { "crashes", .faults = ENDS, .workers_per_mille = 200 },
     { "devices", .faults = ~(ENDS | CONF | OPERATIONS), .workers_per_mille = 200 },
     { "reloads", .faults = ENDS | CONF | OPERATIONS, .workers_per_mille = 200 },
     { "disks", .faults = ~0U, .workers_per_mille = 200 },
     { "bucket", .faults = ~0U, .has_stores = true, .buckets_per_mille = 1000,
-        .slips_per_mille = 200, .workers_per_mille = 200 },
+        .request_faults_per_mille = 200, .workers_per_mille = 200 },
     { "large", ANYTHING, .large_per_mille = 1000 },
     { "keys", ANYTHING, .large_per_mille = 100, .replaces_keys = true },
-    { "guests", ANYTHING, .guests_per_mille = 1000 },
+    { "openviking", ANYTHING, .openviking_per_mille = 1000 },
     { "workers", .faults = ~0U, .has_stores = true, .workers_per_mille = 1000,
         .large_per_mille = 400 },
     { "paths", ANYTHING, .rules_paths = true },
@@ -50,44 +50,46 @@ choose_faults(struct random *random, const struct scenario *scenario)
 {
     unsigned chosen = 0;
 
-    for (unsigned kind = DEED_CUT; kind <= DEED_FILL; kind++)
-        if (random_chance(random, kind == DEED_CUT ? 700 : 300))
+    for (unsigned kind = ACTION_CUT; kind <= ACTION_FILL; kind++)
+        if (random_chance(random, kind == ACTION_CUT ? 700 : 300))
             chosen |= BIT(kind);
     return chosen & scenario->faults;
 }
 
-static enum deed_kind
+static enum action_kind
 pick_fault(struct random *random, unsigned faults)
 {
-    enum deed_kind kind;
+    enum action_kind kind;
 
     do
-        kind = (enum deed_kind) random_between(random, DEED_CUT, DEED_FILL);
+        kind = (enum action_kind) random_between(random, ACTION_CUT, ACTION_FILL);
     while (!(faults & BIT(kind)));
     return kind;
 }
 
 static void
-write_fault(struct deed *deed, struct random *random, const struct settings *settings)
+write_fault(struct action *action, struct random *random, const struct settings *settings)
 {
-    deed->device =
+    action->device =
         (unsigned) random_between(random, random_below(random, 3) ? 1 : 0, settings->backups);
-    deed->lasts_ms = PICK(random, 10, 200, 2000, 10000);
-    switch (deed->kind) {
-    case DEED_CUT:
-    case DEED_KILL:
-        deed->amount = random_below(random, PICK(random, 1, 10, 100, 1000));
-        deed->again = random_chance(random, 300) ? 1 + random_below(random, 400) : 0;
+    action->lasts_ms = PICK(random, 10, 200, 2000, 10000);
+    switch (action->kind) {
+    case ACTION_CUT:
+    case ACTION_KILL:
+        action->amount = random_below(random, PICK(random, 1, 10, 100, 1000));
+        action->again = random_chance(random, 300) ? 1 + random_below(random, 400) : 0;
         break;
-    case DEED_TURN: deed->amount = PICK(random, 1, 1000, 3600001, 86400000, 315360000001); break;
-    case DEED_CONF: deed->amount = random_next(random); break;
+    case ACTION_CLOCK:
+        action->amount = PICK(random, 1, 1000, 3600001, 86400000, 315360000001);
+        break;
+    case ACTION_CONF: action->amount = random_next(random); break;
     /* All or none of the primary's changes fail: a half-done change leaves its directories. */
-    case DEED_DENY: deed->amount = 1000; break;
-    case DEED_SLOW: deed->amount = PICK(random, 100000, 5000000, 100000000); break;
-    default: deed->amount = PICK(random, 5, 50, 300, 1000); break;
+    case ACTION_DENY: action->amount = 1000; break;
+    case ACTION_SLOW: action->amount = PICK(random, 100000, 5000000, 100000000); break;
+    default: action->amount = PICK(random, 5, 50, 300, 1000); break;
     }
-    if (deed->kind == DEED_FAIL && deed->device == 0)
-        deed->amount = 1000;
+    if (action->kind == ACTION_FAIL && action->device == 0)
+        action->amount = 1000;
 }
 
 /* Give some files the extension that policies match. */
@@ -125,11 +127,11 @@ add_rotations(struct script *self, uint64_t seed, struct plan *plan)
     if (!random_chance(&random, 300))
         return;
     for (size_t i = 0; i + 1 < self->count; i++) {
-        struct deed *write = &self->deeds[i], *next = write + 1;
-        const bool is_write = write->kind == DEED_ASK &&
+        struct action *write = &self->actions[i], *next = write + 1;
+        const bool is_write = write->kind == ACTION_CHANGE &&
             (write->step.kind == OP_PUT || write->step.kind == OP_APPEND);
 
-        if (!is_write || next->kind != DEED_ASK || !random_chance(&random, 400))
+        if (!is_write || next->kind != ACTION_CHANGE || !random_chance(&random, 400))
             continue;
         write->pause_ms = 0;
         next->step = (struct step){ .kind = OP_RENAME };
@@ -139,13 +141,13 @@ add_rotations(struct script *self, uint64_t seed, struct plan *plan)
     }
 }
 
-/* Return the share of the eligible worlds that get this kind of deed. */
+/* Return the share of the eligible worlds that get this kind of action. */
 static uint64_t
 worlds_per_mille(const struct scenario *scenario, unsigned kind)
 {
-    if (kind == DEED_KEY)
+    if (kind == ACTION_KEY)
         return scenario->replaces_keys ? 1000 : 100;
-    return kind >= DEED_WIRE ? 600 : 200;
+    return kind >= ACTION_NETWORK ? 600 : 200;
 }
 
 /*
@@ -157,21 +159,23 @@ add_operations(struct script *self, uint64_t seed, const struct scenario *scenar
 {
     struct random random;
 
-    for (unsigned kind = DEED_FILL + 1; kind < DEED_KINDS; kind++) {
+    for (unsigned kind = ACTION_FILL + 1; kind < ACTION_KINDS; kind++) {
         random_seed(&random, seed, kind);
         if (!(scenario->faults & BIT(kind)) ||
             !random_chance(&random, worlds_per_mille(scenario, kind)))
             continue;
-        if (kind == DEED_KEY ? !self->settings.encrypts : kind >= DEED_WIRE && !self->settings.far)
+        if (kind == ACTION_KEY ? !self->settings.encrypts
+                               : kind >= ACTION_NETWORK && !self->settings.remote)
             continue;
         for (uint64_t left = random_between(&random, 1, 4); left > 0; left--) {
-            struct deed *deed = &self->deeds[random_below(&random, self->count)];
+            struct action *action = &self->actions[random_below(&random, self->count)];
 
-            *deed = (struct deed){ .kind = (enum deed_kind) kind, .pause_ms = deed->pause_ms };
-            deed->device = (unsigned) random_between(&random, 1, self->settings.backups);
-            deed->amount = random_next(&random);
-            if (kind >= DEED_WIRE)
-                deed->lasts_ms = PICK(&random, 10, 1000, 4000, 6000, 20000);
+            *action =
+                (struct action){ .kind = (enum action_kind) kind, .pause_ms = action->pause_ms };
+            action->device = (unsigned) random_between(&random, 1, self->settings.backups);
+            action->amount = random_next(&random);
+            if (kind >= ACTION_NETWORK)
+                action->lasts_ms = PICK(&random, 10, 1000, 4000, 6000, 20000);
         }
     }
 }
@@ -195,16 +199,16 @@ add_large(struct script *self, uint64_t seed)
 
     random_seed(&random, seed, 'l');
     for (size_t i = 0; i < self->count && self->settings.large_per_mille > 0; i++) {
-        struct deed *deed = &self->deeds[i];
-        const enum op_kind kind = deed->step.kind;
+        struct action *action = &self->actions[i];
+        const enum op_kind kind = action->step.kind;
 
-        if (deed->kind != DEED_ASK || deed->step.is_chmod ||
+        if (action->kind != ACTION_CHANGE || action->step.is_chmod ||
             !random_chance(&random, self->settings.large_per_mille))
             continue;
         if (kind == OP_PUT || kind == OP_APPEND || kind == OP_TRUNCATE)
-            deed->step.size = pick_large(&random);
+            action->step.size = pick_large(&random);
         else if (kind == OP_WRITE_AT)
-            deed->step.offset = pick_large(&random);
+            action->step.offset = pick_large(&random);
     }
 }
 
@@ -217,10 +221,10 @@ add_appends(struct script *self, uint64_t seed)
     self->settings.body_bytes = PICK(&random, 0, 0, 1000);
     self->settings.encrypts = self->settings.has_redirected = false;
     self->settings.redirects = self->settings.plain = 0;
-    for (struct deed *deed = self->deeds; deed < self->deeds + self->count; deed++)
-        if (deed->kind == DEED_ASK && deed->step.kind == OP_PUT && !deed->step.is_chmod &&
-            random_chance(&random, 750))
-            deed->step.kind = OP_APPEND;
+    for (struct action *action = self->actions; action < self->actions + self->count; action++)
+        if (action->kind == ACTION_CHANGE && action->step.kind == OP_PUT &&
+            !action->step.is_chmod && random_chance(&random, 750))
+            action->step.kind = OP_APPEND;
 }
 
 /* Kill the server at the start of a reload, in some worlds. */
@@ -230,13 +234,13 @@ add_interruptions(struct script *self, uint64_t seed, const struct scenario *sce
     struct random random;
 
     random_seed(&random, seed, 'i');
-    if (!(scenario->faults & BIT(DEED_KILL)) || !random_chance(&random, 300))
+    if (!(scenario->faults & BIT(ACTION_KILL)) || !random_chance(&random, 300))
         return;
     for (size_t i = 0; i + 1 < self->count; i++) {
-        struct deed *deed = &self->deeds[i], *next = deed + 1;
+        struct action *action = &self->actions[i], *next = action + 1;
 
-        if (BIT(deed->kind) & (CONF | BIT(DEED_RULES) | BIT(DEED_PLACES)))
-            *next = (struct deed){ .kind = DEED_KILL,
+        if (BIT(action->kind) & (CONF | BIT(ACTION_RULES) | BIT(ACTION_PLACES)))
+            *next = (struct action){ .kind = ACTION_KILL,
                 .amount = random_below(&random, 100),
                 .pause_ms = next->pause_ms };
     }
@@ -263,15 +267,15 @@ add_crossings(struct script *self, uint64_t seed)
     struct random random;
 
     random_seed(&random, seed, 'x');
-    for (struct deed *deed = self->deeds; deed < self->deeds + self->count; deed++) {
+    for (struct action *action = self->actions; action < self->actions + self->count; action++) {
         const char *const *level = names[random_below(&random, 2)];
 
-        if (deed->kind != DEED_ASK || !random_chance(&random, 200))
+        if (action->kind != ACTION_CHANGE || !random_chance(&random, 200))
             continue;
-        deed->step = (struct step){ .kind = OP_RENAME };
-        strcpy(deed->step.path, level[random_below(&random, 4)]);
-        strcpy(deed->step.to, level[random_below(&random, 4)]);
-        deed->pause_ms = PICK(&random, 0, 10, 500);
+        action->step = (struct step){ .kind = OP_RENAME };
+        strcpy(action->step.path, level[random_below(&random, 4)]);
+        strcpy(action->step.to, level[random_below(&random, 4)]);
+        action->pause_ms = PICK(&random, 0, 10, 500);
     }
 }
 
@@ -289,13 +293,13 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
     if (!scenario->has_stores)
         self->settings.in_buckets = 0;
     settings_choose_primary(&self->settings, seed, scenario->buckets_per_mille,
-        scenario->slips_per_mille);
+        scenario->request_faults_per_mille);
     self->settings.encrypts |= scenario->replaces_keys;
     settings_choose_sizes(&self->settings, seed, scenario->large_per_mille);
-    settings_choose_guests(&self->settings, seed, scenario->guests_per_mille);
+    settings_choose_openviking(&self->settings, seed, scenario->openviking_per_mille);
     if (scenario->rules_paths)
         choose_path_rules(&self->settings, seed);
-    self->count = random_between(&random, DEEDS_LEAST, DEEDS_MOST);
+    self->count = random_between(&random, SCRIPT_LENGTH_MIN, SCRIPT_LENGTH_MAX);
     changes = choose_changes(&random);
     faults = choose_faults(&random, scenario);
     if (self->settings.redirects)
@@ -306,26 +310,26 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
     plan.tops = (unsigned) PICK(&random, 1, 1, 2, 4);
     plan.files = (unsigned) PICK(&random, 1, 2, 6, 6);
     for (size_t i = 0; i < self->count; i++) {
-        struct deed *deed = &self->deeds[i];
+        struct action *action = &self->actions[i];
 
-        *deed = (struct deed){ .kind = DEED_ASK };
-        deed->pause_ms =
+        *action = (struct action){ .kind = ACTION_CHANGE };
+        action->pause_ms =
             random_chance(&random, 20) ? random_below(&random, 3000) : random_below(&random, hurry);
         if (faults && random_chance(&random, fault_per_mille)) {
-            deed->kind = pick_fault(&random, faults);
-            write_fault(deed, &random, &self->settings);
+            action->kind = pick_fault(&random, faults);
+            write_fault(action, &random, &self->settings);
             continue;
         }
         do
-            plan_next(&plan, &deed->step);
-        while (!(changes & BIT(deed->step.kind)));
+            plan_next(&plan, &action->step);
+        while (!(changes & BIT(action->step.kind)));
         if (random_chance(&random, read_per_mille)) {
-            deed->kind = DEED_READ;
-            plan_file(&plan, deed->step.path);
+            action->kind = ACTION_READ;
+            plan_file(&plan, action->step.path);
         }
-        deed->leaves_ms = random_chance(&random, 15) ? 1 + random_below(&random, 20) : 0;
-        add_extension(deed->step.path);
-        add_extension(deed->step.to);
+        action->leaves_ms = random_chance(&random, 15) ? 1 + random_below(&random, 20) : 0;
+        add_extension(action->step.path);
+        add_extension(action->step.to);
     }
     if (scenario->has_logs)
         add_appends(self, seed);
@@ -340,25 +344,25 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
 /* ---- printing --------------------------------------------------------------------------- */
 
 void
-script_print_deed(const struct deed *deed, FILE *out)
+script_print_action(const struct action *action, FILE *out)
 {
-    static const char *const names[DEED_KINDS] = { "", "read", "power cut", "kill", "stop",
+    static const char *const names[ACTION_KINDS] = { "", "read", "power cut", "kill", "stop",
         "turned clock", "reload", "slow disk", "hanging disk", "failing disk", "forbidding disk",
         "failing syncs", "short writes", "full disk", "other policies", "other backups",
         "plan --apply", "rot", "network", "worker", "another root key" };
-    const struct step *step = &deed->step;
+    const struct step *step = &action->step;
 
-    if (deed->kind == DEED_READ) {
+    if (action->kind == ACTION_READ) {
         fprintf(out, "read %s", step->path);
-    } else if (deed->kind != DEED_ASK) {
-        fprintf(out, "%s", names[deed->kind]);
-        if (deed->kind <= DEED_KILL)
-            fprintf(out, " after %" PRIu64 " changes of disks", deed->amount);
-        else if (deed->kind > DEED_CONF && deed->kind <= DEED_FILL)
-            fprintf(out, " %u, %" PRIu64 ", for %" PRIu64 " ms", deed->device, deed->amount,
-                deed->lasts_ms);
-        if (deed->again)
-            fprintf(out, ", and again after %" PRIu64, deed->again);
+    } else if (action->kind != ACTION_CHANGE) {
+        fprintf(out, "%s", names[action->kind]);
+        if (action->kind <= ACTION_KILL)
+            fprintf(out, " after %" PRIu64 " changes of disks", action->amount);
+        else if (action->kind > ACTION_CONF && action->kind <= ACTION_FILL)
+            fprintf(out, " %u, %" PRIu64 ", for %" PRIu64 " ms", action->device, action->amount,
+                action->lasts_ms);
+        if (action->again)
+            fprintf(out, ", and again after %" PRIu64, action->again);
     } else {
         char to[PLAN_TO_BYTES];
 

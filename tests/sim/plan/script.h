@@ -4,7 +4,7 @@
 /*
  * script - the events of a world, generated from the seed before the world starts.
  *
- * An idle client takes the next deed. So the script stays valid when deeds are left out. The
+ * An idle client takes the next action. So the script stays valid when actions are left out. The
  * simulator shrinks a failure in this way.
  */
 
@@ -13,62 +13,63 @@
 
 #include <stdio.h>
 
-enum { DEEDS_MAX = 1024 };
+enum { ACTIONS_MAX = 1024 };
 
-enum deed_kind {
-    DEED_ASK,     /* a change */
-    DEED_READ,    /* read the path of `step` */
-    DEED_CUT,     /* cut the power after `amount` more changes of disks */
-    DEED_KILL,    /* likewise, kill the server */
-    DEED_STOP,    /* a normal stop by operators */
-    DEED_TURN,    /* turn the wall clock by `amount` ms; back if odd */
-    DEED_CONF,    /* reload a new configuration, generated from `amount` */
-    DEED_SLOW,    /* for `lasts_ms`, each call at the device takes `amount` ns longer */
-    DEED_HANG,    /* calls at the device block for `lasts_ms` */
-    DEED_FAIL,    /* `amount` of a thousand calls fail */
-    DEED_DENY,    /* likewise, with access denied */
-    DEED_LAPSE,   /* `amount` of a thousand syncs fail and drop their data */
-    DEED_SHORT,   /* `amount` of a thousand writes are partial */
-    DEED_FILL,    /* the device is full */
-    DEED_RULES,   /* new policies, generated from `amount` */
-    DEED_PLACES,  /* likewise, add a backup and remove a backup */
-    DEED_ARRANGE, /* migrate existing files to their current places */
-    DEED_ROT,     /* rot on a backup's disk, chosen by `amount` */
-    DEED_WIRE,    /* a worker's network breaks or is partitioned, by `amount`, for `lasts_ms` */
-    DEED_WORKER,  /* likewise, a worker freezes, loses power, or is killed */
-    DEED_KEY,     /* a new root key encrypts stored files from the next start on */
-    DEED_KINDS
+enum action_kind {
+    ACTION_CHANGE,    /* a change */
+    ACTION_READ,      /* read the path of `step` */
+    ACTION_CUT,       /* cut the power after `amount` more changes of disks */
+    ACTION_KILL,      /* likewise, kill the server */
+    ACTION_STOP,      /* a normal stop by operators */
+    ACTION_CLOCK,     /* turn the wall clock by `amount` ms; back if odd */
+    ACTION_CONF,      /* reload a new configuration, generated from `amount` */
+    ACTION_SLOW,      /* for `lasts_ms`, each call at the device takes `amount` ns longer */
+    ACTION_HANG,      /* calls at the device block for `lasts_ms` */
+    ACTION_FAIL,      /* `amount` of a thousand calls fail */
+    ACTION_DENY,      /* likewise, with access denied */
+    ACTION_FAIL_SYNC, /* `amount` of a thousand syncs fail and drop their data */
+    ACTION_SHORT,     /* `amount` of a thousand writes are partial */
+    ACTION_FILL,      /* the device is full */
+    ACTION_RULES,     /* new policies, generated from `amount` */
+    ACTION_PLACES,    /* likewise, add a backup and remove a backup */
+    ACTION_ARRANGE,   /* migrate existing files to their current places */
+    ACTION_ROT,       /* rot on a backup's disk, chosen by `amount` */
+    ACTION_NETWORK,   /* a worker's network breaks or is partitioned, by `amount`, for `lasts_ms` */
+    ACTION_WORKER,    /* likewise, a worker freezes, loses power, or is killed */
+    ACTION_KEY,       /* a new root key encrypts stored files from the next start on */
+    ACTION_KINDS
 };
 
-struct deed {
-    enum deed_kind kind;
+struct action {
+    enum action_kind kind;
     bool is_left_out;
     struct step step;
     unsigned device; /* 0: the primary's files, but not the journal on the same disk */
     uint64_t amount, lasts_ms;
     uint64_t again;     /* CUT, KILL: repeat after this many changes of the next start; or 0 */
     uint64_t leaves_ms; /* the client disconnects after this time, and returns; or 0 */
-    uint64_t pause_ms;  /* before the client's next deed */
+    uint64_t pause_ms;  /* before the client's next action */
 };
 
 struct script {
     struct settings settings;
-    struct deed deeds[DEEDS_MAX];
+    struct action actions[ACTIONS_MAX];
     size_t count;
 };
 
 /* The allowed faults. */
 struct scenario {
     const char *name;
-    unsigned faults;            /* a bit for each deed_kind */
+    unsigned faults;            /* a bit for each action_kind */
     bool has_stores;            /* object stores, in some worlds */
     uint64_t buckets_per_mille; /* worlds with the primary in a bucket */
-    unsigned slips_per_mille; /* the maximum for the primary's requests, which block every client */
-    uint64_t workers_per_mille; /* worlds with workers */
-    uint64_t large_per_mille;   /* worlds with files above 1 MiB */
-    uint64_t guests_per_mille;  /* worlds where OpenViking sometimes runs */
-    bool replaces_keys;         /* every world is encrypted, and gets a new root key */
-    bool has_logs;              /* most writes are appends, and can be made in place */
+    unsigned
+        request_faults_per_mille; /* the maximum for the primary's requests, which block every client */
+    uint64_t workers_per_mille;    /* worlds with workers */
+    uint64_t large_per_mille;      /* worlds with files above 1 MiB */
+    uint64_t openviking_per_mille; /* worlds where OpenViking sometimes runs */
+    bool replaces_keys;            /* every world is encrypted, and gets a new root key */
+    bool has_logs;                 /* most writes are appends, and can be made in place */
     bool rules_paths; /* policies match directories, and clients rename many directories */
 };
 
@@ -76,6 +77,6 @@ struct scenario {
 const struct scenario *scenario_find(const char *name);
 
 void script_write(struct script *, uint64_t seed, const struct scenario *);
-void script_print_deed(const struct deed *, FILE *);
+void script_print_action(const struct action *, FILE *);
 
 #endif

@@ -135,15 +135,15 @@ settings_encrypts(const struct settings *s, unsigned place)
 }
 
 bool
-settings_forget(const struct settings *s, unsigned place)
+settings_is_in_memory(const struct settings *s, unsigned place)
 {
     return s->in_memory >> place & 1;
 }
 
 bool
-settings_is_far(const struct settings *s, unsigned place)
+settings_is_remote(const struct settings *s, unsigned place)
 {
-    return s->far >> place & 1;
+    return s->remote >> place & 1;
 }
 
 bool
@@ -161,13 +161,13 @@ settings_is_in_bucket(const struct settings *s, unsigned place)
 bool
 settings_waits(const struct settings *s)
 {
-    return s->far || s->in_buckets;
+    return s->remote || s->in_buckets;
 }
 
 bool
 settings_may_lack(const struct settings *s, unsigned place)
 {
-    return settings_forget(s, place) && (s->fills_lazily || s->cache_bytes > 0);
+    return settings_is_in_memory(s, place) && (s->fills_lazily || s->cache_bytes > 0);
 }
 
 void
@@ -221,20 +221,20 @@ choose_workers(struct settings *s, uint64_t seed, uint64_t per_mille)
     random_seed(&random, seed, 'n');
     if (!random_chance(&random, per_mille))
         return;
-    s->far = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & ~s->in_memory;
-    s->far_ns = PICK(&random, 100000, 20000000, 200000000);
+    s->remote = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & ~s->in_memory;
+    s->remote_ns = PICK(&random, 100000, 20000000, 200000000);
 }
 
 static void
 choose_service(struct settings *s, struct random *random)
 {
     s->answer_ns = PICK(random, 1000000, 20000000, 200000000);
-    s->slips = (unsigned) random_below(random, 1U << SLIPS);
-    s->slips_per_mille = PICK(random, 0, 5, 50, 200);
+    s->request_faults = (unsigned) random_below(random, 1U << REQUEST_FAULTS);
+    s->request_faults_per_mille = PICK(random, 0, 5, 50, 200);
     s->page_keys = PICK(random, 1000, 1000, 20, 3);
     s->stall_ms = PICK(random, 1000, 5000, 30000);
     s->connections = PICK(random, 1, 4, 32);
-    s->conditions = (enum conditions) PICK(random, CONDITIONS_HEEDED, CONDITIONS_HEEDED,
+    s->conditions = (enum conditions) PICK(random, CONDITIONS_SUPPORTED, CONDITIONS_SUPPORTED,
         CONDITIONS_REFUSED, CONDITIONS_IGNORED);
     s->deletes_singly = random_chance(random, 300);
     s->fills_markers = random_chance(random, 300);
@@ -250,7 +250,7 @@ choose_stores(struct settings *s, uint64_t seed)
     if (!random_chance(&random, 200))
         return;
     s->in_buckets = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & ~s->in_memory;
-    s->far &= ~s->in_buckets; /* the server drives a bucket itself */
+    s->remote &= ~s->in_buckets; /* the server drives a bucket itself */
     choose_service(s, &random);
 }
 
@@ -259,7 +259,8 @@ choose_stores(struct settings *s, uint64_t seed)
  * in buckets.
  */
 void
-settings_choose_primary(struct settings *s, uint64_t seed, uint64_t per_mille, unsigned slips_most)
+settings_choose_primary(struct settings *s, uint64_t seed, uint64_t per_mille,
+    unsigned request_faults_max)
 {
     struct random random;
 
@@ -271,8 +272,8 @@ settings_choose_primary(struct settings *s, uint64_t seed, uint64_t per_mille, u
     s->in_buckets |= 1;
     if (s->answer_ns > PRIMARY_NS)
         s->answer_ns = PRIMARY_NS;
-    if (s->slips_per_mille > slips_most)
-        s->slips_per_mille = slips_most;
+    if (s->request_faults_per_mille > request_faults_max)
+        s->request_faults_per_mille = request_faults_max;
 }
 
 /*
@@ -291,9 +292,9 @@ settings_choose_sizes(struct settings *s, uint64_t seed, uint64_t per_mille)
         s->segments_from = PICK(&random, MIB, MIB + 1000, 3 * MIB);
     }
     random_seed(&random, seed, 'R');
-    if (!s->far || !s->large_per_mille)
+    if (!s->remote || !s->large_per_mille)
         return;
-    s->far_rate = PICK(&random, 0, MIB, 4 * MIB);
+    s->remote_rate = PICK(&random, 0, MIB, 4 * MIB);
 }
 
 static void
@@ -303,7 +304,7 @@ choose_second_workers(struct settings *s, uint64_t seed)
 
     random_seed(&random, seed, 'D');
     if (random_chance(&random, 300))
-        s->shared = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & s->far;
+        s->shared = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & s->remote;
 }
 
 void
@@ -330,12 +331,12 @@ settings_choose_machine(struct settings *s, uint64_t seed, uint64_t workers_per_
  * any loop runs.
  */
 void
-settings_choose_guests(struct settings *s, uint64_t seed, uint64_t per_mille)
+settings_choose_openviking(struct settings *s, uint64_t seed, uint64_t per_mille)
 {
     struct random random;
 
     random_seed(&random, seed, 'v');
-    s->has_guests = !settings_is_in_bucket(s, 0) && random_chance(&random, per_mille);
+    s->has_openviking = !settings_is_in_bucket(s, 0) && random_chance(&random, per_mille);
 }
 
 void
@@ -348,15 +349,15 @@ settings_print(const struct settings *s, FILE *out)
         s->has_ordered_disks ? "ordered" : "loose", s->rules_paths ? ", rules by path" : "",
         s->excludes ? ", some files excluded" : "", s->redirects ? ", some files redirected" : "",
         s->body_bytes, s->checkpoint_ms, s->drift_ppm ? "; the clock drifts" : "",
-        s->has_guests ? "; OpenViking runs at times" : "",
+        s->has_openviking ? "; OpenViking runs at times" : "",
         !s->encrypts   ? ""
             : s->plain ? "; encrypted, but for some backups"
                        : "; encrypted",
         s->large_per_mille ? "; files above 1 MiB" : "",
         s->in_memory ? "; some backups in memory" : "",
-        s->shared    ? "; workers, some for one directory"
-            : s->far ? "; workers"
-                     : "",
+        s->shared       ? "; workers, some for one directory"
+            : s->remote ? "; workers"
+                        : "",
         s->in_buckets & 1 ? "; the primary in a bucket" : "",
         s->in_buckets >> 1 ? "; some backups in buckets" : "",
         s->has_attributes ? "; attributes" : "");

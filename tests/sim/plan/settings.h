@@ -19,18 +19,18 @@ enum { SCRIPT_BACKUPS_FIRST = 3, SCRIPT_BACKUPS_MAX = 4, SCRIPT_CLIENTS_MAX = 8 
 #define SETTINGS_KEY_FILE "/d0/keys/master.key"
 
 /* The faults of a request to an object store. */
-enum slip {
-    SLIP_BUSY,      /* the service answers "busy", and does not execute the request */
-    SLIP_CONFUSED,  /* the service answers "busy", but may execute the request */
-    SLIP_UNREACHED, /* the service is unreachable */
-    SLIP_UNHEARD,   /* executed, but the answer is lost */
-    SLIP_LATE,      /* no answer; executed later, after newer requests */
-    SLIP_TWICE,     /* sent twice; one copy is executed late */
-    SLIPS
+enum request_fault {
+    REQUEST_BUSY,        /* the service answers "busy", and does not execute the request */
+    REQUEST_UNCERTAIN,   /* the service answers "busy", but may execute the request */
+    REQUEST_UNREACHABLE, /* the service is unreachable */
+    REQUEST_ANSWER_LOST, /* executed, but the answer is lost */
+    REQUEST_LATE,        /* no answer; executed later, after newer requests */
+    REQUEST_TWICE,       /* sent twice; one copy is executed late */
+    REQUEST_FAULTS
 };
 
 /* How a service treats conditional requests. */
-enum conditions { CONDITIONS_HEEDED, CONDITIONS_REFUSED, CONDITIONS_IGNORED };
+enum conditions { CONDITIONS_SUPPORTED, CONDITIONS_REFUSED, CONDITIONS_IGNORED };
 
 /* Each seed has different settings. */
 struct settings {
@@ -46,15 +46,15 @@ struct settings {
     bool has_third_rule; /* RULED_THIRD is redirected, too */
     bool encrypts;       /* encrypt stored files, except on backups with a bit in `plain` */
     unsigned plain;
-    unsigned in_memory;  /* a bit for each backup in memory: empty after a start, then refilled */
-    unsigned far;        /* likewise: on a worker */
-    uint64_t far_ns;     /* the approximate delay to workers */
-    uint64_t far_rate;   /* bytes per second to workers; 0: unlimited */
-    unsigned shared;     /* like `far`: a second worker waits to take over the directory */
-    unsigned in_buckets; /* likewise: in an object store */
-    uint64_t answer_ns;  /* the approximate response time of the object store */
-    unsigned slips;      /* a bit for each enabled kind of slip */
-    uint64_t slips_per_mille, page_keys, stall_ms, connections;
+    unsigned in_memory;   /* a bit for each backup in memory: empty after a start, then refilled */
+    unsigned remote;      /* likewise: on a worker */
+    uint64_t remote_ns;   /* the approximate delay to workers */
+    uint64_t remote_rate; /* bytes per second to workers; 0: unlimited */
+    unsigned shared;      /* like `remote`: a second worker waits to take over the directory */
+    unsigned in_buckets;  /* likewise: in an object store */
+    uint64_t answer_ns;   /* the approximate response time of the object store */
+    unsigned request_faults; /* a bit for each enabled kind of fault */
+    uint64_t request_faults_per_mille, page_keys, stall_ms, connections;
     uint64_t part_bytes; /* larger files are uploaded in parts of this size */
     enum conditions conditions;
     bool deletes_singly, fills_markers;
@@ -67,7 +67,7 @@ struct settings {
     uint64_t late_per_mille, late_ms, batch_max;
     int64_t drift_ppm;   /* of the wall clock */
     bool has_attributes; /* see checks/attributes.h */
-    bool has_guests;     /* between two lives OpenViking may run */
+    bool has_openviking; /* between two runs OpenViking may run */
     uint64_t fault_ns;   /* the extra time of each call at a disk with any fault */
 };
 
@@ -76,13 +76,13 @@ void settings_choose(struct settings *, struct random *);
 void settings_choose_machine(struct settings *, uint64_t seed, uint64_t workers_per_mille);
 /* Likewise: `per_mille` of the worlds have the primary in an object store. */
 void settings_choose_primary(struct settings *, uint64_t seed, uint64_t per_mille,
-    unsigned slips_most);
+    unsigned request_faults_max);
 
 /* Likewise: `per_mille` of the worlds have files above 1 MiB, or a lower limit for resuming. */
 void settings_choose_sizes(struct settings *, uint64_t seed, uint64_t per_mille);
 
 /* Likewise: OpenViking sometimes runs in `per_mille` of the worlds. */
-void settings_choose_guests(struct settings *, uint64_t seed, uint64_t per_mille);
+void settings_choose_openviking(struct settings *, uint64_t seed, uint64_t per_mille);
 
 /* Make random changes by operators while the server runs. */
 void settings_change(struct settings *, uint64_t seed);
@@ -102,8 +102,8 @@ bool settings_encrypts(const struct settings *, unsigned place);
  * Return true if the place is in the server's memory.  With settings_may_lack, any file may be
  * missing.
  */
-bool settings_forget(const struct settings *, unsigned place);
-bool settings_is_far(const struct settings *, unsigned place);    /* on a worker */
+bool settings_is_in_memory(const struct settings *, unsigned place);
+bool settings_is_remote(const struct settings *, unsigned place); /* on a worker */
 bool settings_is_shared(const struct settings *, unsigned place); /* by two workers */
 bool settings_is_in_bucket(const struct settings *, unsigned place);
 /* Return true if a call to a place may have to wait while other actors continue. */

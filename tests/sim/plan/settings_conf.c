@@ -50,11 +50,11 @@ settings_bucket_conf(const struct settings *s, unsigned backup)
 static char *
 place_conf(const struct settings *s, unsigned backup)
 {
-    if (settings_forget(s, backup))
+    if (settings_is_in_memory(s, backup))
         return memory_print("\"backend\": \"memory\", \"memory\": {\"refill\": \"%s\", "
                             "\"max_bytes\": %" PRIu64 "}",
             s->fills_lazily ? "lazy" : "background", s->cache_bytes);
-    if (settings_is_far(s, backup))
+    if (settings_is_remote(s, backup))
         return memory_print("\"backend\": \"remote\"");
     if (settings_is_in_bucket(s, backup))
         return settings_bucket_conf(s, backup);
@@ -139,7 +139,7 @@ settings_conf(const struct settings *s)
               "\"}}, "
             : "",
         primary, redirects, s->is_sync ? "sync" : "async", acks, s->quarantine_after,
-        s->concurrency, items, s->far ? "\"worker_endpoint\": \"" WORKERS_ENDPOINT "\", " : "",
+        s->concurrency, items, s->remote ? "\"worker_endpoint\": \"" WORKERS_ENDPOINT "\", " : "",
         sizes, s->body_bytes, s->checkpoint_ms, s->window_bytes, s->in_flight, s->flush_delay_ms,
         s->flush_items, s->breaker_ms, s->quarantine_ms);
     free(items);

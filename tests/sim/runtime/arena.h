@@ -4,7 +4,7 @@
 /*
  * arena - memory that outlives a simulated server.
  *
- * Each life of the server is a separate process (process.h), so only the arena survives a crash.
+ * Each run of the server is a separate process (process.h), so only the arena survives a crash.
  * Allocations are zeroed, and have the same address in every process.
  */
 

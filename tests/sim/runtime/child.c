@@ -1,5 +1,5 @@
 /*
- * Replaces the processes that inspect places (actors/server/places/child.c). A world has one
+ * child - replaces the processes that probe places (actors/server/places/child.c). A world has one
  * process, so the work runs immediately.
  */
 
@@ -35,14 +35,15 @@ child_start(struct child *self, bool (*work)(void *), void *context)
 }
 
 void
-children_receive(struct child *at, size_t count, void (*hear)(void *, const char *), void *context)
+children_receive(struct child *at, size_t count, void (*on_line)(void *, const char *),
+    void *context)
 {
     for (size_t i = 0; i < count; i++) {
         char *rest = at[i].received, *line;
 
         while ((line = strsep(&rest, "\n")))
             if (*line)
-                hear(context, line);
+                on_line(context, line);
         free(at[i].received);
     }
 }

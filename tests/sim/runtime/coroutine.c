@@ -1,6 +1,6 @@
 /*
  * coroutine - replaces base/system/coroutine.c.  The stacks are on the heap, which ends with each
- * life.
+ * run.
  */
 
 #include "base/system/coroutine.h"

@@ -47,8 +47,8 @@ struct actor {
 
 static const struct sim_host_args *args;
 static struct actor *actors;
-static struct host *whose_turn;  /* NULL: the supervisor's */
-static struct sim_mailbox *door; /* the mailbox for clients */
+static struct host *whose_turn;      /* NULL: the supervisor's */
+static struct sim_mailbox *listener; /* the mailbox for clients */
 static bool is_acting;
 static uint64_t turns, stop_by_ms = NEVER;
 
@@ -91,7 +91,7 @@ host_reply(struct host *host, struct view peer, const struct message *message,
     if (!envelope)
         return REPLY_NEVER;
     sim_sum_add((struct view){ header, length });
-    args->told(peer, envelope);
+    args->on_reply(peer, envelope);
     return REPLY_SENT;
 }
 
@@ -119,8 +119,8 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
     struct report *report)
 {
     (void) endpoint, (void) curve_dir, (void) connections_max, (void) report;
-    host->clients = door = sim_mailbox("strangers");
-    sim_mailbox_open(door);
+    host->clients = listener = sim_mailbox("clients");
+    sim_mailbox_open(listener);
     return DONE;
 }
 
@@ -146,13 +146,13 @@ host_allow(struct host *host, size_t connections_max)
 bool
 sim_is_served(void)
 {
-    return door;
+    return listener;
 }
 
 bool
 sim_send(struct view peer, const struct message *message, struct body *take_body)
 {
-    return door && sim_post(door, peer, true, message, take_body);
+    return listener && sim_post(listener, peer, true, message, take_body);
 }
 
 /* ---- a turn --------------------------------------------------------------------------------- */
@@ -203,7 +203,7 @@ finish(struct host *host)
     pool_free(&host->pool);
     if (host->clients) {
         sim_mailbox_close(host->clients);
-        door = NULL;
+        listener = NULL;
     }
     sim_mailbox_close(host->mailbox);
     sim_mail_arrive(host->name);
@@ -228,24 +228,24 @@ spin_check(struct host *host)
 static void
 work(struct host *host)
 {
-    uint64_t heard = 0;
+    uint64_t handled = 0;
     bool was_woken = false;
 
-    heard += drain(host, host->mailbox, random_between(args->random, 1, args->batch_max));
+    handled += drain(host, host->mailbox, random_between(args->random, 1, args->batch_max));
     if (host->clients)
-        heard += drain(host, host->clients, random_between(args->random, 1, args->batch_max));
+        handled += drain(host, host->clients, random_between(args->random, 1, args->batch_max));
     if (sim_wait_due_ns(&host->pool_wait) <= sim_now_ns())
-        heard += pool_turn(host->pool);
+        handled += pool_turn(host->pool);
     if (host->wake_ms <= clock_ms()) {
         host->wake_ms = NEVER;
         was_woken = true;
         if (host->kind->woken)
             host->kind->woken(host->self);
-        heard++;
+        handled++;
     }
-    if (heard > 0 && host->kind->after_batch)
+    if (handled > 0 && host->kind->after_batch)
         host->kind->after_batch(host->self);
-    if (heard == 1 && was_woken)
+    if (handled == 1 && was_woken)
         spin_check(host);
 }
 

@@ -31,7 +31,7 @@ struct sim_host_args {
     void (*act)(void);
     void (*spins)(const char *actor);
     /* Receives the server's messages, and takes the envelope. */
-    void (*told)(struct view peer, struct envelope *);
+    void (*on_reply)(struct view peer, struct envelope *);
 };
 
 void sim_host_use(const struct sim_host_args *);
@@ -46,7 +46,7 @@ bool sim_send(struct view peer, const struct message *, struct body *take_body);
 void sim_signal(int signal);
 uint64_t sim_turns(void);
 /* Return the maximum length of any mailbox so far. */
-size_t sim_mail_most(void);
+size_t sim_mail_peak(void);
 void sim_hosts_end(unsigned site); /* the actors of a killed worker */
 
 #endif

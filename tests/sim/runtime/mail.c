@@ -37,7 +37,7 @@ struct sim_mailbox {
 static struct sim_mailbox *mailboxes;
 static struct random *chance;
 static struct sim_delay delay;
-static size_t most;
+static size_t max;
 
 void
 sim_mail_use(struct random *random, struct sim_delay given)
@@ -168,8 +168,8 @@ sim_post(struct sim_mailbox *mailbox, struct view from, bool is_client,
     mail->envelope = envelope;
     mail->due_ns = lane->last_ns = pick_arrival_ns(lane);
     DL_APPEND(lane->mail, mail);
-    if (++mailbox->count > most)
-        most = mailbox->count;
+    if (++mailbox->count > max)
+        max = mailbox->count;
     return true;
 }
 
@@ -228,7 +228,7 @@ sim_mail_arrive(const char *from)
 }
 
 size_t
-sim_mail_most(void)
+sim_mail_peak(void)
 {
-    return most;
+    return max;
 }

@@ -38,6 +38,6 @@ uint64_t sim_mail_due_ns(const struct sim_mailbox *); /* the next to arrive; UIN
 struct envelope *sim_mail_take(struct sim_mailbox *);
 /* Deliver the messages of a sender that has ended. */
 void sim_mail_arrive(const char *from);
-size_t sim_mail_most(void); /* the maximum length of any mailbox so far */
+size_t sim_mail_peak(void); /* the maximum length of any mailbox so far */
 
 #endif

@@ -43,13 +43,13 @@ drop_packets(struct wire *wire, int end, uint64_t from_ns)
 static uint64_t
 arrival_ns(const struct wire *wire, int end)
 {
-    const uint64_t far_ns = delay_ns[wire->site], now_ns = sim_now_ns();
+    const uint64_t remote_ns = delay_ns[wire->site], now_ns = sim_now_ns();
     uint64_t due_ns = now_ns + random_below(&world->random, NEAR_NS);
 
     if (wire->site) {
         if (parted_until_ns[wire->site] > now_ns)
             due_ns = parted_until_ns[wire->site];
-        due_ns += far_ns / 2 + random_below(&world->random, far_ns);
+        due_ns += remote_ns / 2 + random_below(&world->random, remote_ns);
     }
     return due_ns > wire->last_ns[end] ? due_ns : wire->last_ns[end];
 }
@@ -121,13 +121,13 @@ wire_new(struct sim_socket *from, unsigned site, struct sim_socket *to, const ch
 }
 
 void
-sim_far_delay(unsigned site, uint64_t ns)
+sim_network_delay(unsigned site, uint64_t ns)
 {
     delay_ns[site] = ns;
 }
 
 void
-sim_far_part(unsigned site, uint64_t until_ns)
+sim_network_partition(unsigned site, uint64_t until_ns)
 {
     struct packet *packet;
     struct wire *wire;
@@ -148,7 +148,7 @@ sim_far_part(unsigned site, uint64_t until_ns)
 }
 
 void
-sim_far_cut(unsigned site)
+sim_network_cut(unsigned site)
 {
     struct wire *wire;
 
@@ -169,7 +169,7 @@ sim_far_cut(unsigned site)
  * gone.
  */
 void
-wires_leave(const struct sim_socket *socket, bool is_told)
+wires_leave(const struct sim_socket *socket, bool notifies_peer)
 {
     struct wire *wire;
 
@@ -181,7 +181,7 @@ wires_leave(const struct sim_socket *socket, bool is_told)
             drop_packets(wire, end, 0);
             wire->end[end] = NULL;
             *wire->endpoint = '\0';
-            if (is_told)
+            if (notifies_peer)
                 wire->ends_ns = wire->last_ns[!end];
         }
     }

@@ -46,13 +46,14 @@ struct wire *wire_of_peer(const struct sim_socket *router, uint32_t peer);
 
 /* These functions apply to all wires of a socket. */
 void wires_meet(struct sim_socket *, const char *endpoint); /* the socket is now bound */
-void wires_leave(const struct sim_socket *, bool is_told);  /* is_told: notify the other end */
+void wires_leave(const struct sim_socket *,
+    bool notifies_peer); /* notifies_peer: notify the other end */
 uint64_t wires_due_ns(const struct sim_socket *);
 struct packet *wires_take(const struct sim_socket *); /* an arrived packet; or NULL */
 
 /* Traffic from and to the machine of this worker. */
-void sim_far_delay(unsigned site, uint64_t ns);
-void sim_far_part(unsigned site, uint64_t until_ns);
-void sim_far_cut(unsigned site); /* cuts every current connection */
+void sim_network_delay(unsigned site, uint64_t ns);
+void sim_network_partition(unsigned site, uint64_t until_ns);
+void sim_network_cut(unsigned site); /* cuts every current connection */
 
 #endif

@@ -188,19 +188,19 @@ process_open(void)
 }
 
 static int
-run_forked(void (*life)(void))
+run_forked(void (*program)(void))
 {
     const pid_t pid = fork();
     int status;
 
     if (pid == 0)
-        life();
+        program();
     waitpid(pid, &status, 0);
     return status;
 }
 
 static int
-run_here(void (*life)(void))
+run_here(void (*program)(void))
 {
     const int first_fd = dup(STDIN_FILENO);
     const size_t heap_bytes = heap_used();
@@ -212,7 +212,7 @@ run_here(void (*life)(void))
     ended = sigsetjmp(beginning, false);
     if (ended == 0) {
         is_inside = true;
-        life();
+        program();
     }
     if (sbrk(0) != heap_end && brk(heap_end) != 0)
         abort();
@@ -222,7 +222,7 @@ run_here(void (*life)(void))
 }
 
 int
-process_run(void (*life)(void))
+process_run(void (*program)(void))
 {
-    return FORKS ? run_forked(life) : run_here(life);
+    return FORKS ? run_forked(program) : run_here(program);
 }

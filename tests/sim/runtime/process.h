@@ -2,7 +2,7 @@
 #define TESTS_SIM_RUNTIME_PROCESS_H
 
 /*
- * process - each life of the server is a process. Only the arena survives the end of the process.
+ * process - each run of the server is a process. Only the arena survives the end of the process.
  *
  * A short process spends most of its time in page faults. So the process is emulated: the simulator
  * saves its memory, runs the server, and restores the memory after _exit() or a signal. The memory
@@ -12,6 +12,6 @@
 void process_open(void); /* once, before any allocation */
 
 /* Run `program` as a process until the end.  Return the status, like waitpid(). */
-int process_run(void (*life)(void));
+int process_run(void (*program)(void));
 
 #endif

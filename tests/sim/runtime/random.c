@@ -26,9 +26,9 @@ random_below(struct random *self, uint64_t limit)
 }
 
 uint64_t
-random_between(struct random *self, uint64_t least, uint64_t most)
+random_between(struct random *self, uint64_t min, uint64_t max)
 {
-    return least + random_below(self, most - least + 1);
+    return min + random_below(self, max - min + 1);
 }
 
 bool

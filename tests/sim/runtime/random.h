@@ -15,7 +15,7 @@ struct random {
 void random_seed(struct random *, uint64_t seed, uint64_t stream);
 uint64_t random_next(struct random *);
 uint64_t random_below(struct random *, uint64_t limit); /* 0 if the limit is 0 */
-uint64_t random_between(struct random *, uint64_t least, uint64_t most);
+uint64_t random_between(struct random *, uint64_t min, uint64_t max);
 bool random_chance(struct random *, uint64_t per_mille);
 
 /* Pick one of the arguments at random. */

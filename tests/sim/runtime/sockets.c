@@ -76,14 +76,14 @@ zsock_destroy_checked(zsock_t **self, const char *file, size_t line)
 }
 
 void
-sim_far_end(unsigned site, bool is_told)
+sim_network_end(unsigned site, bool notifies_peer)
 {
     struct sim_socket *socket;
 
     LL_FOREACH(sockets, socket)
     {
         if (socket->site == site)
-            wires_leave(socket, is_told);
+            wires_leave(socket, notifies_peer);
     }
 }
 
@@ -374,12 +374,12 @@ poll(struct pollfd *fds, nfds_t count, int timeout_ms)
 }
 
 /* The compiler uses this variant of poll() when the length of the array is known. */
-int __poll_chk(struct pollfd *, nfds_t, int timeout_ms, size_t room);
+int __poll_chk(struct pollfd *, nfds_t, int timeout_ms, size_t capacity);
 
 int
-__poll_chk(struct pollfd *fds, nfds_t count, int timeout_ms, size_t room)
+__poll_chk(struct pollfd *fds, nfds_t count, int timeout_ms, size_t capacity)
 {
-    (void) room;
+    (void) capacity;
     return poll(fds, count, timeout_ms);
 }
 

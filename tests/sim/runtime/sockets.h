@@ -20,7 +20,7 @@ void sim_wait_fill(struct sim_wait *, struct pollfd *, int count, int timeout_ms
 void sim_socket_pair(zsock_t **one, zsock_t **other);
 uint64_t sim_socket_due_ns(const struct sim_socket *); /* when a packet can be received */
 
-/* Close every socket of the machine. `is_told`: the server is notified. */
-void sim_far_end(unsigned site, bool is_told);
+/* Close every socket of the machine. `notifies_peer`: the server is notified. */
+void sim_network_end(unsigned site, bool notifies_peer);
 
 #endif

@@ -13,7 +13,7 @@
 
 enum { MS_NS = 1000000 };
 
-struct look {
+struct inspection {
     const struct backend_kind *kind;
     struct backend_args args;    /* owns its strings */
     const struct marker *wanted; /* NULL: only inspect */
@@ -24,9 +24,9 @@ struct look {
 };
 
 static void
-look(void *arg)
+inspect(void *arg)
 {
-    struct look *self = arg;
+    struct inspection *self = arg;
 
     self->outcome = self->wanted
         ? place_mark(self->kind, &self->args, self->wanted, &self->place, &self->report)
@@ -38,17 +38,17 @@ look(void *arg)
  * Inspect a place in a thread.  Actors continue meanwhile.  The result is never freed, because the
  * thread may never finish.
  */
-static struct look *
-look_beside(const struct look *given, uint64_t patience_ns)
+static struct inspection *
+inspect_in_thread(const struct inspection *given, uint64_t timeout_ns)
 {
-    const uint64_t until_ns = sim_now_ns() + patience_ns;
-    struct look *self = memory_new(sizeof *self);
+    const uint64_t until_ns = sim_now_ns() + timeout_ns;
+    struct inspection *self = memory_new(sizeof *self);
 
     *self = *given;
     backend_args_copy(&self->args, &given->args);
     if (given->wanted)
         self->wanted = memory_copy(given->wanted, sizeof *given->wanted);
-    sim_thread_new(look, self, 0);
+    sim_thread_new(inspect, self, 0);
     while (!self->has_ended && sim_now_ns() < until_ns)
         poll(NULL, 0, 1);
     self->is_given_up = !self->has_ended;
@@ -56,28 +56,28 @@ look_beside(const struct look *given, uint64_t patience_ns)
 }
 
 static void
-look_here(struct look *self, uint64_t patience_ns)
+inspect_here(struct inspection *self, uint64_t timeout_ns)
 {
     struct sim_clock *clock = sim_clock();
     const uint64_t began_ns = clock->ahead_ns;
 
-    look(self);
-    self->is_given_up = clock->ahead_ns - began_ns > patience_ns;
+    inspect(self);
+    self->is_given_up = clock->ahead_ns - began_ns > timeout_ns;
     if (self->is_given_up)
-        clock->ahead_ns = began_ns + patience_ns;
+        clock->ahead_ns = began_ns + timeout_ns;
 }
 
 enum outcome
 timed_place_call(const struct backend_kind *kind, const struct backend_args *args,
     const struct marker *wanted, int timeout_ms, struct place *place, struct report *report)
 {
-    const uint64_t patience_ns = (uint64_t) timeout_ms * MS_NS;
-    struct look here = { .kind = kind, .args = *args, .wanted = wanted }, *ended = &here;
+    const uint64_t timeout_ns = (uint64_t) timeout_ms * MS_NS;
+    struct inspection here = { .kind = kind, .args = *args, .wanted = wanted }, *ended = &here;
 
     if (settings_waits(&world->script.settings))
-        ended = look_beside(&here, patience_ns);
+        ended = inspect_in_thread(&here, timeout_ns);
     else
-        look_here(&here, patience_ns);
+        inspect_here(&here, timeout_ns);
     if (ended->is_given_up) {
         *place = (struct place){ .is_empty = false };
         return report_set(report, RETRY, CAUSE_TIMEOUT, "%s: %.200s does not answer", args->name,
@@ -92,10 +92,10 @@ timed_place_call(const struct backend_kind *kind, const struct backend_args *arg
 void
 timed_place_inspect_all(struct timed_inspection *questions, size_t count, int timeout_ms)
 {
-    struct report untold;
+    struct report ignored;
 
     for (size_t i = 0; i < count; i++)
         if (timed_place_call(questions[i].kind, &questions[i].args, NULL, timeout_ms / (int) count,
-                &questions[i].place, &untold) != DONE)
+                &questions[i].place, &ignored) != DONE)
             questions[i].place = (struct place){ .is_empty = false };
 }

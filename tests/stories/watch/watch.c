@@ -32,7 +32,7 @@ struct page {
 };
 
 static void
-hash_file(const struct walk *self, struct found *file)
+hash_file(const struct walk *self, struct snapshot_entry *file)
 {
     struct reading reading = { .path = file->path, .length = file->size };
     struct report report;
@@ -49,7 +49,7 @@ on_found(void *context, const char *name, const struct entry *entry)
 {
     struct page *page = context;
     const bool is_top = strcmp(page->path, "/") == 0;
-    struct found found = { .is_directory = entry->is_directory, .hash = "-" };
+    struct snapshot_entry found = { .is_directory = entry->is_directory, .hash = "-" };
 
     if (strncmp(name, INTERNAL_PREFIX, sizeof INTERNAL_PREFIX - 1) == 0)
         return true;
@@ -76,7 +76,7 @@ walk_all(const struct walk *self)
 {
     walk_directory(self, "/");
     for (size_t i = 0; i < self->snapshot->count; i++) {
-        struct found found = self->snapshot->at[i];
+        struct snapshot_entry found = self->snapshot->at[i];
 
         if (found.is_directory)
             walk_directory(self, found.path);

@@ -1,8 +1,8 @@
-#ifndef TESTS_HISTORY_REPLAY_NOTHING_H
-#define TESTS_HISTORY_REPLAY_NOTHING_H
+#ifndef TESTS_HISTORY_REPLAY_NOOP_REMOVALS_H
+#define TESTS_HISTORY_REPLAY_NOOP_REMOVALS_H
 
 /*
- * nothing - checks removals that were answered "done" without a seq.
+ * noop_removals - checks removals that were answered "done" without a seq.
  *
  * Such an answer means that the path did not exist, and the removal leaves no other trace. The
  * answer is wrong if a write of the path was acknowledged earlier, and no operation that began
@@ -10,8 +10,8 @@
  */
 
 #include "tests/history/history.h"
-#include "tests/history/verdict.h"
+#include "tests/history/violations.h"
 
-void nothing_check(const struct history *, struct verdict *);
+void noop_removals_check(const struct history *, struct violations *);
 
 #endif

@@ -1,4 +1,4 @@
-#include "tests/sim/guest.h"
+#include "tests/sim/openviking.h"
 
 #include "actors/server/places/identity.h"
 #include "backends/openviking/metafile.h"
@@ -27,7 +27,7 @@ make_directory(const struct metafile *file, struct report *report)
 
 /* Write OpenViking's state file.  The disk and its power do not fail during the run. */
 void
-guest_run(const struct conf *conf)
+openviking_run(const struct conf *conf)
 {
     void (*const at_change)(const char *, const char *) = sim_disk_at_change;
     const uint64_t bad_until_ns = sim_device(0)->bad_until_ns;

@@ -1,4 +1,4 @@
-#include "tests/sim/checks/visit.h"
+#include "tests/sim/checks/readback.h"
 
 #include "base/memory.h"
 #include "tests/sim/checks/attributes.h"
@@ -12,7 +12,7 @@
 #define URI "viking://resources/"
 #define PLACE "/default/resources/"
 
-enum { VISIT_ID = 7, PAGE_ENTRIES = 500 };
+enum { READBACK_ID = 7, PAGE_ENTRIES = 500 };
 
 static struct snapshot seen;
 static size_t next_file;     /* to be read */
@@ -23,11 +23,11 @@ static bool is_described; /* the file was read, and its attributes are asked for
 static void
 ask_list(void)
 {
-    char *after = seen.count > 0 ? world->visit_after : "";
+    char *after = seen.count > 0 ? world->readback_after : "";
 
     sim_send(view_of("op"),
         &(struct message){ .tag = LIST,
-            .list = { .id = VISIT_ID,
+            .list = { .id = READBACK_ID,
                 .uri = view_of(URI SIM_TOP),
                 .after = view_of(after),
                 .limit = PAGE_ENTRIES } },
@@ -44,18 +44,18 @@ ask_file(void)
         return false;
     content.length = 0;
     is_described = false;
-    pieces_read(view_of("op"), VISIT_ID, seen.at[next_file].path + strlen(PLACE));
+    pieces_read(view_of("op"), READBACK_ID, seen.at[next_file].path + strlen(PLACE));
     return true;
 }
 
 void
-visit_begin(void)
+readback_begin(void)
 {
     ask_list();
 }
 
 void
-visit_again(void)
+readback_retry(void)
 {
     if (!waits)
         return;
@@ -69,7 +69,7 @@ visit_again(void)
 static void
 add_entry(const struct message_entry *entry)
 {
-    struct found found = { .is_directory = entry->is_directory,
+    struct snapshot_entry found = { .is_directory = entry->is_directory,
         .mode = (unsigned) entry->mode,
         .size = entry->size,
         .hash = "-" };
@@ -80,7 +80,7 @@ add_entry(const struct message_entry *entry)
 }
 
 static bool
-hear_page(struct envelope *envelope)
+on_page(struct envelope *envelope)
 {
     const struct message_page *page = &envelope_message(envelope)->page;
     struct view entries = body_view(envelope_body(envelope));
@@ -89,7 +89,7 @@ hear_page(struct envelope *envelope)
     while (message_next(&entries, &m))
         if (m.tag == ENTRY)
             add_entry(&m.entry);
-    snprintf(world->visit_after, sizeof world->visit_after, "%.*s", VIEW(page->next));
+    snprintf(world->readback_after, sizeof world->readback_after, "%.*s", VIEW(page->next));
     is_listed = !page->more;
     if (!is_listed)
         ask_list();
@@ -97,14 +97,14 @@ hear_page(struct envelope *envelope)
 }
 
 static bool
-hear_content(struct envelope *envelope)
+on_content(struct envelope *envelope)
 {
-    struct found *found = &seen.at[next_file];
+    struct snapshot_entry *found = &seen.at[next_file];
 
     if (!pieces_receive(view_of("op"), found->path + strlen(PLACE), envelope, &content))
         return false;
     if (content.length != found->size)
-        world_complain("I5 size", "%s is listed with %zu bytes, and has %zu", found->path,
+        world_fail("I5 size", "%s is listed with %zu bytes, and has %zu", found->path,
             (size_t) found->size, content.length);
     if (settings_is_in_bucket(&world->settings, 0))
         found->mode = (unsigned) envelope_message(envelope)->content.mode; /* not in listings */
@@ -113,8 +113,8 @@ hear_content(struct envelope *envelope)
     if (is_described) {
         char *uri = memory_print(URI "%s", found->path + strlen(PLACE));
 
-        sim_send(view_of("op"), &(struct message){ STAT, .stat = { VISIT_ID, view_of(uri), true } },
-            NULL);
+        sim_send(view_of("op"),
+            &(struct message){ STAT, .stat = { READBACK_ID, view_of(uri), true } }, NULL);
         free(uri);
         return false;
     }
@@ -123,7 +123,7 @@ hear_content(struct envelope *envelope)
 }
 
 static bool
-hear_description(struct envelope *envelope)
+on_description(struct envelope *envelope)
 {
     struct view entries = body_view(envelope_body(envelope));
     struct message m;
@@ -135,29 +135,29 @@ hear_description(struct envelope *envelope)
 }
 
 static bool
-hear_failure(const struct message_answer *m)
+on_failure(const struct message_answer *m)
 {
     waits = m->outcome == RETRY;
     if (!waits && is_listed)
-        world_complain("I5 unreadable", "%s: %.*s", seen.at[next_file].path, VIEW(m->reason));
+        world_fail("I5 unreadable", "%s: %.*s", seen.at[next_file].path, VIEW(m->reason));
     return !waits;
 }
 
 bool
-visit_receive(struct envelope *envelope)
+readback_receive(struct envelope *envelope)
 {
     const struct message *m = envelope_message(envelope);
     bool is_over = false;
 
-    if (m->tag == PAGE && m->page.id == VISIT_ID)
-        is_over = is_described ? hear_description(envelope) : hear_page(envelope);
+    if (m->tag == PAGE && m->page.id == READBACK_ID)
+        is_over = is_described ? on_description(envelope) : on_page(envelope);
     else if (m->tag == CONTENT)
-        is_over = hear_content(envelope);
-    else if (m->tag == ANSWER && m->answer.id == VISIT_ID)
-        is_over = hear_failure(&m->answer);
+        is_over = on_content(envelope);
+    else if (m->tag == ANSWER && m->answer.id == READBACK_ID)
+        is_over = on_failure(&m->answer);
     if (is_over) {
         snapshot_sort(&seen);
-        world_keep(&world->visited, &seen);
+        world_keep(&world->readback, &seen);
     }
     return is_over;
 }

@@ -1,8 +1,8 @@
-#ifndef TESTS_HISTORY_VERDICT_H
-#define TESTS_HISTORY_VERDICT_H
+#ifndef TESTS_HISTORY_VIOLATIONS_H
+#define TESTS_HISTORY_VIOLATIONS_H
 
 /*
- * verdict - all violations found, each with a rule and a sentence.
+ * violations - all violations found, each with a rule and a sentence.
  */
 
 #include <stddef.h>
@@ -31,13 +31,13 @@ enum rule {
 
 extern const char *const rule_names[RULES];
 
-struct verdict {
+struct violations {
     size_t counts[RULES];
     size_t total;
     FILE *out; /* NULL: no output */
 };
 
-void verdict_add(struct verdict *, enum rule, const char *format, ...)
+void violations_add(struct violations *, enum rule, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * life - one process of the server, from start to end.
+ * run - one process of the server, from start to end.
  *
- * A life calls serve(), like knarrd. Only the loop of the actors is replaced (host.c). Files, the
+ * A run calls serve(), like knarrd. Only the loop of the actors is replaced (host.c). Files, the
  * clock and random numbers are simulated.
  */
 
@@ -14,7 +14,7 @@
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/vfs.h"
-#include "tests/sim/guest.h"
+#include "tests/sim/openviking.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/host.h"
 #include "tests/sim/workers.h"
@@ -33,14 +33,14 @@ enum {
 };
 
 void
-life_end(enum end end)
+run_end(enum end end)
 {
-    requests_end(end == END_REST);
+    requests_end(end == END_IDLE);
     world->turns += sim_turns();
-    if (sim_mail_most() > world->mail_most)
-        world->mail_most = sim_mail_most();
-    if (world->mail_most > MAIL_MAX && end != END_BROKEN) {
-        world_complain("I6 queues", "%zu messages waited in one mailbox", world->mail_most);
+    if (sim_mail_peak() > world->mail_peak)
+        world->mail_peak = sim_mail_peak();
+    if (world->mail_peak > MAIL_MAX && end != END_BROKEN) {
+        world_fail("I6 queues", "%zu messages waited in one mailbox", world->mail_peak);
         end = END_BROKEN;
     }
     fflush(NULL);
@@ -60,7 +60,7 @@ at_change(const char *call, const char *path)
     sim_trace("%s, before %s of %s", world->is_kill ? "KILL" : "POWER CUT", call, path);
     world->changes_left = world->again;
     world->again = 0;
-    life_end(world->is_kill ? END_KILL : END_CUT);
+    run_end(world->is_kill ? END_KILL : END_CUT);
 }
 
 static void
@@ -72,8 +72,8 @@ took(uint64_t ns)
 static void
 spins(const char *actor)
 {
-    world_complain("I6 spins", "%s is woken again and again, and there is nothing to do", actor);
-    life_end(END_BROKEN);
+    world_fail("I6 spins", "%s is woken again and again, and there is nothing to do", actor);
+    run_end(END_BROKEN);
 }
 
 /* ---- the server's environment --------------------------------------------------------------- */
@@ -100,7 +100,7 @@ may_lose_primary(void)
     const struct settings *settings = &world->settings;
 
     return world->may_end_itself ||
-        (settings_is_in_bucket(settings, 0) && settings->slips && !world->is_calm);
+        (settings_is_in_bucket(settings, 0) && settings->request_faults && !world->is_calm);
 }
 
 /* ---- the process ----------------------------------------------------------------------------- */
@@ -112,13 +112,13 @@ read_conf(void)
     struct conf *conf = NULL;
 
     if (conf_load(&conf, "/d0/ov.conf", &problems) != DONE)
-        world_complain("conf", "%s", problems.count ? problems.at[0].text : "it cannot be read");
+        world_fail("conf", "%s", problems.count ? problems.at[0].text : "it cannot be read");
     conf_problems_free(&problems);
     return conf;
 }
 
 void
-life_run(void)
+run_server(void)
 {
     const struct settings *settings = &world->script.settings;
     const struct sim_host_args host = {
@@ -130,7 +130,7 @@ life_run(void)
         .next_ns = clients_next_ns,
         .act = clients_act,
         .spins = spins,
-        .told = clients_told,
+        .on_reply = clients_on_reply,
     };
     struct report report = { CAUSE_NONE, "" };
     struct conf *conf;
@@ -149,16 +149,16 @@ life_run(void)
     log_setup(sim_traces ? LEVEL_DEBUG : LEVEL_ERROR, 0);
     conf = read_conf();
     if (!conf)
-        life_end(END_BROKEN);
-    if (world->has_guest)
-        guest_run(conf);
-    world_tell("m %" PRIu64 " start\n", sim_now_ns());
+        run_end(END_BROKEN);
+    if (world->is_openviking_next)
+        openviking_run(conf);
+    world_record("m %" PRIu64 " start\n", sim_now_ns());
     outcome = serve(&conf, "/d0/ov.conf", NULL, &report);
     conf_free(&conf);
-    sim_trace("the server ended: %s", outcome == DONE ? "as told" : report.text);
+    sim_trace("the server ended: %s", outcome == DONE ? "on request" : report.text);
     if (outcome != DONE && !may_lose_primary())
-        world_complain("ended by itself", "%s", report.text);
-    if (outcome == DONE && world->is_at_rest)
+        world_fail("ended by itself", "%s", report.text);
+    if (outcome == DONE && world->is_idle)
         workers_finish();
-    life_end(outcome != DONE ? END_SELF : world->is_at_rest ? END_REST : END_STOP);
+    run_end(outcome != DONE ? END_SELF : world->is_idle ? END_IDLE : END_STOP);
 }

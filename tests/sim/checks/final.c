@@ -1,16 +1,16 @@
 /*
- * judge - checks whether the server kept its promises.
+ * final - checks whether the server kept its promises.
  *
  * The checker of histories (tests/history/) compares the answers to clients with the final content
  * of the disks.
  */
 
 #include "base/memory.h"
-#include "tests/history/replay/glances.h"
+#include "tests/history/replay/reads.h"
 #include "tests/history/replay/replay.h"
 #include "tests/history/whole.h"
 #include "tests/sim/checks/attributes.h"
-#include "tests/sim/checks/look.h"
+#include "tests/sim/checks/inspect.h"
 #include "tests/sim/checks/rows.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/world.h"
@@ -47,11 +47,11 @@ read_history(void)
  * the backup keeps the last version that fit.
  */
 static bool
-is_too_large(const struct found *found)
+is_too_large(const struct snapshot_entry *found)
 {
-    const uint64_t room = world->settings.cache_bytes;
+    const uint64_t capacity = world->settings.cache_bytes;
 
-    return room > 0 && found->size + AROUND_BYTES > room;
+    return capacity > 0 && found->size + AROUND_BYTES > capacity;
 }
 
 /*
@@ -65,8 +65,8 @@ expect(struct snapshot *expected, unsigned place, const struct snapshot *everyth
     const bool may_lack = settings_may_lack(&world->settings, place);
 
     for (size_t i = 0; i < everything->count; i++) {
-        struct found found = everything->at[i];
-        const struct found *copy = snapshot_find(there, found.path);
+        struct snapshot_entry found = everything->at[i];
+        const struct snapshot_entry *copy = snapshot_find(there, found.path);
 
         if (!settings_want(&world->settings, place, found.path) || (may_lack && !copy))
             continue;
@@ -83,14 +83,14 @@ static void
 check_last_point(struct replay *replay, unsigned place, const char *name, struct snapshot *seen)
 {
     const struct order *order = &replay->order;
-    const struct found *point;
+    const struct snapshot_entry *point;
 
-    look_at_whole(place, seen);
+    inspect_whole_point(place, seen);
     point = snapshot_find(seen, WHOLE);
     if (!replay->may_be_half)
-        replay_see_whole(replay, name, seen);
+        replay_check_whole(replay, name, seen);
     if (order->count > 0 && (!point || point->size < order->ops[order->count - 1]->seq))
-        verdict_add(replay->verdict, RULE_NOT_WHOLE, "%s is idle, but its whole point is old",
+        violations_add(replay->violations, RULE_NOT_WHOLE, "%s is idle, but its whole point is old",
             name);
 }
 
@@ -102,10 +102,10 @@ compare(struct replay *replay, unsigned place, const struct snapshot *everything
     char name[16];
 
     snprintf(name, sizeof name, "b%u", place);
-    if (settings_forget(&world->settings, place))
+    if (settings_is_in_memory(&world->settings, place))
         there = &world->cached[place];
     else
-        look_at(place, &seen);
+        inspect_snapshot(place, &seen);
     expect(&expected, place, everything, there);
     replay_compare(replay, &expected, place == 0 ? "the primary" : name, there);
     if (place > 0 && there == &seen && !world->is_damaged)
@@ -122,7 +122,7 @@ compare(struct replay *replay, unsigned place, const struct snapshot *everything
 static void
 compare_all(struct replay *replay, const struct snapshot *everything)
 {
-    if (world->settings.has_redirected && world->is_disarranged && !world->may_end_itself)
+    if (world->settings.has_redirected && world->needs_migration && !world->may_end_itself)
         compare(replay, 0, everything);
     for (unsigned i = 1; i <= world->settings.backups; i++)
         if (settings_has(&world->settings, i))
@@ -134,7 +134,7 @@ compare_all(struct replay *replay, const struct snapshot *everything)
  * above the clients' files come from the disk.
  */
 static void
-see_all(struct snapshot *primary)
+use_readback(struct snapshot *primary)
 {
     size_t above = 0;
 
@@ -142,8 +142,8 @@ see_all(struct snapshot *primary)
         above++;
     while (primary->count > above)
         free(primary->at[--primary->count].path);
-    for (size_t i = 0; i < world->visited.count; i++) {
-        struct found found = world->visited.at[i];
+    for (size_t i = 0; i < world->readback.count; i++) {
+        struct snapshot_entry found = world->readback.at[i];
 
         found.path = memory_copy(found.path, strlen(found.path));
         snapshot_add(primary, &found);
@@ -154,65 +154,65 @@ see_all(struct snapshot *primary)
 static char names[SCRIPT_BACKUPS_MAX][4] = { "b1", "b2", "b3", "b4" };
 
 static void
-see(struct replay *replay, const struct sight *sight)
+check_capture(struct replay *replay, const struct capture *capture)
 {
-    struct sighting sightings[SCRIPT_BACKUPS_MAX];
+    struct observation observations[SCRIPT_BACKUPS_MAX];
 
-    for (unsigned i = 0; i < sight->backups; i++)
-        sightings[i] = (struct sighting){ .at_ns = sight->at_ns, .who = names[i] };
-    if (sight->backups > 0)
-        replay_see_backups(replay, sightings, sight->backups, sight->seen);
+    for (unsigned i = 0; i < capture->backups; i++)
+        observations[i] = (struct observation){ .at_ns = capture->at_ns, .who = names[i] };
+    if (capture->backups > 0)
+        replay_check_backups(replay, observations, capture->backups, capture->seen);
     else
-        replay_see_primary(replay, sight->at_ns, &sight->seen[0]);
+        replay_check_primary(replay, capture->at_ns, &capture->seen[0]);
 }
 
 static void
-see_busy(struct replay *replay)
+check_busy_captures(struct replay *replay)
 {
-    for (const struct sight *sight = world->sights; sight; sight = sight->next)
-        for (unsigned i = 0; i < sight->backups && sight->is_busy; i++)
-            replay_see_busy(replay, names[i], &sight->seen[i]);
+    for (const struct capture *capture = world->captures; capture; capture = capture->next)
+        for (unsigned i = 0; i < capture->backups && capture->is_busy; i++)
+            replay_check_busy(replay, names[i], &capture->seen[i]);
 }
 
 void
-judge(void)
+final_check(void)
 {
-    char *said = NULL;
+    char *output = NULL;
     size_t length;
-    FILE *out = open_memstream(&said, &length);
-    struct verdict verdict = { .out = out };
+    FILE *out = open_memstream(&output, &length);
+    struct violations violations = { .out = out };
     struct history *history = read_history();
     struct snapshot primary = { 0 };
     struct replay replay;
 
     if (sim_traces)
         fputs(world->history, stderr);
-    replay_start(&replay, history, &verdict);
+    replay_start(&replay, history, &violations);
     replay.may_be_half = settings_is_in_bucket(&world->settings, 0);
-    for (const struct sight *sight = world->sights; sight; sight = sight->next)
-        if (!sight->is_busy)
-            see(&replay, sight);
-    look_at(0, &primary);
+    for (const struct capture *capture = world->captures; capture; capture = capture->next)
+        if (!capture->is_busy)
+            check_capture(&replay, capture);
+    inspect_snapshot(0, &primary);
     if (world->settings.has_redirected)
-        see_all(&primary);
-    replay_see_primary(&replay, UINT64_MAX, &primary);
+        use_readback(&primary);
+    replay_check_primary(&replay, UINT64_MAX, &primary);
     if (!replay.may_be_half) /* backups may have had a half-done change */
-        see_busy(&replay);
+        check_busy_captures(&replay);
     compare_all(&replay, &primary);
-    glances_check(&replay.world, history, &verdict);
+    reads_check(&replay.tree, history, &violations);
     replay_finish(&replay);
     history_free(&history);
-    if (verdict.total == 0)
+    if (violations.total == 0)
         rows_check(&primary);
     snapshot_free(&primary);
     fclose(out);
-    if (verdict.total > 0) {
-        char *colon = strchr(said, ':');
+    if (violations.total > 0) {
+        char *colon = strchr(output, ':');
 
         *colon = '\0';
-        world_complain(said, "%s", colon + 2);
+        world_fail(output, "%s", colon + 2);
     }
-    free(said);
+    free(output);
     if (world->script.settings.has_attributes)
         attributes_check_places();
 }

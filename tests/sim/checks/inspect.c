@@ -1,4 +1,4 @@
-#include "tests/sim/checks/look.h"
+#include "tests/sim/checks/inspect.h"
 
 #include "actors/backup/intake_internal.h"
 #include "backends/encrypted/encrypted.h"
@@ -27,7 +27,7 @@ print_root(unsigned place, char root[ROOT_BYTES])
 }
 
 struct keys *
-look_keys(void)
+inspect_keys(void)
 {
     void (*const took)(uint64_t) = sim_disk_took;
     const struct disk *const was = disk;
@@ -48,10 +48,10 @@ read_stored(unsigned place, const char *path, struct bytes *content)
     char root[ROOT_BYTES], *whole;
     bool is_there;
 
-    if (settings_forget(&world->settings, place))
+    if (settings_is_in_memory(&world->settings, place))
         return cache_read(place, path, content);
     if (settings_is_in_bucket(&world->settings, place)) {
-        requests_pass();
+        requests_execute_due();
         return objects_read(place, path, content);
     }
     print_root(place, root);
@@ -62,7 +62,7 @@ read_stored(unsigned place, const char *path, struct bytes *content)
 }
 
 bool
-look_read(struct keys *keys, unsigned place, const char *path, struct bytes *content)
+inspect_read(struct keys *keys, unsigned place, const char *path, struct bytes *content)
 {
     struct bytes stored = { 0 };
     struct report report;
@@ -76,18 +76,18 @@ look_read(struct keys *keys, unsigned place, const char *path, struct bytes *con
 }
 
 static void
-open_all(struct snapshot *snapshot, unsigned place)
+decrypt_all(struct snapshot *snapshot, unsigned place)
 {
-    struct keys *keys = look_keys();
+    struct keys *keys = inspect_keys();
 
     for (size_t i = 0; i < snapshot->count; i++) {
-        struct found *found = &snapshot->at[i];
+        struct snapshot_entry *found = &snapshot->at[i];
         struct bytes content = { 0 };
 
         if (found->is_directory)
             continue;
         strcpy(found->hash, "closed");
-        if (keys && look_read(keys, place, found->path, &content)) {
+        if (keys && inspect_read(keys, place, found->path, &content)) {
             found->size = content.length;
             hash_print(content.at ? content.at : "", content.length, found->hash);
         }
@@ -97,21 +97,21 @@ open_all(struct snapshot *snapshot, unsigned place)
 }
 
 void
-look_at(unsigned place, struct snapshot *snapshot)
+inspect_snapshot(unsigned place, struct snapshot *snapshot)
 {
     char root[ROOT_BYTES];
 
     print_root(place, root);
-    if (settings_forget(&world->settings, place)) {
+    if (settings_is_in_memory(&world->settings, place)) {
         cache_snapshot(snapshot, place);
     } else if (settings_is_in_bucket(&world->settings, place)) {
-        requests_pass();
+        requests_execute_due();
         objects_snapshot(snapshot, place);
     } else {
         sim_disk_snapshot(snapshot, root);
     }
     if (settings_encrypts(&world->settings, place))
-        open_all(snapshot, place);
+        decrypt_all(snapshot, place);
 }
 
 static bool
@@ -141,26 +141,26 @@ last_number(unsigned place, const char *directory)
 }
 
 void
-look_at_whole(unsigned place, struct snapshot *snapshot)
+inspect_whole_point(unsigned place, struct snapshot *snapshot)
 {
-    if (!settings_forget(&world->settings, place))
+    if (!settings_is_in_memory(&world->settings, place))
         whole_add(snapshot,
             &(struct whole_place){ read_for_whole, &place, last_number(place, SEGMENTS),
                 settings_is_in_bucket(&world->settings, place),
                 last_number(place, "/" INTAKE_NAME) > 0 || world->filled >> place & 1 });
-    for (struct found *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
-        if (world->is_disarranged && strstr(row->path, WHOLE) &&
+    for (struct snapshot_entry *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
+        if (world->needs_migration && strstr(row->path, WHOLE) &&
             settings_is_ruled(&world->settings, row->path))
             row->mode = 0; /* new rules have excluded or included the file since */
 }
 
 bool
-look_has(unsigned place, const char *path, const void *bytes, size_t length)
+inspect_has(unsigned place, const char *path, const void *bytes, size_t length)
 {
     const bool is_encrypted = settings_encrypts(&world->settings, place);
-    struct keys *keys = is_encrypted ? look_keys() : NULL;
+    struct keys *keys = is_encrypted ? inspect_keys() : NULL;
     struct bytes content = { 0 };
-    const bool has = (keys || !is_encrypted) && look_read(keys, place, path, &content) &&
+    const bool has = (keys || !is_encrypted) && inspect_read(keys, place, path, &content) &&
         content.length == length && (length == 0 || memcmp(content.at, bytes, length) == 0);
 
     bytes_free(&content);
@@ -178,7 +178,7 @@ read_labels(unsigned place, const char *path, struct attributes *found)
     char *key = memory_print(OBJECTS_PREFIX "%s", path), *end;
     const struct object *object = objects_find(place, key);
     const char *text = object_value(object, "x-amz-meta-knarr-attributes-1");
-    const char *deed = object_value(object, "x-amz-meta-deed");
+    const char *action = object_value(object, "x-amz-meta-deed");
 
     free(key);
     found->length = 0;
@@ -188,14 +188,14 @@ read_labels(unsigned place, const char *path, struct attributes *found)
                         (int) strlen(text)) -
         strlen(text + strcspn(text, "="));
     end = found->bytes + found->length - 1;
-    if (deed)
-        found->length += (size_t) sprintf(end, ": %s\n", deed) - 1;
+    if (action)
+        found->length += (size_t) sprintf(end, ": %s\n", action) - 1;
 }
 
 void
-look_attributes(unsigned place, const char *path, struct attributes *found)
+inspect_attributes(unsigned place, const char *path, struct attributes *found)
 {
-    struct keys *keys = settings_encrypts(&world->settings, place) ? look_keys() : NULL;
+    struct keys *keys = settings_encrypts(&world->settings, place) ? inspect_keys() : NULL;
     char root[ROOT_BYTES], *whole;
 
     print_root(place, root);
@@ -205,7 +205,7 @@ look_attributes(unsigned place, const char *path, struct attributes *found)
     else
         attributes_fill(found, sim_disk_xattr(whole));
     if (keys && found->length > 0 && !attributes_are_encrypted(attributes_view(found)))
-        world_complain("I8 plain", "place %u has plain attributes for %s", place, path);
+        world_fail("I8 plain", "place %u has plain attributes for %s", place, path);
     if (keys)
         attributes_decrypt(keys, path, found);
     keys_free(&keys);
@@ -261,9 +261,9 @@ read_logged(unsigned place, const char *path, struct bytes *content)
 }
 
 bool
-look_has_logged(unsigned place, const char *path, struct view content)
+inspect_has_logged(unsigned place, const char *path, struct view content)
 {
-    struct keys *keys = settings_encrypts(&world->settings, place) ? look_keys() : NULL;
+    struct keys *keys = settings_encrypts(&world->settings, place) ? inspect_keys() : NULL;
     struct bytes stored = { 0 }, plain = { 0 };
     struct report report;
     const bool has = read_logged(place, path, &stored) &&

@@ -1,11 +1,11 @@
-#ifndef TESTS_HISTORY_WORLD_H
-#define TESTS_HISTORY_WORLD_H
+#ifndef TESTS_HISTORY_PATH_TREE_H
+#define TESTS_HISTORY_PATH_TREE_H
 
 /*
- * world - every path that a history names, and the possible values of the path.
+ * path_tree - every path that a history names, and the possible values of the path.
  *
  * A path has a set of possibilities. The set has one element if the state is known, and more while
- * an operation of unknown fate may have changed the path. A possibility records its assumptions
+ * an operation of unknown result may have changed the path. A possibility records its assumptions
  * about such operations, so a single snapshot can reveal a half-applied operation. A path also
  * keeps its versions: every value that the path may have had, in order. A backup may show any of
  * these versions.
@@ -28,7 +28,7 @@ struct possibility {
 
 struct possibilities {
     struct possibility *at;
-    size_t count, room;
+    size_t count, capacity;
     bool is_anything;
 };
 
@@ -48,34 +48,36 @@ struct floor {
 
 struct floors { /* sorted by version */
     struct floor *at;
-    size_t count, room;
+    size_t count, capacity;
 };
 
 struct node {
     char *path;
-    struct node *parent, *first_child, *next_sibling, *next_in_bucket, *next_in_world;
+    struct node *parent, *first_child, *next_sibling, *next_in_bucket, *next_in_tree;
     struct possibilities now;
     struct version *versions;
-    size_t version_count, version_room;
-    size_t told; /* version count at the last primary snapshot; the order up to here is known */
+    size_t version_count, version_capacity;
+    size_t
+        ordered_count; /* version count at the last primary snapshot; the order up to here is known */
     uint32_t acked[BACKUPS_MAX + 1];            /* [k]: k backups acknowledged this version */
     const struct op *acked_by[BACKUPS_MAX + 1]; /* the first operation with that answer */
     struct floors made, read;                   /* from changes; from the results of reads */
     uint32_t seen[BACKUPS_MAX]; /* the oldest version that fits a backup's last snapshot */
 };
 
-struct world {
+struct path_tree {
     struct values values;
     struct node **buckets;
     size_t bucket_count, node_count;
     struct node *first;
 };
 
-void world_init(struct world *);
-void world_fini(struct world *);
+void path_tree_init(struct path_tree *);
+void path_tree_fini(struct path_tree *);
 
-struct node *world_node(struct world *, const char *path); /* creates missing nodes and parents */
-struct node *world_find(const struct world *, const char *path); /* or NULL */
+struct node *path_tree_node(struct path_tree *,
+    const char *path); /* creates missing nodes and parents */
+struct node *path_tree_find(const struct path_tree *, const char *path); /* or NULL */
 
 /* Return the next node in the tree of `top`, including `top`, parents first; NULL at the end. */
 struct node *node_next(const struct node *top, const struct node *);
@@ -103,7 +105,7 @@ uint32_t node_version(const struct node *);
 /*
  * Record a floor.  From `ns` on, reads must return a currently possible version or a later version.
  */
-void node_settle(struct node *, uint64_t ns, uint64_t seq);
+void node_add_floor(struct node *, uint64_t ns, uint64_t seq);
 void floors_add(struct floors *, struct floor);
 
 #endif

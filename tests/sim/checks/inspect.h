@@ -1,8 +1,8 @@
-#ifndef TESTS_SIM_CHECKS_LOOK_H
-#define TESTS_SIM_CHECKS_LOOK_H
+#ifndef TESTS_SIM_CHECKS_INSPECT_H
+#define TESTS_SIM_CHECKS_INSPECT_H
 
 /*
- * look - the decrypted content of a place. Place 0 is the primary.
+ * inspect - the decrypted content of a place. Place 0 is the primary.
  */
 
 #include "base/attributes.h"
@@ -13,23 +13,23 @@
 /*
  * Take a snapshot.  In an encrypted place, a file that cannot be decrypted has the hash "closed".
  */
-void look_at(unsigned place, struct snapshot *);
-void look_at_whole(unsigned place, struct snapshot *); /* adds as whole_add() */
+void inspect_snapshot(unsigned place, struct snapshot *);
+void inspect_whole_point(unsigned place, struct snapshot *); /* adds as whole_add() */
 /* Return true if the place has the file with exactly these bytes. */
-bool look_has(unsigned place, const char *path, const void *bytes, size_t length);
+bool inspect_has(unsigned place, const char *path, const void *bytes, size_t length);
 
 /* Read the plain attributes of a file on a disk or in a bucket. */
-void look_attributes(unsigned place, const char *path, struct attributes *);
+void inspect_attributes(unsigned place, const char *path, struct attributes *);
 
 /* Read the root keys, in no simulated time.  NULL if the first start has not created keys. */
-struct keys *look_keys(void);
+struct keys *inspect_keys(void);
 /*
  * Read a file.  Return false if the file is missing or cannot be decrypted.  Without keys, read the
  * stored bytes.
  */
-bool look_read(struct keys *, unsigned place, const char *path, struct bytes *content);
+bool inspect_read(struct keys *, unsigned place, const char *path, struct bytes *content);
 
 /* Return true if a redo of the backup's intake log would write this file. */
-bool look_has_logged(unsigned place, const char *path, struct view content);
+bool inspect_has_logged(unsigned place, const char *path, struct view content);
 
 #endif

@@ -35,52 +35,52 @@ decode(const char *text, size_t length)
 
 /* Copy and parse a call with a URL such as "http://store/b1/copy/a?list-type=2" */
 void
-asked_read(struct asked *asked, const struct http_call *call)
+service_request_read(struct service_request *request, const struct http_call *call)
 {
     const char *path = strchr(strstr(call->url, "//") + 2, '/') + 1;
     const char *key = path + strcspn(path, "/?"), *query = key + strcspn(key, "?");
     size_t count = 0;
 
-    *asked = (struct asked){ .method = call->method };
-    asked->place = (unsigned) strtoul(path + 1, NULL, 10);
+    *request = (struct service_request){ .method = call->method };
+    request->place = (unsigned) strtoul(path + 1, NULL, 10);
     if (query > key + 1)
-        asked->key = decode(key + 1, (size_t) (query - key - 1));
-    asked->query = memory_print("%s", *query ? query + 1 : "");
+        request->key = decode(key + 1, (size_t) (query - key - 1));
+    request->query = memory_print("%s", *query ? query + 1 : "");
     while (call->headers[count])
         count++;
-    asked->headers = memory_new((count + 1) * sizeof *asked->headers);
+    request->headers = memory_new((count + 1) * sizeof *request->headers);
     for (size_t i = 0; i < count; i++)
-        asked->headers[i] = memory_print("%s", call->headers[i]);
-    bytes_add(&asked->body, call->body);
+        request->headers[i] = memory_print("%s", call->headers[i]);
+    bytes_add(&request->body, call->body);
 }
 
 void
-asked_free(struct asked *asked)
+service_request_free(struct service_request *request)
 {
-    for (size_t i = 0; asked->headers[i]; i++)
-        free(asked->headers[i]);
-    free(asked->headers);
-    free(asked->key);
-    free(asked->query);
-    bytes_free(&asked->body);
+    for (size_t i = 0; request->headers[i]; i++)
+        free(request->headers[i]);
+    free(request->headers);
+    free(request->key);
+    free(request->query);
+    bytes_free(&request->body);
 }
 
 const char *
-asked_header(const struct asked *asked, const char *name)
+service_request_header(const struct service_request *request, const char *name)
 {
     const size_t length = strlen(name);
 
-    for (char **header = asked->headers; *header; header++)
+    for (char **header = request->headers; *header; header++)
         if (strncasecmp(*header, name, length) == 0 && (*header)[length] == ':')
             return *header + length + strspn(*header + length, ": ");
     return NULL;
 }
 
 static const char *
-find_value(const struct asked *asked, const char *name)
+find_value(const struct service_request *request, const char *name)
 {
     const size_t length = strlen(name);
-    const char *at = asked->query;
+    const char *at = request->query;
 
     while (at && (strncmp(at, name, length) != 0 || at[length] != '=')) {
         at = strchr(at, '&');
@@ -90,17 +90,17 @@ find_value(const struct asked *asked, const char *name)
 }
 
 char *
-asked_value(const struct asked *asked, const char *name)
+service_request_value(const struct service_request *request, const char *name)
 {
-    const char *value = find_value(asked, name);
+    const char *value = find_value(request, name);
 
     return value ? decode(value, strcspn(value, "&")) : NULL;
 }
 
 bool
-asked_has(const struct asked *asked, const char *name)
+service_request_has(const struct service_request *request, const char *name)
 {
-    return find_value(asked, name);
+    return find_value(request, name);
 }
 
 /* ---- answers -------------------------------------------------------------------------------- */

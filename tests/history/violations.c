@@ -1,4 +1,4 @@
-#include "tests/history/verdict.h"
+#include "tests/history/violations.h"
 
 #include <stdarg.h>
 
@@ -23,7 +23,7 @@ const char *const rule_names[RULES] = {
 };
 
 void
-verdict_add(struct verdict *self, enum rule rule, const char *format, ...)
+violations_add(struct violations *self, enum rule rule, const char *format, ...)
 {
     va_list arguments;
 

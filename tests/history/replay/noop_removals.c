@@ -1,4 +1,4 @@
-#include "tests/history/replay/nothing.h"
+#include "tests/history/replay/noop_removals.h"
 
 #include "base/memory.h"
 #include "base/names/path.h"
@@ -9,11 +9,11 @@
 #include <uthash.h>
 
 /* The operations on one path. */
-struct deeds {
+struct path_ops {
     UT_hash_handle hh;
     const char *path;
-    const struct op **writes, **takings;
-    size_t write_count, taking_count;
+    const struct op **writes, **removals;
+    size_t write_count, removal_count;
 };
 
 static bool
@@ -31,38 +31,38 @@ add(const struct op ***list, size_t *count, const struct op *op)
     (*list)[(*count)++] = op;
 }
 
-static struct deeds *
-deeds_at(struct deeds **all, const char *path)
+static struct path_ops *
+ops_at(struct path_ops **all, const char *path)
 {
-    struct deeds *deeds;
+    struct path_ops *ops;
 
-    HASH_FIND_STR(*all, path, deeds);
-    if (deeds)
-        return deeds;
-    deeds = memory_new(sizeof *deeds);
-    deeds->path = path;
-    HASH_ADD_KEYPTR(hh, *all, deeds->path, strlen(path), deeds);
-    return deeds;
+    HASH_FIND_STR(*all, path, ops);
+    if (ops)
+        return ops;
+    ops = memory_new(sizeof *ops);
+    ops->path = path;
+    HASH_ADD_KEYPTR(hh, *all, ops->path, strlen(path), ops);
+    return ops;
 }
 
 static void
-note(struct deeds **all, const struct op *op)
+index_op(struct path_ops **all, const struct op *op)
 {
-    struct deeds *at = deeds_at(all, op->path);
+    struct path_ops *at = ops_at(all, op->path);
 
     if (op->kind == OP_REMOVE || op->kind == OP_REMOVE_TREE || op->kind == OP_RENAME)
-        add(&at->takings, &at->taking_count, op);
-    else if (op->fate == FATE_APPLIED)
+        add(&at->removals, &at->removal_count, op);
+    else if (op->result == OP_RESULT_APPLIED)
         add(&at->writes, &at->write_count, op);
     if (op->to) { /* the target's old content is gone */
-        at = deeds_at(all, op->to);
-        add(&at->takings, &at->taking_count, op);
+        at = ops_at(all, op->to);
+        add(&at->removals, &at->removal_count, op);
     }
 }
 
 /* Return the write that began last, among the writes that ended before `before_ns`. */
 static const struct op *
-last_write(const struct deeds *at, uint64_t before_ns)
+last_write(const struct path_ops *at, uint64_t before_ns)
 {
     const struct op *last = NULL;
 
@@ -74,25 +74,25 @@ last_write(const struct deeds *at, uint64_t before_ns)
 }
 
 static bool
-may_come_between(const struct op *taking, const struct op *write, const struct op *removal)
+may_come_between(const struct op *other, const struct op *write, const struct op *removal)
 {
-    const bool is_earlier = taking->end_ns < write->begin_ns ||
-        taking->deadline_ns < write->begin_ns || (taking->seq > 0 && taking->seq < write->seq);
+    const bool is_earlier = other->end_ns < write->begin_ns ||
+        other->deadline_ns < write->begin_ns || (other->seq > 0 && other->seq < write->seq);
 
-    return !is_earlier && taking->begin_ns <= removal->end_ns;
+    return !is_earlier && other->begin_ns <= removal->end_ns;
 }
 
 static bool
-may_be_gone(struct deeds *all, const struct op *write, const struct op *removal)
+may_be_gone(struct path_ops *all, const struct op *write, const struct op *removal)
 {
     struct view at = view_of(write->path);
 
     while (at.length > 0) {
-        const struct deeds *deeds;
+        const struct path_ops *ops;
 
-        HASH_FIND(hh, all, at.at, at.length, deeds);
-        for (size_t i = 0; deeds && i < deeds->taking_count; i++)
-            if (may_come_between(deeds->takings[i], write, removal))
+        HASH_FIND(hh, all, at.at, at.length, ops);
+        for (size_t i = 0; ops && i < ops->removal_count; i++)
+            if (may_come_between(ops->removals[i], write, removal))
                 return true;
         if (at.length == 1)
             break;
@@ -102,36 +102,36 @@ may_be_gone(struct deeds *all, const struct op *write, const struct op *removal)
 }
 
 static void
-judge(struct deeds *all, const struct op *removal, struct verdict *verdict)
+check_removal(struct path_ops *all, const struct op *removal, struct violations *violations)
 {
-    const struct deeds *at;
+    const struct path_ops *at;
     const struct op *write;
 
     HASH_FIND_STR(all, removal->path, at);
     write = at ? last_write(at, removal->begin_ns) : NULL;
     if (write && !may_be_gone(all, write, removal))
-        verdict_add(verdict, RULE_IMPOSSIBLE,
+        violations_add(violations, RULE_IMPOSSIBLE,
             "%s %s (id %" PRIu64 ") found nothing, after %s (seq %" PRIu64 ", id %" PRIu64 ")",
             op_names[removal->kind], removal->path, removal->id, op_names[write->kind], write->seq,
             write->id);
 }
 
 void
-nothing_check(const struct history *history, struct verdict *verdict)
+noop_removals_check(const struct history *history, struct violations *violations)
 {
-    struct deeds *all = NULL, *deeds, *next;
+    struct path_ops *all = NULL, *ops, *next;
 
     for (size_t i = 0; i < history->count; i++)
-        if (!found_nothing(history->ops[i]) && history->ops[i]->fate != FATE_NOT_APPLIED)
-            note(&all, history->ops[i]);
+        if (!found_nothing(history->ops[i]) && history->ops[i]->result != OP_RESULT_NOT_APPLIED)
+            index_op(&all, history->ops[i]);
     for (size_t i = 0; i < history->count; i++)
         if (found_nothing(history->ops[i]))
-            judge(all, history->ops[i], verdict);
-    HASH_ITER(hh, all, deeds, next)
+            check_removal(all, history->ops[i], violations);
+    HASH_ITER(hh, all, ops, next)
     {
-        HASH_DEL(all, deeds);
-        free(deeds->writes);
-        free(deeds->takings);
-        free(deeds);
+        HASH_DEL(all, ops);
+        free(ops->writes);
+        free(ops->removals);
+        free(ops);
     }
 }

@@ -1,8 +1,8 @@
-#ifndef TESTS_SIM_GUEST_H
-#define TESTS_SIM_GUEST_H
+#ifndef TESTS_SIM_OPENVIKING_H
+#define TESTS_SIM_OPENVIKING_H
 
 /*
- * guest - OpenViking, which runs while the server is stopped.
+ * openviking - OpenViking, which runs while the server is stopped.
  *
  * OpenViking leaves only its state file.  So the next start takes the files and the maps over
  * again, and must find the same files as before.
@@ -10,6 +10,6 @@
 
 #include "conf/conf.h"
 
-void guest_run(const struct conf *);
+void openviking_run(const struct conf *);
 
 #endif

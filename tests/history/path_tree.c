@@ -1,4 +1,4 @@
-#include "tests/history/world.h"
+#include "tests/history/path_tree.h"
 
 #include "base/memory.h"
 
@@ -9,21 +9,21 @@
 enum { BUCKETS_MIN = 1024 };
 
 void
-world_init(struct world *self)
+path_tree_init(struct path_tree *self)
 {
-    *self = (struct world){ .bucket_count = BUCKETS_MIN };
+    *self = (struct path_tree){ .bucket_count = BUCKETS_MIN };
     self->buckets = memory_new(BUCKETS_MIN * sizeof(struct node *));
-    world_node(self, "");
+    path_tree_node(self, "");
     node_become_value(self->first, &value_directory, NULL);
 }
 
 void
-world_fini(struct world *self)
+path_tree_fini(struct path_tree *self)
 {
     struct node *next;
 
     for (struct node *node = self->first; node; node = next) {
-        next = node->next_in_world;
+        next = node->next_in_tree;
         possibilities_fini(&node->now);
         free(node->versions);
         free(node->made.at);
@@ -36,13 +36,13 @@ world_fini(struct world *self)
 }
 
 static struct node **
-bucket_of(const struct world *self, const char *path)
+bucket_of(const struct path_tree *self, const char *path)
 {
     return &self->buckets[XXH3_64bits(path, strlen(path)) % self->bucket_count];
 }
 
 struct node *
-world_find(const struct world *self, const char *path)
+path_tree_find(const struct path_tree *self, const char *path)
 {
     struct node *node = *bucket_of(self, path);
 
@@ -52,12 +52,12 @@ world_find(const struct world *self, const char *path)
 }
 
 static void
-widen(struct world *self)
+rehash(struct path_tree *self)
 {
     free(self->buckets);
     self->bucket_count *= 4;
     self->buckets = memory_new(self->bucket_count * sizeof *self->buckets);
-    for (struct node *node = self->first; node; node = node->next_in_world) {
+    for (struct node *node = self->first; node; node = node->next_in_tree) {
         struct node **bucket = bucket_of(self, node->path);
         node->next_in_bucket = *bucket;
         *bucket = node;
@@ -65,7 +65,7 @@ widen(struct world *self)
 }
 
 static struct node *
-node_parent(struct world *self, const char *path)
+node_parent(struct path_tree *self, const char *path)
 {
     const char *slash = strrchr(path, '/');
     char *parent;
@@ -74,15 +74,15 @@ node_parent(struct world *self, const char *path)
     if (!slash)
         return NULL;
     parent = memory_copy(path, (size_t) (slash - path));
-    node = world_node(self, parent);
+    node = path_tree_node(self, parent);
     free(parent);
     return node;
 }
 
 struct node *
-world_node(struct world *self, const char *path)
+path_tree_node(struct path_tree *self, const char *path)
 {
-    struct node *node = world_find(self, path);
+    struct node *node = path_tree_find(self, path);
     struct node **bucket;
 
     if (node)
@@ -97,11 +97,11 @@ world_node(struct world *self, const char *path)
     bucket = bucket_of(self, path);
     node->next_in_bucket = *bucket;
     *bucket = node;
-    node->next_in_world = self->first;
+    node->next_in_tree = self->first;
     self->first = node;
     node_become_value(node, &value_absent, NULL);
     if (++self->node_count > self->bucket_count)
-        widen(self);
+        rehash(self);
     return node;
 }
 
@@ -140,9 +140,9 @@ possibilities_add(struct possibilities *self, const struct possibility *one)
         self->is_anything = true;
         return;
     }
-    if (self->count == self->room) {
-        self->room = self->room ? self->room * 2 : 2;
-        self->at = memory_resize(self->at, self->room * sizeof *self->at);
+    if (self->count == self->capacity) {
+        self->capacity = self->capacity ? self->capacity * 2 : 2;
+        self->at = memory_resize(self->at, self->capacity * sizeof *self->at);
     }
     self->at[self->count++] = *one;
 }
@@ -204,11 +204,12 @@ possibility_forget(struct possibility *self, uint64_t ns)
 }
 
 static void
-note(struct node *self, const struct value *value, const struct op *by)
+add_version(struct node *self, const struct value *value, const struct op *by)
 {
-    if (self->version_count == self->version_room) {
-        self->version_room = self->version_room ? self->version_room * 2 : 2;
-        self->versions = memory_resize(self->versions, self->version_room * sizeof *self->versions);
+    if (self->version_count == self->version_capacity) {
+        self->version_capacity = self->version_capacity ? self->version_capacity * 2 : 2;
+        self->versions =
+            memory_resize(self->versions, self->version_capacity * sizeof *self->versions);
     }
     self->versions[self->version_count++] = (struct version){ .value = value, .by = by };
 }
@@ -231,7 +232,7 @@ is_there_without(const struct node *self, const struct value *value, const struc
  * the operation that began first.  Any read since then may have returned the value.
  */
 static void
-credit(struct node *self, const struct value *value, const struct op *by)
+add_origin(struct node *self, const struct value *value, const struct op *by)
 {
     size_t i = self->version_count;
 
@@ -244,7 +245,7 @@ credit(struct node *self, const struct value *value, const struct op *by)
     if (self->versions[i - 1].by && by->begin_ns < self->versions[i - 1].by->begin_ns)
         self->versions[i - 1].by = by;
     if (i < self->version_count) /* a different value may have been read in between */
-        note(self, value, by);
+        add_version(self, value, by);
 }
 
 void
@@ -255,12 +256,12 @@ node_become(struct node *self, struct possibilities *set, const struct op *by)
     self->now = *set;
     *set = (struct possibilities){ 0 };
     if (self->now.is_anything && !old.is_anything)
-        note(self, &value_anything, by);
+        add_version(self, &value_anything, by);
     for (size_t i = 0; i < self->now.count; i++)
         if (!is_possible(&old, &self->now.at[i], by))
-            note(self, self->now.at[i].value, by);
-        else if (by && by->fate == FATE_APPLIED)
-            credit(self, self->now.at[i].value, by);
+            add_version(self, self->now.at[i].value, by);
+        else if (by && by->result == OP_RESULT_APPLIED)
+            add_origin(self, self->now.at[i].value, by);
     possibilities_fini(&old);
 }
 
@@ -277,24 +278,24 @@ node_become_value(struct node *self, const struct value *value, const struct op 
 uint32_t
 node_version(const struct node *self)
 {
-    uint32_t least = UINT32_MAX;
+    uint32_t lowest = UINT32_MAX;
 
     for (size_t i = 0; i < self->now.count; i++) {
         uint32_t version = (uint32_t) self->version_count - 1;
         while (version > 0 && self->versions[version].value != self->now.at[i].value)
             version--;
-        if (version < least)
-            least = version;
+        if (version < lowest)
+            lowest = version;
     }
-    return least;
+    return lowest;
 }
 
 void
 floors_add(struct floors *self, struct floor floor)
 {
-    if (self->count == self->room) {
-        self->room = self->room ? self->room * 2 : 2;
-        self->at = memory_resize(self->at, self->room * sizeof *self->at);
+    if (self->count == self->capacity) {
+        self->capacity = self->capacity ? self->capacity * 2 : 2;
+        self->at = memory_resize(self->at, self->capacity * sizeof *self->at);
     }
     if (self->count > 0 && self->at[self->count - 1].version > floor.version)
         floor.version = self->at[self->count - 1].version;
@@ -302,7 +303,7 @@ floors_add(struct floors *self, struct floor floor)
 }
 
 void
-node_settle(struct node *self, uint64_t ns, uint64_t seq)
+node_add_floor(struct node *self, uint64_t ns, uint64_t seq)
 {
     if (self->now.count > 0 && !self->now.is_anything)
         floors_add(&self->made, (struct floor){ ns, seq, node_version(self) });
