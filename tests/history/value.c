@@ -10,6 +10,12 @@ const struct value value_absent = { .kind = VALUE_ABSENT };
 const struct value value_directory = { .kind = VALUE_DIRECTORY };
 const struct value value_anything = { .kind = VALUE_ANYTHING };
 
+static bool
+has_unknown_bytes(const struct value *value)
+{
+    return value && value->kind == VALUE_FILE && (value->is_opaque || !value->by);
+}
+
 static struct value *
 value_new(struct values *values, const struct op *by, const struct value *base, uint64_t size)
 {
@@ -19,8 +25,7 @@ value_new(struct values *values, const struct op *by, const struct value *base, 
     self->by = by;
     self->base = base;
     self->size = size;
-    self->is_opaque =
-        base && base->kind == VALUE_FILE && (base->is_opaque || !base->by) && size > 0;
+    self->is_opaque = has_unknown_bytes(base) && size > 0;
     self->all = values->all;
     values->all = self;
     return self;
@@ -145,10 +150,13 @@ value_is_partial_append(const struct value *self, const struct snapshot_entry *f
     bool is_after_cut)
 {
     char hash[33], *bytes;
+    const bool has_base = self->by && self->base && self->base->size > 0;
+    const bool is_append =
+        has_base && self->by->kind != OP_TRUNCATE && value_start(self) == self->base->size;
 
-    if (!found || found->is_directory || !self->by || !self->base || self->base->size == 0 ||
-        self->by->kind == OP_TRUNCATE || value_start(self) != self->base->size ||
-        found->size <= self->base->size || found->size > self->size)
+    if (!is_append || !found || found->is_directory)
+        return false;
+    if (found->size <= self->base->size || found->size > self->size)
         return false;
     if (is_after_cut || self->is_opaque)
         return true;

@@ -85,10 +85,11 @@ replay_items(struct view items)
 static bool
 is_whole_file(const struct message_item *item, const struct message_segment *head)
 {
-    return item->kind == A_FILE && item->seq <= head->whole_seq &&
-        (item->until == 0 || item->until > head->whole_seq) &&
-        (item->state == ANNOUNCED || item->series == head->series ||
-            item->series == head->whole_series);
+    const bool was_current =
+        item->seq <= head->whole_seq && (item->until == 0 || item->until > head->whole_seq);
+    const bool is_in_series = item->series == head->series || item->series == head->whole_series;
+
+    return item->kind == A_FILE && was_current && (item->state == ANNOUNCED || is_in_series);
 }
 
 static void

@@ -372,6 +372,12 @@ on_content(struct client *client, struct envelope *envelope)
     return true;
 }
 
+static bool
+is_reply_to(const struct message *m, uint64_t id)
+{
+    return (m->tag == ANSWER && m->answer.id == id) || (m->tag == CONTENT && m->content.id == id);
+}
+
 void
 clients_on_reply(struct view peer, struct envelope *envelope)
 {
@@ -385,9 +391,7 @@ clients_on_reply(struct view peer, struct envelope *envelope)
         set_state(client, IDLE, 0);
     } else if (client == &clients[OPERATOR]) {
         operator_receive(envelope);
-    } else if (client->state == WAITING &&
-        ((m->tag == ANSWER && m->answer.id == client->action + 1) ||
-            (m->tag == CONTENT && m->content.id == client->action + 1))) {
+    } else if (client->state == WAITING && is_reply_to(m, client->action + 1)) {
         if (m->tag == ANSWER)
             on_answer(client, &m->answer);
         if (m->tag == ANSWER || on_content(client, envelope))

@@ -159,9 +159,10 @@ may_be_closed(void)
 static bool
 on_lag(const struct message_lag *lag, uint64_t waited_ms)
 {
-    const bool is_idle = (lag->pending == 0 || lacks_only_large(lag, waited_ms)) &&
-        (lag->whole_ms == 0 || view_is(lag->kind, "memory")) && !view_is(lag->state, "down") &&
-        !may_be_closed();
+    const bool is_complete = lag->pending == 0 || lacks_only_large(lag, waited_ms);
+    const bool is_whole = lag->whole_ms == 0 || view_is(lag->kind, "memory");
+    const bool is_open = !view_is(lag->state, "down") && !may_be_closed();
+    const bool is_idle = is_complete && is_whole && is_open;
 
     if (lag->promised != lag->applied + lag->superseded + lag->excluded + lag->pending)
         world_fail("counters",

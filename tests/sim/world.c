@@ -135,9 +135,10 @@ world_capture_backups(bool is_busy)
         world->settings.excludes || world->settings.has_redirected || world->needs_migration;
     void (*const took)(uint64_t) = sim_disk_took;
     struct capture *capture;
+    const bool must_be_busy =
+        has_policies || world->settings.in_memory || world->settings.in_buckets;
 
-    if (!world->captures || world->is_damaged ||
-        ((has_policies || world->settings.in_memory || world->settings.in_buckets) && !is_busy))
+    if (!world->captures || world->is_damaged || (must_be_busy && !is_busy))
         return;
     sim_disk_took = NULL;
     capture = new_capture();

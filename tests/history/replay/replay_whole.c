@@ -22,9 +22,11 @@ has_content(const struct snapshot *copy, const struct value *file)
         if (strcmp(copy->at[i].hash, "-") != 0 && value_is(file, &copy->at[i]))
             return true;
     for (const struct value *longer = file->derived; longer; longer = longer->next) {
-        if (longer->by->kind != OP_APPEND &&
-            (longer->by->kind != OP_WRITE_AT || longer->by->offset < file->size) &&
-            (longer->by->kind != OP_TRUNCATE || longer->size < file->size))
+        const bool writes_behind =
+            longer->by->kind == OP_WRITE_AT && longer->by->offset >= file->size;
+        const bool extends = longer->by->kind == OP_TRUNCATE && longer->size >= file->size;
+
+        if (longer->by->kind != OP_APPEND && !writes_behind && !extends)
             continue;
         for (size_t i = 0; i < copy->count; i++)
             if (strcmp(copy->at[i].hash, "-") != 0 &&
@@ -80,10 +82,11 @@ replay_check_whole(struct replay *self, const char *backup, const struct snapsho
         char *path = memory_print(WHOLE "%s", node->path);
         const struct snapshot_entry *row = snapshot_find(copy, path);
         const char *flaw = *node->path ? flaw_of(node, point->size, row, copy) : NULL;
+        const bool equals_previous = row && row > copy->at && strcmp(row[-1].path, path) == 0;
+        const bool equals_next =
+            row && row + 1 < copy->at + copy->count && strcmp(row[1].path, path) == 0;
 
-        if (row &&
-            ((row > copy->at && strcmp(row[-1].path, path) == 0) ||
-                (row + 1 < copy->at + copy->count && strcmp(row[1].path, path) == 0)))
+        if (equals_previous || equals_next)
             flaw = "two rows claim the path";
         if (flaw)
             violations_add(self->violations, RULE_NOT_WHOLE, "%s on %s at seq %" PRIu64 ": %s",

@@ -119,8 +119,8 @@ rename_to(const struct model *self, const struct step *step, const char *real)
 {
     char *to = real_path(self, step->to);
     const char from_kind = kind_at(real), to_kind = kind_at(to);
-    const bool is_allowed = from_kind && to_kind != 'd' && !(from_kind == 'd' && to_kind) &&
-        strcmp(step->path, step->to) != 0;
+    const bool is_blocked = to_kind == 'd' || (from_kind == 'd' && to_kind);
+    const bool is_allowed = from_kind && !is_blocked && strcmp(step->path, step->to) != 0;
     const bool is_done = is_allowed && make_parents(self, step->to) && rename(real, to) == 0;
 
     free(to);

@@ -77,11 +77,11 @@ void
 acks_on_answer(size_t action, uint64_t acked)
 {
     const struct step *step = step_of(action);
+    const bool is_put = step->kind == OP_PUT && !step->is_chmod;
     unsigned count;
 
     asked[action].is_under_way = false;
-    if (acked == 0 || world->rotten || asked[action].is_disturbed || step->kind != OP_PUT ||
-        step->is_chmod)
+    if (acked == 0 || world->rotten || asked[action].is_disturbed || !is_put)
         return;
     count = count_copies(step, action + 1);
     if (count < acked)

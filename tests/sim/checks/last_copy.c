@@ -53,6 +53,24 @@ note_taken(unsigned backup, const char *path, struct view content)
     snapshot_free(&primary);
 }
 
+static bool
+is_checked_world(void)
+{
+    const struct settings *settings = &world->settings;
+    const bool has_plain_disk =
+        !settings_encrypts(settings, 0) && !settings_is_in_bucket(settings, 0);
+    const bool has_rules = settings->excludes || settings->has_redirected;
+
+    return has_plain_disk && !has_rules && !world->needs_migration;
+}
+
+/* Return true for the backup's own files, except complete priors. */
+static bool
+is_internal(const char *path)
+{
+    return (strstr(path, "/.knarr") && !snapshot_is_prior(path)) || strstr(path, "/.knarr~");
+}
+
 void
 last_copy_check(const char *call, const char *path)
 {
@@ -65,10 +83,7 @@ last_copy_check(const char *call, const char *path)
         check_taken();
     if (strcmp(call, "remove") == 0 || strcmp(call, "rename") == 0)
         sscanf(path, "/d%u/copy%n", &backup, &root);
-    if (root == 0 || settings_encrypts(&world->settings, 0) ||
-        settings_is_in_bucket(&world->settings, 0) ||
-        (strstr(path, "/.knarr") && !snapshot_is_prior(path + root)) || strstr(path, "/.knarr~") ||
-        world->settings.excludes || world->settings.has_redirected || world->needs_migration)
+    if (root == 0 || !is_checked_world() || is_internal(path + root))
         return;
     if (sim_disk_read(path, &content) && content.length >= UNIQUE_BYTES &&
         memcmp(content.at, zeros, UNIQUE_BYTES) != 0)

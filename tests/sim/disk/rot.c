@@ -19,9 +19,12 @@
 static bool
 may_rot(const struct snapshot_entry *found)
 {
-    return !found->is_directory && strncmp(found->path, CLIENTS, strlen(CLIENTS)) == 0 &&
-        !strstr(found->path, "-lost") &&
-        !(world->settings.has_redirected && settings_is_ruled(&world->settings, found->path));
+    const bool is_client_file =
+        !found->is_directory && strncmp(found->path, CLIENTS, strlen(CLIENTS)) == 0;
+    const bool may_be_only_copy =
+        world->settings.has_redirected && settings_is_ruled(&world->settings, found->path);
+
+    return is_client_file && !strstr(found->path, "-lost") && !may_be_only_copy;
 }
 
 static char *
