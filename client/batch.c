@@ -14,8 +14,8 @@ struct batch {
     struct knarr *session;
     struct knarr_file *files;
     size_t count;
-    struct message request;          /* of a read: the fields that are equal for all files */
-    struct knarr_write_options wish; /* of a write */
+    struct message request;             /* of a read: the fields that are equal for all files */
+    struct knarr_write_options options; /* of a write */
     struct span span;
     bool is_answered[KNARR_BATCH_FILES];
     struct report report;
@@ -36,11 +36,11 @@ send_request(struct batch *self, const struct knarr_file *file)
         message.read.length = file->length;
         return session_send_message(self->session, &message, NULL, &self->report);
     }
-    self->wish.mode = file->mode;
-    self->wish.mtime_ns = file->mtime_ns;
-    self->wish.attributes = NULL;
-    self->wish.version = 0;
-    message = write_message(self->span.last, file->uri, file->length, &self->wish);
+    self->options.mode = file->mode;
+    self->options.mtime_ns = file->mtime_ns;
+    self->options.attributes = NULL;
+    self->options.version = 0;
+    message = write_message(self->span.last, file->uri, file->length, &self->options);
     body_copy(&body, (struct view){ file->bytes, file->length });
     return session_send_message(self->session, &message, &body, &self->report);
 }
@@ -53,7 +53,7 @@ on_content(struct batch *self, struct knarr_file *file, struct envelope *envelop
 
     if (self->request.tag != READ || content->offset != 0 ||
         bytes.length != (content->size < file->length ? content->size : file->length))
-        return session_garbled(self->session, "a read was answered with other bytes",
+        return session_protocol_error(self->session, "a read was answered with other bytes",
             &self->report);
     if (bytes.length > 0)
         memcpy(file->bytes, bytes.at, bytes.length);
@@ -67,7 +67,8 @@ static enum outcome
 on_answer(struct batch *self, struct knarr_file *file, struct envelope *envelope)
 {
     if (self->request.tag == READ && envelope_message(envelope)->answer.outcome == DONE)
-        return session_garbled(self->session, "a read was answered without bytes", &self->report);
+        return session_protocol_error(self->session, "a read was answered without bytes",
+            &self->report);
     return result_answer(&file->result, self->session, envelope, &self->report);
 }
 
@@ -82,10 +83,10 @@ on_message(struct batch *self, struct envelope *envelope)
     if (message->tag == GO)
         return DONE; /* the files need no more credit */
     if (!is_content && message->tag != ANSWER)
-        return session_garbled(self->session, "a request was not answered", &self->report);
+        return session_protocol_error(self->session, "a request was not answered", &self->report);
     i = (size_t) ((is_content ? message->content.id : message->answer.id) - self->span.first);
     if (self->is_answered[i])
-        return session_garbled(self->session, "a request was answered twice", &self->report);
+        return session_protocol_error(self->session, "a request was answered twice", &self->report);
     outcome = (is_content ? on_content : on_answer)(self, &self->files[i], envelope);
     self->is_answered[i] = outcome == DONE;
     return outcome;
@@ -140,23 +141,23 @@ run(struct batch *self)
 
 void
 knarr_write_batch(struct knarr *session, struct knarr_file *files, size_t count,
-    const struct knarr_write_options *wished)
+    const struct knarr_write_options *given)
 {
     run(&(struct batch){
         .session = session,
         .files = files,
         .count = count,
         .request = { .tag = WRITE },
-        .wish = wish_of(wished),
+        .options = write_options_of(given),
     });
 }
 
 void
 knarr_read_batch(struct knarr *session, struct knarr_file *files, size_t count,
-    const struct knarr_read_options *needed)
+    const struct knarr_read_options *given)
 {
-    const struct knarr_read_options need =
-        needed ? *needed : (struct knarr_read_options){ .min_seq = 0 };
+    const struct knarr_read_options options =
+        given ? *given : (struct knarr_read_options){ .min_seq = 0 };
 
     run(&(struct batch){
         .session = session,
@@ -165,10 +166,10 @@ knarr_read_batch(struct knarr *session, struct knarr_file *files, size_t count,
         .request = {
             .tag = READ,
             .read = {
-                .consistency = need.consistency,
-                .stale_ms = need.stale_ms,
-                .min_seq = need.min_seq,
-                .verifies = need.verifies,
+                .consistency = options.consistency,
+                .stale_ms = options.stale_ms,
+                .min_seq = options.min_seq,
+                .verifies = options.verifies,
             },
         },
     });

@@ -7,31 +7,33 @@
 
 /* The options of a change. NULL becomes a struct with the defaults. */
 struct knarr_write_options
-wish_of(const struct knarr_write_options *wish)
+write_options_of(const struct knarr_write_options *options)
 {
-    static const struct knarr_write_options nothing_special = { .acks = KNARR_ACKS_CONFIGURED };
+    static const struct knarr_write_options defaults = { .acks = KNARR_ACKS_CONFIGURED };
 
-    return wish ? *wish : nothing_special;
+    return options ? *options : defaults;
 }
 
 enum { HOW_ATTRIBUTES = 5 }; /* in WRITE */
 
 struct message
-write_message(uint64_t id, const char *uri, uint64_t size, const struct knarr_write_options *wish)
+write_message(uint64_t id, const char *uri, uint64_t size,
+    const struct knarr_write_options *options)
 {
-    const struct view attributes = view_of(wish->attributes ? wish->attributes : "");
+    const struct view attributes = view_of(options->attributes ? options->attributes : "");
 
     return (struct message){ .tag = WRITE,
-        .write = { id, view_of(uri), wish->how, wish->offset, size, wish->mode, wish->acks,
-            wish->wait, wish->timeout_ms, wish->mtime_ns, wish->version, attributes } };
+        .write = { id, view_of(uri), options->how, options->offset, size, options->mode,
+            options->acks, options->wait, options->timeout_ms, options->mtime_ns, options->version,
+            attributes } };
 }
 
 enum outcome
 change_ended(struct knarr *self, struct envelope *envelope, struct ending *ending)
 {
     if (envelope_message(envelope)->tag != ANSWER)
-        return session_garbled(self, "a change was not answered", &ending->report);
-    ending->is_told = true;
+        return session_protocol_error(self, "a change was not answered", &ending->report);
+    ending->is_answered = true;
     return result_answer(ending->result, self, envelope, &ending->report);
 }
 
@@ -45,17 +47,17 @@ knarr_ping(struct knarr *self, struct knarr_result *result)
 
 enum knarr_outcome
 knarr_truncate(struct knarr *self, const char *uri, uint64_t size,
-    const struct knarr_write_options *wished, struct knarr_result *result)
+    const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct knarr_write_options wish = wish_of(wished);
+    struct knarr_write_options options = write_options_of(given);
     struct message message = {
         .tag = TRUNCATE,
         .truncate = {
             .uri = view_of(uri),
             .size = size,
-            .acks = wish.acks,
-            .wait = wish.wait,
-            .timeout_ms = wish.timeout_ms,
+            .acks = options.acks,
+            .wait = options.wait,
+            .timeout_ms = options.timeout_ms,
         },
     };
 
@@ -64,18 +66,18 @@ knarr_truncate(struct knarr *self, const char *uri, uint64_t size,
 
 enum knarr_outcome
 knarr_remove(struct knarr *self, const char *uri, bool recursive,
-    const struct knarr_write_options *wished, struct knarr_result *result)
+    const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct knarr_write_options wish = wish_of(wished);
+    struct knarr_write_options options = write_options_of(given);
     struct message message = {
         .tag = DELETE,
         .delete = {
             .uri = view_of(uri),
             .recursive = recursive,
-            .version = wish.version,
-            .acks = wish.acks,
-            .wait = wish.wait,
-            .timeout_ms = wish.timeout_ms,
+            .version = options.version,
+            .acks = options.acks,
+            .wait = options.wait,
+            .timeout_ms = options.timeout_ms,
         },
     };
 
@@ -83,31 +85,31 @@ knarr_remove(struct knarr *self, const char *uri, bool recursive,
 }
 
 enum knarr_outcome
-knarr_remove_empty(struct knarr *self, const char *uri, const struct knarr_write_options *wished,
+knarr_remove_empty(struct knarr *self, const char *uri, const struct knarr_write_options *given,
     struct knarr_result *result)
 {
-    struct knarr_write_options wish = wish_of(wished);
+    struct knarr_write_options options = write_options_of(given);
     struct message message = {
         .tag = DELETE_EMPTY,
-        .delete_empty = { 0, view_of(uri), wish.acks, wish.wait, wish.timeout_ms },
+        .delete_empty = { 0, view_of(uri), options.acks, options.wait, options.timeout_ms },
     };
 
     return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
-knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_write_options *wished,
+knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_write_options *given,
     struct knarr_result *result)
 {
-    struct knarr_write_options wish = wish_of(wished);
+    struct knarr_write_options options = write_options_of(given);
     struct message message = {
         .tag = MAKE,
         .make = {
             .uri = view_of(uri),
-            .mode = wish.mode,
-            .acks = wish.acks,
-            .wait = wish.wait,
-            .timeout_ms = wish.timeout_ms,
+            .mode = options.mode,
+            .acks = options.acks,
+            .wait = options.wait,
+            .timeout_ms = options.timeout_ms,
         },
     };
 
@@ -116,17 +118,17 @@ knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_write_option
 
 enum knarr_outcome
 knarr_move(struct knarr *self, const char *uri, const char *to,
-    const struct knarr_write_options *wished, struct knarr_result *result)
+    const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct knarr_write_options wish = wish_of(wished);
+    struct knarr_write_options options = write_options_of(given);
     struct message message = {
         .tag = MOVE,
         .move = {
             .uri = view_of(uri),
             .to = view_of(to),
-            .acks = wish.acks,
-            .wait = wish.wait,
-            .timeout_ms = wish.timeout_ms,
+            .acks = options.acks,
+            .wait = options.wait,
+            .timeout_ms = options.timeout_ms,
         },
     };
 
@@ -135,18 +137,18 @@ knarr_move(struct knarr *self, const char *uri, const char *to,
 
 enum knarr_outcome
 knarr_chmod(struct knarr *self, const char *uri, uint32_t mode,
-    const struct knarr_write_options *wished, struct knarr_result *result)
+    const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct knarr_write_options wish = wish_of(wished);
+    struct knarr_write_options options = write_options_of(given);
     struct message message = {
         .tag = MODE,
         .mode = {
             .uri = view_of(uri),
             .mode = mode,
-            .acks = wish.acks,
-            .wait = wish.wait,
-            .timeout_ms = wish.timeout_ms,
-            .mtime_ns = wish.mtime_ns,
+            .acks = options.acks,
+            .wait = options.wait,
+            .timeout_ms = options.timeout_ms,
+            .mtime_ns = options.mtime_ns,
         },
     };
 
@@ -155,14 +157,14 @@ knarr_chmod(struct knarr *self, const char *uri, uint32_t mode,
 
 enum knarr_outcome
 knarr_set_attributes(struct knarr *self, const char *uri, const char *attributes,
-    const struct knarr_write_options *wished, struct knarr_result *result)
+    const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct knarr_write_options wish = wish_of(wished);
+    struct knarr_write_options options = write_options_of(given);
     struct message message;
 
-    wish.attributes = attributes;
-    wish.mode = 0;
-    message = write_message(0, uri, 0, &wish);
+    options.attributes = attributes;
+    options.mode = 0;
+    message = write_message(0, uri, 0, &options);
     message.write.how = HOW_ATTRIBUTES;
     return pages_ask(self, &message, result);
 }

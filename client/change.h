@@ -7,7 +7,7 @@
 
 #include "client/result.h"
 
-struct knarr_write_options wish_of(const struct knarr_write_options *);
+struct knarr_write_options write_options_of(const struct knarr_write_options *);
 
 /* Copy the ANSWER to the result. Any other message is a protocol error. */
 enum outcome change_ended(struct knarr *, struct envelope *, struct ending *);

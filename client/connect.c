@@ -21,7 +21,7 @@ enum {
     LINGER_MS = 500,   /* for sending a last CANCEL */
     AGAIN_MS = 20,     /* between two attempts */
     NODE_MS = 200,     /* for one node, in the first round of a search */
-    SEARCH_MS = 8000,  /* longer than a takeover */
+    SEARCH_MS = 8000,  /* longer than a failover */
     CURVE_KEY_LENGTH = 40,
     /*
      * Most answers arrive within this time. libzmq then waits with the fewest system calls, but
@@ -70,14 +70,14 @@ may_connect(const struct knarr *self, struct report *report)
 
 /* Limit the size of frames before libzmq allocates memory. Queue nothing without a connection. */
 static enum outcome
-dial(struct knarr *self, struct report *report)
+open_socket(struct knarr *self, struct report *report)
 {
     const int64_t frame_bytes = CHUNK_BYTES_MAX;
-    static atomic_uint dialled; /* the name of the last monitor may still be in use */
+    static atomic_uint opened; /* the name of the last monitor may still be in use */
     void *context = context_zmq(self->context);
     char monitor[64];
 
-    snprintf(monitor, sizeof monitor, "inproc://monitor/%u", dialled++);
+    snprintf(monitor, sizeof monitor, "inproc://monitor/%u", opened++);
     self->socket = zmq_socket(context, ZMQ_DEALER);
     self->monitor = zmq_socket(context, ZMQ_PAIR);
     if (!self->socket || !self->monitor)
@@ -87,7 +87,7 @@ dial(struct knarr *self, struct report *report)
     set_number(self->socket, ZMQ_IPV6, strchr(self->endpoint, '[') != NULL);
     set_number(self->socket, ZMQ_LINGER, LINGER_MS);
     set_number(self->socket, ZMQ_RCVHWM, SESSION_FRAMES);
-    set_number(self->socket, ZMQ_RCVTIMEO, (int) session_sooner(ANSWER_SOON_MS, self->timeout_ms));
+    set_number(self->socket, ZMQ_RCVTIMEO, (int) session_min(ANSWER_SOON_MS, self->timeout_ms));
     set_number(self->monitor, ZMQ_LINGER, 0);
     if (!(self->nodes && view_begins(view_of(self->endpoint), "ipc://")) && !take_keys(self))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
@@ -108,13 +108,13 @@ dial(struct knarr *self, struct report *report)
 static enum outcome
 await_peer(struct knarr *self, struct report *report)
 {
-    uint64_t began_ms = clock_ms(), patience_ms = session_sooner(CONNECT_MS, self->timeout_ms);
+    uint64_t began_ms = clock_ms(), timeout_ms = session_min(CONNECT_MS, self->timeout_ms);
     enum outcome outcome = DONE;
 
-    while (outcome == DONE && !session_can_send(self) && clock_ms() < began_ms + patience_ms) {
-        outcome = session_sleep(self, ZMQ_POLLOUT, began_ms + patience_ms, report);
+    while (outcome == DONE && !session_can_send(self) && clock_ms() < began_ms + timeout_ms) {
+        outcome = session_sleep(self, ZMQ_POLLOUT, began_ms + timeout_ms, report);
         if (self->is_connected)
-            patience_ms = self->timeout_ms;
+            timeout_ms = self->timeout_ms;
     }
     if (outcome == DONE && !session_can_send(self))
         return session_lost(self, "does not answer", report);
@@ -132,12 +132,12 @@ on_welcome(struct knarr *self, const struct message *message, struct report *rep
             VIEW(message->answer.reason));
     }
     if (message->tag != WELCOME)
-        return session_garbled(self, "the greeting was not returned", report);
+        return session_protocol_error(self, "the greeting was not returned", report);
     if (message->welcome.protocol != PROTOCOL)
-        return session_garbled(self, "its version of the protocol is another", report);
+        return session_protocol_error(self, "its version of the protocol is another", report);
     if (message->welcome.chunk_bytes == 0 || message->welcome.credit_bytes == 0)
-        return session_garbled(self, "it takes no bytes", report);
-    self->chunk_bytes = session_sooner(message->welcome.chunk_bytes, CHUNK_BYTES_MAX);
+        return session_protocol_error(self, "it takes no bytes", report);
+    self->chunk_bytes = session_min(message->welcome.chunk_bytes, CHUNK_BYTES_MAX);
     self->credit_bytes = message->welcome.credit_bytes;
     snprintf(self->server, sizeof self->server, "%.*s", VIEW(message->welcome.server));
     return DONE;
@@ -174,7 +174,7 @@ connect_once(struct knarr *self, struct report *report)
 
     self->last_id = 1; /* the greeting */
     if (outcome == DONE)
-        outcome = dial(self, report);
+        outcome = open_socket(self, report);
     if (outcome == DONE)
         outcome = await_peer(self, report);
     if (outcome == DONE)
@@ -218,7 +218,7 @@ find_leader(struct knarr *self, struct report *report)
     struct report failure;
 
     report->cause = CAUSE_NONE;
-    while (outcome != DONE && clock_ms() < began_ms + session_sooner(timeout_ms, SEARCH_MS)) {
+    while (outcome != DONE && clock_ms() < began_ms + session_min(timeout_ms, SEARCH_MS)) {
         self->timeout_ms = NODE_MS + (clock_ms() - began_ms) / 8;
         for (const char *at = self->nodes; *at && outcome != DONE; at += *at == ',') {
             outcome = try_node(self, (struct view){ at, strcspn(at, ",") }, &failure);
@@ -244,18 +244,18 @@ session_open(struct knarr *self, struct report *report)
     enum outcome outcome;
 
     if (self->socket)
-        session_look(self);
+        session_read_events(self);
     if (self->is_lost) {
-        session_look_for_leave(self);
+        session_find_leaving(self);
         session_close(self);
     }
     if (self->socket)
         return DONE;
     outcome = self->nodes ? find_leader(self, report) : connect_once(self, report);
-    while (!self->nodes && self->is_left && outcome == RETRY && clock_ms() < until_ms) {
+    while (!self->nodes && self->is_leaving && outcome == RETRY && clock_ms() < until_ms) {
         poll(NULL, 0, AGAIN_MS);
         outcome = connect_once(self, report);
     }
-    self->is_left = false;
+    self->is_leaving = false;
     return outcome;
 }

@@ -18,7 +18,7 @@ struct folder_trouble {
 struct folder_trouble folder_trouble_of(enum health_code, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-enum knarr_outcome folder_tell(struct knarr *, const char *uri, enum folder_action,
+enum knarr_outcome folder_send_report(struct knarr *, const char *uri, enum folder_action,
     struct folder_trouble, struct message_known_folder *, struct knarr_result *);
 
 #endif

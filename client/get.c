@@ -10,7 +10,7 @@
 
 enum { IN_FLIGHT = 4 };
 
-struct ask { /* a READ, and later its answer */
+struct part { /* a READ, and later its answer */
     uint64_t id, offset, length;
     struct envelope *content;
 };
@@ -22,17 +22,17 @@ struct get {
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size);
     void *context;
     uint64_t next, end; /* the range without a READ */
-    const struct knarr_read_options *need;
+    const struct knarr_read_options *options;
     uint64_t size, version;
     bool is_known; /* size and version are known */
-    struct ask asks[IN_FLIGHT];
+    struct part parts[IN_FLIGHT];
     size_t first, count; /* a ring buffer: the oldest entry, and the number of entries */
 };
 
-static struct ask *
-ask_at(struct get *self, size_t i)
+static struct part *
+part_at(struct get *self, size_t i)
 {
-    return &self->asks[(self->first + i) % IN_FLIGHT];
+    return &self->parts[(self->first + i) % IN_FLIGHT];
 }
 
 static uint64_t
@@ -42,12 +42,12 @@ least(uint64_t a, uint64_t b)
 }
 
 static enum outcome
-send_ask(struct get *self)
+send_read(struct get *self)
 {
-    struct ask *ask = ask_at(self, self->count);
+    struct part *part = part_at(self, self->count);
     struct message message;
 
-    *ask = (struct ask){
+    *part = (struct part){
         .id = session_id(self->session),
         .offset = self->next,
         .length = least(self->end - self->next, self->session->chunk_bytes),
@@ -55,52 +55,52 @@ send_ask(struct get *self)
     message = (struct message){
         .tag = READ,
         .read = {
-            .id = ask->id,
+            .id = part->id,
             .uri = view_of(self->uri),
-            .offset = ask->offset,
-            .length = ask->length,
+            .offset = part->offset,
+            .length = part->length,
             .version = self->version,
-            .consistency = self->need->consistency,
-            .stale_ms = self->need->stale_ms,
-            .min_seq = self->need->min_seq,
-            .verifies = self->need->verifies,
+            .consistency = self->options->consistency,
+            .stale_ms = self->options->stale_ms,
+            .min_seq = self->options->min_seq,
+            .verifies = self->options->verifies,
         },
     };
-    if (self->need->backup)
+    if (self->options->backup)
         message = (struct message){
             .tag = READ_COPY,
             .read_copy = {
-                .id = ask->id,
+                .id = part->id,
                 .path = view_of(self->uri),
-                .backup = view_of(self->need->backup),
-                .offset = ask->offset,
-                .length = ask->length,
+                .backup = view_of(self->options->backup),
+                .offset = part->offset,
+                .length = part->length,
                 .version = self->version,
             },
         };
-    self->next += ask->length;
+    self->next += part->length;
     self->count++;
     return session_send_message(self->session, &message, NULL, &self->ending.report);
 }
 
 /* The first READ travels alone, because the size and the version are still unknown. */
 static bool
-may_ask(const struct get *self)
+may_send_read(const struct get *self)
 {
     return self->is_known ? self->count < IN_FLIGHT && self->next < self->end : self->count == 0;
 }
 
-static struct ask *
-find_ask(struct get *self, uint64_t id)
+static struct part *
+find_part(struct get *self, uint64_t id)
 {
     for (size_t i = 0; i < self->count; i++)
-        if (ask_at(self, i)->id == id)
-            return ask_at(self, i);
+        if (part_at(self, i)->id == id)
+            return part_at(self, i);
     return NULL;
 }
 
 static enum outcome
-learn(struct get *self, const struct message_content *content, struct report *report)
+check_version(struct get *self, const struct message_content *content, struct report *report)
 {
     if (!self->is_known && (!self->version || self->version == content->version)) {
         self->is_known = true;
@@ -118,26 +118,26 @@ learn(struct get *self, const struct message_content *content, struct report *re
 
 /* True for exactly the requested bytes, or fewer bytes at the end of the file. */
 static bool
-is_right(const struct ask *ask, const struct message_content *content, size_t length)
+is_right(const struct part *part, const struct message_content *content, size_t length)
 {
-    uint64_t there = content->size > ask->offset ? content->size - ask->offset : 0;
+    uint64_t available = content->size > part->offset ? content->size - part->offset : 0;
 
-    return content->offset == ask->offset && length == least(ask->length, there);
+    return content->offset == part->offset && length == least(part->length, available);
 }
 
 static enum outcome
 on_content(struct get *self, struct envelope **take_envelope)
 {
     const struct message_content *content = &envelope_message(*take_envelope)->content;
-    struct ask *ask = find_ask(self, content->id);
+    struct part *part = find_part(self, content->id);
     size_t length = body_view(envelope_body(*take_envelope)).length;
 
-    if (!ask || ask->content || !is_right(ask, content, length))
-        return session_garbled(self->session, "a read was answered with other bytes",
+    if (!part || part->content || !is_right(part, content, length))
+        return session_protocol_error(self->session, "a read was answered with other bytes",
             &self->ending.report);
-    ask->content = *take_envelope;
+    part->content = *take_envelope;
     *take_envelope = NULL;
-    return learn(self, content, &self->ending.report);
+    return check_version(self, content, &self->ending.report);
 }
 
 static enum outcome
@@ -146,21 +146,21 @@ on_refusal(struct get *self, struct envelope *envelope)
     const struct message *message = envelope_message(envelope);
 
     if (message->tag != ANSWER || message->answer.outcome == DONE)
-        return session_garbled(self->session, "a read was answered without bytes",
+        return session_protocol_error(self->session, "a read was answered without bytes",
             &self->ending.report);
     return change_ended(self->session, envelope, &self->ending);
 }
 
 static enum outcome
-hand_on(struct get *self)
+deliver(struct get *self)
 {
-    while (self->count > 0 && ask_at(self, 0)->content) {
-        struct ask *ask = ask_at(self, 0);
-        struct view bytes = body_view(envelope_body(ask->content));
+    while (self->count > 0 && part_at(self, 0)->content) {
+        struct part *part = part_at(self, 0);
+        struct view bytes = body_view(envelope_body(part->content));
         bool is_wanted =
             bytes.length == 0 || self->take(self->context, bytes.at, bytes.length, self->size);
 
-        envelope_close(&ask->content);
+        envelope_close(&part->content);
         self->first = (self->first + 1) % IN_FLIGHT;
         self->count--;
         if (!is_wanted)
@@ -178,9 +178,9 @@ step(struct get *self)
     enum outcome outcome = DONE;
     struct span span;
 
-    while (outcome == DONE && may_ask(self))
-        outcome = send_ask(self);
-    span = (struct span){ ask_at(self, 0)->id, ask_at(self, self->count - 1)->id };
+    while (outcome == DONE && may_send_read(self))
+        outcome = send_read(self);
+    span = (struct span){ part_at(self, 0)->id, part_at(self, self->count - 1)->id };
     if (outcome == DONE)
         outcome = session_receive_message(self->session, span, &envelope, report);
     if (outcome == DONE && envelope_message(envelope)->tag == CONTENT)
@@ -188,16 +188,16 @@ step(struct get *self)
     else if (outcome == DONE)
         outcome = on_refusal(self, envelope);
     envelope_close(&envelope);
-    return outcome == DONE && !self->ending.is_told ? hand_on(self) : outcome;
+    return outcome == DONE && !self->ending.is_answered ? deliver(self) : outcome;
 }
 
 /* Forgets the READs in flight. */
 static void
-step_back(struct get *self)
+drop_open_reads(struct get *self)
 {
     for (; self->count > 0; self->count--) {
-        self->next = ask_at(self, self->count - 1)->offset;
-        envelope_close(&ask_at(self, self->count - 1)->content);
+        self->next = part_at(self, self->count - 1)->offset;
+        envelope_close(&part_at(self, self->count - 1)->content);
     }
 }
 
@@ -206,17 +206,17 @@ run(struct get *self)
 {
     enum outcome outcome = session_open(self->session, &self->ending.report);
 
-    while (outcome == DONE && !self->ending.is_told &&
+    while (outcome == DONE && !self->ending.is_answered &&
         (!self->is_known || self->count > 0 || self->next < self->end))
         outcome = step(self);
-    step_back(self);
+    drop_open_reads(self);
     return outcome;
 }
 
 enum knarr_outcome
 knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_read_options *need, struct knarr_result *result)
+    const struct knarr_read_options *options, struct knarr_result *result)
 {
     static const struct knarr_read_options as_configured = { .consistency = KNARR_CONFIGURED };
     struct get self = {
@@ -225,8 +225,8 @@ knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t leng
         .uri = uri,
         .take = take,
         .context = context,
-        .need = need ? need : &as_configured,
-        .version = need ? need->version : 0,
+        .options = options ? options : &as_configured,
+        .version = options ? options->version : 0,
         .next = offset,
         .end = length > UINT64_MAX - offset ? UINT64_MAX : offset + length,
     };
@@ -237,7 +237,7 @@ knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t leng
         offset = self.next;
         outcome = run(&self);
     } while (outcome == RETRY && session->nodes && !session->socket && self.next > offset);
-    if (outcome == DONE && !self.ending.is_told)
+    if (outcome == DONE && !self.ending.is_answered)
         result->size = self.size;
     return result_end(&self.ending, outcome);
 }

@@ -21,14 +21,14 @@ copy_of(const char *text, const char *otherwise)
 struct knarr *
 knarr_open(const char *endpoint, const struct knarr_identity *identity, struct knarr_result *result)
 {
-    static const struct knarr_identity nobody = { .client = NULL };
+    static const struct knarr_identity defaults = { .client = NULL };
     struct knarr *self = memory_new(sizeof *self);
     struct report report;
     enum outcome outcome;
 
     result_init(result);
     if (!identity)
-        identity = &nobody;
+        identity = &defaults;
     self->endpoint = copy_of(endpoint, "");
     self->nodes = strchr(self->endpoint, ',') && strstr(strchr(self->endpoint, ','), "://")
         ? copy_of(endpoint, "")
@@ -40,7 +40,7 @@ knarr_open(const char *endpoint, const struct knarr_identity *identity, struct k
     self->public_key = copy_of(identity->public_key, "");
     self->secret_key = copy_of(identity->secret_key, "");
     self->timeout_ms = identity->timeout_ms ? identity->timeout_ms : TIMEOUT_MS;
-    body_init(&self->said_body);
+    body_init(&self->last_body);
     self->context = context_take();
     outcome = self->context ? session_open(self, &report)
                             : report_errno(&report, errno, "no ZeroMQ context");
@@ -57,7 +57,7 @@ knarr_close(struct knarr **knarr)
     if (!self)
         return;
     session_close(self);
-    body_clear(&self->said_body);
+    body_clear(&self->last_body);
     context_return(&self->context);
     free(self->endpoint);
     free(self->nodes);

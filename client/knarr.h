@@ -156,7 +156,7 @@ struct knarr_entry {
 
 /*
  * For a cluster, `endpoint` lists all nodes: "tcp://a:1934,tcp://b:1934". The connection then finds
- * the leader, also after a takeover. A change that was under way at a takeover ends with KNARR_RETRY.
+ * the leader, also after a failover. A change that was under way at a failover ends with KNARR_RETRY.
  * knarr_get goes on at the next leader.
  */
 struct knarr *knarr_open(const char *endpoint, const struct knarr_identity *,
@@ -176,7 +176,7 @@ enum knarr_outcome knarr_write(struct knarr *, const char *uri, const void *byte
  * to cancel. After -1, the file is unchanged. `size` may be KNARR_SIZE_UNKNOWN.
  */
 enum knarr_outcome knarr_put(struct knarr *, const char *uri, uint64_t size,
-    ssize_t (*more)(void *context, void *into, size_t room), void *context,
+    ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
     const struct knarr_write_options *, struct knarr_result *);
 
 /*

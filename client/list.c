@@ -27,7 +27,7 @@ add_detail(struct texts *texts, struct view text)
     return text.length > 0 ? texts_add(texts, text) : "";
 }
 
-static enum reading
+static enum page_step
 on_entry(void *context, const struct message *message, struct texts *texts)
 {
     struct finder *finder = context;
@@ -35,7 +35,7 @@ on_entry(void *context, const struct message *message, struct texts *texts)
     bool is_wanted;
 
     if (message->tag != ENTRY)
-        return READ_GARBLED;
+        return READ_MALFORMED;
     entry = (struct knarr_entry){
         .uri = texts_add(texts, message->entry.uri),
         .is_directory = message->entry.is_directory,
@@ -168,7 +168,7 @@ struct grepper {
     uint64_t left; /* remaining matches */
 };
 
-static enum reading
+static enum page_step
 on_match(void *context, const struct message *message, struct texts *texts)
 {
     struct grepper *grepper = context;
@@ -176,7 +176,7 @@ on_match(void *context, const struct message *message, struct texts *texts)
     bool is_wanted;
 
     if (message->tag != MATCH)
-        return READ_GARBLED;
+        return READ_MALFORMED;
     is_wanted = grepper->found(grepper->context, texts_add(texts, match->uri), match->line,
         texts_add(texts, match->text));
     grepper->left--;

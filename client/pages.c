@@ -19,35 +19,35 @@ texts_add(struct texts *texts, struct view text)
     return texts->at[texts->count++];
 }
 
-static enum reading
+static enum page_step
 read_body(struct pages *pages, const struct message_page *page, struct view body)
 {
-    enum reading reading = READ_ON;
+    enum page_step reading = READ_ON;
     struct texts texts = { .count = 0 };
     struct message message;
     uint64_t count = 0;
 
     for (; body.length > 0 && reading == READ_ON; count++) {
         if (!message_next(&body, &message))
-            return READ_GARBLED;
+            return READ_MALFORMED;
         reading = pages->each(pages->context, &message, &texts);
         while (texts.count > 0)
             free(texts.at[--texts.count]);
     }
-    return reading == READ_ON && count != page->count ? READ_GARBLED : reading;
+    return reading == READ_ON && count != page->count ? READ_MALFORMED : reading;
 }
 
 /* Continue after this page. A repeated position would cause an endless loop. */
-static enum reading
-turn(struct pages *pages, const struct message_page *page)
+static enum page_step
+turn_page(struct pages *pages, const struct message_page *page)
 {
     if (!page->more)
         return READ_NO_MORE;
     if (!pages->after || page->next.length == 0 || view_equal(page->next, *pages->after))
-        return READ_GARBLED;
-    free(pages->place);
-    pages->place = view_dup(page->next);
-    *pages->after = (struct view){ pages->place, page->next.length };
+        return READ_MALFORMED;
+    free(pages->position);
+    pages->position = view_dup(page->next);
+    *pages->after = (struct view){ pages->position, page->next.length };
     return READ_ON;
 }
 
@@ -55,13 +55,13 @@ static enum outcome
 on_page(struct pages *pages, struct envelope *envelope, bool *is_over, struct report *report)
 {
     const struct message_page *page = &envelope_message(envelope)->page;
-    enum reading reading = read_body(pages, page, body_view(envelope_body(envelope)));
+    enum page_step reading = read_body(pages, page, body_view(envelope_body(envelope)));
 
     if (reading == READ_ON)
-        reading = turn(pages, page);
+        reading = turn_page(pages, page);
     *is_over = reading != READ_ON;
-    if (reading == READ_GARBLED)
-        return session_garbled(pages->session, "a page has no known form", report);
+    if (reading == READ_MALFORMED)
+        return session_protocol_error(pages->session, "a page has no known form", report);
     return DONE;
 }
 
@@ -87,10 +87,10 @@ next_page(struct pages *pages, struct ending *ending, bool *is_over)
     if (envelope_message(envelope)->tag == PAGE && pages->each) {
         outcome = on_page(pages, envelope, is_over, &ending->report);
     } else if (envelope_message(envelope)->tag == ANSWER) {
-        ending->is_told = true;
+        ending->is_answered = true;
         outcome = result_answer(ending->result, session, envelope, &ending->report);
     } else {
-        outcome = session_garbled(session,
+        outcome = session_protocol_error(session,
             pages->each ? "a page was expected" : "a change was not answered", &ending->report);
     }
     envelope_close(&envelope);
@@ -107,7 +107,7 @@ pages_read(struct pages *pages, struct knarr_result *result)
     result_init(result);
     while (outcome == DONE && !is_over)
         outcome = next_page(pages, &ending, &is_over);
-    free(pages->place);
+    free(pages->position);
     return result_end(&ending, outcome);
 }
 

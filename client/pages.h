@@ -12,7 +12,7 @@
 
 enum { PAGE_ENTRIES = 1000 };
 
-enum reading { READ_ON, READ_NO_MORE, READ_GARBLED };
+enum page_step { READ_ON, READ_NO_MORE, READ_MALFORMED };
 
 /* Copies of texts for a callback, with a NUL at the end. They are valid until `each` returns. */
 struct texts;
@@ -23,9 +23,9 @@ struct pages {
     struct knarr *session;
     struct message request; /* gets its `id` from pages_read */
     struct view *after;     /* the position in `request`; NULL: the answer has a single page */
-    enum reading (*each)(void *context, const struct message *, struct texts *);
+    enum page_step (*each)(void *context, const struct message *, struct texts *);
     void *context;
-    char *place; /* the text of `after`, owned by pages_read */
+    char *position; /* the text of `after`, owned by pages_read */
 };
 
 enum knarr_outcome pages_read(struct pages *, struct knarr_result *);
@@ -33,7 +33,7 @@ enum knarr_outcome pages_read(struct pages *, struct knarr_result *);
 /* For a request that gets an ANSWER, and no page. */
 enum knarr_outcome pages_ask(struct knarr *, const struct message *, struct knarr_result *);
 
-static inline enum reading
+static inline enum page_step
 read_on_if(bool is_wanted)
 {
     return is_wanted ? READ_ON : READ_NO_MORE;

@@ -18,8 +18,8 @@
 
 #include <inttypes.h>
 
-struct source {
-    ssize_t (*more)(void *context, void *into, size_t room);
+struct put_source {
+    ssize_t (*more)(void *context, void *into, size_t capacity);
     void *context;
     uint64_t left; /* remaining bytes of a known size; else UINT64_MAX */
     bool is_at_end;
@@ -28,16 +28,16 @@ struct source {
 struct put {
     struct knarr *session;
     struct ending ending;
-    struct source source;
+    struct put_source source;
     const char *uri;
-    struct knarr_write_options wish;
-    const struct knarr_write_options *wished; /* the caller's, or NULL */
+    struct knarr_write_options options;
+    const struct knarr_write_options *given; /* the caller's, or NULL */
     uint64_t id;
     uint64_t size; /* KNARR_SIZE_UNKNOWN until the end of the source */
     uint64_t sent;
     uint64_t credit; /* bytes that may be sent now */
     bool has_begun, is_complete;
-    int got; /* of put_look: the results of message_receive */
+    int got; /* of put_poll: the results of message_receive */
     struct envelope *received;
     enum outcome outcome;       /* of put_open and put_add */
     struct knarr_result result; /* likewise */
@@ -53,18 +53,18 @@ least(uint64_t a, uint64_t b)
 
 /* Read the next bytes from the source: `room` bytes, or fewer at the end. */
 static enum outcome
-fill(struct source *source, struct body *chunk, size_t room, struct report *report)
+fill(struct put_source *source, struct body *chunk, size_t capacity, struct report *report)
 {
     size_t length = 0;
     char *bytes;
 
-    room = least(room, source->left);
-    bytes = memory_resize(NULL, room);
+    capacity = least(capacity, source->left);
+    bytes = memory_resize(NULL, capacity);
     body_init(chunk);
-    while (length < room && !source->is_at_end) {
-        ssize_t got = source->more(source->context, bytes + length, room - length);
+    while (length < capacity && !source->is_at_end) {
+        ssize_t got = source->more(source->context, bytes + length, capacity - length);
 
-        if (got < 0 || (size_t) got > room - length) {
+        if (got < 0 || (size_t) got > capacity - length) {
             free(bytes);
             return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
                 "the source of the bytes gave up");
@@ -82,17 +82,17 @@ fill(struct source *source, struct body *chunk, size_t room, struct report *repo
 static const char *
 attributes_of(const struct put *self)
 {
-    return self->is_complete && self->wished && self->wished->attributes ? self->wished->attributes
-                                                                         : "";
+    return self->is_complete && self->given && self->given->attributes ? self->given->attributes
+                                                                       : "";
 }
 
 static struct message
 first_message(const struct put *self)
 {
-    struct knarr_write_options wish = self->wish;
+    struct knarr_write_options options = self->options;
 
-    wish.attributes = attributes_of(self);
-    return write_message(self->id, self->uri, self->size, &wish);
+    options.attributes = attributes_of(self);
+    return write_message(self->id, self->uri, self->size, &options);
 }
 
 static struct message
@@ -126,11 +126,11 @@ static enum outcome
 send_chunk(struct put *self)
 {
     struct report *report = &self->ending.report;
-    size_t room = least(self->session->chunk_bytes, self->credit);
+    size_t capacity = least(self->session->chunk_bytes, self->credit);
     struct message message;
     struct body chunk;
     size_t length;
-    enum outcome outcome = fill(&self->source, &chunk, room, report);
+    enum outcome outcome = fill(&self->source, &chunk, capacity, report);
 
     length = outcome == DONE ? body_view(&chunk).length : 0;
     if (outcome == DONE)
@@ -160,7 +160,7 @@ on_answer(struct put *self, struct envelope *envelope)
     const struct message *message = envelope_message(envelope);
 
     if (message->tag == ANSWER && message->answer.outcome == DONE && !self->is_complete)
-        return session_garbled(self->session, "a write was done before it was sent",
+        return session_protocol_error(self->session, "a write was done before it was sent",
             &self->ending.report);
     return change_ended(self->session, envelope, &self->ending);
 }
@@ -178,7 +178,7 @@ on_message(struct put *self, struct envelope **envelope)
 
 /* Receive a message from the server. Wait only if nothing can be sent. */
 static enum outcome
-listen(struct put *self)
+receive_next(struct put *self)
 {
     struct span span = { self->id, self->id };
     struct report *report = &self->ending.report;
@@ -196,10 +196,10 @@ static void
 cancel(struct put *self)
 {
     const struct message message = { .tag = CANCEL, .cancel = { .id = self->id } };
-    struct report nobody_asks;
+    struct report ignored;
 
     if (self->session->socket && self->has_begun)
-        session_send_message(self->session, &message, NULL, &nobody_asks);
+        session_send_message(self->session, &message, NULL, &ignored);
 }
 
 static enum outcome
@@ -217,14 +217,14 @@ step(struct put *self)
 {
     const enum outcome outcome = !self->is_complete && self->credit > 0 ? send_chunk(self) : DONE;
 
-    return outcome == DONE ? listen(self) : outcome;
+    return outcome == DONE ? receive_next(self) : outcome;
 }
 
 /* `outcome` is that of the steps so far. */
 static enum outcome
 run(struct put *self, enum outcome outcome)
 {
-    while (outcome == DONE && !self->ending.is_told)
+    while (outcome == DONE && !self->ending.is_answered)
         outcome = step(self);
     if (outcome != DONE)
         cancel(self);
@@ -233,16 +233,16 @@ run(struct put *self, enum outcome outcome)
 
 enum knarr_outcome
 knarr_put(struct knarr *session, const char *uri, uint64_t size,
-    ssize_t (*more)(void *context, void *into, size_t room), void *context,
-    const struct knarr_write_options *wished, struct knarr_result *result)
+    ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
+    const struct knarr_write_options *given, struct knarr_result *result)
 {
     struct put self = {
         .session = session,
         .ending = { .result = result },
         .source = { .more = more, .context = context, .left = size },
         .uri = uri,
-        .wish = wish_of(wished),
-        .wished = wished,
+        .options = write_options_of(given),
+        .given = given,
         .size = size,
     };
 
@@ -251,10 +251,10 @@ knarr_put(struct knarr *session, const char *uri, uint64_t size,
 }
 
 static ssize_t
-more_of_view(void *context, void *into, size_t room)
+more_of_view(void *context, void *into, size_t capacity)
 {
     struct view *rest = context;
-    size_t length = least(rest->length, room);
+    size_t length = least(rest->length, capacity);
 
     if (length > 0)
         memcpy(into, rest->at, length);
@@ -265,24 +265,24 @@ more_of_view(void *context, void *into, size_t room)
 
 enum knarr_outcome
 knarr_write(struct knarr *session, const char *uri, const void *bytes, size_t length,
-    const struct knarr_write_options *wished, struct knarr_result *result)
+    const struct knarr_write_options *given, struct knarr_result *result)
 {
     struct view rest = { bytes, length };
 
-    return knarr_put(session, uri, length, more_of_view, &rest, wished, result);
+    return knarr_put(session, uri, length, more_of_view, &rest, given, result);
 }
 
 /* ---- in steps ---------------------------------------------------------------------------- */
 
 struct put *
 put_begin(struct knarr *session, const char *uri, struct view content,
-    const struct knarr_write_options *wished)
+    const struct knarr_write_options *given)
 {
     const struct put self = {
         .session = session,
         .uri = uri,
-        .wish = wish_of(wished),
-        .wished = wished,
+        .options = write_options_of(given),
+        .given = given,
         .id = session_id(session),
         .size = content.length,
         .is_complete = true,
@@ -300,7 +300,7 @@ put_begin(struct knarr *session, const char *uri, struct view content,
 }
 
 enum put_state
-put_look(struct put *self)
+put_poll(struct put *self)
 {
     if (self->got == 0)
         self->got = message_receive(self->session->socket, false, &self->received);
@@ -308,7 +308,7 @@ put_look(struct put *self)
         return PUT_SENT;
     return self->got > 0 && session_is_answer(envelope_message(self->received), self->id)
         ? PUT_ANSWERED
-        : PUT_DISTURBED;
+        : PUT_INTERRUPTED;
 }
 
 int
@@ -333,8 +333,8 @@ put_end(struct put **put, struct knarr_result *result)
         &self->received, &self->ending.report);
     if (outcome == DONE)
         outcome = on_message(self, &self->received);
-    while (outcome == DONE && !self->ending.is_told)
-        outcome = listen(self);
+    while (outcome == DONE && !self->ending.is_answered)
+        outcome = receive_next(self);
     result_end(&self->ending, outcome);
     free(self);
     *put = NULL;
@@ -345,15 +345,15 @@ put_end(struct put **put, struct knarr_result *result)
 
 struct put *
 put_open(struct knarr *session, const char *uri, uint64_t size,
-    const struct knarr_write_options *wished)
+    const struct knarr_write_options *given)
 {
     struct put *self = memory_new(sizeof *self);
 
     *self = (struct put){ .session = session,
         .ending = { .result = &self->result },
         .uri = uri,
-        .wish = wish_of(wished),
-        .wished = wished,
+        .options = write_options_of(given),
+        .given = given,
         .size = size };
     result_init(&self->result);
     self->outcome = connect_put(self);
@@ -367,10 +367,11 @@ put_add(struct put *self, struct view bytes)
         self->holds_byte = true; /* the last byte would commit the write */
         self->held_byte = bytes.at[--bytes.length];
     }
-    self->source = (struct source){ .more = more_of_view, .context = &bytes, .left = bytes.length };
-    while (bytes.length > 0 && self->outcome == DONE && !self->ending.is_told)
+    self->source =
+        (struct put_source){ .more = more_of_view, .context = &bytes, .left = bytes.length };
+    while (bytes.length > 0 && self->outcome == DONE && !self->ending.is_answered)
         self->outcome = step(self);
-    return self->outcome == DONE && !self->ending.is_told;
+    return self->outcome == DONE && !self->ending.is_answered;
 }
 
 enum knarr_outcome
@@ -380,7 +381,8 @@ put_close(struct put **put, struct view last, struct knarr_result *result)
 
     if (self->holds_byte)
         last = (struct view){ &self->held_byte, 1 };
-    self->source = (struct source){ .more = more_of_view, .context = &last, .left = UINT64_MAX };
+    self->source =
+        (struct put_source){ .more = more_of_view, .context = &last, .left = UINT64_MAX };
     result_end(&self->ending, run(self, self->outcome));
     *result = self->result;
     free(self);

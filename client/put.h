@@ -4,8 +4,8 @@
 /*
  * put - writes in steps, for an event loop.  Not part of the installed library.  A small write:
  *
- *     put_begin ──▶ put_look ──PUT_ANSWERED──▶ put_end, which does not wait
- *                    ▲    │ └───PUT_DISTURBED─▶ put_end, which may wait
+ *     put_begin ──▶ put_poll ──PUT_ANSWERED──▶ put_end, which does not wait
+ *                    ▲    │ └───PUT_INTERRUPTED─▶ put_end, which may wait
  *                    └────┘ PUT_SENT: wait until put_descriptor is readable
  *
  * Only put_end sends heartbeats, notices a lost server and repeats the request.  So call put_end
@@ -17,7 +17,7 @@
 
 struct put;
 
-enum put_state { PUT_SENT, PUT_ANSWERED, PUT_DISTURBED };
+enum put_state { PUT_SENT, PUT_ANSWERED, PUT_INTERRUPTED };
 
 /*
  * Never waits.  NULL: nothing was sent; use knarr_write.  `uri` and the
@@ -27,7 +27,7 @@ struct put *put_begin(struct knarr *, const char *uri, struct view content,
     const struct knarr_write_options *);
 
 /* Never waits.  Call before each wait for the descriptor. */
-enum put_state put_look(struct put *);
+enum put_state put_poll(struct put *);
 int put_descriptor(const struct put *);
 
 /* The result is the same as from knarr_write.  Another thread may make this call. */

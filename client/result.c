@@ -91,7 +91,8 @@ result_answer(struct knarr_result *result, struct knarr *knarr, struct envelope 
     result->count = answer->count;
     result->is_busy = answer->is_busy;
     if (!add_copies(result, body_view(envelope_body(envelope))))
-        return session_garbled(knarr, "what it says about the backups has no known form", report);
+        return session_protocol_error(knarr, "what it says about the backups has no known form",
+            report);
     return DONE;
 }
 
@@ -108,7 +109,7 @@ result_content(struct knarr_result *result, const struct message_content *conten
 enum knarr_outcome
 result_end(const struct ending *ending, enum outcome outcome)
 {
-    if (outcome == DONE && ending->is_told)
+    if (outcome == DONE && ending->is_answered)
         return ending->result->outcome;
     return result_report(ending->result, outcome, &ending->report);
 }

@@ -24,7 +24,7 @@ void result_content(struct knarr_result *, const struct message_content *);
 struct ending {
     struct knarr_result *result;
     struct report report;
-    bool is_told; /* an ANSWER is in the result; `report` is not used */
+    bool is_answered; /* an ANSWER is in the result; `report` is not used */
 };
 
 /* The last statement of every call. */

@@ -33,14 +33,14 @@ session_close(struct knarr *self)
         zmq_close(self->socket);
     self->socket = NULL;
     self->monitor = NULL;
-    self->under_way = 0;
+    self->open_requests = 0;
     self->is_connected = false;
     self->is_lost = false;
-    self->is_shut_out = false;
+    self->is_key_refused = false;
 }
 
 enum outcome
-session_garbled(struct knarr *self, const char *what, struct report *report)
+session_protocol_error(struct knarr *self, const char *what, struct report *report)
 {
     session_close(self);
     return report_set(report, REFUSED, CAUSE_DAMAGED, "%s does not speak our protocol: %s",
@@ -51,7 +51,7 @@ enum outcome
 session_lost(struct knarr *self, const char *how, struct report *report)
 {
     if (self->socket)
-        session_look_for_leave(self);
+        session_find_leaving(self);
     session_close(self);
     return report_set(report, RETRY, CAUSE_NETWORK,
         "%s %s; is the server running? Start it with 'sudo systemctl start knarr' or "
@@ -60,7 +60,7 @@ session_lost(struct knarr *self, const char *how, struct report *report)
 }
 
 static enum outcome
-shut_out(struct knarr *self, struct report *report)
+key_refused(struct knarr *self, struct report *report)
 {
     session_close(self);
     return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
@@ -93,7 +93,7 @@ session_can_send(struct knarr *self)
 
 /* Each event has two frames: a frame with the number of the event, and an address. */
 void
-session_look(struct knarr *self)
+session_read_events(struct knarr *self)
 {
     unsigned char event[16] = { 0 }, address[256];
 
@@ -102,7 +102,7 @@ session_look(struct knarr *self)
 
         memcpy(&number, event, sizeof number);
         self->is_connected = number == ZMQ_EVENT_CONNECTED;
-        self->is_shut_out = self->is_shut_out || number == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH;
+        self->is_key_refused = self->is_key_refused || number == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH;
         self->is_lost = self->is_lost || number == ZMQ_EVENT_DISCONNECTED;
         zmq_recv(self->monitor, address, sizeof address, ZMQ_DONTWAIT);
     }
@@ -120,9 +120,9 @@ session_sleep(struct knarr *self, short events, uint64_t at_ms, struct report *r
 
     if (zmq_poll(items, 2, at_ms > now_ms ? (long) (at_ms - now_ms) : 0) < 0 && errno != EINTR)
         return session_lost(self, "cannot be waited for", report);
-    session_look(self);
-    if (self->is_shut_out)
-        return shut_out(self, report);
+    session_read_events(self);
+    if (self->is_key_refused)
+        return key_refused(self, report);
     if (self->is_lost && !(ready_for(self) & events))
         return session_lost(self, how_closed(self), report);
     return DONE;
@@ -142,7 +142,7 @@ ping(struct knarr *self, struct silence *silence)
 }
 
 uint64_t
-session_sooner(uint64_t a, uint64_t b)
+session_min(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
@@ -151,12 +151,12 @@ session_sooner(uint64_t a, uint64_t b)
 static uint64_t
 ping_after_ms(const struct knarr *self)
 {
-    return session_sooner(PING_AFTER_MS, self->timeout_ms / 3);
+    return session_min(PING_AFTER_MS, self->timeout_ms / 3);
 }
 
 /* A single wait for a message. The message may have arrived afterwards. */
 static enum outcome
-await_sign(struct knarr *self, struct silence *silence, struct report *report)
+await_or_ping(struct knarr *self, struct silence *silence, struct report *report)
 {
     uint64_t gone_ms = silence->since_ms + self->timeout_ms;
     uint64_t ping_ms = silence->since_ms + ping_after_ms(self);
@@ -172,12 +172,12 @@ await_sign(struct knarr *self, struct silence *silence, struct report *report)
         ping(self, silence);
         ping_ms = silence->pinged_ms + ping_after_ms(self);
     }
-    return session_sleep(self, ZMQ_POLLIN, session_sooner(gone_ms, ping_ms), report);
+    return session_sleep(self, ZMQ_POLLIN, session_min(gone_ms, ping_ms), report);
 }
 
 /* Returns 0 or errno. The caller keeps the body. */
 static int
-offer(struct knarr *self, const struct message *message, const struct body *body)
+try_send(struct knarr *self, const struct message *message, const struct body *body)
 {
     struct body shared;
 
@@ -198,26 +198,26 @@ remember(struct knarr *self, const struct message *message, const struct body *b
 {
     if (message->tag == GREET || message->tag == CANCEL)
         return;
-    self->under_way += is_request(message);
-    self->said = *message;
-    body_clear(&self->said_body);
+    self->open_requests += is_request(message);
+    self->last_sent = *message;
+    body_clear(&self->last_body);
     if (body && is_request(message))
-        body_share(&self->said_body, body);
+        body_share(&self->last_body, body);
 }
 
 /* RETRY: the message was not sent. */
 static enum outcome
-hand_over(struct knarr *self, const struct message *message, const struct body *body,
+send_or_wait(struct knarr *self, const struct message *message, const struct body *body,
     struct report *report)
 {
     uint64_t gone_ms = clock_ms() + self->timeout_ms;
     enum outcome outcome = DONE;
-    int error = offer(self, message, body);
+    int error = try_send(self, message, body);
 
     while (outcome == DONE && error == EAGAIN && clock_ms() < gone_ms) {
         outcome = session_sleep(self, ZMQ_POLLOUT, gone_ms, report);
         if (outcome == DONE)
-            error = offer(self, message, body);
+            error = try_send(self, message, body);
     }
     if (outcome == DONE && error == 0)
         remember(self, message, body);
@@ -238,17 +238,17 @@ send_again(struct knarr *self, const struct message *message, const struct body 
     enum outcome outcome = session_open(self, report);
 
     self->last_id = last_id;
-    return outcome == DONE ? hand_over(self, message, body, report) : outcome;
+    return outcome == DONE ? send_or_wait(self, message, body, report) : outcome;
 }
 
 enum outcome
 session_send_message(struct knarr *self, const struct message *message, struct body *take_body,
     struct report *report)
 {
-    const bool is_alone = is_request(message) && self->under_way == 0;
-    enum outcome outcome = hand_over(self, message, take_body, report);
+    const bool is_alone = is_request(message) && self->open_requests == 0;
+    enum outcome outcome = send_or_wait(self, message, take_body, report);
 
-    if (outcome == RETRY && is_alone && self->is_left)
+    if (outcome == RETRY && is_alone && self->is_leaving)
         outcome = send_again(self, message, take_body, report);
     if (take_body)
         body_clear(take_body);
@@ -259,8 +259,8 @@ bool
 session_try(struct knarr *self, const struct message *message, const struct body *body)
 {
     if (self->socket)
-        session_look(self);
-    if (!self->socket || self->is_lost || offer(self, message, body) != 0)
+        session_read_events(self);
+    if (!self->socket || self->is_lost || try_send(self, message, body) != 0)
         return false;
     remember(self, message, body);
     return true;
@@ -287,12 +287,12 @@ is_in(struct span span, uint64_t id)
 }
 
 void
-session_look_for_leave(struct knarr *self)
+session_find_leaving(struct knarr *self)
 {
     struct envelope *envelope;
 
     while (message_receive(self->socket, false, &envelope) > 0) {
-        self->is_left = self->is_left || envelope_message(envelope)->tag == LEAVING;
+        self->is_leaving = self->is_leaving || envelope_message(envelope)->tag == LEAVING;
         envelope_close(&envelope);
     }
 }
@@ -302,20 +302,20 @@ session_look_for_leave(struct knarr *self)
  * the lost connection.
  */
 static enum outcome
-ask_again(struct knarr *self, struct span span, uint64_t heard, const char *how,
+repeat_request(struct knarr *self, struct span span, uint64_t last_received, const char *how,
     struct report *report)
 {
-    const struct message message = self->said;
-    const bool is_unheard = self->under_way == 1 && is_request(&message) &&
-        message.ping.id == span.first && span.first == span.last && span.first > heard;
+    const struct message message = self->last_sent;
+    const bool was_not_received = self->open_requests == 1 && is_request(&message) &&
+        message.ping.id == span.first && span.first == span.last && span.first > last_received;
     enum outcome outcome;
     struct body body;
 
-    if (!is_unheard)
+    if (!was_not_received)
         return session_lost(self, how, report);
-    body_share(&body, &self->said_body);
+    body_share(&body, &self->last_body);
     session_close(self);
-    self->is_left = true;
+    self->is_leaving = true;
     outcome = send_again(self, &message, &body, report);
     body_clear(&body);
     return outcome;
@@ -324,8 +324,8 @@ ask_again(struct knarr *self, struct span span, uint64_t heard, const char *how,
 static void
 on_answered(struct knarr *self)
 {
-    if (self->under_way > 0 && --self->under_way == 0)
-        body_clear(&self->said_body);
+    if (self->open_requests > 0 && --self->open_requests == 0)
+        body_clear(&self->last_body);
 }
 
 /* The server has limited room for clients, and forgot this client during a silence. */
@@ -355,8 +355,8 @@ session_is_answer(const struct message *message, uint64_t id)
  * and ignore answers to earlier requests.
  */
 static enum outcome
-sort(struct knarr *self, struct span span, struct silence *silence, struct envelope **envelope,
-    struct report *report)
+filter_message(struct knarr *self, struct span span, struct silence *silence,
+    struct envelope **envelope, struct report *report)
 {
     const struct message *message = envelope_message(*envelope);
     uint64_t id = request_of(message);
@@ -364,7 +364,7 @@ sort(struct knarr *self, struct span span, struct silence *silence, struct envel
 
     if (is_in(span, id) &&
         (is_forgotten(message) || (self->nodes && id > 0 && is_misdirected(message)))) {
-        outcome = ask_again(self, span, 0,
+        outcome = repeat_request(self, span, 0,
             is_forgotten(message) ? "has closed this session for other clients"
                                   : "is no longer the leader",
             report);
@@ -377,8 +377,8 @@ sort(struct knarr *self, struct span span, struct silence *silence, struct envel
     if (is_in(span, id))
         return DONE;
     if (message->tag == LEAVING) {
-        self->is_left = true;
-        outcome = ask_again(self, span, message->leaving.last_id, "was stopped", report);
+        self->is_leaving = true;
+        outcome = repeat_request(self, span, message->leaving.last_id, "was stopped", report);
         *silence = (struct silence){ .since_ms = clock_ms() };
     }
     if (message->tag == ANSWER && id == (ping_bit | self->last_ping) && self->last_ping > 0) {
@@ -402,10 +402,10 @@ session_peek(struct knarr *self, struct span span, struct envelope **envelope,
     for (int i = 0; i < SESSION_FRAMES && outcome == DONE && !*envelope && got > 0; i++) {
         got = message_receive(self->socket, false, envelope);
         if (got > 0)
-            outcome = sort(self, span, &silence, envelope, report);
+            outcome = filter_message(self, span, &silence, envelope, report);
     }
     if (got < 0)
-        return session_garbled(self, "a message has no known form", report);
+        return session_protocol_error(self, "a message has no known form", report);
     return outcome;
 }
 
@@ -427,12 +427,12 @@ session_receive_after(struct knarr *self, struct span span, int got, struct enve
         enum outcome outcome = DONE;
 
         if (got < 0)
-            return session_garbled(self, "a message has no known form", report);
+            return session_protocol_error(self, "a message has no known form", report);
         if (got > 0)
-            outcome = sort(self, span, &silence, envelope, report);
+            outcome = filter_message(self, span, &silence, envelope, report);
         if (outcome != DONE || *envelope)
             return outcome;
-        outcome = await_sign(self, &silence, report);
+        outcome = await_or_ping(self, &silence, report);
         if (outcome != DONE)
             return outcome;
     }

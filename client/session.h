@@ -17,7 +17,7 @@
  * notices only the delay.
  *
  * Messages from the server are untrusted: a malformed or unexpected message ends the session in
- * session_garbled.
+ * session_protocol_error.
  */
 
 #include "client/knarr.h"
@@ -38,16 +38,17 @@ struct knarr {
     struct context *context;
     void *socket;  /* a DEALER, or NULL while closed */
     void *monitor; /* reports new and lost connections */
-    bool is_connected, is_lost, is_shut_out;
+    bool is_connected, is_lost, is_key_refused;
     uint64_t last_id;
     uint64_t last_ping;
     uint64_t chunk_bytes, credit_bytes; /* from the WELCOME, within limits */
     char server[128];
 
-    uint64_t under_way;  /* requests without an answer */
-    struct message said; /* the last message with its body; contains views of the caller's texts */
-    struct body said_body;
-    bool is_left; /* the server has announced its stop */
+    uint64_t open_requests; /* requests without an answer */
+    struct message
+        last_sent; /* the last message with its body; contains views of the caller's texts */
+    struct body last_body;
+    bool is_leaving; /* the server has announced its stop */
 };
 
 /* A consecutive range of requests with expected answers. */
@@ -85,6 +86,6 @@ bool session_is_answer(const struct message *, uint64_t id);
 enum outcome session_peek(struct knarr *, struct span, struct envelope **, struct report *);
 
 /* Close the session after a protocol error of the server. `what` describes the error. */
-enum outcome session_garbled(struct knarr *, const char *what, struct report *);
+enum outcome session_protocol_error(struct knarr *, const char *what, struct report *);
 
 #endif

@@ -9,16 +9,16 @@
 
 enum { SESSION_FRAMES = 32 }; /* limit of the receive queue, and of messages in a single pass */
 
-uint64_t session_sooner(uint64_t a_ms, uint64_t b_ms);
+uint64_t session_min(uint64_t a_ms, uint64_t b_ms);
 
-/* Read the events of the monitor into is_connected, is_lost and is_shut_out. */
-void session_look(struct knarr *);
+/* Read the events of the monitor into is_connected, is_lost and is_key_refused. */
+void session_read_events(struct knarr *);
 
 /* True if a peer is connected and the queue has room. */
 bool session_can_send(struct knarr *);
 
 /* After a lost connection: look for a LEAVING among the last messages. */
-void session_look_for_leave(struct knarr *);
+void session_find_leaving(struct knarr *);
 
 /* Sleep until the socket is ready for `events`, the connection is lost, or `at_ms` has come. */
 enum outcome session_sleep(struct knarr *, short events, uint64_t at_ms, struct report *);

@@ -1,5 +1,5 @@
-#ifndef KNARR_TRANSPORT_FOLDER_H
-#define KNARR_TRANSPORT_FOLDER_H
+#ifndef TRANSPORT_FOLDER_H
+#define TRANSPORT_FOLDER_H
 
 /*
  * folder - the values in the message FOLDER.

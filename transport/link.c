@@ -84,7 +84,7 @@ int
 parcel_receive(void *socket, bool has_peer, struct parcel *parcel)
 {
     struct body frames[4], *head = &frames[has_peer];
-    int count = 0, kept;
+    int count = 0, stored;
     bool has_more = true;
 
     memset(parcel, 0, sizeof *parcel);
@@ -100,10 +100,10 @@ parcel_receive(void *socket, bool has_peer, struct parcel *parcel)
         if (count++ >= 4)
             body_clear(&beyond);
     }
-    kept = count < 4 ? count : 4;
+    stored = count < 4 ? count : 4;
     if (count <= has_peer || count > has_peer + 3 || body_view(head).length != HEAD_BYTES) {
-        while (kept > 0)
-            body_clear(&frames[--kept]);
+        while (stored > 0)
+            body_clear(&frames[--stored]);
         return -1;
     }
     body_init(&parcel->peer);
@@ -119,8 +119,8 @@ parcel_receive(void *socket, bool has_peer, struct parcel *parcel)
         body_move(&parcel->header, &head[1]);
     if (count > has_peer + 2)
         body_move(&parcel->body, &head[2]);
-    while (kept > 0)
-        body_clear(&frames[--kept]);
+    while (stored > 0)
+        body_clear(&frames[--stored]);
     return 1;
 }
 
@@ -230,5 +230,5 @@ link_receive(struct link *link, struct parcel *parcel)
 {
     if (!parcel->has_header)
         return true;
-    return parcel->number == ++link->heard;
+    return parcel->number == ++link->received;
 }

@@ -48,7 +48,7 @@ struct envelope *parcel_open(struct parcel *);
 
 struct link {
     uint64_t session;        /* 0: none */
-    uint64_t sent, heard;    /* numbers of the last messages */
+    uint64_t sent, received; /* numbers of the last messages */
     struct waiting *waiting; /* messages that exceed the rate */
     uint64_t rate;           /* bytes a second; 0: unlimited */
     uint64_t free_ns;        /* when all sent bytes have passed at this rate */

@@ -208,29 +208,29 @@ message_is_for(enum message_tag tag, const char *party)
     return false;
 }
 
-struct room {
+struct buffer {
     char *at;
     size_t used, size;
 };
 
 static int
-write_to_room(void *arg, const char *bytes, size_t length)
+write_to_buffer(void *arg, const char *bytes, size_t length)
 {
-    struct room *room = arg;
+    struct buffer *buffer = arg;
 
-    if (length > room->size - room->used)
+    if (length > buffer->size - buffer->used)
         return -1;
     if (length > 0)
-        memcpy(room->at + room->used, bytes, length);
-    room->used += length;
+        memcpy(buffer->at + buffer->used, bytes, length);
+    buffer->used += length;
     return 0;
 }
 
 size_t
 message_pack(const struct message *message, void *into, size_t size)
 {
-    struct room room = { into, 0, size };
-    msgpack_packer packer = { &room, write_to_room };
+    struct buffer buffer = { into, 0, size };
+    msgpack_packer packer = { &buffer, write_to_buffer };
     struct walker w = { .packer = &packer, .left = count_fields(message) };
     struct message copy = *message; /* walkers take non-const fields */
     struct view tag;
@@ -239,7 +239,7 @@ message_pack(const struct message *message, void *into, size_t size)
     tag = table[message->tag].name;
     if (msgpack_pack_array(&packer, 1 + w.left) != 0 || !walk_TEXT(&w, &tag) || !walk(&w, &copy))
         return 0;
-    return room.used;
+    return buffer.used;
 }
 
 /* A different version of a protocol or format may have more fields, and must get a refusal. */

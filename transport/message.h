@@ -66,7 +66,7 @@ const char *message_receiver(enum message_tag); /* TO in the table: "ROUTER|READ
 bool message_is_for(enum message_tag, const char *party);
 
 /* Write a message to `into`. Returns the length, or 0 if the message is too long. */
-size_t message_pack(const struct message *, void *into, size_t room);
+size_t message_pack(const struct message *, void *into, size_t capacity);
 
 /*
  * Read the message at the start of `bytes`, and advance `bytes`. False: malformed, and `bytes`

@@ -69,7 +69,7 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
         if (expected->kind == EXPECT_VERSION)
             expected->content = record.stored;
     } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scans_manifest) {
-        expected->kind = view_is(path, MANIFEST_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_NO_LOOK;
+        expected->kind = view_is(path, MANIFEST_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_SKIPPED;
         manifest_check(&self->manifest, backup_place(self, fiber));
     }
     expected->content.mtime_ns = 0;
@@ -151,5 +151,5 @@ on_scan(void *arg, struct envelope *envelope)
                 .scanned = { .session = m->session, .ticket = m->ticket, .is_over = true } },
             NULL);
     else
-        scanner_order(&self->scanner, &source, m);
+        scanner_control(&self->scanner, &source, m);
 }

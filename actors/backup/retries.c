@@ -144,7 +144,7 @@ retries_begin(struct backup *self)
 {
     report_items(self, ITEMS_FAILED, "/", RESULT_FAILED);
     report_items(self, ITEMS_BELOW, ASIDE_DIRECTORY, RESULT_EXTRA_FILE);
-    catalog_items_hurry(self->manifest.index, "/", CAUSES);
+    catalog_items_make_due(self->manifest.index, "/", CAUSES);
 }
 
 /* ---- new attempts -------------------------------------------------------------------------- */
@@ -157,7 +157,7 @@ on_retry_now(void *arg, struct envelope *envelope)
     char *path = view_dup(wanted);
 
     if (self->phase == FOLLOWING && !path_flaw(wanted))
-        catalog_items_hurry(self->manifest.index, path, CAUSES);
+        catalog_items_make_due(self->manifest.index, path, CAUSES);
     self->retries.due_ms = self->open_ms = self->versions.count_ms = self->rounds.written_ms = 0;
     free(path);
 }
@@ -219,7 +219,8 @@ retries_work(struct backup *self)
         return UINT64_MAX;
     if (retries->asked == 0 && catalog_items_due_ms(index) > now_ms)
         for (; retries->solved_causes != 0; retries->solved_causes &= retries->solved_causes - 1)
-            catalog_items_hurry(index, "/", (enum cause) __builtin_ctzll(retries->solved_causes));
+            catalog_items_make_due(index, "/",
+                (enum cause) __builtin_ctzll(retries->solved_causes));
     if (catalog_items_due_ms(index) <= now_ms)
         free(ask_for(self,
             &(struct item_search){ ITEMS_DUE, .number = now_ms, .limit = PAGE_ITEMS }));

@@ -31,8 +31,8 @@
 
 enum {
     FILE_MODE = 0600,
-    ROOM_BYTES = 8 << 20, /* in the write-ahead file, in addition to the size of the database */
-    ROOM_STEP_BYTES = 1 << 20,
+    RESERVE_BYTES = 8 << 20, /* in the write-ahead file, in addition to the size of the database */
+    RESERVE_STEP_BYTES = 1 << 20,
     LOG_HEADER_BYTES = 32,
 };
 
@@ -124,7 +124,7 @@ describe(const struct catalog *self, int error, struct report *report)
 }
 
 static void
-break_down(struct catalog *self, enum outcome outcome, const struct report *report)
+mark_broken(struct catalog *self, enum outcome outcome, const struct report *report)
 {
     if (self->is_broken)
         return;
@@ -141,7 +141,7 @@ failed(struct catalog *self, int error, struct report *report)
     enum outcome outcome = describe(self, error, report);
 
     if (sqlite3_get_autocommit(self->db)) /* SQLite has ended the transaction */
-        break_down(self, outcome, report);
+        mark_broken(self, outcome, report);
     return outcome;
 }
 
@@ -187,22 +187,22 @@ catalog_run(struct catalog *self, sqlite3_stmt *statement, struct report *report
 }
 
 bool
-catalog_end_untold(struct catalog *self, sqlite3_stmt *statement)
+catalog_end_or_break(struct catalog *self, sqlite3_stmt *statement)
 {
     struct report report;
     enum outcome outcome = catalog_end(self, statement, &report);
 
     if (outcome != DONE)
-        break_down(self, outcome, &report);
+        mark_broken(self, outcome, &report);
     return outcome == DONE;
 }
 
 bool
-catalog_run_untold(struct catalog *self, sqlite3_stmt *statement)
+catalog_run_or_break(struct catalog *self, sqlite3_stmt *statement)
 {
     while (!self->is_broken && catalog_step(statement))
         ;
-    return catalog_end_untold(self, statement);
+    return catalog_end_or_break(self, statement);
 }
 
 void
@@ -242,11 +242,11 @@ catalog_column_path(sqlite3_stmt *statement, int index, char *into)
 {
     const void *bytes = sqlite3_column_blob(statement, index);
     int length = sqlite3_column_bytes(statement, index);
-    size_t kept = length < PATH_BYTES_MAX ? (size_t) length : PATH_BYTES_MAX;
+    size_t copied = length < PATH_BYTES_MAX ? (size_t) length : PATH_BYTES_MAX;
 
     if (bytes)
-        memcpy(into, bytes, kept);
-    into[bytes ? kept : 0] = '\0';
+        memcpy(into, bytes, copied);
+    into[bytes ? copied : 0] = '\0';
     return into;
 }
 
@@ -293,15 +293,15 @@ catalog_size_bytes(struct catalog *self)
 
 /* A failure leaves the room as it is. */
 static void
-keep_room(struct catalog *self)
+reserve_space(struct catalog *self)
 {
     sqlite3_file *log = file_of(self, SQLITE_FCNTL_JOURNAL_POINTER);
     sqlite3_int64 bytes;
 
     if (!log || self->is_index)
         return;
-    bytes = (sqlite3_int64) catalog_size_bytes(self) + ROOM_BYTES;
-    log->pMethods->xFileControl(log, SQLITE_FCNTL_CHUNK_SIZE, &(int){ ROOM_STEP_BYTES });
+    bytes = (sqlite3_int64) catalog_size_bytes(self) + RESERVE_BYTES;
+    log->pMethods->xFileControl(log, SQLITE_FCNTL_CHUNK_SIZE, &(int){ RESERVE_STEP_BYTES });
     log->pMethods->xFileControl(log, SQLITE_FCNTL_SIZE_HINT, &bytes);
 }
 
@@ -353,7 +353,7 @@ identify(struct catalog *self, struct report *report)
 
     if (error != SQLITE_OK)
         return describe(self, error, report);
-    return stamp.is_empty ? create(self, report) : catalog_stamp_judge(&stamp, self->file, report);
+    return stamp.is_empty ? create(self, report) : catalog_stamp_check(&stamp, self->file, report);
 }
 
 static enum outcome
@@ -472,13 +472,13 @@ catalog_open_read_only(struct catalog **catalog, const char *directory, struct r
 {
     struct catalog *self = catalog_new(directory, false);
     struct catalog_stamp stamp = { .is_empty = true };
-    int error = catalog_open_quietly(self->file, &self->db);
+    int error = catalog_open_unchanged(self->file, &self->db);
     enum outcome outcome;
 
     self->is_read_only = true;
     if (error == SQLITE_OK)
         error = catalog_stamp_read(self->db, &stamp);
-    outcome = error == SQLITE_OK ? catalog_stamp_judge(&stamp, self->file, report)
+    outcome = error == SQLITE_OK ? catalog_stamp_check(&stamp, self->file, report)
                                  : describe(self, error, report);
     if (outcome == DONE && !stamp.is_empty)
         outcome = prepare(self, report);
@@ -538,7 +538,7 @@ catalog_commit(struct catalog *self, struct report *report)
     outcome = catalog_run(self, catalog_begin(self, COMMIT), report);
     if (outcome == DONE) {
         self->commits++;
-        keep_room(self);
+        reserve_space(self);
         outcome = catalog_run(self, catalog_begin(self, BEGIN), report);
     }
     self->locks--;
@@ -572,7 +572,7 @@ catalog_number(struct catalog *self, const char *name)
 
     catalog_bind_text(statement, 1, name);
     number = catalog_step(statement) ? catalog_column_number(statement, 0) : 0;
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     return number;
 }
 
@@ -593,7 +593,7 @@ catalog_note_number(struct catalog *self, const char *name, uint64_t number)
     const enum outcome outcome = catalog_set_number(self, name, number, &report);
 
     if (outcome != DONE)
-        break_down(self, outcome, &report);
+        mark_broken(self, outcome, &report);
 }
 
 char *
@@ -604,7 +604,7 @@ catalog_text(struct catalog *self, const char *name)
 
     catalog_bind_text(statement, 1, name);
     text = view_dup(catalog_step(statement) ? catalog_column_bytes(statement, 0) : view_of(""));
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     return text;
 }
 
@@ -615,7 +615,7 @@ catalog_note_bytes(struct catalog *self, const char *name, struct view bytes)
 
     catalog_bind_text(statement, 1, name);
     sqlite3_bind_blob(statement, 2, bytes.at, (int) bytes.length, SQLITE_STATIC);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 void
@@ -627,5 +627,5 @@ catalog_numbers(struct catalog *self, const char *beginning,
     catalog_bind_text(statement, 1, beginning);
     while (catalog_step(statement))
         each(context, (const char *) sqlite3_column_text(statement, 0) + strlen(beginning));
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
 }

@@ -131,9 +131,9 @@ void catalog_close(struct catalog **); /* rolls back to the last commit */
 
 /*
  * Check the integrity of the catalog and pass each known backup to `each`. Changes nothing. Do not
- * call while a server uses the catalog. Without a catalog: DONE, and *is_there is false.
+ * call while a server uses the catalog. Without a catalog: DONE, and *exists is false.
  */
-enum outcome catalog_check(const char *directory, bool *is_there,
+enum outcome catalog_check(const char *directory, bool *exists,
     void (*each)(void *context, const struct catalog_backup *), void *context, struct report *);
 /*
  * Refuse a catalog of another build or program, with the cause CONFIG. Changes nothing. A file that
@@ -307,7 +307,7 @@ void catalog_item_put(struct catalog *, const struct catalog_item *);
 void catalog_item_delete(struct catalog *, const char *path);
 void catalog_item_delay(struct catalog *, const char *path, uint64_t due_ms);
 /* Make the failed paths at and below `path` due, if they have this cause. CAUSES: any cause. */
-void catalog_items_hurry(struct catalog *, const char *path, enum cause);
+void catalog_items_make_due(struct catalog *, const char *path, enum cause);
 uint64_t catalog_items_due_ms(struct catalog *); /* UINT64_MAX: no path has failed */
 void catalog_items_clear(struct catalog *);
 

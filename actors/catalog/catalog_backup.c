@@ -27,7 +27,7 @@ find(struct catalog *self, enum statement by, const char *what, struct catalog_b
     found = catalog_step(statement);
     if (found)
         get_backup(statement, backup);
-    return catalog_end_untold(self, statement) && found;
+    return catalog_end_or_break(self, statement) && found;
 }
 
 bool
@@ -58,7 +58,7 @@ bind_backup(struct catalog *self, enum statement how, const struct catalog_backu
 void
 catalog_backup_put(struct catalog *self, const struct catalog_backup *backup)
 {
-    catalog_run_untold(self, bind_backup(self, BACKUP_PUT, backup));
+    catalog_run_or_break(self, bind_backup(self, BACKUP_PUT, backup));
 }
 
 /* Add or update a row, without a commit. Two active backups cannot share a name. */
@@ -117,5 +117,5 @@ catalog_backups(struct catalog *self, void (*each)(void *context, const struct c
         get_backup(statement, &backup);
         each(context, &backup);
     }
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
 }

@@ -41,7 +41,7 @@ size_of(const char *file)
 }
 
 int
-catalog_open_quietly(const char *file, sqlite3 **db)
+catalog_open_unchanged(const char *file, sqlite3 **db)
 {
     char *companion = memory_print("%s-wal", file);
     const bool is_clean = size_of(companion) <= 0;
@@ -95,7 +95,7 @@ catalog_stamp_read(sqlite3 *db, struct catalog_stamp *stamp)
 }
 
 enum outcome
-catalog_stamp_judge(const struct catalog_stamp *stamp, const char *file, struct report *report)
+catalog_stamp_check(const struct catalog_stamp *stamp, const char *file, struct report *report)
 {
     const int directory_length = (int) (strrchr(file, '/') - file);
 
@@ -125,9 +125,9 @@ catalog_check_format(const char *directory, struct report *report)
     sqlite3 *db = NULL;
     enum outcome outcome = DONE;
 
-    if (size_of(file) > 0 && catalog_open_quietly(file, &db) == SQLITE_OK &&
+    if (size_of(file) > 0 && catalog_open_unchanged(file, &db) == SQLITE_OK &&
         catalog_stamp_read(db, &stamp) == SQLITE_OK)
-        outcome = catalog_stamp_judge(&stamp, file, report);
+        outcome = catalog_stamp_check(&stamp, file, report);
     sqlite3_close(db);
     free(file);
     return outcome;
@@ -175,7 +175,7 @@ read_backups(const char *file, sqlite3 *db,
 }
 
 enum outcome
-catalog_check(const char *directory, bool *is_there,
+catalog_check(const char *directory, bool *exists,
     void (*each)(void *context, const struct catalog_backup *), void *context,
     struct report *report)
 {
@@ -183,9 +183,9 @@ catalog_check(const char *directory, bool *is_there,
     sqlite3 *db = NULL;
     enum outcome outcome = catalog_check_format(directory, report);
 
-    *is_there = size_of(file) > 0;
-    if (*is_there && outcome == DONE) {
-        outcome = catalog_open_quietly(file, &db) == SQLITE_OK ? DONE : failed(file, db, report);
+    *exists = size_of(file) > 0;
+    if (*exists && outcome == DONE) {
+        outcome = catalog_open_unchanged(file, &db) == SQLITE_OK ? DONE : failed(file, db, report);
         if (outcome == DONE)
             outcome = check_pages(file, db, report);
         if (outcome == DONE)

@@ -25,7 +25,7 @@ catalog_failed_put(struct catalog *self, const struct catalog_failed *failed)
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         catalog_bind_number(statement, index++, numbers[i]);
     catalog_bind_text(statement, index, failed->reason);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 static struct catalog_failed
@@ -57,13 +57,13 @@ catalog_failed_get(struct catalog *self, uint32_t backup, const char *path,
 
     if (is_found)
         *failed = read_failed(self, statement, path);
-    return catalog_end_untold(self, statement) && is_found;
+    return catalog_end_or_break(self, statement) && is_found;
 }
 
 bool
 catalog_failed_delete(struct catalog *self, uint32_t backup, const char *path)
 {
-    return catalog_run_untold(self, begin_path(self, FAILED_DELETE, backup, path)) &&
+    return catalog_run_or_break(self, begin_path(self, FAILED_DELETE, backup, path)) &&
         sqlite3_changes(self->db) > 0;
 }
 
@@ -76,11 +76,11 @@ catalog_failed_keep(struct catalog *self, uint32_t backup, uint64_t session)
     catalog_bind_number(statement, 1, backup);
     if (session != EVERY_SESSION) /* no session differs from NULL */
         catalog_bind_number(statement, 2, session);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
     statement = catalog_begin(self, FAILED_COUNT);
     catalog_bind_number(statement, 1, backup);
     count = catalog_step(statement) ? catalog_column_number(statement, 0) : 0;
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     return count;
 }
 
@@ -98,5 +98,5 @@ catalog_failed_each(struct catalog *self, uint32_t backup, const char *path,
     catalog_bind_number(statement, 3, backup);
     for (; goes_on && catalog_step(statement); goes_on = each(context, &failed))
         failed = read_failed(self, statement, catalog_column_path(statement, 0, below));
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
 }

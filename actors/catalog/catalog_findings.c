@@ -80,7 +80,7 @@ catalog_finding_delete(struct catalog *self, uint32_t place, const char *path)
     statement = begin_path(self, FINDING_DELETE, place, path);
     while (!self->is_broken && catalog_step(statement))
         add_count(self, place, column_kind(statement), -1);
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
 }
 
 void
@@ -94,7 +94,7 @@ catalog_finding_put(struct catalog *self, uint32_t place, const struct catalog_f
     catalog_bind_number(statement, 4, finding->size);
     catalog_bind_number(statement, 5, finding->since_ns);
     catalog_bind_number(statement, 6, finding->scan);
-    if (catalog_run_untold(self, statement))
+    if (catalog_run_or_break(self, statement))
         add_count(self, place, finding->kind, 1);
 }
 
@@ -116,7 +116,7 @@ find(struct catalog *self, enum statement which, uint32_t place, const char *pat
         finding->scan = catalog_column_number(statement, 3);
         catalog_column_path(statement, 4, finding->path);
     }
-    return catalog_end_untold(self, statement) && is_found;
+    return catalog_end_or_break(self, statement) && is_found;
 }
 
 bool
@@ -153,7 +153,7 @@ catalog_scan_get(struct catalog *self, uint32_t place, struct catalog_scan *scan
         scan->since_s = catalog_column_number(statement, 1);
         scan->has_ended = catalog_column_number(statement, 2);
     }
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
 }
 
 void
@@ -163,5 +163,5 @@ catalog_scan_put(struct catalog *self, uint32_t place, const struct catalog_scan
 
     catalog_bind_number(statement, 3, scan->since_s);
     catalog_bind_number(statement, 4, scan->has_ended);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }

@@ -142,7 +142,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(ITEM_LACKING, "SELECT packed FROM item WHERE lack > 0 AND lack >= ?1 ORDER BY lack") \
     STATEMENT(ITEM_DELETE, "DELETE FROM item WHERE path = ?1")                                     \
     STATEMENT(ITEM_DELAY, "UPDATE item SET due = ?2 WHERE path = ?1 AND due > 0")                  \
-    STATEMENT(ITEM_HURRY,                                                                          \
+    STATEMENT(ITEM_MAKE_DUE,                                                                       \
         "UPDATE item INDEXED BY item_due SET due = 1 WHERE due > 0 AND due > 1"                    \
         " AND (path = ?3 OR (path > ?1 AND path < ?2)) AND cause = coalesce(?4, cause)")           \
     STATEMENT(ITEM_NEXT_DUE, "SELECT due FROM item WHERE due > 0 ORDER BY due")                    \
@@ -179,10 +179,10 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         " WHERE path > ?1 AND path < ?2 AND keepers <> x''")                                       \
     STATEMENT(GARBAGE_PUT, "INSERT OR REPLACE INTO garbage VALUES (?1, ?2, 0)")                    \
     STATEMENT(GARBAGE_DELETE, "DELETE FROM garbage WHERE kept = ?1")                               \
-    STATEMENT(GARBAGE_SETTLED,                                                                     \
+    STATEMENT(GARBAGE_COMMITTED,                                                                   \
         "SELECT kept, keepers FROM garbage"                                                        \
         " WHERE commits < ?1 AND kept > ?2 ORDER BY kept LIMIT ?3")                                \
-    STATEMENT(KEPT_ALL,                                                                            \
+    STATEMENT(CONTENT_ALL,                                                                         \
         "SELECT * FROM redirected UNION ALL SELECT x'', kept, keepers, 0, 0, 0, 0, 0, 0"           \
         " FROM garbage ORDER BY kept")                                                             \
     STATEMENT(GARBAGE_REOPEN, "UPDATE garbage SET commits = 0")
@@ -208,9 +208,9 @@ struct catalog_stamp {
     int application, format;
 };
 
-int catalog_open_quietly(const char *file, sqlite3 **); /* changes no byte; see catalog_check.c */
+int catalog_open_unchanged(const char *file, sqlite3 **); /* changes no byte; see catalog_check.c */
 int catalog_stamp_read(sqlite3 *, struct catalog_stamp *); /* returns SQLite's result code */
-enum outcome catalog_stamp_judge(const struct catalog_stamp *, const char *file, struct report *);
+enum outcome catalog_stamp_check(const struct catalog_stamp *, const char *file, struct report *);
 
 struct catalog {
     char *file; /* for error messages */
@@ -256,8 +256,8 @@ enum outcome catalog_end(struct catalog *, sqlite3_stmt *, struct report *);
 /* Run and end a statement, ignoring its rows. */
 enum outcome catalog_run(struct catalog *, sqlite3_stmt *, struct report *);
 /* Variants for callers without a report: a failure breaks the catalog. */
-bool catalog_end_untold(struct catalog *, sqlite3_stmt *);
-bool catalog_run_untold(struct catalog *, sqlite3_stmt *);
+bool catalog_end_or_break(struct catalog *, sqlite3_stmt *);
+bool catalog_run_or_break(struct catalog *, sqlite3_stmt *);
 
 /* Commit the transaction and open the next transaction. */
 enum outcome catalog_commit(struct catalog *, struct report *);

@@ -25,7 +25,7 @@ catalog_items(struct catalog *self, const struct item_search *search, struct byt
         catalog_bind_number(statement, 2, search->seq);
     for (; count < search->limit && catalog_step(statement); count++)
         bytes_add(found, catalog_column_bytes(statement, 0));
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     return count;
 }
 
@@ -43,7 +43,7 @@ catalog_item_put(struct catalog *self, const struct catalog_item *item)
     catalog_bind_number(statement, 7, item->cause);
     catalog_bind_number(statement, 9, item->lack);
     sqlite3_bind_blob(statement, 8, item->packed.at, (int) item->packed.length, SQLITE_STATIC);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 void
@@ -52,7 +52,7 @@ catalog_item_delete(struct catalog *self, const char *path)
     sqlite3_stmt *statement = catalog_begin(self, ITEM_DELETE);
 
     catalog_bind_path(statement, 1, path);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 void
@@ -62,20 +62,20 @@ catalog_item_delay(struct catalog *self, const char *path, uint64_t due_ms)
 
     catalog_bind_path(statement, 1, path);
     catalog_bind_number(statement, 2, due_ms);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 void
-catalog_items_hurry(struct catalog *self, const char *path, enum cause cause)
+catalog_items_make_due(struct catalog *self, const char *path, enum cause cause)
 {
-    sqlite3_stmt *statement = catalog_begin(self, ITEM_HURRY);
+    sqlite3_stmt *statement = catalog_begin(self, ITEM_MAKE_DUE);
     struct catalog_range range;
 
     catalog_bind_below(statement, 1, &range, path, "");
     catalog_bind_path(statement, 3, path);
     if (cause != CAUSES)
         catalog_bind_number(statement, 4, cause);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 uint64_t
@@ -85,12 +85,12 @@ catalog_items_due_ms(struct catalog *self)
     const uint64_t due_ms =
         catalog_step(statement) ? catalog_column_number(statement, 0) : UINT64_MAX;
 
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     return due_ms;
 }
 
 void
 catalog_items_clear(struct catalog *self)
 {
-    catalog_run_untold(self, catalog_begin(self, ITEM_CLEAR));
+    catalog_run_or_break(self, catalog_begin(self, ITEM_CLEAR));
 }

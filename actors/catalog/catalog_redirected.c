@@ -46,7 +46,7 @@ take_one(struct catalog *self, sqlite3_stmt *statement, struct catalog_redirecte
         self->holders = memory_copy(redirected->holders.at, redirected->holders.length);
         redirected->holders.at = self->holders;
     }
-    return catalog_end_untold(self, statement) && found;
+    return catalog_end_or_break(self, statement) && found;
 }
 
 bool
@@ -105,19 +105,19 @@ catalog_redirected_files(struct catalog *self, bool are_open, uint64_t after, si
         get_redirected(statement, &redirected, stored);
         each(context, &redirected);
     }
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     return count;
 }
 
 static void
-see(void *context, const struct catalog_redirected *redirected)
+ignore_file(void *context, const struct catalog_redirected *redirected)
 {
     (void) context;
     (void) redirected;
 }
 
 static void
-see_garbage(void *context, uint64_t content_id, struct view holders)
+ignore_garbage(void *context, uint64_t content_id, struct view holders)
 {
     (void) context;
     (void) content_id;
@@ -127,8 +127,8 @@ see_garbage(void *context, uint64_t content_id, struct view holders)
 bool
 catalog_has_redirected(struct catalog *self)
 {
-    return catalog_redirected_files(self, false, 0, 1, see, NULL) > 0 ||
-        catalog_garbage(self, 0, 1, see_garbage, NULL) > 0;
+    return catalog_redirected_files(self, false, 0, 1, ignore_file, NULL) > 0 ||
+        catalog_garbage(self, 0, 1, ignore_garbage, NULL) > 0;
 }
 
 void
@@ -146,7 +146,7 @@ catalog_redirected_in(struct catalog *self, const char *directory,
         get_redirected(statement, &redirected, stored);
         each(context, &redirected);
     }
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
 }
 
 /* ---- changes ---------------------------------------------------------------------- */
@@ -158,7 +158,7 @@ leave_garbage(struct catalog *self, const char *path)
 
     catalog_bind_path(statement, 1, path);
     catalog_bind_number(statement, 2, self->commits + 1);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 static bool
@@ -170,7 +170,7 @@ has_other_content(struct catalog *self, const struct catalog_redirected *redirec
     catalog_bind_path(statement, 1, redirected->path);
     is_other =
         catalog_step(statement) && catalog_column_number(statement, 1) != redirected->content_id;
-    return catalog_end_untold(self, statement) && is_other;
+    return catalog_end_or_break(self, statement) && is_other;
 }
 
 /* redirected->keepers may point into the result of the last get, so do not call a get here. */
@@ -205,11 +205,11 @@ forget_below(struct catalog *self, const char *path)
 
     catalog_bind_below(statement, 1, &range, path, "");
     catalog_bind_number(statement, 3, self->commits + 1);
-    if (!catalog_run_untold(self, statement))
+    if (!catalog_run_or_break(self, statement))
         return;
     statement = catalog_begin(self, REDIRECTED_FORGET_BELOW);
     catalog_bind_below(statement, 1, &range, path, "");
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 void
@@ -220,7 +220,7 @@ catalog_redirected_forget(struct catalog *self, const char *path)
     leave_garbage(self, path);
     statement = catalog_begin(self, REDIRECTED_FORGET);
     catalog_bind_path(statement, 1, path);
-    if (catalog_run_untold(self, statement))
+    if (catalog_run_or_break(self, statement))
         forget_below(self, path);
 }
 
@@ -232,13 +232,13 @@ catalog_redirected_move(struct catalog *self, const char *path, const char *to)
 
     catalog_bind_path(statement, 1, path);
     catalog_bind_path(statement, 2, to);
-    if (!catalog_run_untold(self, statement))
+    if (!catalog_run_or_break(self, statement))
         return;
     statement = catalog_begin(self, REDIRECTED_MOVE_BELOW);
     catalog_bind_below(statement, 1, &range, path, "");
     catalog_bind_path(statement, 3, to);
     catalog_bind_number(statement, 4, strlen(path) + 1); /* 1-based position of the slash */
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 /* ---- garbage ------------------------------------------------------------------------- */
@@ -251,14 +251,14 @@ catalog_garbage_put(struct catalog *self, uint64_t content_id, struct view holde
     catalog_bind_number(statement, 1, content_id);
     if (holders.length)
         bind_view(statement, 2, holders);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 size_t
 catalog_garbage(struct catalog *self, uint64_t after, size_t limit,
     void (*each)(void *context, uint64_t content_id, struct view holders), void *context)
 {
-    sqlite3_stmt *statement = catalog_begin(self, GARBAGE_SETTLED);
+    sqlite3_stmt *statement = catalog_begin(self, GARBAGE_COMMITTED);
     size_t count = 0;
 
     catalog_bind_number(statement, 1, self->commits + 1);
@@ -266,7 +266,7 @@ catalog_garbage(struct catalog *self, uint64_t after, size_t limit,
     catalog_bind_number(statement, 3, limit);
     for (; catalog_step(statement); count++)
         each(context, catalog_column_number(statement, 0), catalog_column_bytes(statement, 1));
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     return count;
 }
 
@@ -274,7 +274,7 @@ void
 catalog_kept(struct catalog *self, void (*each)(void *context, const struct catalog_redirected *),
     void *context)
 {
-    sqlite3_stmt *statement = catalog_begin(self, KEPT_ALL);
+    sqlite3_stmt *statement = catalog_begin(self, CONTENT_ALL);
     char stored[PATH_BYTES_MAX + 1];
     struct catalog_redirected redirected;
 
@@ -282,5 +282,5 @@ catalog_kept(struct catalog *self, void (*each)(void *context, const struct cata
         get_redirected(statement, &redirected, stored);
         each(context, &redirected);
     }
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
 }

@@ -61,7 +61,7 @@ catalog_load_positions(struct catalog *self)
     const uint64_t now_us = clock_wall_ns() / 1000;
 
     self->renamed_seq = catalog_step(statement) ? catalog_column_number(statement, 0) : 0;
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     self->totals.files = catalog_number(self, FILES);
     self->totals.bytes = catalog_number(self, FILE_BYTES);
     sqlite3_preupdate_hook(self->db, count_change, self);
@@ -175,7 +175,7 @@ catalog_row_put(struct catalog *self, const struct catalog_row *row)
     bind_secret(self, statement, 10, row->attributes, &attributes);
     catalog_bind_number(statement, 11, row->position ? row->position : step_counter(self, 1));
     catalog_bind_number(statement, 12, row->is_append);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 void
@@ -184,7 +184,7 @@ catalog_row_delete(struct catalog *self, const char *path)
     sqlite3_stmt *statement = catalog_begin(self, FILE_DELETE);
 
     catalog_bind_path(statement, 1, path);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 bool
@@ -196,7 +196,7 @@ catalog_row_get(struct catalog *self, const char *path, struct catalog_row *row)
     catalog_bind_path(statement, 1, path);
     if (catalog_step(statement))
         read_row(self, statement, path, row);
-    return catalog_end_untold(self, statement) && row->kind != REMOVE;
+    return catalog_end_or_break(self, statement) && row->kind != REMOVE;
 }
 
 /* ---- many rows --------------------------------------------------------------------------- */
@@ -214,7 +214,7 @@ visit_rows(struct catalog *self, sqlite3_stmt *statement, size_t limit, catalog_
         each(context, &row);
         count++;
     }
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     return count;
 }
 
@@ -256,7 +256,7 @@ catalog_rows_after(struct catalog *self, uint64_t position, catalog_follow *each
     catalog_bind_number(statement, 1, position);
     for (bool goes_on = true; goes_on && catalog_step(statement); goes_on = each(context, &row))
         read_row(self, statement, catalog_column_path(statement, 0, path), &row);
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
 }
 
 static void
@@ -277,7 +277,7 @@ visit_outline(struct catalog *self, sqlite3_stmt *statement, uint64_t position,
             .size = catalog_column_number(statement, 4),
             .mtime_ns = catalog_column_number(statement, 5) };
     }
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
 }
 
 void
@@ -313,7 +313,7 @@ catalog_has_doubts(struct catalog *self)
     sqlite3_stmt *statement = catalog_begin(self, FILE_DOUBTED);
     const bool is_found = catalog_step(statement);
 
-    return catalog_end_untold(self, statement) && is_found;
+    return catalog_end_or_break(self, statement) && is_found;
 }
 
 bool
@@ -325,7 +325,7 @@ catalog_has_certain_below(struct catalog *self, const char *path)
 
     catalog_bind_below(statement, 1, &range, path, "");
     is_found = catalog_step(statement);
-    return catalog_end_untold(self, statement) && is_found;
+    return catalog_end_or_break(self, statement) && is_found;
 }
 
 uint64_t
@@ -338,7 +338,7 @@ catalog_tree_size(struct catalog *self, const char *path, size_t *longest)
     catalog_bind_below(statement, 1, &range, path, "");
     count = catalog_step(statement) ? catalog_column_number(statement, 0) : 0;
     *longest = count > 0 ? (size_t) catalog_column_number(statement, 1) : 0;
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     return count;
 }
 
@@ -354,7 +354,7 @@ find_batch_end(struct catalog *self, const char *tree, const char *after)
     catalog_bind_path(statement, 1, after);
     if (catalog_step(statement) && catalog_column_bytes(statement, 0).length > 0)
         last = view_dup(catalog_column_bytes(statement, 0));
-    catalog_end_untold(self, statement);
+    catalog_end_or_break(self, statement);
     return last;
 }
 
@@ -372,7 +372,7 @@ run_batch(struct catalog *self, enum statement which, const struct catalog_tree 
     catalog_bind_path(statement, 5, tree->to ? tree->to : "");
     catalog_bind_number(statement, 6, strlen(tree->path) + 1); /* 1-based position of the slash */
     catalog_bind_number(statement, 7, self->sharing.lost_position);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 /* A single statement would keep all its rows and all changed pages in memory. */
@@ -419,10 +419,10 @@ catalog_rows_clear(struct catalog *self, uint64_t cursor)
 {
     sqlite3_stmt *statement;
 
-    catalog_run_untold(self, catalog_begin(self, FILE_CLEAR));
+    catalog_run_or_break(self, catalog_begin(self, FILE_CLEAR));
     statement = catalog_begin(self, FILE_UNHASH);
     catalog_bind_number(statement, 1, cursor);
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 /* ---- the past ---------------------------------------------------------------------------- */
@@ -438,7 +438,7 @@ catalog_rename_put(struct catalog *self, const char *source, const char *target,
     catalog_bind_number(statement, 4, self->head);
     if (seq > self->renamed_seq)
         self->renamed_seq = seq;
-    catalog_run_untold(self, statement);
+    catalog_run_or_break(self, statement);
 }
 
 uint64_t
@@ -463,7 +463,7 @@ catalog_former_path(struct catalog *self, char path[PATH_BYTES_MAX + 1], uint64_
             catalog_column_path(statement, 1, former);
             strcat(former, path + target.length);
         }
-        catalog_end_untold(self, statement);
+        catalog_end_or_break(self, statement);
     }
     if (newest == 0 || strlen(former) > PATH_BYTES_MAX)
         return false;
@@ -485,7 +485,7 @@ catalog_was_moved(struct catalog *self, const char *path, uint64_t seq)
         sqlite3_bind_blob(statement, 1, source.at, (int) source.length, SQLITE_STATIC);
         catalog_bind_number(statement, 2, seq);
         is_found = catalog_step(statement);
-        catalog_end_untold(self, statement);
+        catalog_end_or_break(self, statement);
     }
     return is_found;
 }
@@ -500,7 +500,7 @@ drop(struct catalog *self, enum statement which, uint64_t position, uint64_t *hi
     while (!self->is_broken && catalog_step(statement))
         if (catalog_column_number(statement, 0) > *highest)
             *highest = catalog_column_number(statement, 0);
-    return catalog_end_untold(self, statement) && sqlite3_changes(self->db) > 0;
+    return catalog_end_or_break(self, statement) && sqlite3_changes(self->db) > 0;
 }
 
 uint64_t

@@ -35,9 +35,9 @@ void
 catalog_erase_log(struct catalog *self)
 {
     catalog_lock(self);
-    if (catalog_run_untold(self, catalog_begin(self, COMMIT))) {
+    if (catalog_run_or_break(self, catalog_begin(self, COMMIT))) {
         sqlite3_wal_checkpoint_v2(self->db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
-        catalog_run_untold(self, catalog_begin(self, BEGIN));
+        catalog_run_or_break(self, catalog_begin(self, BEGIN));
     }
     catalog_unlock(self);
 }

@@ -21,7 +21,19 @@ enum {
 };
 
 /* The columns of SHOWN. */
-enum { PATH, KIND, POSITION, SIZE, MTIME, CHANGED, PERMISSIONS, DOUBTED, HASH, ATTRIBUTES, KEPT };
+enum {
+    PATH,
+    KIND,
+    POSITION,
+    SIZE,
+    MTIME,
+    CHANGED,
+    PERMISSIONS,
+    DOUBTED,
+    HASH,
+    ATTRIBUTES,
+    CONTENT_ID
+};
 
 /* ---- the owner ------------------------------------------------------------------------------ */
 
@@ -149,8 +161,8 @@ read_file(const struct catalog *self, sqlite3_stmt *row, struct file *file,
     file->is_doubted = catalog_column_number(row, DOUBTED);
     if (!read_entry(self, row, &file->entry))
         return;
-    file->is_redirected = sqlite3_column_type(row, KEPT) != SQLITE_NULL;
-    file->content_id = catalog_column_number(row, KEPT);
+    file->is_redirected = sqlite3_column_type(row, CONTENT_ID) != SQLITE_NULL;
+    file->content_id = catalog_column_number(row, CONTENT_ID);
     file->is_doubted &= file->content_id == 0; /* no failure of the primary touches that content */
     catalog_decrypt(self, catalog_column_bytes(row, HASH), &hash);
     version = (struct fingerprint){ .size = file->entry.size, .mtime_ns = file->entry.mtime_ns };

@@ -31,7 +31,7 @@ struct record {
     bool is_forced;              /* the operator has chosen the only member */
 };
 
-struct facts {
+struct node_facts {
     bool is_running;
     uint64_t cluster; /* whose files the node has; or 0 */
     uint64_t version; /* the newest record that the node has seen */
@@ -46,7 +46,7 @@ struct facts {
 struct cluster {
     unsigned count;
     struct record record;
-    struct facts nodes[NODES_MAX];
+    struct node_facts nodes[NODES_MAX];
     unsigned leader;                           /* NO_NODE: none, or not in this configuration */
     uint64_t leader_lease;                     /* 0: no node leads */
     uint64_t record_revision, leader_revision; /* of etcd; 0: no such key */
@@ -55,7 +55,7 @@ struct cluster {
 /* ---- role.c: pure functions ---- */
 
 /* What a node knows without etcd. */
-struct stance {
+struct local_state {
     unsigned node;
     uint64_t lease;
     bool leads;         /* this process runs as the leader */
@@ -65,14 +65,14 @@ struct stance {
 enum move {
     MOVE_WAIT,
     MOVE_FOLLOW,
-    MOVE_FOUND,     /* write the first record, and stand */
-    MOVE_STAND,     /* try to write the leader's key */
+    MOVE_BOOTSTRAP, /* write the first record, and stand */
+    MOVE_CAMPAIGN,  /* try to write the leader's key */
     MOVE_LEAD,      /* the node has that key */
     MOVE_HAND_OVER, /* to cluster_successor() */
     MOVE_STEP_DOWN, /* at once */
 };
 
-enum move cluster_move(const struct cluster *, const struct stance *);
+enum move cluster_move(const struct cluster *, const struct local_state *);
 bool cluster_is_complete(const struct cluster *, unsigned node); /* runs, and may lead */
 bool cluster_is_foreign(const struct cluster *, unsigned node);  /* has other files */
 bool cluster_is_set_back(const struct cluster *);                /* etcd knows less than a node */
@@ -93,7 +93,7 @@ enum outcome cluster_read(struct etcd *, const struct conf_cluster *, struct clu
  */
 enum outcome cluster_write(struct etcd *, const struct conf_cluster *, const struct cluster *,
     uint64_t lease, struct report *);
-enum outcome cluster_publish(struct etcd *, const struct conf_cluster *, const struct facts *,
+enum outcome cluster_publish(struct etcd *, const struct conf_cluster *, const struct node_facts *,
     uint64_t lease, struct report *);
 
 /* ---- election.c ---- */

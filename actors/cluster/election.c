@@ -27,10 +27,10 @@ enum {
     VALID_MS = 1900, /* of a lease by this node's clock, which may be slow */
     RENEW_MS = 300,
     ROUND_MS = 100,
-    BUSY_MS = 1500,   /* a standby whose journal is silent for this time is no successor */
-    HUNG_MS = 3000,   /* the same for a leader whose journal also uses no processor time */
-    START_MS = 30000, /* the same before the first NODE */
-    DOUBT_MS = 1000,  /* a fault must last this long, while a standby has no fault */
+    BUSY_MS = 1500,        /* a standby whose journal is silent for this time is no successor */
+    HUNG_MS = 3000,        /* the same for a leader whose journal also uses no processor time */
+    START_MS = 30000,      /* the same before the first NODE */
+    FAULT_GRACE_MS = 1000, /* a fault must last this long, while a standby has no fault */
 };
 
 struct election {
@@ -38,16 +38,16 @@ struct election {
     struct conf *held;
     const struct conf_cluster *conf;
     struct etcd *etcd;
-    struct stance own;
+    struct local_state own;
     uint64_t renewed_ms; /* clock_boot_ms() before the last renewal */
     bool is_published;   /* with this lease */
     bool is_elected, has_resigned;
     uint64_t round_ms, led_ms,
-        unrivalled_ms;  /* the next round; the last leader; the last MOVE_LEAD */
-    struct report told; /* in the log */
+        unchallenged_ms;  /* the next round; the last leader; the last MOVE_LEAD */
+    struct report logged; /* in the log */
 
     /* From the journal. */
-    struct facts facts;
+    struct node_facts facts;
     uint64_t wanted[NODES_MAX]; /* the members; zeros: no wish */
     uint64_t silent_ms;         /* from this time on */
     uint64_t thread_clock, thread_ns;
@@ -64,10 +64,10 @@ static void
 explain(struct election *self, const struct report *report)
 {
     lease_explain(report->text);
-    if (report->cause != self->told.cause ||
-        (report->cause != CAUSE_NETWORK && strcmp(report->text, self->told.text) != 0))
+    if (report->cause != self->logged.cause ||
+        (report->cause != CAUSE_NETWORK && strcmp(report->text, self->logged.text) != 0))
         LOG(INFO, "cluster", "state=%s", log_quote(report->text));
-    self->told = *report;
+    self->logged = *report;
 }
 
 /* ---- the lease ----------------------------------------------------------------------------- */
@@ -102,11 +102,11 @@ renew(struct election *self, struct report *report)
 static void
 give_up_lease(struct election *self)
 {
-    struct report untold;
+    struct report ignored;
 
     lease_hold_until(0);
     if (self->own.lease != 0)
-        json_decref(etcd_call(self->etcd, "lease/revoke", pack_lease(self), &untold));
+        json_decref(etcd_call(self->etcd, "lease/revoke", pack_lease(self), &ignored));
     self->own.lease = 0;
 }
 
@@ -120,7 +120,7 @@ on_node(void *arg, struct envelope *envelope)
 
     if (!self->facts.is_running || memcmp(self->wanted, m->members.at, sizeof self->wanted) != 0)
         self->round_ms = 0;
-    self->facts = (struct facts){ true, m->cluster, m->version, m->was_member, m->token,
+    self->facts = (struct node_facts){ true, m->cluster, m->version, m->was_member, m->token,
         m->has_files, m->left, "" };
     snprintf(self->facts.fault, sizeof self->facts.fault, "%.*s", VIEW(m->fault));
     memcpy(self->wanted, m->members.at, sizeof self->wanted);
@@ -143,7 +143,7 @@ watch_journal(struct election *self)
 }
 
 static bool
-are_equal(const struct facts *one, const struct facts *other)
+are_equal(const struct node_facts *one, const struct node_facts *other)
 {
     return one->cluster == other->cluster && one->version == other->version &&
         one->token == other->token && one->was_member == other->was_member &&
@@ -154,13 +154,13 @@ are_equal(const struct facts *one, const struct facts *other)
 static void
 publish(struct election *self, struct cluster *cluster)
 {
-    struct facts *known = &cluster->nodes[self->own.node];
-    struct report untold;
+    struct node_facts *known = &cluster->nodes[self->own.node];
+    struct report ignored;
 
     if (self->facts.is_running && self->own.lease != 0 &&
         !(self->is_published && are_equal(known, &self->facts)))
-        self->is_published =
-            cluster_publish(self->etcd, self->conf, &self->facts, self->own.lease, &untold) == DONE;
+        self->is_published = cluster_publish(self->etcd, self->conf, &self->facts, self->own.lease,
+                                 &ignored) == DONE;
     *known = self->facts;
 }
 
@@ -178,7 +178,7 @@ write_record(struct election *self, const struct cluster *cluster, uint64_t leas
 }
 
 static void
-stand(struct election *self, struct cluster *cluster)
+campaign(struct election *self, struct cluster *cluster)
 {
     struct record *record = &cluster->record;
 
@@ -207,7 +207,7 @@ lead(struct election *self, struct cluster *cluster)
 }
 
 static void
-take_over(struct election *self, const struct record *record)
+become_leader(struct election *self, const struct record *record)
 {
     if (self->is_elected)
         return;
@@ -236,19 +236,19 @@ make_move(struct election *self, struct cluster *cluster, enum move move)
         move == MOVE_HAND_OVER && cluster_successor(cluster) == cluster->record.successor;
 
     if (move != MOVE_HAND_OVER)
-        self->unrivalled_ms = clock_ms();
+        self->unchallenged_ms = clock_ms();
     if (move == MOVE_STEP_DOWN)
         resign(self, "etcd no longer names this node as the leader", false);
     else if (is_asked)
         resign(self, "the operator has asked for another leader", true);
-    else if (clock_ms() >= self->unrivalled_ms + DOUBT_MS)
+    else if (clock_ms() >= self->unchallenged_ms + FAULT_GRACE_MS)
         resign(self, self->facts.fault, false);
     else if (self->own.leads)
         lead(self, cluster);
     else if (move == MOVE_LEAD)
-        take_over(self, &cluster->record);
-    else if (move == MOVE_FOUND || move == MOVE_STAND)
-        stand(self, cluster);
+        become_leader(self, &cluster->record);
+    else if (move == MOVE_BOOTSTRAP || move == MOVE_CAMPAIGN)
+        campaign(self, cluster);
 }
 
 /* ---- the actor ----------------------------------------------------------------------------- */
@@ -285,7 +285,7 @@ run_round(struct election *self)
     if (renew(self, &report) != DONE ||
         cluster_read(self->etcd, self->conf, &cluster, &report) != DONE) {
         explain(self, &report);
-        self->unrivalled_ms = clock_ms();
+        self->unchallenged_ms = clock_ms();
         return;
     }
     if (cluster.leader_lease != 0)
@@ -321,7 +321,7 @@ election_open(void *arg, struct host *host, const void *election_args, struct re
     (void) report;
     *self = (struct election){ host, conf_hold(args->conf), conf, etcd_new(conf),
         .own = { conf->own, args->lease, .leads = conf->role == AS_LEADER }, .led_ms = clock_ms(),
-        .unrivalled_ms = clock_ms(), .silent_ms = clock_ms() + START_MS };
+        .unchallenged_ms = clock_ms(), .silent_ms = clock_ms() + START_MS };
     host_wake_at(host, 0);
     return DONE;
 }

@@ -98,12 +98,12 @@ bool
 etcd_member_answers(struct etcd *self, size_t member)
 {
     char *key = memory_print("/knarr/%s/leader", self->conf->name);
-    struct report untold;
+    struct report ignored;
     json_t *answer;
     bool answers;
 
     self->member = member;
-    answer = etcd_call(self, "kv/range", json_pack("{so}", "key", etcd_pack_text(key)), &untold);
+    answer = etcd_call(self, "kv/range", json_pack("{so}", "key", etcd_pack_text(key)), &ignored);
     answers = answer != NULL;
     json_decref(answer);
     free(key);

@@ -45,9 +45,9 @@ read_record(const struct conf_cluster *conf, const json_t *value, struct record 
 }
 
 static void
-read_facts(const json_t *value, struct facts *facts)
+read_facts(const json_t *value, struct node_facts *facts)
 {
-    *facts = (struct facts){ .cluster = etcd_number(value, "cluster"),
+    *facts = (struct node_facts){ .cluster = etcd_number(value, "cluster"),
         .version = etcd_number(value, "version"),
         .token = etcd_number(value, "token"),
         .left = etcd_number(value, "left"),
@@ -168,7 +168,7 @@ cluster_write(struct etcd *etcd, const struct conf_cluster *conf, const struct c
 }
 
 enum outcome
-cluster_publish(struct etcd *etcd, const struct conf_cluster *conf, const struct facts *facts,
+cluster_publish(struct etcd *etcd, const struct conf_cluster *conf, const struct node_facts *facts,
     uint64_t lease, struct report *report)
 {
     json_t *value = json_pack("{so so so so sb sb ss}", "left", etcd_pack_number(facts->left),

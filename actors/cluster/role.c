@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-enum { COURTESY_MS = 1000 }; /* a better candidate may stand first */
+enum { CAMPAIGN_DELAY_MS = 1000 }; /* a better candidate may stand first */
 
 bool
 cluster_is_complete(const struct cluster *self, unsigned node)
@@ -23,7 +23,7 @@ cluster_is_foreign(const struct cluster *self, unsigned node)
 bool
 cluster_is_set_back(const struct cluster *self)
 {
-    for (const struct facts *node = self->nodes; node < self->nodes + self->count; node++)
+    for (const struct node_facts *node = self->nodes; node < self->nodes + self->count; node++)
         if (self->record.id == 0
                 ? node->cluster != 0
                 : node->cluster == self->record.id && node->version > self->record.version)
@@ -32,7 +32,7 @@ cluster_is_set_back(const struct cluster *self)
 }
 
 static bool
-is_fit(const struct cluster *self, unsigned node)
+is_healthy(const struct cluster *self, unsigned node)
 {
     return node != NO_NODE && cluster_is_complete(self, node) && !self->nodes[node].fault[0];
 }
@@ -40,17 +40,17 @@ is_fit(const struct cluster *self, unsigned node)
 unsigned
 cluster_successor(const struct cluster *self)
 {
-    if (self->record.successor != self->leader && is_fit(self, self->record.successor))
+    if (self->record.successor != self->leader && is_healthy(self, self->record.successor))
         return self->record.successor;
     for (unsigned node = 0; node < self->count && self->nodes[self->leader].fault[0]; node++)
-        if (is_fit(self, node))
+        if (is_healthy(self, node))
             return node;
     return NO_NODE;
 }
 
 /* A missing node may be the node with the files. */
 static unsigned
-founder(const struct cluster *self)
+first_leader(const struct cluster *self)
 {
     unsigned running = 0, filled = 0, found = 0;
 
@@ -63,17 +63,17 @@ founder(const struct cluster *self)
 }
 
 static bool
-may_stand(const struct cluster *self, const struct stance *own)
+may_campaign(const struct cluster *self, const struct local_state *own)
 {
     const unsigned successor = self->record.successor;
 
-    if (own->vacant_ms >= COURTESY_MS)
+    if (own->vacant_ms >= CAMPAIGN_DELAY_MS)
         return cluster_is_complete(self, own->node);
-    return is_fit(self, own->node) && (successor == own->node || !is_fit(self, successor));
+    return is_healthy(self, own->node) && (successor == own->node || !is_healthy(self, successor));
 }
 
 enum move
-cluster_move(const struct cluster *self, const struct stance *own)
+cluster_move(const struct cluster *self, const struct local_state *own)
 {
     const bool has_key = self->leader == own->node && self->leader_lease == own->lease;
 
@@ -86,19 +86,19 @@ cluster_move(const struct cluster *self, const struct stance *own)
     if (self->leader_lease != 0)
         return self->leader == own->node || self->leader == NO_NODE ? MOVE_WAIT : MOVE_FOLLOW;
     if (self->record.id == 0)
-        return founder(self) == own->node ? MOVE_FOUND : MOVE_WAIT;
-    return may_stand(self, own) ? MOVE_STAND : MOVE_WAIT;
+        return first_leader(self) == own->node ? MOVE_BOOTSTRAP : MOVE_WAIT;
+    return may_campaign(self, own) ? MOVE_CAMPAIGN : MOVE_WAIT;
 }
 
 /* ---- for people ---------------------------------------------------------------------------- */
 
-#define SAY(...) report_set(report, RETRY, CAUSE_NOT_LEADER, __VA_ARGS__)
+#define NOT_LEADER(...) report_set(report, RETRY, CAUSE_NOT_LEADER, __VA_ARGS__)
 
 static void
 explain_vacancy(const struct cluster *self, const struct conf_cluster *conf, struct report *report)
 {
     char missing[NODES_MAX * (NODE_NAME_BYTES + 4)] = "";
-    bool has_candidate = self->record.id == 0 && founder(self) != NO_NODE;
+    bool has_candidate = self->record.id == 0 && first_leader(self) != NO_NODE;
     int length = 0;
 
     for (unsigned node = 0; node < self->count; node++) {
@@ -108,13 +108,14 @@ explain_vacancy(const struct cluster *self, const struct conf_cluster *conf, str
                 sprintf(missing + length, "%s'%s'", length ? ", " : "", conf->nodes[node].name);
     }
     if (has_candidate)
-        SAY("the cluster is choosing a leader");
+        NOT_LEADER("the cluster is choosing a leader");
     else if (self->record.id == 0 && missing[0])
-        SAY("the new cluster waits for %s", missing);
+        NOT_LEADER("the new cluster waits for %s", missing);
     else if (self->record.id == 0)
-        SAY("several nodes have files. Choose the first leader: knarr cluster promote NODE");
+        NOT_LEADER("several nodes have files. Choose the first leader: knarr cluster promote NODE");
     else
-        SAY("no complete node runs. Start %s with the same disk as before. If those disks are "
+        NOT_LEADER(
+            "no complete node runs. Start %s with the same disk as before. If those disks are "
             "lost: knarr cluster promote NODE --accept-loss",
             missing);
 }
@@ -124,15 +125,17 @@ cluster_explain(const struct cluster *self, const struct conf_cluster *conf, uns
     struct report *report)
 {
     if (cluster_is_set_back(self))
-        SAY("etcd has lost its data, or was set back. To go on from the newest node: knarr cluster "
+        NOT_LEADER(
+            "etcd has lost its data, or was set back. To go on from the newest node: knarr cluster "
             "promote");
     else if (node != NO_NODE && cluster_is_foreign(self, node))
-        SAY("'%s' has files that are not from this cluster. Give the node an empty workspace",
+        NOT_LEADER(
+            "'%s' has files that are not from this cluster. Give the node an empty workspace",
             conf->nodes[node].name);
     else if (self->leader != NO_NODE && self->leader != node)
-        SAY("'%s' is the leader", conf->nodes[self->leader].name);
+        NOT_LEADER("'%s' is the leader", conf->nodes[self->leader].name);
     else if (self->leader == NO_NODE && self->leader_lease != 0)
-        SAY("the leader is not among the nodes in this ov.conf");
+        NOT_LEADER("the leader is not among the nodes in this ov.conf");
     else
         explain_vacancy(self, conf, report);
 }

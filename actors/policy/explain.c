@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 static void
-add_fates(const struct conf *conf, const struct subject *subject, uint64_t targets,
+add_backups(const struct conf *conf, const struct subject *subject, uint64_t targets,
     struct bytes *page)
 {
     for (unsigned b = 0; b < conf->backup_count; b++) {
@@ -28,17 +28,17 @@ add_fates(const struct conf *conf, const struct subject *subject, uint64_t targe
 /* The places that a read would ask, in order: "cache, far, primary". */
 static void
 name_readers(const struct conf *conf, const struct message_evaluate *m,
-    const struct conf_targets *holders, struct bytes *names)
+    const struct conf_targets *redirect_targets, struct bytes *names)
 {
     bytes_add(names, m->readers);
-    if (!m->is_released || !holders) {
+    if (!m->is_released || !redirect_targets) {
         bytes_add(names,
             view_of(m->is_released ? "the backups that keep the content" : conf->primary.name));
         return;
     }
-    for (size_t i = 0; i < holders->count; i++) {
+    for (size_t i = 0; i < redirect_targets->count; i++) {
         bytes_add(names, view_of(i > 0 ? ", " : ""));
-        bytes_add(names, view_of(conf->backups[holders->at[i]].name));
+        bytes_add(names, view_of(conf->backups[redirect_targets->at[i]].name));
     }
 }
 
@@ -51,11 +51,11 @@ explain_path(const struct conf *conf, const struct message_evaluate *m, struct b
         .path = path,
         .size = m->is_directory ? 0 : m->size };
     const uint64_t targets = rules_targets(conf, conf_receivers(conf), &subject);
-    const struct conf_targets *holders = NULL;
-    const struct policy *redirect = rules_redirect(conf, path, subject.size, &holders);
+    const struct conf_targets *redirect_targets = NULL;
+    const struct policy *redirect = rules_redirect(conf, path, subject.size, &redirect_targets);
     struct bytes readers = { NULL, 0, 0 };
 
-    name_readers(conf, m, holders, &readers);
+    name_readers(conf, m, redirect_targets, &readers);
     path_to_uri(m->path, uri);
     message_append(&(struct message){ .tag = EXPLAINED,
                        .explained = { .uri = view_of(uri),
@@ -68,7 +68,7 @@ explain_path(const struct conf *conf, const struct message_evaluate *m, struct b
                            .required = rules_quorum(conf, targets),
                            .timeout_ms = conf->write_ack_timeout_ms } },
         page);
-    add_fates(conf, &subject, targets, page);
+    add_backups(conf, &subject, targets, page);
     bytes_free(&readers);
     free(path);
 }

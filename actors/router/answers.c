@@ -7,7 +7,7 @@
  * ZeroMQ counts messages, not bytes, and rejects a message when its queue is full. Rejected answers
  * wait here, and the session is "late". A late session starts no request with a large answer
  * (lookups.c). So a client that does not read loses no answer to its permitted requests, and costs
- * at most (48 + LOOKUPS_AT_WORK) * CHUNK_BYTES = 56 MiB of content.
+ * at most (48 + RUNNING_LOOKUPS_MAX) * CHUNK_BYTES = 56 MiB of content.
  */
 
 #include "actors/router/router_internal.h"
@@ -18,7 +18,7 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { OFFER_FIRST_MS = 1, OFFER_LAST_MS = 128 };
+enum { RETRY_MIN_MS = 1, RETRY_MAX_MS = 128 };
 
 /* An answer that the socket has not accepted yet. */
 struct unsent {
@@ -35,21 +35,21 @@ peer_of(const struct session *session)
 }
 
 bool
-session_is_late(const struct session *session)
+session_is_blocked(const struct session *session)
 {
     return session->unsent != NULL;
 }
 
 static void
-offer_in(struct router *self, struct session *session, uint64_t ms)
+retry_in(struct router *self, struct session *session, uint64_t ms)
 {
-    session->offer_ms = ms;
-    session->offer_at_ms = clock_ms() + ms;
-    host_wake_at(self->host, session->offer_at_ms);
+    session->retry_ms = ms;
+    session->retry_at_ms = clock_ms() + ms;
+    host_wake_at(self->host, session->retry_at_ms);
 }
 
 static void
-keep(struct router *self, struct session *session, const struct message *message,
+enqueue(struct router *self, struct session *session, const struct message *message,
     struct body *take_body)
 {
     char header[HEADER_BYTES_MAX];
@@ -59,9 +59,9 @@ keep(struct router *self, struct session *session, const struct message *message
     memcpy(unsent->header, header, length);
     unsent->length = length;
     body_move(&unsent->body, take_body);
-    if (!session_is_late(session)) {
-        DL_APPEND2(self->late, session, late_prev, late_next);
-        offer_in(self, session, OFFER_FIRST_MS);
+    if (!session_is_blocked(session)) {
+        DL_APPEND2(self->blocked, session, blocked_prev, blocked_next);
+        retry_in(self, session, RETRY_MIN_MS);
     }
     DL_APPEND(session->unsent, unsent);
     session->unsent_count++;
@@ -77,9 +77,9 @@ session_send(struct router *self, struct session *session, const struct message 
         body_share(&body, take_body);
     else
         body_init(&body);
-    if (session_is_late(session) ||
+    if (session_is_blocked(session) ||
         host_reply(self->host, peer_of(session), message, take_body) == REPLY_LATER)
-        keep(self, session, message, &body);
+        enqueue(self, session, message, &body);
     body_clear(&body);
     if (take_body)
         body_clear(take_body);
@@ -89,7 +89,7 @@ void
 session_send_go(struct request *r, uint64_t credit)
 {
     r->credit_owed += credit;
-    if (r->credit_owed == 0 || session_is_late(r->session))
+    if (r->credit_owed == 0 || session_is_blocked(r->session))
         return; /* one GO grants all credit when the session is no longer late */
     session_send(r->router, r->session,
         &(struct message){ .tag = GO, .go = { .id = r->id, .credit = r->credit_owed } }, NULL);
@@ -109,52 +109,52 @@ unsent_free(struct session *session)
 
 /* Offer the oldest unsent answer to the socket. False: the answer must wait longer. */
 static bool
-offer_first(struct router *self, struct session *session)
+send_first(struct router *self, struct session *session)
 {
     struct unsent *first = session->unsent;
     struct view header = { first->header, first->length };
     struct message message;
     struct body body;
-    bool has_gone;
+    bool is_sent;
 
     body_share(&body, &first->body);
-    has_gone = !message_next(&header, &message) ||
+    is_sent = !message_next(&header, &message) ||
         host_reply(self->host, peer_of(session), &message, &body) != REPLY_LATER;
     body_clear(&body);
-    if (has_gone)
+    if (is_sent)
         unsent_free(session);
-    return has_gone;
+    return is_sent;
 }
 
 /* Resume the work that was held back while the session was late. */
 static void
-go_on(struct router *self, struct session *session)
+resume_session(struct router *self, struct session *session)
 {
     struct request *r, *next;
 
-    DL_DELETE2(self->late, session, late_prev, late_next);
+    DL_DELETE2(self->blocked, session, blocked_prev, blocked_next);
     HASH_ITER(hh_client, session->requests, r, next)
     {
         if (r->credit_owed > 0)
             session_send_go(r, 0);
     }
-    lookups_go_on(session);
+    lookups_resume(session);
 }
 
 void
-answers_offer(struct router *self, struct session *session)
+answers_flush(struct router *self, struct session *session)
 {
     size_t before = session->unsent_count;
 
-    while (session_is_late(session) && offer_first(self, session))
+    while (session_is_blocked(session) && send_first(self, session))
         ;
-    if (!session_is_late(session))
-        go_on(self, session);
+    if (!session_is_blocked(session))
+        resume_session(self, session);
     else if (session->unsent_count < before)
-        offer_in(self, session, OFFER_FIRST_MS);
-    else if (session->offer_at_ms <= clock_ms())
-        offer_in(self, session,
-            session->offer_ms < OFFER_LAST_MS ? 2 * session->offer_ms : OFFER_LAST_MS);
+        retry_in(self, session, RETRY_MIN_MS);
+    else if (session->retry_at_ms <= clock_ms())
+        retry_in(self, session,
+            session->retry_ms < RETRY_MAX_MS ? 2 * session->retry_ms : RETRY_MAX_MS);
 }
 
 void
@@ -163,21 +163,21 @@ answers_woken(struct router *self)
     uint64_t now = clock_ms();
     struct session *session, *next;
 
-    DL_FOREACH_SAFE2(self->late, session, next, late_next)
+    DL_FOREACH_SAFE2(self->blocked, session, next, blocked_next)
     {
-        if (session->offer_at_ms <= now)
-            answers_offer(self, session);
+        if (session->retry_at_ms <= now)
+            answers_flush(self, session);
         else
-            host_wake_at(self->host, session->offer_at_ms);
+            host_wake_at(self->host, session->retry_at_ms);
     }
 }
 
 void
 answers_drop(struct router *self, struct session *session)
 {
-    if (!session_is_late(session))
+    if (!session_is_blocked(session))
         return;
-    while (session_is_late(session))
+    while (session_is_blocked(session))
         unsent_free(session);
-    DL_DELETE2(self->late, session, late_prev, late_next);
+    DL_DELETE2(self->blocked, session, blocked_prev, blocked_next);
 }

@@ -31,7 +31,7 @@ enum {
 };
 
 static int
-by_priority(const struct conf *conf, const struct copy *a, const struct copy *b)
+by_priority(const struct conf *conf, const struct read_source *a, const struct read_source *b)
 {
     unsigned one = conf->backups[a->backup].read_priority;
     unsigned other = conf->backups[b->backup].read_priority;
@@ -41,43 +41,43 @@ by_priority(const struct conf *conf, const struct copy *a, const struct copy *b)
 
 /* Equal priorities keep the order of the configuration. */
 static void
-add_copy(struct router *self, unsigned backup)
+add_source(struct router *self, unsigned backup)
 {
     const struct conf_backend *conf = &self->conf->backups[backup];
-    struct copy copy = {
+    struct read_source source = {
         .backup = backup,
         .serial = conf->serial,
         .name = conf->name,
-        .is_own = !conf->receives,
+        .is_external = !conf->receives,
         .is_cache = !(place_kind(conf->kind)->traits & IS_PERSISTENT),
     };
-    size_t at = self->copy_count++;
+    size_t at = self->source_count++;
 
-    for (; at > 0 && by_priority(self->conf, &self->copies[at - 1], &copy) > 0; at--)
-        self->copies[at] = self->copies[at - 1];
-    self->copies[at] = copy;
+    for (; at > 0 && by_priority(self->conf, &self->sources[at - 1], &source) > 0; at--)
+        self->sources[at] = self->sources[at - 1];
+    self->sources[at] = source;
 }
 
 void
-copies_open(struct router *self)
+backup_reads_open(struct router *self)
 {
     for (unsigned b = 0; b < self->conf->backup_count; b++)
         if (self->conf->backups[b].serves_reads)
-            add_copy(self, b);
+            add_source(self, b);
 }
 
 /* ---- asking the copies in turn ------------------------------------------------------ */
 
 static void
-note_failure(struct request *r, struct copy *copy)
+note_failure(struct request *r, struct read_source *source)
 {
-    uint64_t longer = copy->backoff_ms ? 2 * copy->backoff_ms : BACKOFF_MIN_MS;
+    uint64_t longer = source->backoff_ms ? 2 * source->backoff_ms : BACKOFF_MIN_MS;
 
-    copy->failures++;
-    copy->backoff_ms = longer < BACKOFF_MAX_MS ? longer : BACKOFF_MAX_MS;
-    copy->backoff_until_ms = clock_ms() + copy->backoff_ms;
-    if (copy->is_own)
-        r->doubted = copy;
+    source->failures++;
+    source->backoff_ms = longer < BACKOFF_MAX_MS ? longer : BACKOFF_MAX_MS;
+    source->backoff_until_ms = clock_ms() + source->backoff_ms;
+    if (source->is_external)
+        r->unreachable = source;
 }
 
 /* Give the request a new number, so that a late answer from a copy finds no request. */
@@ -93,54 +93,54 @@ renumber(struct request *r)
 
 /* The recorded hash says nothing about a copy that may lack changes. */
 static bool
-is_current(const struct request *r, const struct copy *copy)
+is_current(const struct request *r, const struct read_source *source)
 {
-    struct view lacks = body_view(&r->body);
+    struct view stales = body_view(&r->body);
     struct message message;
 
-    while (message_next(&lacks, &message))
-        if (message.stale.backup == copy->backup)
+    while (message_next(&stales, &message))
+        if (message.stale.backup == source->backup)
             return false;
     return true;
 }
 
 static void
-read_backup(struct request *r, struct copy *copy)
+read_backup(struct request *r, struct read_source *source)
 {
     struct router *self = r->router;
 
     renumber(r);
-    copy->unanswered++;
-    r->asked = copy;
+    source->unanswered++;
+    r->asked = source;
     r->due_ms = clock_ms() + self->conf->settings.read_patience_ms;
     DL_APPEND2(self->at_backups, r, at_backup_prev, at_backup_next);
     host_wake_at(self->host, self->at_backups->due_ms);
     host_post(self->host, "verifier",
         &(struct message){
             .tag = READ_BACKUP,
-            .read_backup = { .backup = copy->serial,
+            .read_backup = { .backup = source->serial,
                 .request = r->number,
                 .path = view_of(r->path),
                 .offset = r->offset,
                 .length = r->length,
-                .wanted = is_current(r, copy) ? fingerprint_view(&r->wanted) : view_of("") },
+                .wanted = is_current(r, source) ? fingerprint_view(&r->wanted) : view_of("") },
         },
         NULL);
 }
 
 /* May this copy be asked now? If not, count the reason. */
 static bool
-is_ready(struct request *r, struct copy *copy)
+is_ready(struct request *r, struct read_source *source)
 {
-    if (r->refused >> copy->backup & 1) {
-        copy->stale++;
+    if (r->refused >> source->backup & 1) {
+        source->stale++;
         return false;
     }
-    if (!copy->is_stuck && clock_ms() >= copy->backoff_until_ms)
+    if (!source->is_stuck && clock_ms() >= source->backoff_until_ms)
         return true;
-    copy->rested++;
-    if (copy->is_own)
-        r->doubted = copy;
+    source->skipped++;
+    if (source->is_external)
+        r->unreachable = source;
     return false;
 }
 
@@ -149,11 +149,11 @@ ask_next(struct request *r)
 {
     struct router *self = r->router;
 
-    while (r->turn < self->copy_count) {
-        struct copy *copy = &self->copies[r->turn++];
+    while (r->turn < self->source_count) {
+        struct read_source *source = &self->sources[r->turn++];
 
-        if (is_ready(r, copy)) {
-            read_backup(r, copy);
+        if (is_ready(r, source)) {
+            read_backup(r, source);
             return;
         }
     }
@@ -161,7 +161,7 @@ ask_next(struct request *r)
 }
 
 void
-copies_ask(struct request *r)
+backup_reads_route(struct request *r)
 {
     send_journal(r->router,
         &(struct message){
@@ -185,7 +185,7 @@ on_routed(void *arg, struct envelope *envelope)
     if (!r)
         return;
     if (m->read_ns != 0 && m->read_ns != self->conf->read_ns) { /* a reload is on its way */
-        copies_ask(r);
+        backup_reads_route(r);
         return;
     }
     if (r->tag == EXPLAIN) {
@@ -198,7 +198,7 @@ on_routed(void *arg, struct envelope *envelope)
         request_answer(r, REFUSED, &report);
         return;
     }
-    r->turn = r->is_for_primary ? self->copy_count : 0;
+    r->turn = r->is_for_primary ? self->source_count : 0;
     r->refused = m->refused;
     r->seq = m->seq;
     r->wanted = fingerprint_from(m->wanted);
@@ -210,7 +210,7 @@ on_routed(void *arg, struct envelope *envelope)
 /* ---- a backup that the client names --------------------------------------------------- */
 
 static void
-ask_named(struct request *r, struct view backup, struct message *question)
+ask_named(struct request *r, struct view backup, struct message *request)
 {
     const struct conf *conf = r->router->conf;
     struct report report;
@@ -225,14 +225,14 @@ ask_named(struct request *r, struct view backup, struct message *question)
     }
     r->named = &conf->backups[b];
     r->due_ms = clock_ms() + NAMED_MS;
-    DL_APPEND2(r->router->naming, r, at_backup_prev, at_backup_next);
-    host_wake_at(r->router->host, r->router->naming->due_ms);
-    question->browse.backup = r->named->serial; /* the same field as in READ_BACKUP */
-    host_post(r->router->host, "verifier", question, NULL);
+    DL_APPEND2(r->router->named_reads, r, at_backup_prev, at_backup_next);
+    host_wake_at(r->router->host, r->router->named_reads->due_ms);
+    request->browse.backup = r->named->serial; /* the same field as in READ_BACKUP */
+    host_post(r->router->host, "verifier", request, NULL);
 }
 
 void
-copies_read(struct request *r, const struct message_read_copy *m)
+backup_reads_read(struct request *r, const struct message_read_copy *m)
 {
     r->version = m->version;
     ask_named(r, m->backup,
@@ -246,7 +246,7 @@ copies_read(struct request *r, const struct message_read_copy *m)
 }
 
 void
-copies_list(struct request *r, const struct message_list_copy *m)
+backup_reads_list(struct request *r, const struct message_list_copy *m)
 {
     ask_named(r, m->backup,
         &(struct message){
@@ -260,7 +260,7 @@ copies_list(struct request *r, const struct message_list_copy *m)
 }
 
 static void
-answer_named(struct request *r, const struct message_backup_response *m, struct found *found,
+answer_named(struct request *r, const struct message_backup_response *m, struct read_result *found,
     struct body *take_body)
 {
     struct report report = { .cause = m->cause };
@@ -280,10 +280,10 @@ answer_named(struct request *r, const struct message_backup_response *m, struct 
 /* ---- answers ------------------------------------------------------------------------ */
 
 void
-copies_forget(struct request *r)
+backup_reads_forget(struct request *r)
 {
     if (r->named)
-        DL_DELETE2(r->router->naming, r, at_backup_prev, at_backup_next);
+        DL_DELETE2(r->router->named_reads, r, at_backup_prev, at_backup_next);
     r->named = NULL;
     if (!r->asked)
         return;
@@ -291,12 +291,12 @@ copies_forget(struct request *r)
     r->asked = NULL;
 }
 
-static struct copy *
-copy_of(struct router *self, uint64_t serial)
+static struct read_source *
+find_source(struct router *self, uint64_t serial)
 {
-    for (size_t i = 0; i < self->copy_count; i++)
-        if (self->copies[i].serial == serial)
-            return &self->copies[i];
+    for (size_t i = 0; i < self->source_count; i++)
+        if (self->sources[i].serial == serial)
+            return &self->sources[i];
     return NULL;
 }
 
@@ -308,28 +308,29 @@ is_missing(enum cause cause)
 
 /* After a reload, the copy may be gone. */
 static void
-note_answer(struct copy *copy)
+note_answer(struct read_source *source)
 {
-    if (copy && copy->unanswered > 0 && --copy->unanswered == 0)
-        copy->is_stuck = false;
+    if (source && source->unanswered > 0 && --source->unanswered == 0)
+        source->is_stuck = false;
 }
 
 static void
-answer_from_copy(struct request *r, struct copy *copy, struct found *found, struct body *take_body)
+answer_from_backup(struct request *r, struct read_source *source, struct read_result *found,
+    struct body *take_body)
 {
-    struct view lacks = body_view(&r->body);
+    struct view stales = body_view(&r->body);
     struct message message;
 
-    copy->hits++;
-    copy->backoff_ms = 0;
-    if (copy->is_cache)
+    source->hits++;
+    source->backoff_ms = 0;
+    if (source->is_cache)
         r->router->primary_status.cache++;
     else
         r->router->primary_status.backup++;
-    found->source = copy->name;
+    found->source = source->name;
     found->seq = r->seq;
-    while (message_next(&lacks, &message))
-        if (message.stale.backup == copy->backup) {
+    while (message_next(&stales, &message))
+        if (message.stale.backup == source->backup) {
             found->stale_ms = message.stale.stale_ms;
             found->seq = message.stale.seq;
         }
@@ -342,8 +343,8 @@ on_backup_response(void *arg, struct envelope *envelope)
     const struct message_backup_response *m = &envelope_message(envelope)->backup_response;
     struct router *self = arg;
     struct request *r = request_find(self, m->request);
-    struct copy *copy = copy_of(self, m->backup);
-    struct found found = {
+    struct read_source *source = find_source(self, m->backup);
+    struct read_result found = {
         .offset = m->offset,
         .size = m->size,
         .version = read_version(m->size, m->mtime_ns),
@@ -352,16 +353,16 @@ on_backup_response(void *arg, struct envelope *envelope)
     };
     struct report report = { .cause = m->cause };
 
-    note_answer(copy);
+    note_answer(source);
     if (!r)
         return; /* another copy was asked meanwhile */
     if (r->tag == READ_COPY) {
         answer_named(r, m, &found, envelope_body(envelope));
         return;
     }
-    copies_forget(r);
+    backup_reads_forget(r);
     if (m->outcome == DONE && (r->version == 0 || r->version == found.version)) {
-        answer_from_copy(r, copy, &found, envelope_body(envelope));
+        answer_from_backup(r, source, &found, envelope_body(envelope));
         return;
     }
     if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)
@@ -371,14 +372,14 @@ on_backup_response(void *arg, struct envelope *envelope)
             NULL);
     if (m->cause == CAUSE_CONFLICT) { /* earlier pieces may be bad, too: fail the read */
         snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-        note_failure(r, copy);
+        note_failure(r, source);
         request_failed(r, RETRY, &report);
         return;
     }
     if (m->outcome == DONE || is_missing(m->cause))
-        copy->misses++;
+        source->misses++;
     else
-        note_failure(r, copy);
+        note_failure(r, source);
     ask_next(r);
 }
 
@@ -388,29 +389,29 @@ give_up_named(struct router *self)
 {
     struct report report;
 
-    while (self->naming && self->naming->due_ms <= clock_ms()) {
+    while (self->named_reads && self->named_reads->due_ms <= clock_ms()) {
         report_set(&report, RETRY, CAUSE_TIMEOUT, "backup '%s' does not answer",
-            self->naming->named->name);
-        request_failed(self->naming, RETRY, &report);
+            self->named_reads->named->name);
+        request_failed(self->named_reads, RETRY, &report);
     }
-    if (self->naming)
-        host_wake_at(self->host, self->naming->due_ms);
+    if (self->named_reads)
+        host_wake_at(self->host, self->named_reads->due_ms);
 }
 
 void
-copies_woken(struct router *self)
+backup_reads_expire(struct router *self)
 {
     give_up_named(self);
     while (self->at_backups && self->at_backups->due_ms <= clock_ms()) {
         struct request *r = self->at_backups;
-        struct copy *copy = r->asked;
+        struct read_source *source = r->asked;
 
-        copy->is_stuck = true;
-        copies_forget(r);
-        if (r->wanted.size > VERIFIED_FIRST_BYTES && is_current(r, copy))
-            copy->misses++; /* the proof goes on, and serves later reads */
+        source->is_stuck = true;
+        backup_reads_forget(r);
+        if (r->wanted.size > VERIFIED_FIRST_BYTES && is_current(r, source))
+            source->misses++; /* the proof goes on, and serves later reads */
         else
-            note_failure(r, copy);
+            note_failure(r, source);
         renumber(r);
         ask_next(r);
     }
@@ -435,46 +436,46 @@ renew_named(struct request *r)
 }
 
 void
-copies_renew(struct router *self)
+backup_reads_reconfigure(struct router *self)
 {
     struct request *r, *next;
 
-    self->copy_count = 0;
-    copies_open(self);
+    self->source_count = 0;
+    backup_reads_open(self);
     for (r = self->requests; r; r = r->hh.next)
-        r->doubted = NULL;
+        r->unreachable = NULL;
     while (self->at_backups) {
         r = self->at_backups;
-        copies_forget(r);
+        backup_reads_forget(r);
         renumber(r);
-        copies_ask(r);
+        backup_reads_route(r);
     }
-    DL_FOREACH_SAFE2(self->naming, r, next, at_backup_next)
+    DL_FOREACH_SAFE2(self->named_reads, r, next, at_backup_next)
     {
         renew_named(r);
     }
 }
 
 void
-copies_pack(const struct router *self, struct body *body)
+backup_reads_pack(const struct router *self, struct body *body)
 {
     struct message primary_status = { .tag = PRIMARY_STATUS,
         .primary_status = self->primary_status };
     char packed[64 + BACKUPS_MAX * 192]; /* a name has at most 128 bytes */
     size_t used = message_pack(&primary_status, packed, sizeof packed);
 
-    for (size_t i = 0; i < self->copy_count; i++) {
-        const struct copy *copy = &self->copies[i];
+    for (size_t i = 0; i < self->source_count; i++) {
+        const struct read_source *source = &self->sources[i];
 
         used += message_pack(
             &(struct message){
                 .tag = READS,
-                .reads = { .backup = view_of(copy->name),
-                    .hits = copy->hits,
-                    .misses = copy->misses,
-                    .failures = copy->failures,
-                    .stale = copy->stale,
-                    .rested = copy->rested },
+                .reads = { .backup = view_of(source->name),
+                    .hits = source->hits,
+                    .misses = source->misses,
+                    .failures = source->failures,
+                    .stale = source->stale,
+                    .skipped = source->skipped },
             },
             packed + used, sizeof packed - used);
     }

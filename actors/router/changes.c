@@ -15,7 +15,7 @@
  * reduced to the number of backups.
  */
 static bool
-set_wishes(struct request *r, uint64_t acks, bool waits, uint64_t timeout_ms)
+set_ack_options(struct request *r, uint64_t acks, bool waits, uint64_t timeout_ms)
 {
     const uint64_t durable = conf_durable_receivers(r->router->conf);
     const bool has_cache = durable != conf_receivers(r->router->conf);
@@ -60,7 +60,7 @@ has_only_mode_bits(struct request *r, uint64_t mode)
 }
 
 static bool
-write_makes_sense(struct request *r, const struct message_write *m, uint64_t length)
+is_valid_write(struct request *r, const struct message_write *m, uint64_t length)
 {
     const char *flaw = m->how > AT_OFFSET && m->how != HOW_ATTRIBUTES
         ? "WRITE: how is 0, 1, 2, 3 or 5"
@@ -81,7 +81,7 @@ write_makes_sense(struct request *r, const struct message_write *m, uint64_t len
  * Each upload holds an open file (the stage), and the server has a limited number of descriptors.
  */
 static bool
-has_upload_to_spare(struct request *r)
+is_within_upload_limit(struct request *r)
 {
     struct report report;
     unsigned count = 0;
@@ -104,7 +104,7 @@ stage_large(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = write_fits(r, &old, &report);
+    enum outcome outcome = check_write(r, &old, &report);
 
     if (outcome != DONE) {
         request_answer(r, outcome, &report);
@@ -148,11 +148,11 @@ on_write(void *arg, struct envelope *envelope)
     const struct message_write *m = &envelope_message(envelope)->write;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (!r || !write_makes_sense(r, m, body_view(envelope_body(envelope)).length) ||
+    if (!r || !is_valid_write(r, m, body_view(envelope_body(envelope)).length) ||
         !request_paths(r, m->uri, view_of("")) ||
         !is_permitted(r, m->mtime_ns > 0 ? URI_PUT_BACK : URI_FILE, m->uri, r->path))
         return;
-    if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
+    if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->how = m->how;
     r->offset = m->offset;
@@ -163,7 +163,7 @@ on_write(void *arg, struct envelope *envelope)
     if (!take_attributes(r, m->attributes))
         return;
     body_move(&r->body, envelope_body(envelope));
-    if (body_view(&r->body).length != r->size && !has_upload_to_spare(r))
+    if (body_view(&r->body).length != r->size && !is_within_upload_limit(r))
         return;
     if (r->how == APPEND || r->how == AT_OFFSET)
         begin_patch(r);
@@ -181,7 +181,7 @@ on_truncate(void *arg, struct envelope *envelope)
 
     if (!r || !request_paths(r, m->uri, view_of("")) || !is_permitted(r, URI_FILE, m->uri, r->path))
         return;
-    if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
+    if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->size = m->size;
     change_lock(r);
@@ -196,7 +196,7 @@ on_delete(void *arg, struct envelope *envelope)
     if (!r || !request_paths(r, m->uri, view_of("")) ||
         !is_permitted(r, URI_REMOVAL, m->uri, r->path))
         return;
-    if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
+    if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->recursive = m->recursive;
     r->version = m->version;
@@ -212,7 +212,7 @@ on_delete_empty(void *arg, struct envelope *envelope)
 
     if (r && request_paths(r, m->uri, view_of("")) &&
         is_permitted(r, URI_REMOVAL, m->uri, r->path) &&
-        set_wishes(r, m->acks, m->wait, m->timeout_ms))
+        set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         request_run(r, lock_if_empty);
 }
 
@@ -225,7 +225,7 @@ on_make(void *arg, struct envelope *envelope)
     if (!r || !has_only_mode_bits(r, m->mode) || !request_paths(r, m->uri, view_of("")) ||
         !is_permitted(r, URI_DIRECTORY, m->uri, r->path))
         return;
-    if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
+    if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->mode = (uint32_t) m->mode;
     change_lock(r);
@@ -249,7 +249,7 @@ on_move(void *arg, struct envelope *envelope)
     if (!is_permitted(r, URI_REMOVAL, m->uri, r->path) ||
         !is_permitted(r, URI_DIRECTORY, m->to, r->to))
         return;
-    if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
+    if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
     change_lock(r);
 }
@@ -262,7 +262,7 @@ on_mode(void *arg, struct envelope *envelope)
 
     if (!r || !has_only_mode_bits(r, m->mode) || !request_paths(r, m->uri, view_of("")))
         return;
-    if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
+    if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->mode = (uint32_t) m->mode;
     r->mtime_ns = m->mtime_ns;

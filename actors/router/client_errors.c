@@ -14,7 +14,7 @@
 
 #include <string.h>
 
-enum { TOLD_BYTES = 400 /* of a URI: the sentence around it must fit, too */ };
+enum { SHOWN_URI_BYTES = 400 /* of a URI: the sentence around it must fit, too */ };
 
 static const struct {
     enum cause cause;
@@ -32,9 +32,9 @@ static const struct {
 
 /* Make the URI printable, and shorten it at a character boundary. */
 static void
-shorten_uri(const char *uri, char into[TOLD_BYTES + 4])
+shorten_uri(const char *uri, char into[SHOWN_URI_BYTES + 4])
 {
-    size_t whole = strlen(uri), length = whole < TOLD_BYTES ? whole : TOLD_BYTES;
+    size_t whole = strlen(uri), length = whole < SHOWN_URI_BYTES ? whole : SHOWN_URI_BYTES;
 
     while (length < whole && length > 0 && ((unsigned char) uri[length] & 0xc0) == 0x80)
         length--;
@@ -46,14 +46,14 @@ shorten_uri(const char *uri, char into[TOLD_BYTES + 4])
 enum outcome
 client_error_of_cause(struct report *report, enum cause cause, const char *uri)
 {
-    char told[TOLD_BYTES + 4];
+    char shown[SHOWN_URI_BYTES + 4];
 
-    shorten_uri(uri, told);
+    shorten_uri(uri, shown);
     for (size_t i = 0; i < sizeof sentences / sizeof *sentences; i++)
         if (sentences[i].cause == cause)
-            return report_set(report, REFUSED, cause, "%s%s%s", sentences[i].before, told,
+            return report_set(report, REFUSED, cause, "%s%s%s", sentences[i].before, shown,
                 sentences[i].behind);
-    return report_set(report, REFUSED, cause, "%s: %s", cause_name(cause), told);
+    return report_set(report, REFUSED, cause, "%s: %s", cause_name(cause), shown);
 }
 
 enum outcome
@@ -101,7 +101,7 @@ is_of_storage(enum cause cause)
 
 /* The server's own user lacks permissions. The fix is on the server's machine. */
 static void
-word_denial(struct report *report, const char *uri)
+explain_denial(struct report *report, const char *uri)
 {
     const char *found = strstr(report->text, RIGHTS_ADVICE);
     char advice[REPORT_TEXT_BYTES] = "";
@@ -119,24 +119,24 @@ void
 client_error_of_failure(const struct request *r, struct report *report, bool of_target)
 {
     const char *uri = of_target ? r->to_uri : r->uri;
-    char place[REPORT_TEXT_BYTES], text[REPORT_TEXT_BYTES], told[TOLD_BYTES + 4];
+    char place[REPORT_TEXT_BYTES], text[REPORT_TEXT_BYTES], shown[SHOWN_URI_BYTES + 4];
 
     if (!uri)
         return;
     if (report->cause == CAUSE_PERMISSION_DENIED) {
-        word_denial(report, uri);
+        explain_denial(report, uri);
         return;
     }
     if (has_sentence(report->cause)) {
         client_error_of_cause(report, report->cause, uri);
         return;
     }
-    shorten_uri(uri, told);
+    shorten_uri(uri, shown);
     snprintf(place, sizeof place, " in %.150s", r->router->place);
     snprintf(text, sizeof text, "%s", report->text);
     replace(text, place, "");
     replace(text, r->router->place, "");
-    replace(text, of_target ? r->to : r->path, told);
+    replace(text, of_target ? r->to : r->path, shown);
     snprintf(report->text, sizeof report->text, "%s%.470s",
         is_of_storage(report->cause) ? "Storage backend unavailable: " : "", text);
 }

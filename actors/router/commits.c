@@ -59,7 +59,7 @@ change_commit(struct request *r, enum change_kind kind)
             .content_id = kind == RELEASE ? r->content_id : kind == RENAME || kind == CHMOD ? r->file.content_id : 0,
             .was_ns = r->was_ns,
             .lacks_base = needs_base && r->old.version == 0,
-              .creates = r->how == CREATE, .is_verified = r->is_base_proved,
+              .creates = r->how == CREATE, .is_verified = r->is_base_verified,
             .acks = r->acks,
             .timeout_ms = r->timeout_ms,
             .waits = r->waits,

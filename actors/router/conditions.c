@@ -19,17 +19,17 @@ request_set_attributes(struct request *r, struct view text)
 
 /* Ask before the change is in the journal: recovery must be able to repeat every record. */
 static enum outcome
-primary_keeps_attributes(struct router *self, struct report *report)
+check_attribute_support(struct router *self, struct report *report)
 {
     struct attributes attributes;
     struct entry root;
 
-    if (self->keeps_attributes ||
+    if (self->stores_attributes ||
         backend_describe(self->primary_kind, self->primary, "/", &root, &attributes, report) !=
             DONE)
         return DONE;
-    self->keeps_attributes = !attributes.are_unsupported;
-    if (self->keeps_attributes)
+    self->stores_attributes = !attributes.are_unsupported;
+    if (self->stores_attributes)
         return DONE;
     return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
         "The primary cannot store the attributes of a file, because its file system has no "
@@ -44,7 +44,7 @@ check_attributes(struct request *r, struct view text, struct report *report)
             "only a write of the whole file can set attributes");
     if (attributes_validate(text, report) != DONE)
         return REFUSED;
-    return primary_keeps_attributes(r->router, report);
+    return check_attribute_support(r->router, report);
 }
 
 bool
@@ -63,7 +63,7 @@ take_attributes(struct request *r, struct view text)
 }
 
 enum outcome
-conditions_hold(struct request *r, const struct entry *old, struct report *report)
+check_conditions(struct request *r, const struct entry *old, struct report *report)
 {
     const uint32_t mode = r->mode ? r->mode : old ? old->mode : MODE_FILE;
 

@@ -48,9 +48,9 @@ was_emptied(struct request *r, const struct entry *old)
 
 /* The change may read only a part of the old file. The journal then gets no hash of that file. */
 static bool
-proves_part_first(struct request *r)
+verifies_unchecked_first(struct request *r)
 {
-    return is_unchecked(r) && prove_first(r);
+    return is_unchecked(r) && verify_first(r);
 }
 
 /* Build a small file of `size` bytes from the old file, and from the new bytes at `head`. */
@@ -66,7 +66,7 @@ commit_rebuilt(struct request *r, enum change_kind kind, uint64_t head, uint64_t
 
     if (outcome != DONE) {
         free(bytes);
-        if (!cause_is_absent(report.cause) || !prove_first(r)) /* a backup may have the file */
+        if (!cause_is_absent(report.cause) || !verify_first(r)) /* a backup may have the file */
             request_failed(r, outcome, &report);
         return;
     }
@@ -90,13 +90,14 @@ answer_too_large(struct request *r, uint64_t size)
 
 /* An append drops the attributes, so only a file without attributes can stay. */
 static bool
-is_bare(struct request *r)
+has_no_attributes(struct request *r)
 {
     struct attributes attributes;
     struct report report;
     struct entry entry;
 
-    return look_with_attributes(r, &entry, &attributes, &report) == DONE && attributes.length == 0;
+    return request_lookup_attributes(r, &entry, &attributes, &report) == DONE &&
+        attributes.length == 0;
 }
 
 /*
@@ -111,7 +112,7 @@ appends_in_place(struct request *r, uint64_t head)
 
     return head == r->old.size && !is_small(r, head) && r->size > 0 && r->size <= TAIL_BYTES_MAX &&
         r->mode == r->old.mode && (self->primary_kind->traits & EXTENDS) && !primary->skips_syncs &&
-        !self->conf->redirects && !self->has_recalled && is_bare(r);
+        !self->conf->redirects && !self->has_recalled && has_no_attributes(r);
 }
 
 /* Write new bytes at offset `head` of the old file. `tail`: keep the old bytes that follow. */
@@ -147,19 +148,20 @@ patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
 }
 
 enum outcome
-write_fits(struct request *r, struct entry *old, struct report *report)
+check_write(struct request *r, struct entry *old, struct report *report)
 {
-    enum outcome outcome = look(r, r->path, old, report);
+    enum outcome outcome = request_lookup(r, r->path, old, report);
 
     if (outcome == DONE && old->is_directory)
         return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY,
             "Directory URI is not writable as a file: %.400s.", r->uri);
     if (outcome == DONE)
         return r->how == CREATE ? client_error_of_cause(report, CAUSE_ALREADY_EXISTS, r->uri)
-                                : conditions_hold(r, old, report);
+                                : check_conditions(r, old, report);
     *old = (struct entry){ 0 };
     if (cause_is_absent(report->cause))
-        return conditions_hold(r, NULL, report) == DONE ? parents_fit(r, r->path, report) : REFUSED;
+        return check_conditions(r, NULL, report) == DONE ? check_parents(r, r->path, report)
+                                                         : REFUSED;
     client_error_of_failure(r, report, false);
     return outcome;
 }
@@ -197,7 +199,7 @@ granted_write(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = write_fits(r, &old, &report);
+    enum outcome outcome = check_write(r, &old, &report);
 
     if (outcome != DONE) {
         request_answer(r, outcome, &report);
@@ -212,7 +214,7 @@ granted_write(struct request *r)
     r->old = old;
     if ((r->how == APPEND || r->how == AT_OFFSET) && (recall(r) || was_emptied(r, &old)))
         return;
-    if (r->how == AT_OFFSET && r->offset != old.size && proves_part_first(r))
+    if (r->how == AT_OFFSET && r->offset != old.size && verifies_unchecked_first(r))
         return;
     if (r->mode == 0)
         r->mode = old.version ? old.mode : MODE_FILE;
@@ -233,7 +235,7 @@ granted_truncate(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = look(r, r->path, &old, &report);
+    enum outcome outcome = request_lookup(r, r->path, &old, &report);
 
     if (outcome != DONE) {
         request_failed(r, outcome, &report);
@@ -253,7 +255,7 @@ granted_truncate(struct request *r)
         return;
     r->old = old;
     r->mode = old.mode;
-    if (r->size > 0 && proves_part_first(r))
+    if (r->size > 0 && verifies_unchecked_first(r))
         return;
     if (is_small(r, r->size))
         commit_rebuilt(r, PUT, 0, r->size);
@@ -278,13 +280,13 @@ granted_delete(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = look(r, r->path, &old, &report);
+    enum outcome outcome = request_lookup(r, r->path, &old, &report);
 
     if (outcome != DONE && report.cause == CAUSE_NOT_FOUND) {
-        answer_absent(r, conditions_hold(r, NULL, &report), &report);
+        answer_absent(r, check_conditions(r, NULL, &report), &report);
         return;
     }
-    if (outcome == DONE && conditions_hold(r, &old, &report) != DONE) {
+    if (outcome == DONE && check_conditions(r, &old, &report) != DONE) {
         request_answer(r, REFUSED, &report);
         return;
     }
@@ -305,7 +307,7 @@ is_empty(struct request *r)
 {
     struct report report;
     bool has_names;
-    const enum outcome outcome = look_for_names(r, &has_names, &report);
+    const enum outcome outcome = request_has_children(r, &has_names, &report);
 
     if (outcome == DONE && !has_names)
         return true;
@@ -315,7 +317,7 @@ is_empty(struct request *r)
                 "Directory is not empty: %.400s", r->uri),
             &report);
     else if (report.cause == CAUSE_NOT_FOUND)
-        answer_absent(r, parents_fit(r, r->path, &report), &report);
+        answer_absent(r, check_parents(r, r->path, &report), &report);
     else
         request_failed(r, outcome, &report);
     return false;
@@ -342,12 +344,12 @@ granted_make(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = look(r, r->path, &old, &report);
+    enum outcome outcome = request_lookup(r, r->path, &old, &report);
 
     if (outcome == DONE)
         outcome = client_error_of_cause(&report, CAUSE_ALREADY_EXISTS, r->uri);
     else if (cause_is_absent(report.cause))
-        outcome = parents_fit(r, r->path, &report);
+        outcome = check_parents(r, r->path, &report);
     else
         client_error_of_failure(r, &report, false);
     if (r->mode == 0)
@@ -360,17 +362,17 @@ granted_make(struct request *r)
 
 /* The report is already worded for the client. */
 static enum outcome
-target_fits(struct request *r, const struct entry *from, struct report *report)
+check_target(struct request *r, const struct entry *from, struct report *report)
 {
     struct entry to;
-    enum outcome outcome = look(r, r->to, &to, report);
+    enum outcome outcome = request_lookup(r, r->to, &to, report);
 
     if (outcome == DONE && to.is_directory)
         return client_error_of_cause(report, CAUSE_ALREADY_EXISTS, r->to_uri);
     if (outcome == DONE && from->is_directory)
         return client_error_of_cause(report, CAUSE_NOT_A_DIRECTORY, r->to_uri);
     if (is_absent(outcome, report))
-        return parents_fit(r, r->to, report);
+        return check_parents(r, r->to, report);
     if (outcome != DONE)
         client_error_of_failure(r, report, true);
     return outcome;
@@ -422,7 +424,7 @@ granted_move(struct request *r)
     struct report report;
     struct entry from;
     struct attributes attributes;
-    enum outcome outcome = look_with_attributes(r, &from, &attributes, &report);
+    enum outcome outcome = request_lookup_attributes(r, &from, &attributes, &report);
 
     if (outcome != DONE) {
         request_failed(r, outcome, &report);
@@ -432,7 +434,7 @@ granted_move(struct request *r)
         outcome = report_set(&report, REFUSED, CAUSE_INVALID_OPERATION,
             "Cannot move below itself: %.400s", r->uri);
     else
-        outcome = target_fits(r, &from, &report);
+        outcome = check_target(r, &from, &report);
     if (outcome == DONE)
         outcome = (from.is_directory ? target_takes_directory : target_takes_file)(r, &report);
     r->old = from;
@@ -451,7 +453,7 @@ granted_mode(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = look(r, r->path, &old, &report);
+    enum outcome outcome = request_lookup(r, r->path, &old, &report);
 
     r->old = old;
     if (outcome != DONE)

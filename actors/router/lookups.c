@@ -4,7 +4,7 @@
  *     request ──▶ may it begin? ──yes──▶ working ──▶ CONTENT or PAGE
  *                     └─no──▶ waiting ──an answer is sent──┘
  *
- * A session runs at most LOOKUPS_AT_WORK lookups at a time. No lookup starts for a client that does
+ * A session runs at most RUNNING_LOOKUPS_MAX lookups at a time. No lookup starts for a client that does
  * not read its answers (answers.c).
  */
 
@@ -34,7 +34,7 @@ on_ping(void *arg, struct envelope *envelope)
 }
 
 static void
-asked(struct request *r, const struct message_read_request *asked)
+send_read_request(struct request *r, const struct message_read_request *asked)
 {
     struct message message = { .tag = READ_REQUEST, .read_request = *asked };
 
@@ -46,11 +46,11 @@ asked(struct request *r, const struct message_read_request *asked)
 
 /* Clients see a scope without files as a directory, as in a listing. */
 static enum outcome
-look_for_client(struct request *r, struct entry *entry, struct attributes *attributes,
+lookup_for_client(struct request *r, struct entry *entry, struct attributes *attributes,
     struct report *report)
 {
     const enum outcome outcome =
-        look_with_attributes(r, entry, r->is_detailed ? attributes : NULL, report);
+        request_lookup_attributes(r, entry, r->is_detailed ? attributes : NULL, report);
 
     if (outcome == DONE || report->cause != CAUSE_NOT_FOUND || !path_is_scope(view_of(r->path)))
         return outcome;
@@ -66,7 +66,7 @@ answer_stat(struct request *r)
     struct entry entry;
     struct body body;
     struct attributes attributes;
-    const enum outcome outcome = look_for_client(r, &entry, &attributes, &report);
+    const enum outcome outcome = lookup_for_client(r, &entry, &attributes, &report);
     struct message message;
     size_t length;
 
@@ -92,7 +92,7 @@ begin_list(struct request *r, const struct message *message)
 {
     const struct message_list *m = &message->list;
 
-    asked(r,
+    send_read_request(r,
         &(struct message_read_request){ .kind = m->detailed ? READER_DETAILED : READER_LIST,
             .after = m->after,
             .limit = m->limit,
@@ -106,7 +106,7 @@ begin_glob(struct request *r, const struct message *message)
 {
     const struct message_glob *m = &message->glob;
 
-    asked(r,
+    send_read_request(r,
         &(struct message_read_request){ .kind = READER_GLOB,
             .pattern = m->pattern,
             .after = m->after,
@@ -119,7 +119,7 @@ begin_grep(struct request *r, const struct message *message)
 {
     const struct message_grep *m = &message->grep;
 
-    asked(r,
+    send_read_request(r,
         &(struct message_read_request){ .kind = READER_GREP,
             .pattern = m->pattern,
             .after = m->after,
@@ -135,7 +135,7 @@ begin_status(struct request *r, const struct message *message)
     const struct message_status *m = &message->status;
     struct body reads;
 
-    copies_pack(r->router, &reads);
+    backup_reads_pack(r->router, &reads);
     send_journal(r->router,
         &(struct message){
             .tag = STATUS_REQUEST,
@@ -152,7 +152,7 @@ static void
 begin_read_copy(struct request *r, const struct message_read_copy *m)
 {
     if (!view_is(m->backup, "primary")) {
-        copies_read(r, m);
+        backup_reads_read(r, m);
         return;
     }
     r->tag = READ;
@@ -172,7 +172,7 @@ begin(struct request *r, const struct message *message)
     switch (message->tag) {
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: begin_read_copy(r, &message->read_copy); break;
-    case LIST_COPY: copies_list(r, &message->list_copy); break;
+    case LIST_COPY: backup_reads_list(r, &message->list_copy); break;
     case LIST: begin_list(r, message); break;
     case GLOB: begin_glob(r, message); break;
     case GREP: begin_grep(r, message); break;
@@ -185,7 +185,7 @@ begin(struct request *r, const struct message *message)
 static bool
 may_begin(const struct session *session)
 {
-    return !session_is_late(session) && session->working_count < LOOKUPS_AT_WORK;
+    return !session_is_blocked(session) && session->working_count < RUNNING_LOOKUPS_MAX;
 }
 
 /* The envelope is freed before the lookup starts, so keep the message in wire format. */
@@ -194,8 +194,8 @@ wait_for_turn(struct request *r, const struct message *message)
 {
     char packed[HEADER_BYTES_MAX];
 
-    r->held_length = message_pack(message, packed, sizeof packed);
-    r->held = memory_copy(packed, r->held_length);
+    r->queued_length = message_pack(message, packed, sizeof packed);
+    r->queued = memory_copy(packed, r->queued_length);
     r->is_waiting = true;
     DL_APPEND2(r->session->waiting, r, lookup_prev, lookup_next);
 }
@@ -251,24 +251,24 @@ lookup(void *arg, struct envelope *envelope, uint64_t id, struct view name)
 }
 
 void
-lookups_go_on(struct session *session)
+lookups_resume(struct session *session)
 {
-    if (session->is_going_on)
+    if (session->is_resuming)
         return; /* a lookup may end at once; the running loop below starts the next */
-    session->is_going_on = true;
+    session->is_resuming = true;
     while (session->waiting && may_begin(session)) {
         struct request *r = session->waiting;
-        struct view held = { r->held, r->held_length };
+        struct view queued = { r->queued, r->queued_length };
         struct message message;
 
         DL_DELETE2(session->waiting, r, lookup_prev, lookup_next);
         r->is_waiting = false;
-        r->held = NULL;
-        if (message_next(&(struct view){ held.at, held.length }, &message))
+        r->queued = NULL;
+        if (message_next(&(struct view){ queued.at, queued.length }, &message))
             begin(r, &message);
-        free((char *) (uintptr_t) held.at);
+        free((char *) (uintptr_t) queued.at);
     }
-    session->is_going_on = false;
+    session->is_resuming = false;
 }
 
 void
@@ -283,7 +283,7 @@ lookup_ended(struct request *r)
         session->working_count--;
     }
     r->is_waiting = r->is_working = false;
-    lookups_go_on(session);
+    lookups_resume(session);
 }
 
 /* A running lookup continues and still counts. Otherwise a client could exceed the limit. */
@@ -303,7 +303,7 @@ lookups_forget(struct session *session)
 {
     struct request *r, *next;
 
-    session->is_going_on = true; /* start no more lookups */
+    session->is_resuming = true; /* start no more lookups */
     DL_FOREACH_SAFE2(session->waiting, r, next, lookup_next)
     {
         request_free(r);
@@ -394,15 +394,15 @@ explain(struct request *r)
     struct bytes readers = { NULL, 0, 0 };
     struct report report;
     struct entry entry;
-    const enum outcome outcome = look(r, r->path, &entry, &report);
+    const enum outcome outcome = request_lookup(r, r->path, &entry, &report);
 
     if (outcome != DONE && report.cause != CAUSE_NOT_FOUND) {
         request_failed(r, outcome, &report);
         return;
     }
-    for (size_t i = 0; i < self->copy_count; i++)
-        if (r->readers >> self->copies[i].backup & 1) {
-            bytes_add(&readers, view_of(self->copies[i].name));
+    for (size_t i = 0; i < self->source_count; i++)
+        if (r->readers >> self->sources[i].backup & 1) {
+            bytes_add(&readers, view_of(self->sources[i].name));
             bytes_add(&readers, view_of(", "));
         }
     host_post(self->host, "policy",
@@ -435,8 +435,8 @@ on_explain(void *arg, struct envelope *envelope)
         return;
     r->size = m->size;
     r->stale_ms = r->router->conf->read_stale_ms;
-    if (r->router->copy_count > 0)
-        copies_ask(r);
+    if (r->router->source_count > 0)
+        backup_reads_route(r);
     else
         explain_routed(r, 0);
 }

@@ -21,7 +21,7 @@
 #include <xxhash.h>
 
 void
-read_answer(struct request *r, const struct found *found, struct body *take_body)
+read_answer(struct request *r, const struct read_result *found, struct body *take_body)
 {
     request_end(r,
         &(struct message){
@@ -48,19 +48,19 @@ read_failed(struct request *r, enum outcome outcome, const struct report *report
     struct report unsure;
 
     r->router->primary_status.misses++;
-    if (report->cause != CAUSE_NOT_FOUND || !r->doubted) {
+    if (report->cause != CAUSE_NOT_FOUND || !r->unreachable) {
         request_failed(r, outcome, report);
         return;
     }
     report_set(&unsure, RETRY, CAUSE_NETWORK, "backup '%s', which may have it, does not answer",
-        r->doubted->name);
+        r->unreachable->name);
     request_answer(r, RETRY, &unsure);
 }
 
 static bool
 backups_may_answer(const struct request *r)
 {
-    return r->router->copy_count > 0;
+    return r->router->source_count > 0;
 }
 
 /*
@@ -68,7 +68,7 @@ backups_may_answer(const struct request *r)
  * continues with the version that it knows.
  */
 static bool
-is_version(const struct request *r, const struct found *found)
+is_version(const struct request *r, const struct read_result *found)
 {
     return r->version == 0 || r->version == found->version ||
         r->version == read_version(found->size, found->mtime_ns);
@@ -76,7 +76,7 @@ is_version(const struct request *r, const struct found *found)
 
 /* A reload may have removed the backup that served the read. */
 static const char *
-source_of(const struct router *self, const struct found *found)
+source_of(const struct router *self, const struct read_result *found)
 {
     const struct conf *conf = self->conf;
     const size_t b =
@@ -86,23 +86,23 @@ source_of(const struct router *self, const struct found *found)
 }
 
 static void
-answer_from_primary(struct request *r, const struct found *found, struct body *take_body)
+answer_from_primary(struct request *r, const struct read_result *found, struct body *take_body)
 {
-    struct found told = *found;
+    struct read_result answer = *found;
     struct report report;
 
     if (r->version != 0)
-        told.version = r->version;
+        answer.version = r->version;
     else if (backups_may_answer(r))
-        told.version = read_version(found->size, found->mtime_ns);
-    told.source = source_of(r->router, found);
-    told.seq = r->seq;
+        answer.version = read_version(found->size, found->mtime_ns);
+    answer.source = source_of(r->router, found);
+    answer.seq = r->seq;
     if (is_version(r, found)) {
         if (found->served_by)
             r->router->primary_status.redirect++;
         else
             r->router->primary_status.primary++;
-        read_answer(r, &told, take_body);
+        read_answer(r, &answer, take_body);
         return;
     }
     body_clear(take_body);
@@ -143,7 +143,7 @@ read_here(struct request *r)
     struct report report;
     struct entry entry;
     struct body body;
-    const enum outcome outcome = look(r, r->path, &entry, &report);
+    const enum outcome outcome = request_lookup(r, r->path, &entry, &report);
 
     if (outcome != DONE) {
         read_failed(r, outcome, &report);
@@ -158,7 +158,7 @@ read_here(struct request *r)
     }
     body_copy(&body, (struct view){ reading.into, reading.got });
     answer_from_primary(r,
-        &(struct found){ .offset = r->offset,
+        &(struct read_result){ .offset = r->offset,
             .size = entry.size,
             .version = entry.version,
             .mode = entry.mode,
@@ -186,7 +186,7 @@ read_answered(struct request *r, const struct message_read_response *m, struct b
         read_failed(r, m->outcome, &report);
     else
         answer_from_primary(r,
-            &(struct found){ .offset = m->offset,
+            &(struct read_result){ .offset = m->offset,
                 .size = m->size,
                 .version = m->version,
                 .mode = m->mode,
@@ -211,7 +211,7 @@ allowed_stale_ms(const struct conf *conf, const struct message_read *m)
 void
 read_begin(struct request *r, const struct message_read *m)
 {
-    bool asks_copies = backups_may_answer(r) && m->consistency < PRIMARY_ONLY;
+    bool asks_backups = backups_may_answer(r) && m->consistency < PRIMARY_ONLY;
     struct report report;
 
     if (m->consistency >= CONSISTENCIES) {
@@ -224,11 +224,11 @@ read_begin(struct request *r, const struct message_read *m)
     r->version = m->version;
     r->stale_ms = allowed_stale_ms(r->router->conf, m);
     r->min_seq = m->min_seq;
-    r->is_for_primary = !asks_copies;
+    r->is_for_primary = !asks_backups;
     r->shows_damage = m->consistency == UNCHECKED;
     r->verifies = m->verifies && !r->shows_damage && m->length > 0;
-    if (asks_copies || m->min_seq > 0)
-        copies_ask(r);
+    if (asks_backups || m->min_seq > 0)
+        backup_reads_route(r);
     else
         read_primary(r);
 }

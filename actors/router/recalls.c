@@ -17,7 +17,7 @@
 
 /* Every read of a damaged file reports the damage again. */
 static bool
-is_being_mended(const struct router *self, struct view path)
+is_being_repaired(const struct router *self, struct view path)
 {
     for (const struct request *r = self->requests; r; r = r->hh.next)
         if (r->is_damaged && view_is(path, r->path))
@@ -46,11 +46,11 @@ repair_primary(struct router *self, struct view path)
 {
     struct request *r;
 
-    if (is_being_mended(self, path))
+    if (is_being_repaired(self, path))
         return;
     r = internal_request_new(self, REPAIR_FILE, path);
     r->is_damaged = true;
-    LOG(WARN, "mending", "path=%s", log_quote(r->path));
+    LOG(WARN, "repairing", "path=%s", log_quote(r->path));
     change_lock(r);
 }
 
@@ -97,7 +97,7 @@ granted_rewrite(struct request *r)
 {
     struct attributes attributes;
     struct report report;
-    const enum outcome outcome = look_with_attributes(r, &r->old, &attributes, &report);
+    const enum outcome outcome = request_lookup_attributes(r, &r->old, &attributes, &report);
     const bool is_file = outcome == DONE && !r->old.is_directory;
 
     if (!r->has_ended && (is_file || r->is_damaged))
@@ -111,7 +111,7 @@ granted_release(struct request *r)
 {
     struct attributes attributes;
     struct report report;
-    const enum outcome outcome = look_with_attributes(r, &r->old, &attributes, &report);
+    const enum outcome outcome = request_lookup_attributes(r, &r->old, &attributes, &report);
     const bool is_file = outcome == DONE && !r->old.is_directory;
 
     if (r->file.content_id != 0 || (outcome != DONE && !cause_is_absent(report.cause))) {
@@ -137,11 +137,11 @@ recall(struct request *r)
 }
 
 bool
-prove_first(struct request *r)
+verify_first(struct request *r)
 {
-    if (r->is_base_proved)
+    if (r->is_base_verified)
         return false;
-    r->is_base_proved = r->is_damaged = true;
+    r->is_base_verified = r->is_damaged = true;
     send_recall(r);
     return true;
 }
@@ -162,12 +162,12 @@ on_recalled(void *arg, struct envelope *envelope)
     r->was_recalled |= !m->was_right;
     if (r->is_committed) { /* the policy has sent the RECALL instead */
         r->is_committed = false;
-        r->is_base_proved = r->is_staged;
+        r->is_base_verified = r->is_staged;
         upload_drop_stage(r);
     }
     if (r->is_internal)
         request_answer(r, m->outcome, &report);
-    else if (m->outcome == DONE || (r->is_base_proved && m->cause == CAUSE_PERMISSION_DENIED))
+    else if (m->outcome == DONE || (r->is_base_verified && m->cause == CAUSE_PERMISSION_DENIED))
         change_granted(r);
     else
         request_failed(r, m->outcome, &report);

@@ -45,13 +45,13 @@ on_drill_request(void *arg, struct envelope *envelope)
 
 /* The journal has changed already.  Its messages from here on use the new indexes of backups. */
 void
-on_next_conf(void *arg, struct envelope *envelope)
+on_reconfigure_router(void *arg, struct envelope *envelope)
 {
     struct router *self = arg;
 
     (void) envelope;
     self->conf = self->conf->next;
     host_allow(self->host, self->args->connections_max);
-    copies_renew(self);
+    backup_reads_reconfigure(self);
     send_in_order(self, &(struct message){ .tag = RECONFIGURED }, NULL);
 }

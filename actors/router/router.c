@@ -67,8 +67,8 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     body_init(&request->body);
     HASH_ADD(hh, self->requests, number, sizeof request->number, request);
     HASH_ADD(hh_client, session->requests, id, sizeof request->id, request);
-    if (id > session->heard_id && request->tag != PING) /* PINGs have separate ids */
-        session->heard_id = id;
+    if (id > session->last_id && request->tag != PING) /* PINGs have separate ids */
+        session->last_id = id;
     return request;
 }
 
@@ -136,7 +136,7 @@ request_forget(struct request *request)
         path_lock_release(self->locks, &request->lock);
     HASH_DELETE(hh, self->requests, request);
     request_detach(request);
-    copies_forget(request);
+    backup_reads_forget(request);
     upload_fini(request);
 }
 
@@ -148,7 +148,7 @@ request_free(struct request *request)
     if (request->is_suspended)
         return;
     body_clear(&request->body);
-    free(request->held);
+    free(request->queued);
     free(request->attributes);
     free(request->uri);
     free(request->to_uri);
@@ -248,13 +248,13 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
         return outcome;
     self->fibers = (struct fibers){ .owner = self, .limit = STEPS_MAX };
     self->is_slow = !(a->primary_kind->traits & HAS_NO_NETWORK);
-    self->keeps_attributes = self->is_slow; /* only some file systems do not */
+    self->stores_attributes = self->is_slow; /* only some file systems do not */
     self->host = host;
     self->args = a;
     self->conf = a->conf;
     self->primary_kind = a->primary_kind;
     self->place = a->primary.place;
-    copies_open(self);
+    backup_reads_open(self);
     self->next_number = a->run << 32 | 1;
     outcome = host_listen(host, a->endpoint, a->conf->curve_dir, a->connections_max, report);
     if (outcome == DONE && a->conf->cluster.role != AS_SINGLE)
@@ -287,7 +287,7 @@ router_close(void *arg)
     struct router *self = arg;
 
     self->is_closing = true;
-    sessions_take_leave(self);
+    sessions_send_leaving(self);
     while (self->requests)
         request_free(self->requests);
     send_in_order(self,
@@ -320,7 +320,7 @@ router_woken(void *arg)
     }
     host_wake_at(self->host, self->check_ms);
     answers_woken(self);
-    copies_woken(self);
+    backup_reads_expire(self);
 }
 
 static const struct handler handlers[] = {
@@ -370,7 +370,7 @@ static const struct handler handlers[] = {
     { REWRITE_FILE, on_rewrite_file },
     { REPAIR_FILE, on_repair_file },
     { RECALLED, on_recalled },
-    { RECONFIGURE, on_next_conf },
+    { RECONFIGURE, on_reconfigure_router },
 };
 
 const struct actor_kind router_actor = {

@@ -35,7 +35,7 @@ enum {
     STAGE_PATH_BYTES = 64,
     REQUESTS_PER_SESSION = 1024, /* unanswered requests */
     UPLOADS_PER_SESSION = 64,    /* uploads that still expect bytes */
-    LOOKUPS_AT_WORK = 8,         /* per session; further lookups wait */
+    RUNNING_LOOKUPS_MAX = 8,     /* per session; further lookups wait */
 };
 
 /* One client's connection. */
@@ -44,20 +44,20 @@ struct session {
     struct session *prev, *next; /* least recently active first */
     struct request *requests;    /* by the client's id */
     char *account, *user;
-    uint64_t heard_ms;
+    uint64_t active_ms;
     uint64_t credit_bytes; /* as sent to the client */
-    uint64_t heard_id;     /* the highest request id */
+    uint64_t last_id;      /* the highest request id */
 
     /* answers.c */
     struct unsent *unsent; /* oldest first; a session with unsent answers is late */
     size_t unsent_count;
-    uint64_t offer_ms, offer_at_ms;
-    struct session *late_prev, *late_next;
+    uint64_t retry_ms, retry_at_ms;
+    struct session *blocked_prev, *blocked_next;
 
     /* lookups.c */
     struct request *waiting, *working;
     size_t working_count;
-    bool is_going_on;
+    bool is_resuming;
 
     size_t peer_length;
     char peer[];
@@ -99,9 +99,9 @@ struct request {
     bool is_staging;   /* the journal was sent a STAGE */
     bool takes_pieces; /* the journal has written the bytes before the pieces */
     bool is_staged;
-    bool is_tail;          /* the stage has only the new bytes of an append */
-    uint64_t heard, taken; /* bytes of the body */
-    uint64_t heard_ms;
+    bool is_tail;                          /* the stage has only the new bytes of an append */
+    uint64_t received_bytes, staged_bytes; /* bytes of the body */
+    uint64_t active_ms;
     uint64_t credit_owed; /* bytes not yet granted in a GO */
     struct piece *pieces; /* until takes_pieces */
     unsigned piece_count;
@@ -111,8 +111,8 @@ struct request {
     bool is_waiting, is_working;
     bool is_detailed;  /* of a STAT */
     bool is_cancelled; /* still working, but the answer is not wanted */
-    char *held;        /* the message, while the request waits */
-    size_t held_length;
+    char *queued;      /* the message, while the request waits */
+    size_t queued_length;
     struct request *lookup_prev, *lookup_next;
 
     /* reads.c, copies.c */
@@ -128,9 +128,9 @@ struct request {
     struct fingerprint wanted;        /* from the ROUTED */
     uint64_t refused;                 /* backups that may not answer, by index */
     size_t turn;                      /* index in router.copies of the next backup to ask */
-    struct copy *asked;               /* the backup that is being asked, or NULL */
+    struct read_source *asked;        /* the backup that is being asked, or NULL */
     const struct conf_backend *named; /* the backup that the client names, while being asked */
-    struct copy *doubted;             /* a backup that did not answer and may have the only copy */
+    struct read_source *unreachable;  /* a backup that did not answer and may have the only copy */
     uint64_t due_ms;                  /* the time to ask the next backup */
     uint64_t readers;                 /* of an EXPLAIN: the backups that may answer a READ */
     struct request *at_backup_prev, *at_backup_next;
@@ -146,7 +146,7 @@ struct request {
     struct file file;        /* the row at path, from the last look */
     struct entry old;        /* the entry at path, read under the lock; zeros: no entry */
     struct fingerprint base; /* of the first bytes of `old` that the change has read */
-    bool is_base_proved;     /* by prove_first() */
+    bool is_base_verified;   /* by verify_first() */
 
     /* for the answer */
     uint64_t result_size;
@@ -155,16 +155,16 @@ struct request {
 };
 
 /* A backup that serves reads. */
-struct copy {
+struct read_source {
     unsigned backup; /* the backup's index */
     uint64_t serial;
     const char *name;
-    bool is_own;         /* receives no changes: the operator manages its files */
+    bool is_external;    /* receives no changes: the operator manages its files */
     bool is_cache;       /* loses its files at a restart */
     uint64_t unanswered; /* number of READ_BACKUP requests */
     bool is_stuck;       /* was too slow, and still has not answered */
     uint64_t backoff_ms, backoff_until_ms;
-    uint64_t hits, misses, failures, stale, rested; /* a READ at its turn adds to one counter */
+    uint64_t hits, misses, failures, stale, skipped; /* a READ at its turn adds to one counter */
 };
 
 struct router {
@@ -180,21 +180,21 @@ struct router {
     struct path_locks *locks;
     struct session *sessions; /* by peer */
     struct session *by_age;
-    struct session *late;
+    struct session *blocked;
     struct request *requests; /* by number */
     uint64_t next_number;
-    struct copy copies[BACKUPS_MAX]; /* in the order of their priority */
-    size_t copy_count;
-    bool has_recalled;          /* since the start, content has come back from a backup */
-    struct request *at_backups; /* the request with the earliest deadline first */
-    struct request *naming;     /* likewise, for requests that name a backup */
+    struct read_source sources[BACKUPS_MAX]; /* in the order of their priority */
+    size_t source_count;
+    bool has_recalled;           /* since the start, content has come back from a backup */
+    struct request *at_backups;  /* the request with the earliest deadline first */
+    struct request *named_reads; /* likewise, for requests that name a backup */
     struct message_primary_status primary_status; /* counts of finished READs */
     uint64_t answered[MESSAGE_TAGS][REFUSED + 1]; /* requests, by outcome */
     struct durations answer_times[MESSAGE_TAGS];
     uint64_t quorum_missed;
     uint64_t check_ms;
-    bool keeps_attributes; /* the primary is known to store attributes */
-    bool is_closing;       /* no new work begins */
+    bool stores_attributes; /* the primary is known to store attributes */
+    bool is_closing;        /* no new work begins */
 };
 
 /* sessions.c */
@@ -202,7 +202,7 @@ struct session *session_of(struct router *, struct envelope *); /* NULL: no GREE
 void session_end(struct router *, struct session *);
 /* End the sessions that have open requests and a disconnected client. */
 void sessions_probe(struct router *);
-void sessions_take_leave(struct router *);
+void sessions_send_leaving(struct router *);
 void refuse_peer(struct router *, struct view peer, uint64_t id, const struct report *);
 void on_greet(void *, struct envelope *);
 
@@ -210,8 +210,8 @@ void on_greet(void *, struct envelope *);
 void session_send(struct router *, struct session *, const struct message *,
     struct body *take_body);
 void session_send_go(struct request *, uint64_t credit);
-bool session_is_late(const struct session *);
-void answers_offer(struct router *, struct session *);
+bool session_is_blocked(const struct session *);
+void answers_flush(struct router *, struct session *);
 void answers_drop(struct router *, struct session *);
 void answers_woken(struct router *);
 
@@ -230,7 +230,7 @@ void client_error_of_failure(const struct request *, struct report *, bool of_ta
 void on_reload(void *, struct envelope *);
 void on_drill_request(void *, struct envelope *);
 void on_accept(void *, struct envelope *);
-void on_next_conf(void *, struct envelope *);
+void on_reconfigure_router(void *, struct envelope *);
 
 /* router.c */
 void send_journal(struct router *, const struct message *, struct body *take_body);
@@ -259,7 +259,7 @@ void on_committed(void *, struct envelope *);
 /* locked.c */
 bool is_small(const struct request *, uint64_t size);
 /* May a file be written at the path? `old` gets the existing entry, or zeros. */
-enum outcome write_fits(struct request *, struct entry *old, struct report *);
+enum outcome check_write(struct request *, struct entry *old, struct report *);
 void change_lock(struct request *);
 void lock_if_empty(struct request *);
 void change_granted(struct request *); /* the request has locked its paths */
@@ -282,7 +282,7 @@ void granted_rewrite(struct request *);
 /* true: the file's content is recalled to the primary first; then change_granted runs again. */
 bool recall(struct request *);
 /* true: the file is proved first, and mended if damaged; then change_granted runs again. */
-bool prove_first(struct request *);
+bool verify_first(struct request *);
 /* Have the damaged file on the primary written again from a backup. */
 void repair_primary(struct router *, struct view path);
 void on_release_file(void *, struct envelope *);
@@ -295,7 +295,7 @@ void on_recalled(void *, struct envelope *);
 bool take_attributes(struct request *, struct view);
 void request_set_attributes(struct request *, struct view);
 /* Is the file as the request expects? `old` is NULL if there is no file. */
-enum outcome conditions_hold(struct request *, const struct entry *old, struct report *);
+enum outcome check_conditions(struct request *, const struct entry *old, struct report *);
 
 /* uploads.c */
 /* Stage a hard link to the file at the path. */
@@ -319,16 +319,16 @@ void on_stage_credit(void *, struct envelope *);
  */
 void request_run(struct request *, void (*step)(struct request *));
 /* NOT_FOUND is an ordinary outcome. */
-enum outcome look(struct request *, const char *path, struct entry *, struct report *);
-enum outcome look_with_attributes(struct request *, struct entry *, struct attributes *,
+enum outcome request_lookup(struct request *, const char *path, struct entry *, struct report *);
+enum outcome request_lookup_attributes(struct request *, struct entry *, struct attributes *,
     struct report *);
 /* Is anything in the directory? */
-enum outcome look_for_names(struct request *, bool *has_names, struct report *);
+enum outcome request_has_children(struct request *, bool *has_names, struct report *);
 /* Read the first `size` bytes of a small file, for a change of a part of the file. */
 enum outcome read_whole(struct request *, uint64_t size, char *into, struct report *);
 bool is_unchecked(struct request *); /* the file has no block checksums */
 /* Check that every parent of path is a directory or does not exist. */
-enum outcome parents_fit(struct request *, const char *path, struct report *);
+enum outcome check_parents(struct request *, const char *path, struct report *);
 
 /* lookups.c */
 void on_explain(void *, struct envelope *);
@@ -337,34 +337,34 @@ void explain_routed(struct request *, uint64_t copies); /* backups that may answ
 /* reads.c */
 enum consistency { AS_CONFIGURED, FRESH, ANY, NO_OLDER, PRIMARY_ONLY, UNCHECKED, CONSISTENCIES };
 void read_begin(struct request *, const struct message_read *);
-struct found { /* a file that was read; the body has the bytes from offset on */
+struct read_result { /* a file that was read; the body has the bytes from offset on */
     uint64_t offset, size, version, mode, mtime_ns;
     uint64_t served_by; /* as in READ_RESPONSE */
     const char *source; /* as in CONTENT, like the next two fields */
     uint64_t stale_ms, seq;
 };
-void read_answer(struct request *, const struct found *, struct body *take_body);
+void read_answer(struct request *, const struct read_result *, struct body *take_body);
 void read_primary(struct request *);
 void read_answered(struct request *, const struct message_read_response *, struct body *);
 void read_failed(struct request *, enum outcome, const struct report *);
 
 /* copies.c */
-void copies_open(struct router *);
+void backup_reads_open(struct router *);
 /* The backups may have changed: send the open requests again. */
-void copies_renew(struct router *);
+void backup_reads_reconfigure(struct router *);
 /* Read from one named backup, regardless of the other backups. */
-void copies_read(struct request *, const struct message_read_copy *);
-void copies_list(struct request *, const struct message_list_copy *);
-void copies_ask(struct request *); /* ask which backups may answer; on_routed() continues */
-void copies_forget(struct request *);
-void copies_woken(struct router *);
-void copies_pack(const struct router *, struct body *); /* PRIMARY_STATUS and READS */
+void backup_reads_read(struct request *, const struct message_read_copy *);
+void backup_reads_list(struct request *, const struct message_list_copy *);
+void backup_reads_route(struct request *); /* ask which backups may answer; on_routed() continues */
+void backup_reads_forget(struct request *);
+void backup_reads_expire(struct router *);
+void backup_reads_pack(const struct router *, struct body *); /* PRIMARY_STATUS and READS */
 void on_routed(void *, struct envelope *);
 void on_backup_response(void *, struct envelope *);
 
 /* lookups.c */
 /* A lookup of the session has ended, or an answer was sent: waiting lookups may begin. */
-void lookups_go_on(struct session *);
+void lookups_resume(struct session *);
 void lookups_forget(struct session *); /* when the session ends */
 void lookup_cancel(struct request *);
 void lookup_ended(struct request *);

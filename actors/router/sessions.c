@@ -46,7 +46,7 @@ session_end(struct router *self, struct session *session)
 
 /* ZeroMQ reports a disconnected peer only when a message is sent to the peer. */
 static bool
-is_there(struct router *self, const struct session *session)
+is_connected(struct router *self, const struct session *session)
 {
     const struct message nothing = { .tag = GO };
 
@@ -62,24 +62,24 @@ sessions_probe(struct router *self)
 
     DL_FOREACH_SAFE(self->by_age, session, next)
     {
-        if (now - session->heard_ms < SILENT_MS)
+        if (now - session->active_ms < SILENT_MS)
             return;
-        if (session->requests && !is_there(self, session))
+        if (session->requests && !is_connected(self, session))
             session_end(self, session);
     }
 }
 
 /* Send LEAVING after all answers. The server ignores later requests. */
 void
-sessions_take_leave(struct router *self)
+sessions_send_leaving(struct router *self)
 {
     const struct session *session;
 
     DL_FOREACH(self->by_age, session)
     {
-        const struct message message = { .tag = LEAVING, .leaving = { session->heard_id } };
+        const struct message message = { .tag = LEAVING, .leaving = { session->last_id } };
 
-        if (!session_is_late(session))
+        if (!session_is_blocked(session))
             host_reply(self->host, (struct view){ session->peer, session->peer_length }, &message,
                 NULL);
     }
@@ -90,14 +90,14 @@ sessions_take_leave(struct router *self)
  * disconnected, however recently. If there is none, end the session with the longest silence.
  */
 static void
-make_room(struct router *self)
+evict_if_full(struct router *self)
 {
     struct session *session;
 
     if (HASH_COUNT(self->sessions) < self->conf->settings.clients_max)
         return;
     DL_FOREACH(self->by_age, session)
-    if (!is_there(self, session))
+    if (!is_connected(self, session))
         break;
     session_end(self, session ? session : self->by_age);
 }
@@ -148,7 +148,7 @@ session_new(struct router *self, struct view peer, struct view account, struct v
     session->peer_length = peer.length;
     session->account = view_dup(account);
     session->user = view_dup(user);
-    session->heard_ms = clock_ms();
+    session->active_ms = clock_ms();
     session->credit_bytes = self->conf->settings.credit_bytes;
     HASH_ADD_KEYPTR(hh, self->sessions, session->peer, session->peer_length, session);
     DL_APPEND(self->by_age, session);
@@ -182,7 +182,7 @@ on_greet(void *arg, struct envelope *envelope)
     }
     if (session)
         session_end(self, session);
-    make_room(self);
+    evict_if_full(self);
     host_welcome(self->host, envelope);
     session_send(self, session_new(self, peer, account, user),
         &(struct message){
@@ -203,10 +203,10 @@ session_of(struct router *self, struct envelope *envelope)
 
     if (!session)
         return NULL;
-    session->heard_ms = clock_ms();
+    session->active_ms = clock_ms();
     DL_DELETE(self->by_age, session);
     DL_APPEND(self->by_age, session);
-    if (session_is_late(session))
-        answers_offer(self, session);
+    if (session_is_blocked(session))
+        answers_flush(self, session);
     return session;
 }

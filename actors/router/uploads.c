@@ -37,7 +37,7 @@ forward(struct request *r, struct body *take_body, bool is_last)
 }
 
 static void
-forward_kept(struct request *r)
+forward_queued(struct request *r)
 {
     struct piece *piece, *next;
 
@@ -67,7 +67,7 @@ send_stage(struct request *r, struct message_stage m)
     if (r->mtime_ns == 0)
         r->mtime_ns = clock_wall_ns();
     r->is_staging = true;
-    r->heard_ms = clock_ms();
+    r->active_ms = clock_ms();
     m.request = r->number;
     m.path = view_of(r->stage);
     m.mode = r->mode;
@@ -88,7 +88,7 @@ upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, 
             .whole = whole_size(r, head, size, keeps_tail),
             .is_tail = r->is_tail });
     if (head == 0)
-        forward_kept(r);
+        forward_queued(r);
 }
 
 void
@@ -103,8 +103,8 @@ upload_piece(struct request *r, struct body *take_body, bool is_last)
 {
     struct piece *piece;
 
-    r->heard += body_view(take_body).length;
-    r->heard_ms = clock_ms();
+    r->received_bytes += body_view(take_body).length;
+    r->active_ms = clock_ms();
     if (r->takes_pieces) {
         forward(r, take_body, is_last);
         return;
@@ -144,28 +144,29 @@ upload_fini(struct request *r)
 }
 
 static bool
-piece_fits(const struct request *r, const struct message_data *m, uint64_t length,
+is_valid_piece(const struct request *r, const struct message_data *m, uint64_t length,
     struct report *report)
 {
     uint64_t credit = r->session->credit_bytes;
 
-    if (m->offset != r->heard)
+    if (m->offset != r->received_bytes)
         report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "DATA at offset %" PRIu64 ", but %" PRIu64 " was next", m->offset, r->heard);
+            "DATA at offset %" PRIu64 ", but %" PRIu64 " was next", m->offset, r->received_bytes);
     else if (length > CHUNK_BYTES)
         report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "DATA: the body is longer than chunk_bytes");
-    else if (r->heard + length - r->taken > credit)
+    else if (r->received_bytes + length - r->staged_bytes > credit)
         report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "more than the credit of %" PRIu64 " bytes was sent", credit);
     else if (length > 0 && !r->takes_pieces && r->piece_count == EARLY_PIECES_MAX)
         report_set(report, REFUSED, CAUSE_BUSY,
             "more than %d pieces before the file was ready to be changed", EARLY_PIECES_MAX);
     else if (r->size != SIZE_UNKNOWN &&
-        (r->heard + length > r->size || (m->last && r->heard + length != r->size)))
+        (r->received_bytes + length > r->size ||
+            (m->last && r->received_bytes + length != r->size)))
         report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "%" PRIu64 " bytes came of the %" PRIu64 " that were announced", r->heard + length,
-            r->size);
+            "%" PRIu64 " bytes came of the %" PRIu64 " that were announced",
+            r->received_bytes + length, r->size);
     else
         return true;
     return false;
@@ -183,7 +184,7 @@ on_data(void *arg, struct envelope *envelope)
 
     if (!r || !r->is_upload)
         return; /* the answer was already sent */
-    if (!piece_fits(r, m, body_view(body).length, &report)) {
+    if (!is_valid_piece(r, m, body_view(body).length, &report)) {
         request_answer(r, REFUSED, &report);
         return;
     }
@@ -191,8 +192,8 @@ on_data(void *arg, struct envelope *envelope)
         return;
     if (body_view(body).length == 0 && !m->last)
         return;
-    memory_keep_freed(r->heard);
-    r->is_upload = !m->last && r->heard + body_view(body).length != r->size;
+    memory_keep_freed(r->received_bytes);
+    r->is_upload = !m->last && r->received_bytes + body_view(body).length != r->size;
     upload_piece(r, body, !r->is_upload);
 }
 
@@ -204,10 +205,10 @@ on_stage_credit(void *arg, struct envelope *envelope)
 
     if (!r)
         return;
-    r->taken += m->bytes;
-    r->heard_ms = clock_ms();
+    r->staged_bytes += m->bytes;
+    r->active_ms = clock_ms();
     if (!r->takes_pieces)
-        forward_kept(r);
+        forward_queued(r);
     else if (r->session && r->is_upload)
         session_send_go(r, m->bytes);
 }
@@ -221,7 +222,7 @@ on_staged(void *arg, struct envelope *envelope)
 
     if (!r)
         return;
-    if (cause_is_absent(m->cause) && !r->takes_pieces && prove_first(r)) {
+    if (cause_is_absent(m->cause) && !r->takes_pieces && verify_first(r)) {
         r->is_staging = false; /* the base has vanished, and a backup may have the file */
         return;
     }
@@ -251,8 +252,8 @@ find_silent(struct router *self)
     uint64_t now = clock_ms();
 
     for (struct request *r = self->requests; r; r = r->hh.next)
-        if (r->is_upload && r->takes_pieces && r->heard == r->taken &&
-            now - r->heard_ms > SILENCE_MS)
+        if (r->is_upload && r->takes_pieces && r->received_bytes == r->staged_bytes &&
+            now - r->active_ms > SILENCE_MS)
             return r;
     return NULL;
 }

@@ -60,24 +60,24 @@ look_up(struct request *r, const char *path, struct entry *entry, struct attribu
 }
 
 enum outcome
-look(struct request *r, const char *path, struct entry *entry, struct report *report)
+request_lookup(struct request *r, const char *path, struct entry *entry, struct report *report)
 {
     return look_up(r, path, entry, NULL, report);
 }
 
 enum outcome
-look_with_attributes(struct request *r, struct entry *entry, struct attributes *attributes,
+request_lookup_attributes(struct request *r, struct entry *entry, struct attributes *attributes,
     struct report *report)
 {
     return look_up(r, r->path, entry, attributes, report);
 }
 
 enum outcome
-look_for_names(struct request *r, bool *has_names, struct report *report)
+request_has_children(struct request *r, bool *has_names, struct report *report)
 {
     struct children children = { .limit = 1, .has_more = true };
     struct entry entry;
-    enum outcome outcome = look(r, r->path, &entry, report);
+    enum outcome outcome = request_lookup(r, r->path, &entry, report);
 
     if (outcome == DONE && !entry.is_directory)
         return report_set(report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%.400s is not a directory",
@@ -103,17 +103,17 @@ is_unchecked(struct request *r)
 {
     char byte;
     struct reading first = { .path = r->path, .into = &byte, .length = 1, .is_bounded = true };
-    struct report untold;
+    struct report ignored;
 
     return !r->router->is_slow &&
-        backend_read(r->router->primary_kind, r->router->primary, &first, &untold) == DONE &&
+        backend_read(r->router->primary_kind, r->router->primary, &first, &ignored) == DONE &&
         first.is_unchecked;
 }
 
 /* ---- parents -------------------------------------------------------------------------------- */
 
 enum outcome
-parents_fit(struct request *r, const char *path, struct report *report)
+check_parents(struct request *r, const char *path, struct report *report)
 {
     struct view parent = path_parent(view_of(path));
     char above[PATH_BYTES_MAX + 1];
@@ -123,7 +123,7 @@ parents_fit(struct request *r, const char *path, struct report *report)
     while (parent.length > 1) {
         memcpy(above, parent.at, parent.length);
         above[parent.length] = '\0';
-        outcome = look(r, above, &entry, report);
+        outcome = request_lookup(r, above, &entry, report);
         if (outcome == DONE && !entry.is_directory)
             return client_error_of_path(report, CAUSE_NOT_A_DIRECTORY, above);
         if (outcome == DONE)

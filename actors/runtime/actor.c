@@ -39,7 +39,7 @@ enum {
     LAST_TURNS = 256, /* after the request to stop */
     LAST_MS = 1000,   /* to finish work in progress */
     WARN_MS = 1000,
-    NAP_MAX_MS = 3600000,
+    POLL_MAX_MS = 3600000,
 };
 
 static _Atomic uint64_t stop_by_ms = NO_DEADLINE; /* until the supervisor stops all actors */
@@ -48,9 +48,9 @@ static _Atomic uint64_t stop_by_ms = NO_DEADLINE; /* until the supervisor stops 
  * A socket that the loop reads. Its descriptor signals only messages that arrive after a read found
  * the socket empty. Until that read, the socket may have more messages.
  */
-struct ear {
+struct input {
     zsock_t *socket; /* or NULL */
-    bool may_have;
+    bool may_have_more;
 };
 
 struct host {
@@ -58,15 +58,15 @@ struct host {
     char name[MAILBOX_NAME_BYTES];
     void *self;
     struct wakeup *stop; /* set by the owner */
-    struct ear mailbox, clients;
+    struct input mailbox, clients;
     struct connection_limit *limit; /* limits the connections of clients */
     zactor_t *curve;                /* checks the keys of clients; or NULL */
     struct outlet outlets[OUTLETS_MAX];
     size_t outlet_count;
     struct pool *pool;
     uint64_t wake_ms;
-    uint64_t untold, quiet_until_ms; /* wrong messages not logged yet; time of the next line */
-    _Atomic uint64_t leave_ms; /* set by the owner: the end of work in progress; or NO_DEADLINE */
+    uint64_t unlogged, quiet_until_ms; /* wrong messages not logged yet; time of the next line */
+    _Atomic uint64_t stop_ms; /* set by the owner: the end of work in progress; or NO_DEADLINE */
 };
 
 struct actor {
@@ -119,7 +119,7 @@ enum reply
 host_reply(struct host *host, struct view peer, const struct message *message,
     struct body *take_body)
 {
-    host->clients.may_have = true; /* a send can consume the signal of new input */
+    host->clients.may_have_more = true; /* a send can consume the signal of new input */
     if (message_send(zsock_resolve(host->clients.socket), peer, message, take_body))
         return REPLY_SENT;
     return errno == EAGAIN ? REPLY_LATER : REPLY_NEVER;
@@ -141,7 +141,7 @@ host_pool(struct host *host)
 bool
 host_is_stopping(const struct host *host)
 {
-    return host->leave_ms != NO_DEADLINE;
+    return host->stop_ms != NO_DEADLINE;
 }
 
 enum outcome
@@ -170,7 +170,7 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
         zactor_destroy(&host->curve);
         return REFUSED;
     }
-    host->clients = (struct ear){ socket, true };
+    host->clients = (struct input){ socket, true };
     return DONE;
 }
 
@@ -208,12 +208,12 @@ warn(struct host *host, const char *event, const char *message, bool is_client)
 {
     const uint64_t now = clock_ms();
 
-    host->untold++;
+    host->unlogged++;
     if (now < host->quiet_until_ms)
         return;
-    LOG(WARN, event, "actor=%s message=%s stranger=%d times=%" PRIu64, host->name, message,
-        is_client, host->untold);
-    host->untold = 0;
+    LOG(WARN, event, "actor=%s message=%s from_client=%d times=%" PRIu64, host->name, message,
+        is_client, host->unlogged);
+    host->unlogged = 0;
     host->quiet_until_ms = now + WARN_MS;
 }
 
@@ -234,19 +234,19 @@ dispatch(struct host *host, struct envelope *envelope, bool is_client)
 
 /* Handle the waiting messages. Returns the number of messages read. */
 static int
-drain(struct host *host, struct ear *ear)
+drain(struct host *host, struct input *input)
 {
-    bool is_client = ear == &host->clients;
+    bool is_client = input == &host->clients;
     int count;
 
     for (count = 0; count < TURN_MESSAGES; count++) {
         struct envelope *envelope;
-        void *socket = zsock_resolve(ear->socket);
+        void *socket = zsock_resolve(input->socket);
         const int got = is_client ? request_receive(socket, &envelope)
                                   : message_receive(socket, false, &envelope);
 
         if (got == 0) {
-            ear->may_have = false;
+            input->may_have_more = false;
             break;
         }
         if (got < 0 && envelope)
@@ -261,29 +261,29 @@ drain(struct host *host, struct ear *ear)
 }
 
 static void
-settle(struct host *host, int heard)
+end_batch(struct host *host, int handled)
 {
-    if (heard > 0 && host->kind->after_batch)
+    if (handled > 0 && host->kind->after_batch)
         host->kind->after_batch(host->self);
 }
 
 static void
-work(struct host *host)
+run_turn(struct host *host)
 {
-    int heard = 0;
+    int handled = 0;
 
-    if (host->mailbox.may_have)
-        heard += drain(host, &host->mailbox);
-    if (host->clients.may_have)
-        heard += drain(host, &host->clients);
-    heard += pool_turn(host->pool);
+    if (host->mailbox.may_have_more)
+        handled += drain(host, &host->mailbox);
+    if (host->clients.may_have_more)
+        handled += drain(host, &host->clients);
+    handled += pool_turn(host->pool);
     if (host->wake_ms <= clock_ms() && !host_is_stopping(host)) {
         host->wake_ms = NO_DEADLINE;
         if (host->kind->woken)
             host->kind->woken(host->self);
-        heard++;
+        handled++;
     }
-    settle(host, heard);
+    end_batch(host, handled);
 }
 
 static void
@@ -304,12 +304,12 @@ close_sockets(struct host *host)
 static void
 finish(struct host *host)
 {
-    int turns = 0, heard;
+    int turns = 0, handled;
 
     do {
-        heard = drain(host, &host->mailbox);
-        settle(host, heard);
-    } while (heard > 0 && ++turns < LAST_TURNS);
+        handled = drain(host, &host->mailbox);
+        end_batch(host, handled);
+    } while (handled > 0 && ++turns < LAST_TURNS);
     host->kind->close(host->self);
     close_sockets(host);
 }
@@ -318,21 +318,21 @@ finish(struct host *host)
 static bool
 may_finish(const struct host *host)
 {
-    return !host->kind->is_busy || !host->kind->is_busy(host->self) || host->leave_ms <= clock_ms();
+    return !host->kind->is_busy || !host->kind->is_busy(host->self) || host->stop_ms <= clock_ms();
 }
 
 static int
-nap_ms(const struct host *host)
+poll_timeout_ms(const struct host *host)
 {
-    const uint64_t own_ms = host_is_stopping(host) ? host->leave_ms : host->wake_ms;
+    const uint64_t own_ms = host_is_stopping(host) ? host->stop_ms : host->wake_ms;
     const uint64_t pool_ms = pool_due_ms(host->pool), due_ms = pool_ms < own_ms ? pool_ms : own_ms;
     const uint64_t now_ms = clock_ms();
 
-    if (host->mailbox.may_have || host->clients.may_have || due_ms <= now_ms)
+    if (host->mailbox.may_have_more || host->clients.may_have_more || due_ms <= now_ms)
         return 0;
     if (due_ms == NO_DEADLINE)
         return -1;
-    return due_ms - now_ms < NAP_MAX_MS ? (int) (due_ms - now_ms) : NAP_MAX_MS;
+    return due_ms - now_ms < POLL_MAX_MS ? (int) (due_ms - now_ms) : POLL_MAX_MS;
 }
 
 /*
@@ -350,9 +350,9 @@ await_work(struct host *host)
         [POOL] = { pool_fd(host->pool), POLLIN, 0 },
     };
 
-    poll(fds, WATCHED, nap_ms(host));
-    host->mailbox.may_have |= fds[MAILBOX].revents != 0;
-    host->clients.may_have |= fds[CLIENTS].revents != 0;
+    poll(fds, WATCHED, poll_timeout_ms(host));
+    host->mailbox.may_have_more |= fds[MAILBOX].revents != 0;
+    host->clients.may_have_more |= fds[CLIENTS].revents != 0;
     if (fds[STOP].revents)
         wakeup_clear(host->stop);
 }
@@ -366,7 +366,7 @@ run(void *arg)
     prctl(PR_SET_NAME, host->name); /* for top and perf */
     do {
         await_work(host);
-        work(host);
+        run_turn(host);
     } while (!host_is_stopping(host) || !may_finish(host));
     finish(host);
     mutex_lock(&actor->mutex);
@@ -400,7 +400,7 @@ begin(struct actor *actor, const void *args, struct report *report)
     host->stop = wakeup_new();
     if (!host->stop)
         return report_errno(report, errno, "cannot start");
-    host->mailbox = (struct ear){ mailbox_open(host->name), true };
+    host->mailbox = (struct input){ mailbox_open(host->name), true };
     if (!host->mailbox.socket)
         return report_set(report, REFUSED, CAUSE_INTERNAL, "its mailbox is taken");
     outcome = host->kind->open(host->self, host, args, report);
@@ -440,7 +440,7 @@ actor_start(const struct actor_kind *kind, const char *name, const void *args,
     snprintf(host->name, sizeof host->name, "%s", name);
     host->self = memory_new(kind->size);
     host->wake_ms = NO_DEADLINE;
-    host->leave_ms = NO_DEADLINE;
+    host->stop_ms = NO_DEADLINE;
     if (begin(actor, args, &why) != DONE) {
         report_set(report, REFUSED, CAUSE_CONFIG, "%s: %s", name, why.text);
         close_sockets(host);
@@ -476,7 +476,7 @@ actor_stop_by(struct actor **actor, uint64_t ms)
     if (!host)
         return true;
     if (!host_is_stopping(host)) {
-        host->leave_ms = clock_ms() + LAST_MS;
+        host->stop_ms = clock_ms() + LAST_MS;
         wakeup_set(host->stop);
     }
     if (!await_end(*actor, ms))

@@ -20,14 +20,14 @@
 
 enum {
     ENDPOINT_BYTES = 64,
-    PATIENCE_MS = 30000, /* for a connection to be welcomed */
-    LOOK_MS = 1000,      /* interval of the check for that timeout */
-    PARTING_MS = 200,    /* longest wait in connection_limit_close() */
-    PARTING_NAP_MS = 5,
+    WELCOME_TIMEOUT_MS = 30000, /* for a connection to be welcomed */
+    CHECK_MS = 1000,            /* interval of the check for that timeout */
+    CLOSE_TIMEOUT_MS = 200,     /* longest wait in connection_limit_close() */
+    CLOSE_POLL_MS = 5,
 };
 
 /* A connection that is not welcomed yet. */
-struct guest {
+struct connection {
     UT_hash_handle hh; /* by descriptor; oldest first */
     int descriptor;
     uint64_t since_ms;
@@ -41,13 +41,13 @@ struct guest {
 struct connection_limit {
     void *socket; /* not owned */
     pthread_t thread;
-    int bell; /* an eventfd; wakes the thread for a first guest whose event another thread read */
+    int wakeup; /* an eventfd; wakes the thread for a first guest whose event another thread read */
     pthread_mutex_t lock; /* protects the fields below */
-    zsock_t *ear;         /* receives the monitor's events */
-    struct guest *guests;
-    size_t count, most;
+    zsock_t *monitor;     /* receives the monitor's events */
+    struct connection *pending;
+    size_t count, count_max;
     bool is_full; /* the limit was exceeded and logged */
-    bool is_over;
+    bool is_stopped;
 };
 
 /*
@@ -63,10 +63,10 @@ receive(struct connection_limit *self, struct event *event)
 {
     zframe_t *frame, *endpoint = NULL;
     int32_t value = -1;
-    bool is_heard =
-        zsock_events(self->ear) & ZMQ_POLLIN && zsock_recv(self->ear, "ff", &frame, &endpoint) == 0;
+    bool is_received = zsock_events(self->monitor) & ZMQ_POLLIN &&
+        zsock_recv(self->monitor, "ff", &frame, &endpoint) == 0;
 
-    if (!is_heard)
+    if (!is_received)
         return false;
     *event = (struct event){ 0, -1 };
     if (frame && zframe_size(frame) == sizeof event->number + sizeof value) {
@@ -82,12 +82,12 @@ receive(struct connection_limit *self, struct event *event)
 static void
 forget(struct connection_limit *self, int descriptor)
 {
-    struct guest *guest;
+    struct connection *connection;
 
-    HASH_FIND_INT(self->guests, &descriptor, guest);
-    if (guest)
-        HASH_DEL(self->guests, guest);
-    free(guest);
+    HASH_FIND_INT(self->pending, &descriptor, connection);
+    if (connection)
+        HASH_DEL(self->pending, connection);
+    free(connection);
 }
 
 /*
@@ -97,22 +97,22 @@ forget(struct connection_limit *self, int descriptor)
 static void
 on_accepted(struct connection_limit *self, int descriptor)
 {
-    struct guest *guest;
+    struct connection *connection;
 
-    if (++self->count > self->most) {
+    if (++self->count > self->count_max) {
         shutdown(descriptor, SHUT_RDWR);
         if (!self->is_full)
-            LOG(WARN, "connections_refused", "most=%zu", self->most);
+            LOG(WARN, "connections_refused", "most=%zu", self->count_max);
         self->is_full = true;
         return;
     }
     forget(self, descriptor);
-    if (!self->guests)
-        eventfd_write(self->bell, 1);
-    guest = memory_new(sizeof *guest);
-    guest->descriptor = descriptor;
-    guest->since_ms = clock_ms();
-    HASH_ADD_INT(self->guests, descriptor, guest);
+    if (!self->pending)
+        eventfd_write(self->wakeup, 1);
+    connection = memory_new(sizeof *connection);
+    connection->descriptor = descriptor;
+    connection->since_ms = clock_ms();
+    HASH_ADD_INT(self->pending, descriptor, connection);
 }
 
 static void
@@ -121,7 +121,7 @@ on_disconnected(struct connection_limit *self, int descriptor)
     forget(self, descriptor);
     if (self->count > 0)
         self->count--;
-    if (self->count < self->most)
+    if (self->count < self->count_max)
         self->is_full = false;
 }
 
@@ -130,47 +130,48 @@ receive_all(struct connection_limit *self)
 {
     struct event event;
 
-    while (!self->is_over && receive(self, &event)) {
+    while (!self->is_stopped && receive(self, &event)) {
         if (event.number == ZMQ_EVENT_ACCEPTED)
             on_accepted(self, event.descriptor);
         else if (event.number == ZMQ_EVENT_DISCONNECTED)
             on_disconnected(self, event.descriptor);
-        self->is_over = event.number == ZMQ_EVENT_MONITOR_STOPPED;
+        self->is_stopped = event.number == ZMQ_EVENT_MONITOR_STOPPED;
     }
 }
 
 static void
-show_out(struct connection_limit *self)
+close_expired(struct connection_limit *self)
 {
     size_t count = 0;
 
-    while (self->guests && clock_ms() - self->guests->since_ms >= PATIENCE_MS) {
-        shutdown(self->guests->descriptor, SHUT_RDWR);
-        forget(self, self->guests->descriptor);
+    while (self->pending && clock_ms() - self->pending->since_ms >= WELCOME_TIMEOUT_MS) {
+        shutdown(self->pending->descriptor, SHUT_RDWR);
+        forget(self, self->pending->descriptor);
         count++;
     }
     if (count > 0)
-        LOG(WARN, "connections_silent", "count=%zu after_ms=%d", count, PATIENCE_MS);
+        LOG(WARN, "connections_silent", "count=%zu after_ms=%d", count, WELCOME_TIMEOUT_MS);
 }
 
 static void *
 thread_main(void *arg)
 {
     struct connection_limit *self = arg;
-    struct pollfd told[] = { { (int) zsock_fd(self->ear), POLLIN, 0 }, { self->bell, POLLIN, 0 } };
-    bool is_over = false, has_guests;
-    eventfd_t rings;
+    struct pollfd fds[] = { { (int) zsock_fd(self->monitor), POLLIN, 0 },
+        { self->wakeup, POLLIN, 0 } };
+    bool is_stopped = false, has_pending;
+    eventfd_t wakeups;
 
-    while (!is_over) {
+    while (!is_stopped) {
         pthread_mutex_lock(&self->lock);
         receive_all(self);
-        eventfd_read(self->bell, &rings);
-        show_out(self);
-        is_over = self->is_over;
-        has_guests = self->guests != NULL;
+        eventfd_read(self->wakeup, &wakeups);
+        close_expired(self);
+        is_stopped = self->is_stopped;
+        has_pending = self->pending != NULL;
         pthread_mutex_unlock(&self->lock);
-        if (!is_over)
-            poll(told, 2, has_guests ? LOOK_MS : -1);
+        if (!is_stopped)
+            poll(fds, 2, has_pending ? CHECK_MS : -1);
     }
     return NULL;
 }
@@ -184,16 +185,17 @@ connection_limit_open(void *socket, size_t connections_max)
     int failed;
 
     self->socket = socket;
-    self->most = connections_max;
-    snprintf(endpoint, sizeof endpoint, "inproc://knarr-door/%u", opened++);
+    self->count_max = connections_max;
+    snprintf(endpoint, sizeof endpoint, "inproc://knarr-connections/%u", opened++);
     failed = zmq_socket_monitor(socket, endpoint,
         ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_MONITOR_STOPPED);
     assert(!failed);
-    self->ear = zsock_new(ZMQ_PAIR);
-    self->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    assert(self->ear && self->bell >= 0);
-    zsock_set_rcvhwm(self->ear, 0);
-    failed = zsock_connect(self->ear, "%s", endpoint) || pthread_mutex_init(&self->lock, NULL) ||
+    self->monitor = zsock_new(ZMQ_PAIR);
+    self->wakeup = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    assert(self->monitor && self->wakeup >= 0);
+    zsock_set_rcvhwm(self->monitor, 0);
+    failed = zsock_connect(self->monitor, "%s", endpoint) ||
+        pthread_mutex_init(&self->lock, NULL) ||
         pthread_create(&self->thread, NULL, thread_main, self);
     assert(!failed);
     return self;
@@ -212,20 +214,20 @@ void
 connection_limit_allow(struct connection_limit *self, size_t connections_max)
 {
     pthread_mutex_lock(&self->lock);
-    self->most = connections_max;
+    self->count_max = connections_max;
     pthread_mutex_unlock(&self->lock);
 }
 
 static bool
 is_empty(struct connection_limit *self)
 {
-    bool nobody;
+    bool has_no_connection;
 
     pthread_mutex_lock(&self->lock);
     receive_all(self);
-    nobody = self->count == 0;
+    has_no_connection = self->count == 0;
     pthread_mutex_unlock(&self->lock);
-    return nobody;
+    return has_no_connection;
 }
 
 bool
@@ -246,12 +248,12 @@ connection_limit_guard(const char *endpoint)
  * (ZMQ_IMMEDIATE). So wait briefly before closing.
  */
 static void
-let_read(struct connection_limit *self)
+await_disconnects(struct connection_limit *self)
 {
-    const uint64_t until_ms = clock_ms() + PARTING_MS;
+    const uint64_t until_ms = clock_ms() + CLOSE_TIMEOUT_MS;
 
     while (!is_empty(self) && clock_ms() < until_ms)
-        poll(NULL, 0, PARTING_NAP_MS);
+        poll(NULL, 0, CLOSE_POLL_MS);
 }
 
 void
@@ -262,13 +264,13 @@ connection_limit_close(struct connection_limit **limit)
     *limit = NULL;
     if (!self)
         return;
-    let_read(self);
+    await_disconnects(self);
     zmq_socket_monitor(self->socket, NULL, 0);
     pthread_join(self->thread, NULL);
-    while (self->guests)
-        forget(self, self->guests->descriptor);
+    while (self->pending)
+        forget(self, self->pending->descriptor);
     pthread_mutex_destroy(&self->lock);
-    zsock_destroy(&self->ear);
-    close(self->bell);
+    zsock_destroy(&self->monitor);
+    close(self->wakeup);
     free(self);
 }

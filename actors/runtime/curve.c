@@ -14,7 +14,7 @@
 static const char no_secret[] = "0000000000000000000000000000000000000000";
 
 static enum outcome
-look_at_secret(const char *directory, struct report *report)
+check_secret_file(const char *directory, struct report *report)
 {
     char *path = memory_print("%s/server_secret", directory);
     const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
@@ -43,7 +43,7 @@ curve_load(const char *directory, struct report *report)
     char *path = memory_print("%s/server", directory);
     zcert_t *own = NULL;
 
-    if (look_at_secret(directory, report) == DONE) {
+    if (check_secret_file(directory, report) == DONE) {
         own = zcert_load(path);
         if (!own || streq(zcert_secret_txt(own), no_secret)) {
             zcert_destroy(&own);
@@ -68,30 +68,31 @@ curve_gateway_key(void)
     return &gateway_key;
 }
 
-/* ---- the porter --------------------------------------------------------------------------- */
+/* ---- the authenticator --------------------------------------------------------------------------- */
 
 /*
  * libzmq sends the authentication requests of all sockets to one address in the process. So one
- * thread, the "porter", serves all sockets. A socket's ZAP domain holds the way to refuse and the
+ * thread, the "authenticator", serves all sockets. A socket's ZAP domain holds the way to refuse and the
  * key directory. Status 400 is sent to the peer, because clients need the reason. Status 300 closes
  * the connection silently.
  */
-enum { TELLS = 't', SILENT = 's', NODES = 'n' /* the public key instead of a directory */ };
+enum { EXPLAINS = 't', SILENT = 's', NODES = 'n' /* the public key instead of a directory */ };
 
 static struct {
     pthread_mutex_t mutex;
     size_t sockets;
     zactor_t *thread;
-} porter = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+} authenticator = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 
 static void
-log_twins(const struct roster *keys)
+log_duplicates(const struct roster *keys)
 {
     for (size_t i = 0; i < keys->count; i++) {
-        const struct roster_key *key = &keys->keys[i], *twin = roster_find_duplicate(keys, i);
+        const struct roster_key *key = &keys->keys[i], *duplicate = roster_find_duplicate(keys, i);
 
-        if (twin && (key->is_new || twin->is_new))
-            LOG(WARN, "key_twice", "file=%s other=%s", log_quote(twin->file), log_quote(key->file));
+        if (duplicate && (key->is_new || duplicate->is_new))
+            LOG(WARN, "key_twice", "file=%s other=%s", log_quote(duplicate->file),
+                log_quote(key->file));
     }
 }
 
@@ -111,7 +112,7 @@ keys_in(zhashx_t *rosters, const char *directory)
 
     if (keys) {
         roster_refresh(keys, directory);
-        log_twins(keys);
+        log_duplicates(keys);
         return keys;
     }
     keys = memory_new(sizeof *keys);
@@ -133,31 +134,31 @@ log_refused(const char *directory, const char *address)
 
 /* ZeroMQ's RFC 27: version, number, domain, address, identity, mechanism, key. */
 static void
-answer(zsock_t *door, zhashx_t *rosters)
+answer(zsock_t *zap, zhashx_t *rosters)
 {
-    char *version, *number, *domain, *address, *identity, *mechanism, known[41] = "";
+    char *version, *number, *domain, *address, *identity, *mechanism, peer_key[41] = "";
     const char *directory, *status = "200";
     zframe_t *key = NULL;
-    bool may_enter = false;
+    bool is_allowed = false;
 
-    if (zsock_recv(door, "ssssssf", &version, &number, &domain, &address, &identity, &mechanism,
+    if (zsock_recv(zap, "ssssssf", &version, &number, &domain, &address, &identity, &mechanism,
             &key) != 0)
         return;
     directory = domain + KIND_BYTES;
     if (streq(mechanism, "CURVE") && key && zframe_size(key) == 32) {
-        zmq_z85_encode(known, zframe_data(key), 32);
-        may_enter = *domain == NODES ? streq(known, directory)
-                                     : roster_has(keys_in(rosters, directory), known);
-        may_enter |= *domain == TELLS && streq(known, gateway_key.public);
+        zmq_z85_encode(peer_key, zframe_data(key), 32);
+        is_allowed = *domain == NODES ? streq(peer_key, directory)
+                                      : roster_has(keys_in(rosters, directory), peer_key);
+        is_allowed |= *domain == EXPLAINS && streq(peer_key, gateway_key.public);
     }
-    if (!may_enter) {
+    if (!is_allowed) {
         status = *domain == SILENT ? "300" : "400";
         log_refused(*domain == NODES ? "" : directory, address);
     }
-    zsock_send(door, "ssssss", "1.0", number, status, may_enter ? "OK" : "No access",
-        !may_enter             ? ""
+    zsock_send(zap, "ssssss", "1.0", number, status, is_allowed ? "OK" : "No access",
+        !is_allowed            ? ""
             : *domain == NODES ? CURVE_NODE
-                               : known,
+                               : peer_key,
         "");
     freen(version);
     freen(number);
@@ -169,46 +170,46 @@ answer(zsock_t *door, zhashx_t *rosters)
 }
 
 static void
-porter_main(zsock_t *pipe, void *arg)
+authenticator_main(zsock_t *pipe, void *arg)
 {
-    zsock_t *door = zsock_new(ZMQ_REP);
+    zsock_t *zap = zsock_new(ZMQ_REP);
     zhashx_t *rosters = zhashx_new();
-    zpoller_t *poller = zpoller_new(pipe, door, NULL);
-    const int port = zsock_bind(door, ZAP_ENDPOINT);
+    zpoller_t *poller = zpoller_new(pipe, zap, NULL);
+    const int port = zsock_bind(zap, ZAP_ENDPOINT);
 
     (void) arg;
     assert(port == 0);
     zhashx_set_destructor(rosters, roster_free);
     zsock_signal(pipe, 0);
-    while (zpoller_wait(poller, -1) == door)
-        answer(door, rosters);
+    while (zpoller_wait(poller, -1) == zap)
+        answer(zap, rosters);
     zpoller_destroy(&poller);
     zhashx_destroy(&rosters);
-    zsock_unbind(door, ZAP_ENDPOINT); /* libzmq closes sockets asynchronously */
-    zsock_destroy(&door);
+    zsock_unbind(zap, ZAP_ENDPOINT); /* libzmq closes sockets asynchronously */
+    zsock_destroy(&zap);
 }
 
 static void
-porter_count(int sockets)
+authenticator_count(int sockets)
 {
-    pthread_mutex_lock(&porter.mutex);
-    porter.sockets += (size_t) sockets;
-    if (porter.sockets > 0 && !porter.thread)
-        porter.thread = zactor_new(porter_main, NULL);
-    if (porter.sockets == 0)
-        zactor_destroy(&porter.thread);
-    pthread_mutex_unlock(&porter.mutex);
+    pthread_mutex_lock(&authenticator.mutex);
+    authenticator.sockets += (size_t) sockets;
+    if (authenticator.sockets > 0 && !authenticator.thread)
+        authenticator.thread = zactor_new(authenticator_main, NULL);
+    if (authenticator.sockets == 0)
+        zactor_destroy(&authenticator.thread);
+    pthread_mutex_unlock(&authenticator.mutex);
 }
 
-/* A guard only keeps the porter running while the guard's socket exists. */
+/* A guard only keeps the authenticator running while the guard's socket exists. */
 static void
 guard_main(zsock_t *pipe, void *arg)
 {
     (void) arg;
-    porter_count(+1);
+    authenticator_count(+1);
     zsock_signal(pipe, 0);
     free(zstr_recv(pipe));
-    porter_count(-1);
+    authenticator_count(-1);
 }
 
 enum outcome
@@ -228,7 +229,7 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
             DOMAIN_BYTES_MAX - KIND_BYTES);
     }
     roster_refresh(&keys, directory);
-    log_twins(&keys);
+    log_duplicates(&keys);
     roster_clear(&keys);
     zcert_apply(own, socket);
     if (!is_silent && zmq_curve_keypair(gateway_key.public, gateway_key.secret) == 0)
@@ -236,7 +237,7 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
     zcert_destroy(&own);
     *guard = zactor_new(guard_main, NULL);
     assert(*guard);
-    snprintf(domain, sizeof domain, "%c%s", is_silent ? SILENT : TELLS, directory);
+    snprintf(domain, sizeof domain, "%c%s", is_silent ? SILENT : EXPLAINS, directory);
     zsock_set_zap_domain(socket, domain);
     zsock_set_curve_server(socket, 1);
     return DONE;

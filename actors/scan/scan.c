@@ -14,8 +14,8 @@ enum {
     PAGE_NAMES = 1000,
     PIECE_BYTES = 1 << 20,
     TURN_MS = 4,
-    GENTLE_RESTS = 4, /* for each turn of work */
-    REST_MAX_MS = 2000,
+    THROTTLE_FACTOR = 4, /* for each turn of work */
+    PAUSE_MAX_MS = 2000,
     REPORT_EVERY_MS = 250,
     REPORT_BYTES = 32 << 10,
 };
@@ -46,7 +46,7 @@ struct scanner {
 };
 
 /* One path. */
-struct look {
+struct comparison {
     struct scanner *scanner;
     struct blocking place;
     struct expected expected;
@@ -66,7 +66,7 @@ goes_on(const struct scanner *self, const struct fiber *fiber)
 }
 
 static bool
-rest_until(struct scanner *self, struct fiber *fiber, uint64_t until_ms)
+sleep_until(struct scanner *self, struct fiber *fiber, uint64_t until_ms)
 {
     return pool_wait(&(struct waiter){ .pool = host_pool(self->source.host), .fiber = fiber },
         until_ms);
@@ -78,7 +78,7 @@ send_report(struct scanner *self, struct fiber *fiber, bool is_over)
     struct body body;
 
     self->reported_ms = clock_ms();
-    while (!self->may_report && rest_until(self, fiber, clock_ms() + 1))
+    while (!self->may_report && sleep_until(self, fiber, clock_ms() + 1))
         ;
     if (fiber_is_cancelled(fiber))
         return;
@@ -95,28 +95,28 @@ send_report(struct scanner *self, struct fiber *fiber, bool is_over)
 }
 
 static void
-take_turns(struct scanner *self, struct fiber *fiber)
+yield_if_due(struct scanner *self, struct fiber *fiber)
 {
     const uint64_t now_ms = clock_ms();
 
     if (self->seen.length >= REPORT_BYTES || now_ms >= self->reported_ms + REPORT_EVERY_MS)
         send_report(self, fiber, false);
     if (now_ms >= self->turn_ms + TURN_MS) {
-        const uint64_t rest_ms =
-            self->order.throttled ? GENTLE_RESTS * (now_ms - self->turn_ms) : 0;
+        const uint64_t pause_ms =
+            self->order.throttled ? THROTTLE_FACTOR * (now_ms - self->turn_ms) : 0;
 
-        self->turn_ms = now_ms + (rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS);
+        self->turn_ms = now_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
     } else if (now_ms >= self->turn_ms) {
         return;
     }
-    rest_until(self, fiber, self->turn_ms);
+    sleep_until(self, fiber, self->turn_ms);
 }
 
 /* ---- one path ------------------------------------------------------------------------------ */
 
 /* A failure of the whole place says nothing about the file, and ends the scan. */
 static enum finding_kind
-judge_failure(struct scanner *self, enum outcome outcome, const struct report *report)
+classify_failure(struct scanner *self, enum outcome outcome, const struct report *report)
 {
     if (cause_is_absent(report->cause))
         return FINDING_MISSING;
@@ -135,7 +135,7 @@ judge_failure(struct scanner *self, enum outcome outcome, const struct report *r
  * upload. So in a bucket, a near time may belong to the object of another program.
  */
 static bool
-has_time(const struct look *self, uint64_t mtime_ns)
+has_time(const struct comparison *self, uint64_t mtime_ns)
 {
     const struct entry wanted = { .size = self->entry.size,
         .mtime_ns = mtime_ns,
@@ -147,7 +147,7 @@ has_time(const struct look *self, uint64_t mtime_ns)
 }
 
 static enum finding_kind
-judge_entry(const struct look *self)
+classify_entry(const struct comparison *self)
 {
     const struct expected *expected = &self->expected;
     const struct fingerprint *content = &expected->content;
@@ -185,7 +185,7 @@ has_attributes(const struct expected *expected, const struct attributes *found)
  * A bad sector is an I/O error. A bucket reports a wrong checksum of a later piece as a conflict.
  */
 static enum finding_kind
-judge_content(struct look *self)
+classify_content(struct comparison *self)
 {
     const size_t length =
         self->entry.size < PIECE_BYTES ? (size_t) self->entry.size + 1 : PIECE_BYTES;
@@ -200,7 +200,7 @@ judge_content(struct look *self)
     bool is_right;
 
     do {
-        take_turns(self->scanner, self->place.fiber);
+        yield_if_due(self->scanner, self->place.fiber);
         outcome = blocking_read(self->place, &reading, &self->report);
         content_hash_add(hash, reading.into, outcome == DONE ? reading.got : 0);
         reading.offset += reading.got;
@@ -213,19 +213,19 @@ judge_content(struct look *self)
     if (outcome != DONE &&
         self->report.cause !=
             (self->place.kind->traits & HAS_NO_NETWORK ? CAUSE_IO : CAUSE_CONFLICT))
-        return judge_failure(self->scanner, outcome, &self->report);
+        return classify_failure(self->scanner, outcome, &self->report);
     return is_right ? NO_DIFFERENCE : FINDING_DAMAGED;
 }
 
 /* No plain content leaves the place. */
 static enum finding_kind
-read_header(struct look *self)
+read_header(struct comparison *self)
 {
     const enum outcome outcome =
         file_header_read(&self->header, self->place, self->path, &self->report);
 
     if (outcome != DONE)
-        return judge_failure(self->scanner, outcome, &self->report);
+        return classify_failure(self->scanner, outcome, &self->report);
     self->seen.has_header = true;
     self->seen.header = self->header.view;
     return NO_DIFFERENCE;
@@ -233,10 +233,10 @@ read_header(struct look *self)
 
 /* The listing may be old, so only a lookup shows a difference. */
 static enum finding_kind
-judge(struct look *self, bool is_listed)
+classify(struct comparison *self, bool is_listed)
 {
     const struct message_scan *order = &self->scanner->order;
-    enum finding_kind kind = is_listed ? judge_entry(self) : FINDING_MISSING;
+    enum finding_kind kind = is_listed ? classify_entry(self) : FINDING_MISSING;
     enum finding_kind unread;
 
     if (kind != NO_DIFFERENCE) {
@@ -244,16 +244,17 @@ judge(struct look *self, bool is_listed)
         const enum outcome outcome = blocking_lookup(self->place, &lookup, &self->report);
 
         if (outcome != DONE)
-            return judge_failure(self->scanner, outcome, &self->report);
+            return classify_failure(self->scanner, outcome, &self->report);
         self->entry = lookup.entry;
-        kind = judge_entry(self);
+        kind = classify_entry(self);
     }
     unread = order->keys && !self->entry.is_directory && self->entry.size > 0 ? read_header(self)
                                                                               : NO_DIFFERENCE;
     if (kind != NO_DIFFERENCE)
         return kind;
-    return order->depth == SCAN_CONTENT && self->expected.kind >= EXPECT_FILE ? judge_content(self)
-                                                                              : unread;
+    return order->depth == SCAN_CONTENT && self->expected.kind >= EXPECT_FILE
+        ? classify_content(self)
+        : unread;
 }
 
 static bool
@@ -262,7 +263,7 @@ expect(struct scanner *self, struct fiber *fiber, const char *path, struct expec
     const bool is_aside = path_overlaps(view_of(path), view_of(ASIDE_DIRECTORY));
     struct report report;
 
-    *expected = (struct expected){ .kind = is_aside ? EXPECT_NOTHING : EXPECT_NO_LOOK };
+    *expected = (struct expected){ .kind = is_aside ? EXPECT_NOTHING : EXPECT_SKIPPED };
     if (!is_aside &&
         self->source.expect(self->source.owner, fiber, path, expected, &report) != DONE)
         self->failure = report;
@@ -277,7 +278,7 @@ must_exist(const struct scanner *self, const struct expected *expected)
 }
 
 static enum finding_kind
-confirm(struct look *self, enum finding_kind kind)
+confirm(struct comparison *self, enum finding_kind kind)
 {
     const struct expected *before = &self->expected;
     struct expected now;
@@ -293,26 +294,27 @@ confirm(struct look *self, enum finding_kind kind)
 }
 
 static enum outcome
-look_job(struct fiber *fiber, void *scanner, void *take_look, struct report *unused)
+compare_job(struct fiber *fiber, void *scanner, void *take_comparison, struct report *unused)
 {
     struct scanner *self = scanner;
-    struct look *look = take_look;
-    struct message_seen *seen = &look->seen;
+    struct comparison *comparison = take_comparison;
+    struct message_seen *seen = &comparison->seen;
 
     (void) unused;
-    look->place.fiber = fiber;
-    seen->kind = confirm(look, judge(look, look->entry.version != 0));
-    seen->path = view_of(look->path);
-    seen->position = look->expected.position;
-    seen->size = seen->kind == FINDING_MISSING ? look->expected.content.size : look->entry.size;
-    seen->is_directory = look->entry.is_directory;
+    comparison->place.fiber = fiber;
+    seen->kind = confirm(comparison, classify(comparison, comparison->entry.version != 0));
+    seen->path = view_of(comparison->path);
+    seen->position = comparison->expected.position;
+    seen->size =
+        seen->kind == FINDING_MISSING ? comparison->expected.content.size : comparison->entry.size;
+    seen->is_directory = comparison->entry.is_directory;
     if (seen->kind != NO_DIFFERENCE || seen->has_header)
         message_append(&(struct message){ .tag = SEEN, .seen = *seen }, &self->seen);
-    if (look->expected.kind == EXPECT_FILE && !path_is_internal(seen->path)) {
+    if (comparison->expected.kind == EXPECT_FILE && !path_is_internal(seen->path)) {
         self->files++;
         self->bytes += seen->size;
     }
-    free(look);
+    free(comparison);
     return DONE;
 }
 
@@ -340,7 +342,7 @@ list_page(struct scanner *self, struct blocking place, struct level *level)
         self->failure = report;
     else if (outcome != DONE &&
         (report.cause == CAUSE_DAMAGED ||
-            judge_failure(self, outcome, &report) == FINDING_UNREAD) &&
+            classify_failure(self, outcome, &report) == FINDING_UNREAD) &&
         goes_on(self, place.fiber))
         message_append(
             &(struct message){ .tag = SEEN,
@@ -431,32 +433,32 @@ next_path(struct scanner *self, struct blocking place, char *path, struct entry 
 static void
 visit(struct scanner *self, struct blocking place, const char *path, const struct entry *entry)
 {
-    struct look *look = memory_new(sizeof *look + strlen(path) + 1);
-    const struct expected *expected = &look->expected;
+    struct comparison *comparison = memory_new(sizeof *comparison + strlen(path) + 1);
+    const struct expected *expected = &comparison->expected;
     const bool is_ours =
-        expect(self, place.fiber, path, &look->expected) && expected->kind != EXPECT_NO_LOOK;
+        expect(self, place.fiber, path, &comparison->expected) && expected->kind != EXPECT_SKIPPED;
 
-    look->scanner = self;
-    look->place = place;
-    look->entry = *entry;
-    look->path = strcpy((char *) (look + 1), path);
+    comparison->scanner = self;
+    comparison->place = place;
+    comparison->entry = *entry;
+    comparison->path = strcpy((char *) (comparison + 1), path);
     if (is_ours && entry->is_directory)
         enter(self, place, path);
     if (!is_ours || strcmp(path, self->after) <= 0 ||
         (entry->version == 0 && !must_exist(self, expected)) ||
         (entry->is_directory && expected->kind != EXPECT_FILE && path_is_internal(view_of(path))) ||
         (self->order.depth == SCAN_EXTRAS && expected->kind != EXPECT_NOTHING))
-        free(look);
+        free(comparison);
     else if (place.kind->traits & HAS_NO_NETWORK)
-        look_job(place.fiber, self, look, NULL);
+        compare_job(place.fiber, self, comparison, NULL);
     else
-        fiber_start(&self->fibers, look_job, NULL, look);
+        fiber_start(&self->fibers, compare_job, NULL, comparison);
 }
 
 static void
-await_looks(struct scanner *self, struct fiber *fiber)
+await_comparisons(struct scanner *self, struct fiber *fiber)
 {
-    while (self->fibers.running_count > 1 && rest_until(self, fiber, clock_ms() + 1))
+    while (self->fibers.running_count > 1 && sleep_until(self, fiber, clock_ms() + 1))
         ;
 }
 
@@ -469,19 +471,19 @@ scan_job(struct fiber *fiber, void *scanner, void *arg, struct report *unused)
     struct entry entry;
 
     (void) arg, (void) unused;
-    rest_until(self, fiber, 0); /* a job that is still starting cannot start other jobs */
+    sleep_until(self, fiber, 0); /* a job that is still starting cannot start other jobs */
     load_rows(self, fiber, self->after);
     enter(self, place, "/");
     while (goes_on(self, fiber) && next_path(self, place, path, &entry)) {
         visit(self, place, path, &entry);
         if (self->fibers.running_count > self->source.width)
-            await_looks(self, fiber);
+            await_comparisons(self, fiber);
         if (self->fibers.running_count == 1 && goes_on(self, fiber) &&
             strcmp(path, self->after) > 0)
             strcpy(self->after, path);
-        take_turns(self, fiber);
+        yield_if_due(self, fiber);
     }
-    await_looks(self, fiber);
+    await_comparisons(self, fiber);
     send_report(self, fiber, true);
     while (self->levels)
         level_free(self, self->levels);
@@ -491,7 +493,7 @@ scan_job(struct fiber *fiber, void *scanner, void *arg, struct report *unused)
 /* ---- orders -------------------------------------------------------------------------------- */
 
 void
-scanner_order(struct scanner **scanner, const struct scan_source *source,
+scanner_control(struct scanner **scanner, const struct scan_source *source,
     const struct message_scan *m)
 {
     struct scanner *self = *scanner;

@@ -28,7 +28,7 @@ enum scan_depth {
 struct expected {
     enum {
         EXPECT_ANYTHING, /* a change is under way, or a copy is optional */
-        EXPECT_NO_LOOK,  /* the same, and for all paths below */
+        EXPECT_SKIPPED,  /* the same, and for all paths below */
         EXPECT_NOTHING,
         EXPECT_DIRECTORY,
         EXPECT_FILE,
@@ -59,7 +59,7 @@ struct scan_source {
 struct scanner;
 
 /* Begin, continue or end a scan.  Start with NULL. */
-void scanner_order(struct scanner **, const struct scan_source *, const struct message_scan *);
+void scanner_control(struct scanner **, const struct scan_source *, const struct message_scan *);
 void scanner_work(struct scanner *);  /* at the end of each turn; accepts NULL */
 void scanner_stop(struct scanner **); /* before the handle closes */
 

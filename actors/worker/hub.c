@@ -33,7 +33,7 @@ receive_some(struct hub *self)
         if (got == 0)
             break;
         if (got > 0 && envelope_message(envelope)->tag == FIND_WORKER)
-            visits_answer(self, envelope);
+            history_answer(self, envelope);
         else if (got > 0 && envelope_message(envelope)->tag == ACCESS &&
             !sender_may_be_gateway(envelope))
             relay_to_worker(self, &envelope);
@@ -78,7 +78,7 @@ thread_main(zsock_t *pipe, void *arg)
         relay_tick(self);
     }
     sessions_free(self);
-    visits_free(self);
+    history_free(self);
     relay_free(self);
     outlet_close(&self->journal);
     outlet_close(&self->reader);
@@ -112,7 +112,7 @@ listen_at(struct hub *self, const char *endpoint, struct report *report)
 
 /* Only the owner may connect: the socket gives full access to the backups. */
 static void
-serve_others(struct hub *self, const char *endpoint)
+listen_for_commands(struct hub *self, const char *endpoint)
 {
     const char *path = strstr(endpoint, "://") + 3;
 
@@ -142,7 +142,7 @@ hub_open(const struct hub_args *args, struct report *report)
     assert(!failed);
     (void) failed;
     if (args->own_endpoint)
-        serve_others(self, args->own_endpoint);
+        listen_for_commands(self, args->own_endpoint);
     if (listen_at(self, args->endpoint, report) == DONE) {
         self->thread = zactor_new(thread_main, self);
         assert(self->thread);

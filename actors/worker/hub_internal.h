@@ -8,7 +8,7 @@
  *     hub_relay.c     messages between the server and the workers
  *     hub_session.c   sessions of workers
  *     hub_keys.c      keys, and the backup of each key
- *     hub_invitation.c, hub_visit.c   `knarr-worker join` and `knarr worker list`
+ *     hub_invitation.c, hub_history.c   `knarr-worker join` and `knarr worker list`
  */
 
 #include "actors/runtime/connection_limit.h"
@@ -27,9 +27,9 @@ struct session {
     struct body peer;
     char *backup;
     char *key; /* the worker's public key; NULL without keys */
-    uint64_t instance, heard_ms, beat_ms;
-    bool is_assigned; /* the worker has got an ASSIGN */
-    bool has_rival;   /* a second worker was refused and logged */
+    uint64_t instance, received_ms, beat_ms;
+    bool is_assigned;   /* the worker has got an ASSIGN */
+    bool has_duplicate; /* a second worker was refused and logged */
 };
 
 /* A backup whose worker has just ended.  A successor may be starting. */
@@ -59,7 +59,7 @@ struct hub {
     struct session *sessions;
     struct assignment *assignments;
     struct forwarded *accesses;
-    struct worker_visit *visits;
+    struct past_session *history;
 };
 
 /* hub_relay.c */
@@ -99,11 +99,11 @@ void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);
 bool invitation_receive(struct hub *, const char *text, const char *address,
     const struct message_join *, struct report *);
 
-/* hub_visit.c */
-void visits_begin(struct hub *, const struct session *, const char *address, struct view program);
-void visits_end(struct hub *, const struct session *);
-void visits_answer(struct hub *, const struct envelope *); /* a FIND_WORKER */
-void visits_free(struct hub *);
+/* hub_history.c */
+void history_begin(struct hub *, const struct session *, const char *address, struct view program);
+void history_end(struct hub *, const struct session *);
+void history_answer(struct hub *, const struct envelope *); /* a FIND_WORKER */
+void history_free(struct hub *);
 
 enum { VACANT_MS = 1500 };
 

@@ -13,12 +13,12 @@
 #include <uthash.h>
 #include <utlist.h>
 
-enum { TELL_MS = 2000 };
+enum { DOWN_REPORT_MS = 2000 };
 
 struct assignment {
     struct assignment *prev, *next;
     uint64_t backup, session; /* as in the ASSIGN */
-    uint64_t tell_ms;         /* of the next PROGRESS, while no worker is there */
+    uint64_t report_ms;       /* of the next PROGRESS, while no worker is there */
     char *name;
 };
 
@@ -127,13 +127,13 @@ assignment_free(struct hub *self, struct assignment *assignment)
 
 /* An empty reason: a successor may be starting. */
 static void
-tell_down(struct hub *self, struct assignment *assignment, const char *reason)
+report_down(struct hub *self, struct assignment *assignment, const char *reason)
 {
     struct report report = { .cause = CAUSE_NONE };
 
     if (*reason)
         report_set(&report, RETRY, CAUSE_NETWORK, "%s: %s", assignment->name, reason);
-    assignment->tell_ms = *reason ? clock_ms() + TELL_MS : 0;
+    assignment->report_ms = *reason ? clock_ms() + DOWN_REPORT_MS : 0;
     post(&self->journal,
         &(struct message){ .tag = PROGRESS,
             .progress = { .backup = assignment->backup,
@@ -218,7 +218,7 @@ relay_end(struct hub *self, const struct session *session, const char *reason)
     }
     if (!assignment)
         return;
-    tell_down(self, assignment, is_vacant(self, session->backup) ? "" : reason);
+    report_down(self, assignment, is_vacant(self, session->backup) ? "" : reason);
     post(&self->reader,
         &(struct message){ .tag = PULL,
             .pull = { .backup = assignment->backup, .kind = PULL_CANCEL } },
@@ -245,9 +245,10 @@ relay_tick(struct hub *self)
         }
     }
     for (struct assignment *a = self->assignments; a; a = a->next)
-        if (clock_ms() >= a->tell_ms && !session_for(self, a->name) && !is_vacant(self, a->name)) {
+        if (clock_ms() >= a->report_ms && !session_for(self, a->name) &&
+            !is_vacant(self, a->name)) {
             keys_explain(self, a->name, reason);
-            tell_down(self, a, reason);
+            report_down(self, a, reason);
         }
 }
 

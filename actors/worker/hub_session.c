@@ -65,7 +65,7 @@ vacancy_free(struct hub *self, struct vacancy *vacancy)
 static void
 session_free(struct hub *self, struct session *session)
 {
-    visits_end(self, session);
+    history_end(self, session);
     DL_DELETE(self->sessions, session);
     link_end(&session->link);
     body_clear(&session->peer);
@@ -133,7 +133,7 @@ send_admit(struct hub *self, const struct parcel *parcel, const struct session *
 }
 
 static uint64_t
-draw(void)
+random_session_id(void)
 {
     uint64_t number = 0;
 
@@ -151,12 +151,12 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     session->backup = view_dup(m->backup);
     session->key = key_of(parcel) ? view_dup(view_of(key_of(parcel))) : NULL;
     session->instance = m->instance;
-    session->heard_ms = clock_ms();
+    session->received_ms = clock_ms();
     body_share(&session->peer, &parcel->peer);
-    link_begin(&session->link, draw(), m->rate);
+    link_begin(&session->link, random_session_id(), m->rate);
     DL_APPEND(self->sessions, session);
     log_joined(session, parcel, m->program);
-    visits_begin(self, session, address_of(parcel), m->program);
+    history_begin(self, session, address_of(parcel), m->program);
     send_admit(self, parcel, session, "");
     message_send(zsock_resolve(self->journal.socket), view_of(""),
         &(struct message){ .tag = WORKER_CONNECTED,
@@ -166,19 +166,19 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
 
 /* Connected, with a recent message.  A frozen worker passes for up to SILENT_MS. */
 static bool
-is_there(struct hub *self, struct session *session)
+is_responsive(struct hub *self, struct session *session)
 {
-    return clock_ms() < session->heard_ms + SILENT_MS &&
+    return clock_ms() < session->received_ms + SILENT_MS &&
         link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
 }
 
 /* Log once for each session: the second worker tries again twice a second. */
 static void
-log_rival(struct session *session, const struct parcel *parcel)
+log_duplicate(struct session *session, const struct parcel *parcel)
 {
-    if (session->has_rival)
+    if (session->has_duplicate)
         return;
-    session->has_rival = true;
+    session->has_duplicate = true;
     LOG(WARN, "second_worker", "backup=%s address=%s", session->backup,
         log_quote(address_of(parcel)));
 }
@@ -223,9 +223,9 @@ admit(struct hub *self, const struct parcel *parcel, struct session *older,
 
     if (has_session(self, parcel))
         return;
-    if (older && is_there(self, older)) {
+    if (older && is_responsive(self, older)) {
         if (!is_same)
-            log_rival(older, parcel);
+            log_duplicate(older, parcel);
         send_admit(self, parcel, NULL,
             is_same ? "the previous connection is still open" : "another worker has this backup");
         return;
@@ -318,7 +318,7 @@ session_receive(struct hub *self, struct parcel *parcel)
                     .unknown_session = { parcel->session } });
         return;
     }
-    session->heard_ms = clock_ms();
+    session->received_ms = clock_ms();
     if (!link_receive(&session->link, parcel))
         session_end(self, session, "the worker's message is invalid");
     else if (parcel->has_header)
@@ -352,7 +352,7 @@ sessions_tick(struct hub *self)
         if (now < session->beat_ms + BEAT_MS)
             continue;
         session->beat_ms = now;
-        if (now >= session->heard_ms + LOST_MS)
+        if (now >= session->received_ms + LOST_MS)
             session_end(self, session, "the worker does not answer");
         else if (!keys_allow(self, session->key, session->backup, why))
             session_end(self, session, "its key was revoked");

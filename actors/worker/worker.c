@@ -16,14 +16,14 @@ enum {
     BEAT_MS = 1000,
     SILENT_MS = 4000, /* then the session ends, before the server gives the worker up */
     WINDOW_PARTS = 4, /* of a second: the content on the way, with a limited bandwidth */
-    AGAIN_MS = 500,
-    NODE_AGAIN_MS = 20, /* a new leader is about to listen */
-    COMPLAIN_MS = 60000,
+    RECONNECT_MS = 500,
+    NODE_RECONNECT_MS = 20, /* a new leader is about to listen */
+    WARN_MS = 60000,
     LINGER_MS = 500,
     FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
 };
 
-struct line {
+struct worker {
     const struct worker_args *args;
     uint64_t instance;
     zsock_t *server;               /* or NULL */
@@ -32,16 +32,16 @@ struct line {
     char *endpoints;               /* with commas, the next first; "": no server */
     unsigned attempts;             /* since the last session */
     struct link link;              /* without a session until the server answers the HELLO */
-    uint64_t heard_ms; /* the connect, or the last message from the server; clock_boot_ms() */
-    uint64_t beat_ms, dial_ms;
-    uint64_t complain_ms; /* earliest time to log the next refusal */
+    uint64_t received_ms; /* the connect, or the last message from the server; clock_boot_ms() */
+    uint64_t beat_ms, connect_ms;
+    uint64_t warn_ms; /* earliest time to log the next refusal */
 };
 
 /* ---- the session --------------------------------------------------------------------------- */
 
 /* The actor closes its place. */
 static void
-forget_session(struct line *self)
+forget_session(struct worker *self)
 {
     if (self->link.session)
         message_send(zsock_resolve(self->follower.socket), view_of(""),
@@ -50,7 +50,7 @@ forget_session(struct line *self)
 }
 
 static size_t
-first_length(const struct line *self)
+first_length(const struct worker *self)
 {
     const char *comma = strchr(self->endpoints, ',');
 
@@ -60,7 +60,7 @@ first_length(const struct line *self)
 
 /* Only the leader of a cluster listens, so the next node follows. */
 static void
-hang_up(struct line *self)
+disconnect(struct worker *self)
 {
     const size_t length = first_length(self);
     char *old = self->endpoints;
@@ -68,7 +68,7 @@ hang_up(struct line *self)
     self->attempts = self->link.session ? 0 : self->attempts + 1;
     forget_session(self);
     zsock_destroy(&self->server);
-    self->dial_ms = clock_ms() + (old[length] ? NODE_AGAIN_MS : AGAIN_MS);
+    self->connect_ms = clock_ms() + (old[length] ? NODE_RECONNECT_MS : RECONNECT_MS);
     if (!old[length])
         return;
     self->endpoints = memory_print("%s,%.*s", old + length + 1, (int) length, old);
@@ -77,11 +77,11 @@ hang_up(struct line *self)
 
 /* The first rounds of a search are quick. A far server gets its time in later rounds. */
 static uint64_t
-patience_ms(const struct line *self)
+timeout_ms(const struct worker *self)
 {
     const bool searches = !self->link.session && self->endpoints[first_length(self)];
 
-    return searches && self->attempts / NODES_MAX % 4 < 3 ? AGAIN_MS : SILENT_MS;
+    return searches && self->attempts / NODES_MAX % 4 < 3 ? RECONNECT_MS : SILENT_MS;
 }
 
 /*
@@ -89,18 +89,18 @@ patience_ms(const struct line *self)
  * message may be older than the eviction.
  */
 static bool
-note_heard(struct line *self)
+note_received(struct worker *self)
 {
     const uint64_t now_ms = clock_boot_ms();
 
-    if (now_ms >= self->heard_ms + SILENT_MS)
+    if (now_ms >= self->received_ms + SILENT_MS)
         return false;
-    self->heard_ms = now_ms;
+    self->received_ms = now_ms;
     return true;
 }
 
 static void
-send_hello(struct line *self)
+send_hello(struct worker *self)
 {
     link_send_control(zsock_resolve(self->server), NULL,
         &(struct message){
@@ -114,7 +114,7 @@ send_hello(struct line *self)
 }
 
 static void
-set_keys(struct line *self)
+set_keys(struct worker *self)
 {
     zcert_t *own = self->args->key ? zcert_load(self->args->key) : NULL;
     zcert_t *theirs = self->args->server_key ? zcert_load(self->args->server_key) : NULL;
@@ -128,7 +128,7 @@ set_keys(struct line *self)
 }
 
 static void
-dial(struct line *self)
+connect_to_server(struct worker *self)
 {
     self->server = zsock_new(ZMQ_DEALER);
     assert(self->server);
@@ -142,29 +142,29 @@ dial(struct line *self)
         zsock_set_curve_secretkey(self->server, self->args->node_key->secret);
         zsock_set_curve_publickey(self->server, self->args->node_key->public);
         zsock_set_curve_serverkey(self->server, self->args->node_key->public);
-        zsock_set_reconnect_ivl(self->server, NODE_AGAIN_MS);
+        zsock_set_reconnect_ivl(self->server, NODE_RECONNECT_MS);
     }
-    self->heard_ms = clock_boot_ms();
+    self->received_ms = clock_boot_ms();
     if (zsock_connect(self->server, "%.*s", (int) first_length(self), self->endpoints) == 0)
         send_hello(self);
     else
-        hang_up(self);
+        disconnect(self);
 }
 
 /* ---- messages from the server --------------------------------------------------------------- */
 
 static void
-on_admit(struct line *self, const struct message_admit *m)
+on_admit(struct worker *self, const struct message_admit *m)
 {
-    if (m->session == 0 && clock_ms() >= self->complain_ms) {
+    if (m->session == 0 && clock_ms() >= self->warn_ms) {
         LOG(WARN, "not_admitted", "server=%s reason=%.*s", self->endpoints, VIEW(m->reason));
-        self->complain_ms = clock_ms() + COMPLAIN_MS;
+        self->warn_ms = clock_ms() + WARN_MS;
     }
     if (m->session == 0) {
-        hang_up(self);
+        disconnect(self);
         return;
     }
-    self->complain_ms = 0;
+    self->warn_ms = 0;
     link_begin(&self->link, m->session, self->args->rate);
     LOG(INFO, "admitted", "server=%.*s backup=%s", (int) first_length(self), self->endpoints,
         self->args->backup);
@@ -172,13 +172,13 @@ on_admit(struct line *self, const struct message_admit *m)
 
 /* UNKNOWN_SESSION: libzmq has connected again, or the server has ended the session, perhaps long ago. */
 static void
-on_control(struct line *self, struct parcel *parcel)
+on_control(struct worker *self, struct parcel *parcel)
 {
     struct envelope *envelope = parcel_open(parcel);
     const struct message *message = envelope ? envelope_message(envelope) : NULL;
     const uint64_t session = self->link.session;
 
-    if (message && message->tag == ADMIT && !session && note_heard(self)) {
+    if (message && message->tag == ADMIT && !session && note_received(self)) {
         on_admit(self, &message->admit);
     } else if (message && message->tag == UNKNOWN_SESSION && session &&
         message->unknown_session.session == session) {
@@ -190,7 +190,7 @@ on_control(struct line *self, struct parcel *parcel)
 
 /* The actor of a standby has no ASSIGN, and so answers as to a command. A standby has no limits. */
 static void
-pass_to_standby(struct line *self, struct message message, struct body *take)
+pass_to_standby(struct worker *self, struct message message, struct body *take)
 {
     if (message.tag == ACCESS) {
         message.access.by_command = true;
@@ -204,7 +204,7 @@ pass_to_standby(struct line *self, struct message message, struct body *take)
 }
 
 static void
-pass_order(struct line *self, struct parcel *parcel)
+pass_to_actor(struct worker *self, struct parcel *parcel)
 {
     struct envelope *envelope = parcel_open(parcel);
 
@@ -217,25 +217,25 @@ pass_order(struct line *self, struct parcel *parcel)
 }
 
 static void
-receive(struct line *self, struct parcel *parcel)
+receive(struct worker *self, struct parcel *parcel)
 {
     fault_point("heard");
     if (parcel->session == 0) {
         on_control(self, parcel);
         return;
     }
-    if (parcel->session != self->link.session || !note_heard(self))
+    if (parcel->session != self->link.session || !note_received(self))
         return;
     if (link_receive(&self->link, parcel))
-        pass_order(self, parcel);
+        pass_to_actor(self, parcel);
     else
-        hang_up(self);
+        disconnect(self);
 }
 
 /* ---- the loop ------------------------------------------------------------------------------- */
 
 static void
-receive_server(struct line *self)
+receive_server(struct worker *self)
 {
     const uint64_t end_ms = clock_ms() + BEAT_MS / 4;
     struct parcel parcel;
@@ -251,19 +251,19 @@ receive_server(struct line *self)
 }
 
 static void
-change_server(struct line *self, struct view endpoint)
+change_server(struct worker *self, struct view endpoint)
 {
     if (view_is(endpoint, self->endpoints))
         return;
-    hang_up(self);
+    disconnect(self);
     free(self->endpoints);
     self->endpoints = view_dup(endpoint);
     if (endpoint.length > 0)
-        dial(self);
+        connect_to_server(self);
 }
 
 static void
-pass_answers(struct line *self)
+pass_answers(struct worker *self)
 {
     struct envelope *envelope;
 
@@ -278,17 +278,17 @@ pass_answers(struct line *self)
 }
 
 static void
-keep_alive(struct line *self)
+keep_alive(struct worker *self)
 {
-    const uint64_t now = clock_ms(), silent_ms = clock_boot_ms() - self->heard_ms;
+    const uint64_t now = clock_ms(), silent_ms = clock_boot_ms() - self->received_ms;
 
-    if (self->server && silent_ms >= patience_ms(self)) {
+    if (self->server && silent_ms >= timeout_ms(self)) {
         if (self->link.session)
             LOG(WARN, "server_lost", "silent_ms=%" PRIu64, silent_ms);
-        hang_up(self);
+        disconnect(self);
     }
-    if (!self->server && now >= self->dial_ms && self->endpoints[0])
-        dial(self);
+    if (!self->server && now >= self->connect_ms && self->endpoints[0])
+        connect_to_server(self);
     if (self->link.session && now >= self->beat_ms + BEAT_MS) {
         self->beat_ms = now;
         link_beat(&self->link, zsock_resolve(self->server), NULL);
@@ -297,7 +297,7 @@ keep_alive(struct line *self)
 
 /* Send data that waited for bandwidth.  Returns the time until the next call. */
 static int
-send_more(struct line *self)
+send_more(struct worker *self)
 {
     const int wait_ms =
         self->link.session ? link_pump(&self->link, zsock_resolve(self->server), NULL) : -1;
@@ -306,7 +306,7 @@ send_more(struct line *self)
 }
 
 static void
-send_end_session(struct line *self)
+send_end_session(struct worker *self)
 {
     if (!self->link.session)
         return;
@@ -316,7 +316,7 @@ send_end_session(struct line *self)
 }
 
 static void
-run(struct line *self)
+run(struct worker *self)
 {
     zmq_pollitem_t items[] = { { NULL, self->args->stop, ZMQ_POLLIN, 0 },
         { zsock_resolve(self->mailbox), -1, ZMQ_POLLIN, 0 }, { NULL, -1, ZMQ_POLLIN, 0 } };
@@ -341,7 +341,7 @@ worker_run(const struct worker_args *args, struct report *report)
         .relay = relay,
         .window_bytes = args->rate / WINDOW_PARTS,
         .piece_bytes = PARCEL_BYTES };
-    struct line self = { .args = args };
+    struct worker self = { .args = args };
     struct actor *actor;
 
     if (RAND_bytes((unsigned char *) &self.instance, sizeof self.instance) != 1)

@@ -164,7 +164,7 @@ check_promotion(const struct run *self, struct report *report)
 {
     const struct cluster *cluster = &self->cluster;
     const char *name = self->conf->nodes[self->node].name;
-    const struct facts *chosen = &cluster->nodes[self->node];
+    const struct node_facts *chosen = &cluster->nodes[self->node];
     struct promotion_facts promotion = {
         .is_running = chosen->is_running,
         .has_files = chosen->has_files,
@@ -196,7 +196,7 @@ static enum outcome
 promote(struct run *self, struct report *report)
 {
     struct cluster *cluster = &self->cluster;
-    const struct facts *facts;
+    const struct node_facts *facts;
 
     if (cluster->leader_lease != 0)
         return REFUSE("the cluster has a leader. For another leader: knarr cluster switch NODE");

@@ -3,7 +3,7 @@
 #include "base/health/assess.h"
 #include "client/pages.h"
 
-static enum reading
+static enum page_step
 on_verdict(void *context, const struct message *message, struct texts *texts)
 {
     const struct message_health_item *m = &message->health_item;
@@ -15,7 +15,7 @@ on_verdict(void *context, const struct message *message, struct texts *texts)
         return READ_ON;
     }
     if (message->tag != HEALTH_ITEM)
-        return READ_GARBLED;
+        return READ_MALFORMED;
     health_add(health,
         &(struct health_item){ m->is_problem, texts_add(texts, m->code),
             texts_add(texts, m->subject), texts_add(texts, m->text), texts_add(texts, m->example),

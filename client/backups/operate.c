@@ -15,7 +15,7 @@ operate_pause(struct knarr *knarr, const char *backup, bool pauses, struct knarr
     return pages_ask(knarr, &(struct message){ .tag = LIMIT, .limit = limit }, result);
 }
 
-static enum reading
+static enum page_step
 deliver(void *context, const struct message *message, struct texts *texts)
 {
     const struct message_verified *m = &message->verified;

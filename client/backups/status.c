@@ -100,7 +100,7 @@ deliver_target(const struct observer *observer, const struct message_target *m, 
     return !observer->target || observer->target(observer->context, &target);
 }
 
-static enum reading
+static enum page_step
 on_status(void *context, const struct message *message, struct texts *texts)
 {
     if (message->tag == PRIMARY_STATUS)
@@ -109,7 +109,7 @@ on_status(void *context, const struct message *message, struct texts *texts)
         return read_on_if(deliver_lag(context, &message->lag, texts));
     if (message->tag == TARGET)
         return read_on_if(deliver_target(context, &message->target, texts));
-    return READ_GARBLED;
+    return READ_MALFORMED;
 }
 
 enum knarr_outcome
@@ -134,55 +134,55 @@ knarr_status(struct knarr *session, const char *uri,
     return pages_read(&pages, result);
 }
 
-struct counting {
+struct counter_observer {
     bool (*found)(void *context, const struct knarr_counter *);
     void *context;
 };
 
-static enum reading
+static enum page_step
 on_counter(void *context, const struct message *message, struct texts *texts)
 {
-    const struct counting *counting = context;
+    const struct counter_observer *counter_observer = context;
     struct knarr_counter counter;
 
     if (message->tag != COUNTER)
-        return READ_GARBLED;
+        return READ_MALFORMED;
     counter.name = texts_add(texts, message->counter.name);
     counter.subject = texts_add(texts, message->counter.subject);
     counter.label = texts_add(texts, message->counter.label);
     counter.value = message->counter.value;
-    return read_on_if(counting->found(counting->context, &counter));
+    return read_on_if(counter_observer->found(counter_observer->context, &counter));
 }
 
 enum knarr_outcome
 knarr_counters(struct knarr *session, bool (*found)(void *context, const struct knarr_counter *),
     void *context, struct knarr_result *result)
 {
-    struct counting counting = { found, context };
+    struct counter_observer counter_observer = { found, context };
     struct pages pages = {
         .session = session,
         .request = { .tag = MEASURE },
         .each = on_counter,
-        .context = &counting,
+        .context = &counter_observer,
     };
 
     return pages_read(&pages, result);
 }
 
-struct finder {
+struct finding_observer {
     bool (*found)(void *context, const struct knarr_finding *);
     void *context;
 };
 
-static enum reading
+static enum page_step
 on_finding(void *context, const struct message *message, struct texts *texts)
 {
     const struct message_finding *m = &message->finding;
-    const struct finder *finder = context;
+    const struct finding_observer *finding_observer = context;
 
     if (message->tag != FINDING)
-        return READ_GARBLED;
-    return read_on_if(finder->found(finder->context,
+        return READ_MALFORMED;
+    return read_on_if(finding_observer->found(finding_observer->context,
         &(struct knarr_finding){ texts_add(texts, m->kind), texts_add(texts, m->path),
             texts_add(texts, m->uri), m->size, m->since_ns, m->is_fault,
             texts_add(texts, m->code) }));
@@ -193,12 +193,12 @@ knarr_findings(struct knarr *session, const char *place,
     bool (*found)(void *context, const struct knarr_finding *), void *context,
     struct knarr_result *result)
 {
-    struct finder finder = { found, context };
+    struct finding_observer finding_observer = { found, context };
     struct pages pages = { .session = session,
         .request = { .tag = FINDINGS, .findings.place = view_of(place) },
         .after = &pages.request.findings.after,
         .each = on_finding,
-        .context = &finder };
+        .context = &finding_observer };
 
     return pages_read(&pages, result);
 }
@@ -245,14 +245,14 @@ deliver_explained_backup(const struct explainer *explainer,
     return explainer->explained_backup(explainer->context, &explained_backup);
 }
 
-static enum reading
+static enum page_step
 on_explanation(void *context, const struct message *message, struct texts *texts)
 {
     if (message->tag == EXPLAINED)
         return read_on_if(deliver_explained(context, &message->explained, texts));
     if (message->tag == EXPLAINED_BACKUP)
         return read_on_if(deliver_explained_backup(context, &message->explained_backup, texts));
-    return READ_GARBLED;
+    return READ_MALFORMED;
 }
 
 enum knarr_outcome
@@ -279,20 +279,20 @@ knarr_explain(struct knarr *session, const char *uri, uint64_t size,
 
 /* Reload of the configuration, with the results from the server. */
 
-struct asker {
+struct reload_observer {
     bool (*found)(void *context, const struct knarr_reload_item *);
     void *context;
 };
 
-static enum reading
+static enum page_step
 on_reload_item(void *context, const struct message *message, struct texts *texts)
 {
     const struct message_reload_item *m = &message->reload_item;
-    const struct asker *asker = context;
+    const struct reload_observer *reload_observer = context;
     struct knarr_reload_item reload_item;
 
     if (message->tag != RELOAD_ITEM)
-        return READ_GARBLED;
+        return READ_MALFORMED;
     reload_item = (struct knarr_reload_item){
         .what = texts_add(texts, m->what),
         .path = texts_add(texts, m->path),
@@ -300,7 +300,8 @@ on_reload_item(void *context, const struct message *message, struct texts *texts
         .to = texts_add(texts, m->to),
         .text = texts_add(texts, m->text),
     };
-    return read_on_if(!asker->found || asker->found(asker->context, &reload_item));
+    return read_on_if(
+        !reload_observer->found || reload_observer->found(reload_observer->context, &reload_item));
 }
 
 enum knarr_outcome
@@ -308,12 +309,12 @@ operate_reload(struct knarr *session, bool keeps_coverage,
     bool (*found)(void *context, const struct knarr_reload_item *), void *context,
     struct knarr_result *result)
 {
-    struct asker asker = { found, context };
+    struct reload_observer reload_observer = { found, context };
     struct pages pages = {
         .session = session,
         .request = { .tag = RELOAD, .reload.keeps_coverage = keeps_coverage },
         .each = on_reload_item,
-        .context = &asker,
+        .context = &reload_observer,
     };
 
     return pages_read(&pages, result);
@@ -329,43 +330,44 @@ knarr_reload(struct knarr *session, bool (*found)(void *context, const struct kn
 enum knarr_outcome
 knarr_accept(struct knarr *session, const char *backup, bool forced, struct knarr_result *result)
 {
-    struct asker asker = { NULL, NULL };
+    struct reload_observer reload_observer = { NULL, NULL };
     struct pages pages = {
         .session = session,
         .request = { .tag = ACCEPT, .accept = { .backup = view_of(backup), .forced = forced } },
         .each = on_reload_item,
-        .context = &asker,
+        .context = &reload_observer,
     };
 
     return pages_read(&pages, result);
 }
 
-struct spectator {
+struct drill_observer {
     bool (*show)(void *context, const char *json);
     void *context;
 };
 
-static enum reading
+static enum page_step
 on_drilled(void *context, const struct message *message, struct texts *texts)
 {
-    const struct spectator *spectator = context;
+    const struct drill_observer *drill_observer = context;
 
     if (message->tag != DRILLED)
-        return READ_GARBLED;
-    return read_on_if(spectator->show(spectator->context, texts_add(texts, message->drilled.json)));
+        return READ_MALFORMED;
+    return read_on_if(
+        drill_observer->show(drill_observer->context, texts_add(texts, message->drilled.json)));
 }
 
 enum knarr_outcome
 knarr_drill(struct knarr *session, const char *backup, bool all,
     bool (*show)(void *context, const char *json), void *context, struct knarr_result *result)
 {
-    struct spectator spectator = { show, context };
+    struct drill_observer drill_observer = { show, context };
     struct pages pages = {
         .session = session,
         .request = { .tag = DRILL,
             .drill = { .all = all, .backup = view_of(backup ? backup : "") } },
         .each = on_drilled,
-        .context = &spectator,
+        .context = &drill_observer,
     };
 
     pages.after = &pages.request.drill.after;
@@ -374,12 +376,12 @@ knarr_drill(struct knarr *session, const char *backup, bool all,
 
 /* ---- folders --------------------------------------------------------------------------------- */
 
-static enum reading
+static enum page_step
 take_known(void *known, const struct message *message, struct texts *texts)
 {
     (void) texts;
     if (message->tag != KNOWN_FOLDER)
-        return READ_GARBLED;
+        return READ_MALFORMED;
     *(struct message_known_folder *) known = message->known_folder;
     return READ_ON;
 }
@@ -397,7 +399,7 @@ folder_trouble_of(enum health_code code, const char *format, ...)
 }
 
 enum knarr_outcome
-folder_tell(struct knarr *knarr, const char *uri, enum folder_action action,
+folder_send_report(struct knarr *knarr, const char *uri, enum folder_action action,
     struct folder_trouble trouble, struct message_known_folder *known, struct knarr_result *result)
 {
     struct pages pages = { .session = knarr,

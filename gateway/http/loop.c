@@ -95,7 +95,7 @@ static bool
 poll_write(struct exchange *exchange, uint64_t now_ms)
 {
     struct quick *quick = exchange->quick;
-    const enum put_state state = quick->may_have_answer ? put_look(quick->put) : PUT_SENT;
+    const enum put_state state = quick->may_have_answer ? put_poll(quick->put) : PUT_SENT;
 
     quick->may_have_answer = false;
     if (state == PUT_SENT && now_ms < quick->handover_ms)

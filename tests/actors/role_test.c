@@ -21,7 +21,7 @@ describe(struct cluster *cluster, unsigned node, char letter)
     if (letter == 'S')
         cluster->record.successor = node;
     if (!strchr("D-", letter))
-        cluster->nodes[node] = (struct facts){ true, is_new ? 0 : ID,
+        cluster->nodes[node] = (struct node_facts){ true, is_new ? 0 : ID,
             is_new ? 0 : VERSION + (letter == 'n'), .token = (is_new ? 20 : 10) + node,
             .has_files = !strchr("We", letter), .fault = { letter == 'F' ? 'x' : 0 } };
 }
@@ -32,20 +32,20 @@ static const struct {
     unsigned leader, flags;
     enum move move;
 } rows[] = {
-    { "eee", NO_NODE, NO_RECORD, MOVE_FOUND },
+    { "eee", NO_NODE, NO_RECORD, MOVE_BOOTSTRAP },
     { "ee-", NO_NODE, NO_RECORD | HAS_WAITED, MOVE_WAIT },
     { "efe", NO_NODE, NO_RECORD, MOVE_WAIT },
-    { "f--", NO_NODE, NO_RECORD, MOVE_FOUND },
+    { "f--", NO_NODE, NO_RECORD, MOVE_BOOTSTRAP },
     { "ffe", NO_NODE, NO_RECORD, MOVE_WAIT },
     { "Mee", NO_NODE, NO_RECORD | HAS_WAITED, MOVE_WAIT },
-    { "MDM", NO_NODE, 0, MOVE_STAND },
+    { "MDM", NO_NODE, 0, MOVE_CAMPAIGN },
     { "iDD", NO_NODE, HAS_WAITED, MOVE_WAIT },
     { "WDD", NO_NODE, HAS_WAITED, MOVE_WAIT },
     { "FMM", NO_NODE, 0, MOVE_WAIT },
-    { "FDD", NO_NODE, HAS_WAITED, MOVE_STAND },
+    { "FDD", NO_NODE, HAS_WAITED, MOVE_CAMPAIGN },
     { "MSM", NO_NODE, 0, MOVE_WAIT },
-    { "MSM", NO_NODE, HAS_WAITED, MOVE_STAND },
-    { "SMM", NO_NODE, 0, MOVE_STAND },
+    { "MSM", NO_NODE, HAS_WAITED, MOVE_CAMPAIGN },
+    { "SMM", NO_NODE, 0, MOVE_CAMPAIGN },
     { "Mn-", NO_NODE, HAS_WAITED, MOVE_WAIT },
     { "MMM", B, 0, MOVE_FOLLOW },
     { "eMM", B, 0, MOVE_FOLLOW },
@@ -69,7 +69,7 @@ each_state_has_its_move(void)
 {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         const unsigned flags = rows[i].flags, leader = rows[i].leader;
-        const struct stance own = { A, LEASE - !!(flags & OLD_LEASE), flags & LEADS,
+        const struct local_state own = { A, LEASE - !!(flags & OLD_LEASE), flags & LEADS,
             flags & HAS_WAITED ? 60000 : 0 };
         struct cluster cluster = { 3, { flags & NO_RECORD ? 0 : ID, VERSION, .successor = NO_NODE },
             .leader = leader, .leader_lease = leader == NO_NODE ? 0 : LEASE + leader };

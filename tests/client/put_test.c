@@ -303,15 +303,15 @@ await_put(struct put *put)
 {
     struct pollfd answer = { put_descriptor(put), POLLIN, 0 };
 
-    for (int i = 0; i < 100 && put_look(put) == PUT_SENT; i++)
+    for (int i = 0; i < 100 && put_poll(put) == PUT_SENT; i++)
         check(poll(&answer, 1, 60000) == 1);
-    return put_look(put);
+    return put_poll(put);
 }
 
 static void
 in_steps(void)
 {
-    static const enum put_state states[] = { PUT_ANSWERED, PUT_DISTURBED, PUT_ANSWERED };
+    static const enum put_state states[] = { PUT_ANSWERED, PUT_INTERRUPTED, PUT_ANSWERED };
     struct fake fake = { .hear = forget_once, .chunk_bytes = 4 };
     struct knarr_result result;
     struct knarr *knarr;

@@ -82,7 +82,7 @@ pack_lag(struct packing *p, unsigned b)
             .read_misses = reads.misses,
             .read_failures = reads.failures,
             .read_stale = reads.stale,
-            .read_rested = reads.rested,
+            .read_rested = reads.skipped,
             .gap = view_of(feed_gap(self, b)),
             .is_paused = limits_is_paused(self, b) } };
 

@@ -32,7 +32,7 @@ static int reads_content, repairs;
 
 /* ---- the server's work --------------------------------------------------------------------- */
 
-static enum reading
+static enum page_step
 collect_message(void *context, const struct message *message, struct texts *texts)
 {
     struct verify *self = context;
@@ -44,7 +44,7 @@ collect_message(void *context, const struct message *message, struct texts *text
         self->bytes += message->verified.bytes;
     }
     message_append(message, &self->answer);
-    return message->tag == VERIFIED || message->tag == COUNTER ? READ_ON : READ_GARBLED;
+    return message->tag == VERIFIED || message->tag == COUNTER ? READ_ON : READ_MALFORMED;
 }
 
 static bool

@@ -156,7 +156,7 @@ send_report(struct knarr *knarr, const char *uri, enum folder_action action,
 {
     struct knarr_result result;
 
-    folder_tell(knarr, uri, action, trouble, known, &result);
+    folder_send_report(knarr, uri, action, trouble, known, &result);
     return call_end(&result) == EXIT_DONE;
 }
 

@@ -440,7 +440,7 @@ beat(struct heartbeat *self, const struct report *latest)
     if (latest)
         self->last = *latest;
     if (knarr)
-        folder_tell(knarr, BUCKET, FOLDER_RUNS,
+        folder_send_report(knarr, BUCKET, FOLDER_RUNS,
             folder_trouble_of(HEALTH_SNAPSHOTS_FAILING, "%s", self->last.text),
             &(struct message_known_folder){ 0 }, &result);
     pthread_mutex_unlock(&self->mutex);

@@ -12,7 +12,7 @@ import subprocess
 
 import zmq.auth
 
-from .connection import UNKNOWN, NotHeard, connect, unpack
+from .connection import UNKNOWN, NotReceived, connect, unpack
 from .files import READ_BYTES, READS_IN_FLIGHT, Reader, TextWriter, Writer, receipt_of
 
 SCHEME, S3_SCHEME = "viking://", "s3://"
@@ -34,7 +34,7 @@ def uri_of(name):
     return name if name.startswith((SCHEME, S3_SCHEME)) else SCHEME + "resources" + ("/" + name if name else "")
 
 
-def wish_of(wait=False, acks=None, timeout=None):
+def ack_fields(wait=False, acks=None, timeout=None):
     return UNKNOWN if acks is None else acks, int(bool(wait)), max(1, round(timeout * 1000)) if timeout else 0
 
 
@@ -103,7 +103,7 @@ class Client:
     def _give(self, connection):
         self._idle.append(connection)
 
-    def _run(self, function, repeats=NotHeard):
+    def _run(self, function, repeats=NotReceived):
         """After a failure, answers may still be on their way.  So the connection is not used again."""
         for attempt in range(1, ATTEMPTS + 1):
             try:
@@ -128,22 +128,22 @@ class Client:
     def _change(self, *request):
         return receipt_of(self._run(lambda connection: connection.call("ANSWER", *request))[0])
 
-    def open(self, name, mode="rb", *, encoding="utf-8", newline=None, min_seq=0, **wish):
+    def open(self, name, mode="rb", *, encoding="utf-8", newline=None, min_seq=0, **options):
         """Modes "r", "w", "a" and "x", with "b" for bytes.  A read includes the change with the number `min_seq`."""
         kind, is_text = mode.replace("b", "", 1).replace("t", "", 1), "b" not in mode
-        if kind == "r" and not wish:
+        if kind == "r" and not options:
             file = io.BufferedReader(Reader(self, uri_of(name), min_seq), READ_BYTES)
             return io.TextIOWrapper(file, encoding, newline=newline) if is_text else file
         if kind not in HOW:
             raise ValueError("the mode is r, w, a or x, and only a write can wait")
-        wish = wish_of(**wish)
-        file = Writer(self, uri_of(name), HOW[kind], wish)
+        options = ack_fields(**options)
+        file = Writer(self, uri_of(name), HOW[kind], options)
         return TextWriter(file, encoding, newline=newline) if is_text else file
 
-    def put(self, source, name, **wish):
+    def put(self, source, name, **options):
         """Store a local file: a path, or a binary file object."""
         with contextlib.nullcontext(source) if hasattr(source, "read") else open(source, "rb") as file:
-            with self.open(name, "wb", **wish) as target:
+            with self.open(name, "wb", **options) as target:
                 shutil.copyfileobj(file, target, READ_BYTES)
         return target.receipt
 
@@ -164,22 +164,22 @@ class Client:
             entries += entries_of(body)
         return entries
 
-    def rm(self, name, *, recursive=False, **wish):
+    def rm(self, name, *, recursive=False, **options):
         """A missing file is no error."""
         if not os.fsdecode(name):
             raise ValueError("the name is empty")
-        return self._change("DELETE", uri_of(name), int(bool(recursive)), *wish_of(**wish))
+        return self._change("DELETE", uri_of(name), int(bool(recursive)), *ack_fields(**options))
 
-    def rmdir(self, name, **wish):
+    def rmdir(self, name, **options):
         """Remove a directory only if it is empty.  A missing directory is no error."""
-        return self._change("DELETE_EMPTY", uri_of(name), *wish_of(**wish))
+        return self._change("DELETE_EMPTY", uri_of(name), *ack_fields(**options))
 
-    def mkdir(self, name, **wish):
+    def mkdir(self, name, **options):
         """Also creates the parents.  A write needs no mkdir."""
-        return self._change("MAKE", uri_of(name), 0, *wish_of(**wish))
+        return self._change("MAKE", uri_of(name), 0, *ack_fields(**options))
 
-    def mv(self, name, new_name, **wish):
-        return self._change("MOVE", uri_of(name), uri_of(new_name), *wish_of(**wish))
+    def mv(self, name, new_name, **options):
+        return self._change("MOVE", uri_of(name), uri_of(new_name), *ack_fields(**options))
 
 
 @contextlib.contextmanager

@@ -12,7 +12,7 @@ import zmq
 PROTOCOL = 1
 UNKNOWN = 2**64 - 1  # a size; for `acks`: as configured
 PING_SECONDS = 2
-NODE_SECONDS, SEARCH_SECONDS = 0.2, 8  # for one node at first; longer than a takeover
+NODE_SECONDS, SEARCH_SECONDS = 0.2, 8  # for one node at first; longer than a failover
 NOT_GREETED = "GREET must come first"
 
 CAUSES = {
@@ -32,7 +32,7 @@ class Error(OSError):
     """
 
 
-class NotHeard(ConnectionError):
+class NotReceived(ConnectionError):
     """The request had no effect.  A new connection can safely repeat the request."""
 
 
@@ -123,17 +123,17 @@ class Connection:
             header, *body = self.socket.recv_multipart()
             tag, *fields = unpack(header)[0]
             if tag == "LEAVING" and fields[0] < max(self.last_id, 1):
-                raise NotHeard(errno.ECONNRESET, "the server stops")
+                raise NotReceived(errno.ECONNRESET, "the server stops")
             if tag == "ANSWER" and fields[1] != 0:
                 number, outcome, cause, reason, seq = fields[:5]
                 if cause == "not_leader" and not number:
                     continue
                 if cause == "not_leader" and self.has_peers:
-                    raise NotHeard(errno.ECONNRESET, reason)
+                    raise NotReceived(errno.ECONNRESET, reason)
                 if reason != NOT_GREETED:
                     raise refusal(cause, reason, outcome == 1, seq)
                 if number:  # the answer to a PING says nothing about the request
-                    raise NotHeard(errno.ECONNRESET, "the server has forgotten the connection")
+                    raise NotReceived(errno.ECONNRESET, "the server has forgotten the connection")
                 raise ConnectionResetError(errno.ECONNRESET, "the server has forgotten the connection; a change may or "
                                            "may not have happened")
             if tag in tags and fields[0] != 0:

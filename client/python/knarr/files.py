@@ -73,15 +73,15 @@ class Reader(io.RawIOBase):
 class Writer(io.BufferedIOBase):
     """The file changes at close(), as a whole.  discard(), a failure, or an exception in `with` leaves the old file."""
 
-    def __init__(self, client, uri, how, wish):
+    def __init__(self, client, uri, how, options):
         super().__init__()
-        self.client, self.name, self.how, self.wish = client, uri, how, wish
+        self.client, self.name, self.how, self.options = client, uri, how, options
         self.connection, self.pending, self.sent = None, bytearray(), 0
         self.receipt = None  # after close()
         self.first_bytes = client._run(lambda connection: min(connection.chunk, connection.credit))
 
     def _request(self, size):
-        return "WRITE", self.name, self.how, 0, size, 0, *self.wish
+        return "WRITE", self.name, self.how, 0, size, 0, *self.options
 
     def _send(self, is_last):
         """The next part, within the server's credit."""

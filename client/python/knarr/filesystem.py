@@ -32,7 +32,7 @@ class KnarrFileSystem(AbstractFileSystem):
                  **options):
         super().__init__(**options)
         self.client = Client(endpoint, account=account, user=user, server_key=server_key, key=key, timeout=timeout)
-        self.wish = {"wait": wait, "acks": acks}
+        self.write_options = {"wait": wait, "acks": acks}
 
     def _uri(self, path):
         path = self._strip_protocol(path).lstrip("/")
@@ -64,7 +64,7 @@ class KnarrFileSystem(AbstractFileSystem):
             return file
         if not autocommit:
             raise NotImplementedError("knarr has no transactions over several files")
-        return self.client.open(self._uri(path), mode, **self.wish)
+        return self.client.open(self._uri(path), mode, **self.write_options)
 
     def _transfer(self, transfer, source, target, *arguments, **options):
         """Run fsspec's get() or copy() with a limit for the targets.  The root has no name, so each scope goes alone."""
@@ -99,10 +99,10 @@ class KnarrFileSystem(AbstractFileSystem):
             self.makedirs(path2, exist_ok=True)
             return
         with self.client.open(self._uri(path1)) as source:
-            self.client.put(source, self._uri(path2), **self.wish)
+            self.client.put(source, self._uri(path2), **self.write_options)
 
     def mkdir(self, path, create_parents=True, **_):
-        self.client.mkdir(self._uri(path), **self.wish)
+        self.client.mkdir(self._uri(path), **self.write_options)
 
     def makedirs(self, path, exist_ok=False):
         try:
@@ -113,20 +113,20 @@ class KnarrFileSystem(AbstractFileSystem):
                 raise
 
     def rm_file(self, path):
-        self.client.rm(self._uri(path), **self.wish)
+        self.client.rm(self._uri(path), **self.write_options)
 
     def rm(self, path, recursive=False, maxdepth=None):
         if maxdepth is not None:
             raise NotImplementedError("knarr removes a directory as a whole")
         for name in self.expand_path(path):
-            self.client.rm(self._uri(name), recursive=recursive, **self.wish)
+            self.client.rm(self._uri(name), recursive=recursive, **self.write_options)
 
     def rmdir(self, path):
-        self.client.rmdir(self._uri(path), **self.wish)
+        self.client.rmdir(self._uri(path), **self.write_options)
 
     def mv(self, path1, path2, **_):
         """A rename on the server; into `path2`, if that is a directory."""
         names, target = self.expand_path(path1), self._uri(path2)
         is_into = len(names) > 1 or str(path2).endswith("/") or self.isdir(path2)
         for name in names:
-            self.client.mv(self._uri(name), target + "/" + os.path.basename(name) if is_into else target, **self.wish)
+            self.client.mv(self._uri(name), target + "/" + os.path.basename(name) if is_into else target, **self.write_options)

@@ -228,10 +228,10 @@ every_turn_is_counted_as_one_thing(void)
     client_hears();
     reads = counted(FIRST, &primary_status);
     check(reads.hits == 1 && reads.stale == 1 && reads.misses == 2);
-    check(reads.failures == 0 && reads.rested == 0);
+    check(reads.failures == 0 && reads.skipped == 0);
     reads = counted(LAST, &primary_status);
     check(reads.hits == 1 && reads.stale == 0 && reads.misses == 0);
-    check(reads.failures == 1 && reads.rested == 1);
+    check(reads.failures == 1 && reads.skipped == 1);
     reads = counted(OWN, &primary_status);
     check(reads.hits == 0 && reads.misses == 2);
     check(primary_status.cache == 1 && primary_status.backup == 1 && primary_status.primary == 2 &&

@@ -112,7 +112,7 @@ def on_the_primary(site):
         rot(read.at(site, FIRST), read.middle)
     same(wrong(reads, clients), [])
     await_repaired(site, reads, PRIMARY)
-    has(site.logged(), "file_damaged", "mending")
+    has(site.logged(), "file_damaged", "repairing")
 
 
 def unchecked_on_the_primary(site):

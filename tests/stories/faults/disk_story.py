@@ -329,7 +329,7 @@ def bad_sector(site):
     for name, size in sizes.items():
         site.knarr("get", "viking://resources/" + name, site.path("got"))
         same(os.path.getsize(site.path("got")), size)
-    has(site.logged(), "mending", "/default/resources/lost")
+    has(site.logged(), "repairing", "/default/resources/lost")
 
 
 def older_copy(site):

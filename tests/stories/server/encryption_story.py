@@ -344,7 +344,7 @@ def primary_repaired(site, is_encrypted):
             damage(path, at)
             until(lambda: is_repaired_by_a_read(site, name, size), "the file is repaired")
     same(files(site), sizes)
-    has(content_of(site.path("log")).decode(), "mending", "/default/resources/staged")
+    has(content_of(site.path("log")).decode(), "repairing", "/default/resources/staged")
 
 
 def backup_repaired(site):
