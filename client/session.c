@@ -306,12 +306,13 @@ repeat_request(struct knarr *self, struct span span, uint64_t last_received, con
     struct report *report)
 {
     const struct message message = self->last_sent;
-    const bool was_not_received = self->open_requests == 1 && is_request(&message) &&
-        message.ping.id == span.first && span.first == span.last && span.first > last_received;
+    const bool is_only_request = self->open_requests == 1 && is_request(&message);
+    const bool is_awaited = message.ping.id == span.first && span.first == span.last;
+    const bool may_repeat = is_only_request && is_awaited && span.first > last_received;
     enum outcome outcome;
     struct body body;
 
-    if (!was_not_received)
+    if (!may_repeat)
         return session_lost(self, how, report);
     body_share(&body, &self->last_body);
     session_close(self);

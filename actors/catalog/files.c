@@ -220,8 +220,10 @@ files_lookup(struct catalog *self, struct blocking primary, const char *path, st
 bool
 file_fits(const struct file *self, const struct entry *stored)
 {
-    return self->entry.version != 0 && !self->is_doubted && !self->entry.is_directory &&
-        !stored->is_directory && stored->size == self->entry.size &&
+    const bool is_certain_file =
+        self->entry.version != 0 && !self->is_doubted && !self->entry.is_directory;
+
+    return is_certain_file && !stored->is_directory && stored->size == self->entry.size &&
         mtime_is_near(stored->mtime_ns, self->entry.mtime_ns);
 }
 

@@ -38,23 +38,20 @@ acks_of(const struct conf *conf, const struct message_commit *m)
     return rules_quorum(conf, m->targets);
 }
 
-/*
- * Released content returns unless the same backups keep the file under its new name. And a backup
- * loses its copy only after a proof of the primary's file. A small file comes with its hash.
- */
 static bool
 needs_recall(const struct conf *conf, const struct message_commit *m)
 {
     char *path = view_dup(m->path), *to = view_dup(m->to);
-    const uint64_t holders = rules_redirect_targets(conf, to, m->size);
-    bool needs = m->content_id != 0 &&
-        (holders == 0 || holders != rules_redirect_targets(conf, path, m->size));
+    const struct renamed_file file = { .path = path,
+        .to = to,
+        .size = m->size,
+        .is_released = m->content_id != 0,
+        .is_unverified = m->stage.length > 0 && !m->is_verified };
+    const bool is_needed = rules_rename_needs_recall(conf, &file);
 
-    for (unsigned b = 0; b < conf->backup_count && m->stage.length > 0 && !m->is_verified; b++)
-        needs |= rules_exclusion(conf, b, to, m->size) && !rules_exclusion(conf, b, path, m->size);
     free(path);
     free(to);
-    return needs;
+    return is_needed;
 }
 
 static void

@@ -86,6 +86,31 @@ rules_differ_after_rename(const struct conf *conf, const char *directory, const 
     return policies_distinguish(conf->redirects, directory, to);
 }
 
+static bool
+keeps_its_targets(const struct conf *conf, const struct renamed_file *file)
+{
+    const uint64_t targets = rules_redirect_targets(conf, file->to, file->size);
+
+    return targets != 0 && targets == rules_redirect_targets(conf, file->path, file->size);
+}
+
+static bool
+loses_a_copy(const struct conf *conf, const struct renamed_file *file)
+{
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if (rules_exclusion(conf, b, file->to, file->size) &&
+            !rules_exclusion(conf, b, file->path, file->size))
+            return true;
+    return false;
+}
+
+bool
+rules_rename_needs_recall(const struct conf *conf, const struct renamed_file *file)
+{
+    return (file->is_released && !keeps_its_targets(conf, file)) ||
+        (file->is_unverified && loses_a_copy(conf, file));
+}
+
 enum placement
 rules_placement(const struct conf *conf, const char *path, uint64_t size, bool has_holder,
     bool is_released)

@@ -50,6 +50,19 @@ uint64_t rules_redirect_targets(const struct conf *, const char *path, uint64_t 
 /* False: the rename of this directory brings no file under another rule. */
 bool rules_differ_after_rename(const struct conf *, const char *directory, const char *to);
 
+struct renamed_file {
+    const char *path, *to;
+    uint64_t size;
+    bool is_released;   /* only backups have the content */
+    bool is_unverified; /* a large file on the primary that was not compared with its hash */
+};
+
+/*
+ * Return true if the primary must have verified content before the rename. A new name may take a
+ * copy from a backup, and that copy may be the only right copy.
+ */
+bool rules_rename_needs_recall(const struct conf *, const struct renamed_file *);
+
 /* The next step for the content of a file. */
 enum placement {
     CONTENT_STAYS,   /* on the primary, and needs no keeper */

@@ -59,15 +59,25 @@ has_only_mode_bits(struct request *r, uint64_t mode)
     return false;
 }
 
+/* Return the reason why a WRITE with a body of this length is invalid, or NULL. */
+static const char *
+write_flaw(const struct message_write *m, uint64_t length)
+{
+    if (m->how > AT_OFFSET && m->how != HOW_ATTRIBUTES)
+        return "WRITE: how is 0, 1, 2, 3 or 5";
+    if (m->how == HOW_ATTRIBUTES && m->size != 0)
+        return "WRITE: how = 5 takes no content";
+    if (length > CHUNK_BYTES)
+        return "WRITE: the body is longer than chunk_bytes";
+    if (m->size != SIZE_UNKNOWN && m->size < length)
+        return "WRITE: the body is longer than size";
+    return NULL;
+}
+
 static bool
 is_valid_write(struct request *r, const struct message_write *m, uint64_t length)
 {
-    const char *flaw = m->how > AT_OFFSET && m->how != HOW_ATTRIBUTES
-        ? "WRITE: how is 0, 1, 2, 3 or 5"
-        : m->how == HOW_ATTRIBUTES && m->size != 0    ? "WRITE: how = 5 takes no content"
-        : length > CHUNK_BYTES                        ? "WRITE: the body is longer than chunk_bytes"
-        : m->size != SIZE_UNKNOWN && m->size < length ? "WRITE: the body is longer than size"
-                                                      : NULL;
+    const char *flaw = write_flaw(m, length);
     struct report report;
 
     if (!flaw)

@@ -31,6 +31,14 @@ mtime_of_change(const struct request *r, enum change_kind kind)
     return r->mtime_ns ? r->mtime_ns : clock_wall_ns();
 }
 
+static uint64_t
+content_id_of(const struct request *r, enum change_kind kind)
+{
+    if (kind == RELEASE)
+        return r->content_id;
+    return kind == RENAME || kind == CHMOD ? r->file.content_id : 0;
+}
+
 static bool
 builds_on_file(const struct request *r)
 {
@@ -56,10 +64,11 @@ change_commit(struct request *r, enum change_kind kind)
             .hash = { (const char *) r->hash, r->has_hash ? sizeof r->hash : 0 },
             .is_directory = (kind == RENAME || kind == CHMOD) && r->old.is_directory,
             .only_if_empty = r->tag == DELETE_EMPTY,
-            .content_id = kind == RELEASE ? r->content_id : kind == RENAME || kind == CHMOD ? r->file.content_id : 0,
+            .content_id = content_id_of(r, kind),
             .was_ns = r->was_ns,
             .lacks_base = needs_base && r->old.version == 0,
-              .creates = r->how == CREATE, .is_verified = r->is_base_verified,
+            .creates = r->how == CREATE,
+            .is_verified = r->is_base_verified,
             .acks = r->acks,
             .timeout_ms = r->timeout_ms,
             .waits = r->waits,
@@ -102,8 +111,7 @@ answer_committed(struct request *r, const struct message_committed *m, struct bo
         hex_write(hash, r->hash, sizeof r->hash);
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (r->is_committed && m->outcome != DONE && m->seq == 0)
-        client_error_of_failure(r, &report,
-            false); /* reword the primary's message for the client */
+        client_error_of_failure(r, &report, false);
     request_end(r,
         &(struct message){
             .tag = ANSWER,

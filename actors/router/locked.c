@@ -109,10 +109,13 @@ appends_in_place(struct request *r, uint64_t head)
 {
     const struct router *self = r->router;
     const struct backend_args *primary = &self->args->primary;
+    const bool extends_large_file = head == r->old.size && !is_small(r, head);
+    const bool is_plain_tail = r->size > 0 && r->size <= TAIL_BYTES_MAX && r->mode == r->old.mode;
+    const bool is_recoverable =
+        !primary->skips_syncs && !self->conf->redirects && !self->has_recalled;
 
-    return head == r->old.size && !is_small(r, head) && r->size > 0 && r->size <= TAIL_BYTES_MAX &&
-        r->mode == r->old.mode && (self->primary_kind->traits & EXTENDS) && !primary->skips_syncs &&
-        !self->conf->redirects && !self->has_recalled && has_no_attributes(r);
+    return extends_large_file && is_plain_tail && is_recoverable &&
+        (self->primary_kind->traits & EXTENDS) && has_no_attributes(r);
 }
 
 /* Write new bytes at offset `head` of the old file. `tail`: keep the old bytes that follow. */
@@ -180,7 +183,6 @@ has_lost_mode(const struct request *r, const struct entry *old)
 static void
 replace_attributes(struct request *r)
 {
-
     if (recall(r) || was_emptied(r, &r->old))
         return;
     if (is_small(r, r->old.size)) {

@@ -127,6 +127,14 @@ read_by_reader(struct request *r)
         NULL);
 }
 
+/* Return true if the primary has the content, and the answer fits into the router's buffer. */
+static bool
+is_small_local_read(const struct request *r, const struct entry *entry)
+{
+    return r->file.content_id == 0 &&
+        (r->length <= SMALL_READ_BYTES || entry->size <= SMALL_READ_BYTES);
+}
+
 /*
  * A client that does not know the file's size asks for many bytes, even of a small file. The reader
  * takes every case but the plain one: the reader can compare the hash, and can ask a backup.
@@ -149,8 +157,7 @@ read_here(struct request *r)
         read_failed(r, outcome, &report);
         return;
     }
-    if (r->file.content_id != 0 ||
-        (r->length > SMALL_READ_BYTES && entry.size > SMALL_READ_BYTES) ||
+    if (!is_small_local_read(r, &entry) ||
         backend_read(self->primary_kind, self->primary, &reading, &report) != DONE ||
         reading.is_unchecked || !file_fits(&r->file, &reading.entry)) {
         read_by_reader(r);
@@ -169,8 +176,10 @@ read_here(struct request *r)
 void
 read_primary(struct request *r)
 {
-    if (!r->router->is_slow && !r->verifies && !r->shows_damage &&
-        (r->version == 0 || r->offset == 0))
+    const bool is_ordinary = !r->verifies && !r->shows_damage;
+    const bool continues_download = r->version != 0 && r->offset > 0;
+
+    if (!r->router->is_slow && is_ordinary && !continues_download)
         request_run(r, read_here);
     else
         read_by_reader(r);

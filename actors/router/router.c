@@ -115,6 +115,12 @@ request_paths(struct request *request, struct view uri, struct view to)
     return true;
 }
 
+bool
+request_optional_path(struct request *request, struct view uri)
+{
+    return uri.length == 0 || request_paths(request, uri, view_of(""));
+}
+
 /* The client no longer waits for the request. */
 static void
 request_detach(struct request *request)
@@ -323,6 +329,19 @@ router_woken(void *arg)
     backup_reads_expire(self);
 }
 
+/* The journal has changed already.  Its messages from here on use the new indexes of backups. */
+static void
+on_reconfigure(void *arg, struct envelope *envelope)
+{
+    struct router *self = arg;
+
+    (void) envelope;
+    self->conf = self->conf->next;
+    host_allow(self->host, self->args->connections_max);
+    backup_reads_reconfigure(self);
+    send_in_order(self, &(struct message){ .tag = RECONFIGURED }, NULL);
+}
+
 static const struct handler handlers[] = {
     { GREET, on_greet },
     { PING, on_ping },
@@ -370,7 +389,7 @@ static const struct handler handlers[] = {
     { REWRITE_FILE, on_rewrite_file },
     { REPAIR_FILE, on_repair_file },
     { RECALLED, on_recalled },
-    { RECONFIGURE, on_reconfigure_router },
+    { RECONFIGURE, on_reconfigure },
 };
 
 const struct actor_kind router_actor = {

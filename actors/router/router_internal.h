@@ -226,11 +226,21 @@ enum outcome client_error_of_path(struct report *, enum cause, const char *path)
 /* Reword a backend's report about the request's path, or about its target, for the client. */
 void client_error_of_failure(const struct request *, struct report *, bool of_target);
 
-/* reload.c */
+/* admin.c */
+void on_retry_sync(void *, struct envelope *);
+void on_assess_request(void *, struct envelope *);
+void on_findings(void *, struct envelope *);
+void on_prune(void *, struct envelope *);
+void on_prune_versions(void *, struct envelope *);
+void on_limit(void *, struct envelope *);
+void on_folder(void *, struct envelope *);
+void on_verify(void *, struct envelope *);
+void on_arrange(void *, struct envelope *);
+void on_wait_sync(void *, struct envelope *);
+void on_admin_response(void *, struct envelope *);
 void on_reload(void *, struct envelope *);
 void on_drill_request(void *, struct envelope *);
 void on_accept(void *, struct envelope *);
-void on_reconfigure_router(void *, struct envelope *);
 
 /* router.c */
 void send_journal(struct router *, const struct message *, struct body *take_body);
@@ -242,6 +252,7 @@ struct request *request_find(struct router *, uint64_t number);
 struct request *request_of_client(struct session *, uint64_t id);
 /* Set the request's paths from URIs. false: the request was refused, answered and freed. */
 bool request_paths(struct request *, struct view uri, struct view to);
+bool request_optional_path(struct request *, struct view uri); /* an empty URI sets no path */
 void request_answer(struct request *, enum outcome, const struct report *);
 /* Like request_answer, for a backend's report. */
 void request_failed(struct request *, enum outcome, const struct report *);
@@ -265,8 +276,7 @@ void lock_if_empty(struct request *);
 void change_granted(struct request *); /* the request has locked its paths */
 
 /* changes.c */
-enum how { REPLACE, APPEND, CREATE, AT_OFFSET };
-enum { HOW_ATTRIBUTES = 5 };
+enum how { REPLACE, APPEND, CREATE, AT_OFFSET, HOW_ATTRIBUTES = 5 }; /* as in WRITE */
 enum { MODE_FILE = 0644, MODE_DIRECTORY = 0755, MODE_BITS = 07777 };
 void on_write(void *, struct envelope *);
 void on_truncate(void *, struct envelope *);
@@ -330,10 +340,6 @@ bool is_unchecked(struct request *); /* the file has no block checksums */
 /* Check that every parent of path is a directory or does not exist. */
 enum outcome check_parents(struct request *, const char *path, struct report *);
 
-/* lookups.c */
-void on_explain(void *, struct envelope *);
-void explain_routed(struct request *, uint64_t copies); /* backups that may answer a READ */
-
 /* reads.c */
 enum consistency { AS_CONFIGURED, FRESH, ANY, NO_OLDER, PRIMARY_ONLY, UNCHECKED, CONSISTENCIES };
 void read_begin(struct request *, const struct message_read *);
@@ -377,18 +383,9 @@ void on_list(void *, struct envelope *);
 void on_glob(void *, struct envelope *);
 void on_grep(void *, struct envelope *);
 void on_status(void *, struct envelope *);
-void on_retry_sync(void *, struct envelope *);
-void on_assess_request(void *, struct envelope *);
-void on_findings(void *, struct envelope *);
-void on_prune(void *, struct envelope *);
-void on_prune_versions(void *, struct envelope *);
-void on_limit(void *, struct envelope *);
-void on_folder(void *, struct envelope *);
-void on_verify(void *, struct envelope *);
-void on_arrange(void *, struct envelope *);
-void on_wait_sync(void *, struct envelope *);
+void on_explain(void *, struct envelope *);
+void explain_routed(struct request *, uint64_t copies); /* backups that may answer a READ */
 void on_read_response(void *, struct envelope *);
-void on_admin_response(void *, struct envelope *);
 void on_page_response(void *, struct envelope *);
 
 #endif

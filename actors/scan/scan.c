@@ -277,16 +277,25 @@ must_exist(const struct scanner *self, const struct expected *expected)
         (expected->kind == EXPECT_DIRECTORY && self->source.has_directories);
 }
 
-static enum finding_kind
-confirm(struct comparison *self, enum finding_kind kind)
+static bool
+is_row_unchanged(struct comparison *self)
 {
     const struct expected *before = &self->expected;
     struct expected now;
 
-    if (kind == NO_DIFFERENCE || (kind == FINDING_MISSING && !must_exist(self->scanner, before)) ||
-        !expect(self->scanner, self->place.fiber, self->path, &now) || now.kind != before->kind ||
-        now.position != before->position ||
-        memcmp(now.content.hash, before->content.hash, CONTENT_HASH_BYTES) != 0)
+    if (!expect(self->scanner, self->place.fiber, self->path, &now))
+        return false;
+    return now.kind == before->kind && now.position == before->position &&
+        memcmp(now.content.hash, before->content.hash, CONTENT_HASH_BYTES) == 0;
+}
+
+static enum finding_kind
+confirm(struct comparison *self, enum finding_kind kind)
+{
+    const struct expected *before = &self->expected;
+    const bool is_optional = kind == FINDING_MISSING && !must_exist(self->scanner, before);
+
+    if (kind == NO_DIFFERENCE || is_optional || !is_row_unchanged(self))
         return NO_DIFFERENCE;
     if (before->kind == EXPECT_NOTHING)
         return FINDING_HELD;
@@ -430,6 +439,20 @@ next_path(struct scanner *self, struct blocking place, char *path, struct entry 
     return true;
 }
 
+static bool
+needs_comparison(const struct scanner *self, const char *path, const struct entry *entry,
+    const struct expected *expected)
+{
+    const bool is_reported = strcmp(path, self->after) <= 0;
+    const bool is_rightly_absent = entry->version == 0 && !must_exist(self, expected);
+    const bool is_internal_directory =
+        entry->is_directory && expected->kind != EXPECT_FILE && path_is_internal(view_of(path));
+    const bool is_beyond_depth =
+        self->order.depth == SCAN_EXTRAS && expected->kind != EXPECT_NOTHING;
+
+    return !is_reported && !is_rightly_absent && !is_internal_directory && !is_beyond_depth;
+}
+
 static void
 visit(struct scanner *self, struct blocking place, const char *path, const struct entry *entry)
 {
@@ -444,10 +467,7 @@ visit(struct scanner *self, struct blocking place, const char *path, const struc
     comparison->path = strcpy((char *) (comparison + 1), path);
     if (is_ours && entry->is_directory)
         enter(self, place, path);
-    if (!is_ours || strcmp(path, self->after) <= 0 ||
-        (entry->version == 0 && !must_exist(self, expected)) ||
-        (entry->is_directory && expected->kind != EXPECT_FILE && path_is_internal(view_of(path))) ||
-        (self->order.depth == SCAN_EXTRAS && expected->kind != EXPECT_NOTHING))
+    if (!is_ours || !needs_comparison(self, path, entry, expected))
         free(comparison);
     else if (place.kind->traits & HAS_NO_NETWORK)
         compare_job(place.fiber, self, comparison, NULL);

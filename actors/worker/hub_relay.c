@@ -174,6 +174,15 @@ relay_to_worker(struct hub *self, struct envelope **envelope)
         assignment->session = m->session;
 }
 
+/* Return true if a worker may send this message to the journal. Session 0 means the primary. */
+static bool
+is_for_journal(const struct message *message)
+{
+    if (message->tag == SCANNED)
+        return message->scanned.session > 0;
+    return message->tag == FOLLOW || message->tag == PROGRESS || message->tag == RESEND;
+}
+
 static void
 pass_on(struct hub *self, const struct session *session, struct message message, struct body *take)
 {
@@ -188,8 +197,7 @@ pass_on(struct hub *self, const struct session *session, struct message message,
     if (!assignment)
         return;
     message.progress.backup = assignment->backup;
-    if (message.tag == FOLLOW || message.tag == PROGRESS || message.tag == RESEND ||
-        (message.tag == SCANNED && message.scanned.session > 0))
+    if (is_for_journal(&message))
         post(&self->journal, &message, take);
     else if (message.tag == PULL || message.tag == VERIFY_COPY)
         post(message.tag == PULL ? &self->reader : &self->verifier, &message, NULL);

@@ -103,6 +103,80 @@ a_redirected_file_is_for_its_targets_only(void)
     policies_free(&redirecting.redirects);
 }
 
+/* Return a configuration that redirects "zip" to backup 0, and "iso" to backup 1. */
+static struct conf
+with_two_redirects(void)
+{
+    static struct conf_targets targets[] = { { .set = 1, .count = 1, .at = { 0 } },
+        { .set = 2, .count = 1, .at = { 1 } } };
+    static char *extensions[] = { "zip", "iso" };
+    struct conf redirecting = conf;
+
+    for (unsigned i = 0; i < 2; i++) {
+        policies_begin(&redirecting.redirects, i, memory_print("%s", extensions[i]));
+        policies_add_extensions(redirecting.redirects, &(struct extensions){ &extensions[i], 1 });
+    }
+    redirecting.redirect_targets = targets;
+    return redirecting;
+}
+
+static void
+a_rename_that_drops_a_copy_needs_a_recall(void)
+{
+    static const struct {
+        const char *why;
+        struct renamed_file file;
+        bool needs_recall;
+    } rows[] = {
+        { "the same target holds the content", { "/a.zip", "/b.zip", .is_released = true }, false },
+        { "the new target lacks the content", { "/a.zip", "/a.iso", .is_released = true }, true },
+        { "the new name has no target", { "/a.zip", "/a.txt", .is_released = true }, true },
+        { "the rule is gone", { "/a.txt", "/b.txt", .is_released = true }, true },
+        { "every backup keeps its copy", { "/a.txt", "/b.txt", .is_unverified = true }, false },
+        { "backups only gain copies", { "/a.zip", "/a.txt", .is_unverified = true }, false },
+        { "the primary may be damaged", { "/a.txt", "/a.zip", .is_unverified = true }, true },
+        { "the primary is verified", { "/a.txt", "/a.zip", .is_unverified = false }, false },
+    };
+    struct conf redirecting = with_two_redirects();
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const bool needs_recall = rules_rename_needs_recall(&redirecting, &rows[i].file);
+
+        if (needs_recall != rows[i].needs_recall)
+            fprintf(stderr, "%s\n", rows[i].why);
+        check(needs_recall == rows[i].needs_recall);
+    }
+    policies_free(&redirecting.redirects);
+}
+
+static void
+content_leaves_the_primary_only_with_a_rule_and_a_holder(void)
+{
+    static const struct {
+        const char *why, *path;
+        bool has_holder, is_released;
+        enum placement placement;
+    } rows[] = {
+        { "no rule", "/a.txt", false, false, CONTENT_STAYS },
+        { "a holder from an earlier rule is no reason", "/a.txt", true, false, CONTENT_STAYS },
+        { "released under an earlier rule", "/a.txt", true, true, CONTENT_RETURNS },
+        { "the primary has the only copy", "/a.zip", false, false, CONTENT_WAITS },
+        { "a backup holds the content", "/a.zip", true, false, CONTENT_LEAVES },
+        { "nothing is left to do", "/a.zip", true, true, CONTENT_IS_KEPT },
+    };
+    struct conf redirecting = with_two_redirects();
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const enum placement placement =
+            rules_placement(&redirecting, rows[i].path, 1, rows[i].has_holder, rows[i].is_released);
+
+        if (placement != rows[i].placement)
+            fprintf(stderr, "%s\n", rows[i].why);
+        check(placement == rows[i].placement);
+    }
+    policies_free(&redirecting.redirects);
+}
+
 static void
 memory_is_no_part_of_a_quorum(void)
 {
@@ -142,6 +216,9 @@ static const struct test tests[] = {
     { "a change goes where policies let it", a_change_goes_where_policies_let_it },
     { "the rule is named", the_rule_is_named },
     { "a redirected file is for its targets only", a_redirected_file_is_for_its_targets_only },
+    { "a rename that drops a copy needs a recall", a_rename_that_drops_a_copy_needs_a_recall },
+    { "content leaves the primary only with a rule and a holder",
+        content_leaves_the_primary_only_with_a_rule_and_a_holder },
 };
 
 TEST_MAIN(tests)

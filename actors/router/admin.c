@@ -1,0 +1,279 @@
+/*
+ * admin - requests of operators. The router checks each request, and passes the request on.
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "actors/backup/backup.h"
+#include "actors/runtime/sender.h"
+#include "base/health/health.h"
+#include "base/log.h"
+#include "transport/folder.h"
+#include "transport/limit.h"
+
+/* ---- for the journal or a backup ------------------------------------------------------------ */
+
+static bool
+is_backup(struct request *r, struct view name)
+{
+    const struct conf *conf = r->router->conf;
+    struct report report;
+
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (view_is(name, conf->backups[b].name))
+            return true;
+    report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "there is no backup '%.*s'", VIEW(name));
+    request_answer(r, REFUSED, &report);
+    return false;
+}
+
+void
+on_retry_sync(void *arg, struct envelope *envelope)
+{
+    const struct message_retry_sync *m = &envelope_message(envelope)->retry_sync;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && request_optional_path(r, m->uri))
+        send_journal(r->router,
+            &(struct message){
+                .tag = RETRY_PATHS,
+                .retry_paths = { .request = r->number, .path = view_of(r->path ? r->path : "") },
+            },
+            NULL);
+}
+
+void
+on_assess_request(void *arg, struct envelope *envelope)
+{
+    const struct message_assess *m = &envelope_message(envelope)->assess;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r)
+        send_journal(r->router,
+            &(struct message){ .tag = ASSESS, .assess = { r->number, m->max_lag_ms } }, NULL);
+}
+
+void
+on_findings(void *arg, struct envelope *envelope)
+{
+    const struct message_findings *m = &envelope_message(envelope)->findings;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && (view_is(m->place, r->router->conf->primary.name) || is_backup(r, m->place)))
+        send_journal(r->router,
+            &(struct message){ .tag = FINDINGS, .findings = { r->number, m->place, m->after } },
+            NULL);
+}
+
+/* Logs a request to free versions, and refuses a client: the versions undo the damage by clients. */
+static bool
+may_free_versions(struct request *r, const struct envelope *envelope, const char *backup)
+{
+    const bool is_allowed = sender_is_owner(envelope);
+    struct report report;
+
+    LOG(WARN, is_allowed ? "prune_allowed" : "prune_refused", "backup=%s peer=%s",
+        log_quote(backup), log_quote(sender_address(envelope)));
+    if (is_allowed)
+        return true;
+    report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+        "only root and the server's user may free the versions of '%s'. Run the command with sudo "
+        "on the server's machine. A tcp:// endpoint also needs \"curve_dir\"",
+        backup);
+    request_answer(r, REFUSED, &report);
+    return false;
+}
+
+/* The backup answers with ADMIN_RESPONSE. */
+void
+on_prune_versions(void *arg, struct envelope *envelope)
+{
+    const struct message_prune_versions *m = &envelope_message(envelope)->prune_versions;
+    struct router *self = arg;
+    struct request *r = request_new(self, envelope, m->id);
+    const struct conf_backend *backup = self->conf->backups;
+    char mailbox[MAILBOX_NAME_BYTES];
+    struct report report;
+
+    if (!r || !is_backup(r, m->backup))
+        return;
+    while (!view_is(m->backup, backup->name))
+        backup++;
+    if (!backup->bucket && !backup_has_worker(backup)) {
+        if (!m->is_dry && !may_free_versions(r, envelope, backup->name))
+            return;
+        host_post(r->router->host, backup_mailbox(backup, mailbox),
+            &(struct message){ .tag = ACCESS,
+                .access = { .ticket = r->number,
+                    .kind = ACCESS_PRUNE,
+                    .before_ns = m->before_ns,
+                    .removes = !m->is_dry } },
+            NULL);
+        return;
+    }
+    report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
+        "the server cannot remove the versions of '%s': %s", backup->name,
+        backup->bucket ? FREE_IN_BUCKET : FREE_AT_WORKER);
+    request_answer(r, REFUSED, &report);
+}
+
+void
+on_prune(void *arg, struct envelope *envelope)
+{
+    const struct message_prune *m = &envelope_message(envelope)->prune;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
+        send_journal(r->router,
+            &(struct message){
+                .tag = PRUNE_FILES,
+                .prune_files = { .request = r->number, .place = m->backup },
+            },
+            NULL);
+}
+
+void
+on_verify(void *arg, struct envelope *envelope)
+{
+    const struct message_verify *m = &envelope_message(envelope)->verify;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && request_optional_path(r, m->uri))
+        send_journal(r->router,
+            &(struct message){ .tag = VERIFY,
+                .verify = { r->number, m->run, m->work, view_of(r->path ? r->path : "/"),
+                    m->local } },
+            NULL);
+}
+
+void
+on_limit(void *arg, struct envelope *envelope)
+{
+    const struct message_limit *m = &envelope_message(envelope)->limit;
+    const bool are_minutes_valid = m->from_minute < DAY_MINUTES && m->to_minute < DAY_MINUTES;
+    const bool is_rate_valid =
+        m->rate == 0 || (m->rate >= LIMIT_RATE_MIN && m->rate <= LIMIT_RATE_MAX);
+    struct request *r = request_new(arg, envelope, m->id);
+    struct report report;
+
+    if (!r || !is_backup(r, m->backup))
+        return;
+    if (m->action >= LIMIT_ACTIONS || !are_minutes_valid || !is_rate_valid) {
+        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "LIMIT: action is 0 to 4, a minute is 0 to 1439, and rate is 0 or 2^10 to 2^40");
+        request_answer(r, REFUSED, &report);
+        return;
+    }
+    send_journal(r->router,
+        &(struct message){
+            .tag = LIMIT,
+            .limit = { r->number, m->backup, m->action, m->rate, m->from_minute, m->to_minute },
+        },
+        NULL);
+}
+
+void
+on_folder(void *arg, struct envelope *envelope)
+{
+    struct message_folder m = envelope_message(envelope)->folder;
+    struct request *r = request_new(arg, envelope, m.id);
+
+    if (m.trouble.length > FOLDER_TROUBLE_BYTES)
+        m.trouble.length = FOLDER_TROUBLE_BYTES;
+    if (health_code_find(m.code) == HEALTH_CODES)
+        m.code = view_of("");
+    if (r && request_paths(r, m.uri, view_of("")))
+        send_journal(r->router,
+            &(struct message){ .tag = FOLDER,
+                .folder = { r->number, view_of(r->path), m.action, m.trouble, m.code } },
+            NULL);
+}
+
+void
+on_arrange(void *arg, struct envelope *envelope)
+{
+    const struct message_arrange *m = &envelope_message(envelope)->arrange;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r)
+        send_journal(r->router,
+            &(struct message){ .tag = ARRANGE, .arrange = { r->number, m->begin } }, NULL);
+}
+
+void
+on_wait_sync(void *arg, struct envelope *envelope)
+{
+    const struct message_wait_sync *m = &envelope_message(envelope)->wait_sync;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && request_optional_path(r, m->uri))
+        send_in_order(r->router,
+            &(struct message){
+                .tag = AWAIT,
+                .await = { .request = r->number,
+                    .seq = m->seq,
+                    .path = view_of(r->path ? r->path : ""),
+                    .backup = m->backup,
+                    .timeout_ms = m->timeout_ms },
+            },
+            NULL);
+}
+
+void
+on_admin_response(void *arg, struct envelope *envelope)
+{
+    const struct message_admin_response *m = &envelope_message(envelope)->admin_response;
+    struct request *r = request_find(arg, m->request);
+
+    if (!r)
+        return;
+    request_end(r,
+        &(struct message){ .tag = ANSWER,
+            .answer = { .id = r->id,
+                .outcome = m->outcome,
+                .cause = m->cause,
+                .reason = m->reason,
+                .is_busy = m->is_busy,
+                .count = m->count } },
+        NULL);
+}
+
+/* ---- for the supervisor --------------------------------------------------------------------- */
+
+void
+on_reload(void *arg, struct envelope *envelope)
+{
+    const struct message_reload *m = &envelope_message(envelope)->reload;
+    struct router *self = arg;
+    struct request *r = request_new(self, envelope, m->id);
+
+    if (r)
+        host_post(self->host, "supervisor",
+            &(struct message){ .tag = RELOAD, .reload = { r->number, m->keeps_coverage } }, NULL);
+}
+
+void
+on_accept(void *arg, struct envelope *envelope)
+{
+    const struct message_accept *m = &envelope_message(envelope)->accept;
+    struct router *self = arg;
+    struct request *r = request_new(self, envelope, m->id);
+
+    if (r)
+        host_post(self->host, "supervisor",
+            &(struct message){ .tag = ACCEPT, .accept = { r->number, m->backup, m->forced } },
+            NULL);
+}
+
+void
+on_drill_request(void *arg, struct envelope *envelope)
+{
+    struct message message = *envelope_message(envelope);
+    struct router *self = arg;
+    struct request *r = request_new(self, envelope, message.drill.id);
+
+    if (!r)
+        return;
+    message.drill.id = r->number;
+    host_post(self->host, "supervisor", &message, NULL);
+}
