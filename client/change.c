@@ -1,11 +1,10 @@
 /*
- * Requests with a single message and a single ANSWER.
+ * change - requests with a single message and a single ANSWER.
  */
 
 #include "client/change.h"
 #include "client/pages.h"
 
-/* The options of a change. NULL becomes a struct with the defaults. */
 struct knarr_write_options
 write_options_of(const struct knarr_write_options *options)
 {

@@ -7,12 +7,13 @@
 
 #include "client/result.h"
 
+/* Return a copy of the options; for NULL, the defaults. */
 struct knarr_write_options write_options_of(const struct knarr_write_options *);
 
 /* Copy the ANSWER to the result. Any other message is a protocol error. */
 enum outcome change_ended(struct knarr *, struct envelope *, struct ending *);
 
-/* The request for a write; `mode` and `mtime_ns` come from the wish. */
+/* Build a WRITE. */
 struct message write_message(uint64_t id, const char *uri, uint64_t size,
     const struct knarr_write_options *);
 

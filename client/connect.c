@@ -1,5 +1,5 @@
 /*
- * The start of a session: a socket, a connection, GREET and WELCOME.
+ * connect - the start of a session: a socket, a connection, GREET and WELCOME.
  */
 
 #include "client/session_internal.h"
@@ -36,7 +36,7 @@ set_number(void *socket, int option, int value)
     zmq_setsockopt(socket, option, &value, sizeof value);
 }
 
-/* False for malformed keys. True without keys. */
+/* Set the CURVE keys of the socket. False for malformed keys. True without keys. */
 static bool
 take_keys(const struct knarr *self)
 {
@@ -56,7 +56,10 @@ take_keys(const struct knarr *self)
     return true;
 }
 
-/* libzmq would try forever to open a socket without permission. */
+/*
+ * Check the permissions of an ipc endpoint. libzmq would try forever to open a socket without
+ * permission.
+ */
 static enum outcome
 may_connect(const struct knarr *self, struct report *report)
 {
@@ -68,7 +71,10 @@ may_connect(const struct knarr *self, struct report *report)
     return report_errno_at(report, EACCES, path, "cannot connect to %s", self->endpoint);
 }
 
-/* Limit the size of frames before libzmq allocates memory. Queue nothing without a connection. */
+/*
+ * Create the socket and its monitor, and connect. Limit the size of frames before libzmq allocates
+ * memory. Queue nothing without a connection.
+ */
 static enum outcome
 open_socket(struct knarr *self, struct report *report)
 {
@@ -102,8 +108,8 @@ open_socket(struct knarr *self, struct report *report)
 }
 
 /*
- * With ZMQ_IMMEDIATE, a socket becomes writable after the ZeroMQ handshake. After the connection, a
- * slow server has the full timeout for the handshake.
+ * Wait for the connection. With ZMQ_IMMEDIATE, a socket becomes writable after the ZeroMQ
+ * handshake. After the connection, a slow server has the full timeout for the handshake.
  */
 static enum outcome
 await_peer(struct knarr *self, struct report *report)
@@ -134,9 +140,10 @@ on_welcome(struct knarr *self, const struct message *message, struct report *rep
     if (message->tag != WELCOME)
         return session_protocol_error(self, "the greeting was not returned", report);
     if (message->welcome.protocol != PROTOCOL)
-        return session_protocol_error(self, "its version of the protocol is another", report);
+        return session_protocol_error(self, "the server has another version of the protocol",
+            report);
     if (message->welcome.chunk_bytes == 0 || message->welcome.credit_bytes == 0)
-        return session_protocol_error(self, "it takes no bytes", report);
+        return session_protocol_error(self, "the server grants no credit", report);
     self->chunk_bytes = session_min(message->welcome.chunk_bytes, CHUNK_BYTES_MAX);
     self->credit_bytes = message->welcome.credit_bytes;
     snprintf(self->server, sizeof self->server, "%.*s", VIEW(message->welcome.server));
@@ -184,7 +191,7 @@ connect_once(struct knarr *self, struct report *report)
     return outcome;
 }
 
-/* Only the leader answers a PING. */
+/* Connect to a node, and fail unless the node leads. Only the leader answers a PING. */
 static enum outcome
 try_node(struct knarr *self, struct view endpoint, struct report *report)
 {
@@ -209,7 +216,10 @@ try_node(struct knarr *self, struct view endpoint, struct report *report)
     return outcome;
 }
 
-/* A dead node must not use up the time. A node that answers knows the best reason for a failure. */
+/*
+ * Try the nodes in turn. A dead node must not use up the time. A node that answers knows the best
+ * reason for a failure.
+ */
 static enum outcome
 find_leader(struct knarr *self, struct report *report)
 {
@@ -234,8 +244,9 @@ find_leader(struct knarr *self, struct report *report)
 }
 
 /*
- * After a clean stop, the old server may still accept connections for a moment, and the next server
- * may start slowly. So repeat the attempt until the timeout.
+ * Connect, unless the session is open. After a clean stop, the old server may still accept
+ * connections for a moment, and the next server may start slowly. So repeat the attempt until the
+ * timeout.
  */
 enum outcome
 session_open(struct knarr *self, struct report *report)

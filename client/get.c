@@ -83,7 +83,10 @@ send_read(struct get *self)
     return session_send_message(self->session, &message, NULL, &self->ending.report);
 }
 
-/* The first READ travels alone, because the size and the version are still unknown. */
+/*
+ * Return true if another READ is due. The first READ travels alone, because the size and the
+ * version are still unknown.
+ */
 static bool
 may_send_read(const struct get *self)
 {
@@ -165,7 +168,7 @@ deliver(struct get *self)
         self->count--;
         if (!is_wanted)
             return report_set(&self->ending.report, REFUSED, CAUSE_INVALID_OPERATION,
-                "the taker of the bytes gave up");
+                "the caller has cancelled the download");
     }
     return DONE;
 }
@@ -191,7 +194,7 @@ step(struct get *self)
     return outcome == DONE && !self->ending.is_answered ? deliver(self) : outcome;
 }
 
-/* Forgets the READs in flight. */
+/* Forget the READs in flight, so that their bytes are requested again. */
 static void
 drop_open_reads(struct get *self)
 {

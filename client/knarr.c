@@ -1,5 +1,5 @@
 /*
- * Opening and closing of a connection.
+ * knarr - opens and closes a connection.
  */
 
 #include "client/result.h"

@@ -1,5 +1,5 @@
 /*
- * stat, list, glob and grep.
+ * list - stat, list, glob and grep.
  */
 
 #include "client/list.h"
@@ -20,7 +20,10 @@ session_confine(struct knarr *session, bool is_confined)
     session->is_confined = is_confined;
 }
 
-/* An absent text stays valid after the callback, so a caller may keep a copy of a plain entry. */
+/*
+ * Copy an optional text. An absent text stays valid after the callback, so a caller may keep a copy
+ * of a plain entry.
+ */
 static const char *
 add_detail(struct texts *texts, struct view text)
 {
@@ -54,7 +57,7 @@ on_entry(void *context, const struct message *message, struct texts *texts)
     return is_wanted && ++finder->count != finder->limit ? READ_ON : READ_NO_MORE;
 }
 
-/* `after`: as in struct pages. */
+/* Pass the entries of all pages to the callback. `after`: as in struct pages. */
 static enum knarr_outcome
 find(struct pages *pages, struct view *after, struct finder finder, struct knarr_result *result)
 {

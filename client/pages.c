@@ -61,7 +61,7 @@ on_page(struct pages *pages, struct envelope *envelope, bool *is_over, struct re
         reading = turn_page(pages, page);
     *is_over = reading != READ_ON;
     if (reading == READ_MALFORMED)
-        return session_protocol_error(pages->session, "a page has no known form", report);
+        return session_protocol_error(pages->session, "a page is malformed", report);
     return DONE;
 }
 

@@ -30,7 +30,7 @@ struct pages {
 
 enum knarr_outcome pages_read(struct pages *, struct knarr_result *);
 
-/* For a request that gets an ANSWER, and no page. */
+/* Send a request that gets an ANSWER, and no page. */
 enum knarr_outcome pages_ask(struct knarr *, const struct message *, struct knarr_result *);
 
 static inline enum page_step

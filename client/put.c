@@ -51,7 +51,7 @@ least(uint64_t a, uint64_t b)
     return (size_t) (a < b ? a : b);
 }
 
-/* Read the next bytes from the source: `room` bytes, or fewer at the end. */
+/* Read the next bytes from the source: `capacity` bytes, or fewer at the end. */
 static enum outcome
 fill(struct put_source *source, struct body *chunk, size_t capacity, struct report *report)
 {
@@ -67,7 +67,7 @@ fill(struct put_source *source, struct body *chunk, size_t capacity, struct repo
         if (got < 0 || (size_t) got > capacity - length) {
             free(bytes);
             return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-                "the source of the bytes gave up");
+                "the caller has cancelled the upload");
         }
         source->is_at_end = got == 0;
         length += (size_t) got;
@@ -78,7 +78,7 @@ fill(struct put_source *source, struct body *chunk, size_t capacity, struct repo
     return DONE;
 }
 
-/* The attributes go with the last bytes. */
+/* Return the attributes for the next message: only the last bytes carry attributes. */
 static const char *
 attributes_of(const struct put *self)
 {
@@ -191,7 +191,7 @@ receive_next(struct put *self)
     return outcome == DONE && envelope ? on_message(self, &envelope) : outcome;
 }
 
-/* The server then deletes the incomplete upload. */
+/* Send a CANCEL. The server then deletes the incomplete upload. */
 static void
 cancel(struct put *self)
 {
@@ -220,7 +220,9 @@ step(struct put *self)
     return outcome == DONE ? receive_next(self) : outcome;
 }
 
-/* `outcome` is that of the steps so far. */
+/*
+ * Finish the upload, or cancel the upload after a failure. `outcome` is that of the steps so far.
+ */
 static enum outcome
 run(struct put *self, enum outcome outcome)
 {

@@ -91,8 +91,7 @@ result_answer(struct knarr_result *result, struct knarr *knarr, struct envelope 
     result->count = answer->count;
     result->is_busy = answer->is_busy;
     if (!add_copies(result, body_view(envelope_body(envelope))))
-        return session_protocol_error(knarr, "what it says about the backups has no known form",
-            report);
+        return session_protocol_error(knarr, "the state of the backups is malformed", report);
     return DONE;
 }
 

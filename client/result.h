@@ -7,7 +7,7 @@
 
 #include "client/session.h"
 
-/* The first statement of every call. */
+/* Zero the result, at the start of every call. */
 void result_init(struct knarr_result *);
 
 /* Copy the outcome and, after a failure, the report. */
@@ -27,7 +27,7 @@ struct ending {
     bool is_answered; /* an ANSWER is in the result; `report` is not used */
 };
 
-/* The last statement of every call. */
+/* Complete the result, at the end of every call. */
 enum knarr_outcome result_end(const struct ending *, enum outcome);
 
 #endif

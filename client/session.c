@@ -64,10 +64,14 @@ key_refused(struct knarr *self, struct report *report)
 {
     session_close(self);
     return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
-        "%s does not know our key; it is to lie in the server's 'curve_dir'", self->endpoint);
+        "%s does not know our key; put the public key into the server's 'curve_dir'",
+        self->endpoint);
 }
 
-/* A server closes the connection silently if a key is wrong or missing. */
+/*
+ * Describe a closed connection. A server closes the connection silently if a key is wrong or
+ * missing.
+ */
 static const char *
 how_closed(const struct knarr *self)
 {
@@ -91,7 +95,10 @@ session_can_send(struct knarr *self)
     return ready_for(self) & ZMQ_POLLOUT;
 }
 
-/* Each event has two frames: a frame with the number of the event, and an address. */
+/*
+ * Drain the monitor. Each event has two frames: a frame with the number of the event, and an
+ * address.
+ */
 void
 session_read_events(struct knarr *self)
 {
@@ -108,7 +115,10 @@ session_read_events(struct knarr *self)
     }
 }
 
-/* Messages from before the loss of the connection are still readable, so test for the loss last. */
+/*
+ * Poll the socket and its monitor. Messages from before the loss of the connection are still
+ * readable, so test for the loss last.
+ */
 enum outcome
 session_sleep(struct knarr *self, short events, uint64_t at_ms, struct report *report)
 {
@@ -147,14 +157,17 @@ session_min(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* Even with a short timeout, several PINGs fit into the wait for a slow request. */
+/*
+ * Return the silence before a PING. Even with a short timeout, several PINGs fit into the wait for
+ * a slow request.
+ */
 static uint64_t
 ping_after_ms(const struct knarr *self)
 {
     return session_min(PING_AFTER_MS, self->timeout_ms / 3);
 }
 
-/* A single wait for a message. The message may have arrived afterwards. */
+/* Wait once for a message, and send a PING if due. Fail after the timeout. */
 static enum outcome
 await_or_ping(struct knarr *self, struct silence *silence, struct report *report)
 {
@@ -175,7 +188,7 @@ await_or_ping(struct knarr *self, struct silence *silence, struct report *report
     return session_sleep(self, ZMQ_POLLIN, session_min(gone_ms, ping_ms), report);
 }
 
-/* Returns 0 or errno. The caller keeps the body. */
+/* Send without waiting, and return 0 or errno. The caller keeps the body. */
 static int
 try_send(struct knarr *self, const struct message *message, const struct body *body)
 {
@@ -205,7 +218,7 @@ remember(struct knarr *self, const struct message *message, const struct body *b
         body_share(&self->last_body, body);
 }
 
-/* RETRY: the message was not sent. */
+/* Send, and wait while the queue is full. RETRY: the message was not sent. */
 static enum outcome
 send_or_wait(struct knarr *self, const struct message *message, const struct body *body,
     struct report *report)
@@ -266,7 +279,7 @@ session_try(struct knarr *self, const struct message *message, const struct body
     return true;
 }
 
-/* The number of the answered request; 0: none. */
+/* Return the number of the answered request; 0: none. */
 static uint64_t
 request_of(const struct message *message)
 {
@@ -329,7 +342,7 @@ on_answered(struct knarr *self)
         body_clear(&self->last_body);
 }
 
-/* The server has limited room for clients, and forgot this client during a silence. */
+/* Return true if the server has evicted this idle client, to stay within `clients_max`. */
 static bool
 is_forgotten(const struct message *message)
 {
@@ -337,7 +350,7 @@ is_forgotten(const struct message *message)
         view_is(message->answer.reason, not_greeted);
 }
 
-/* The request had no effect. */
+/* Return true if the node is not the leader. The request had no effect. */
 static bool
 is_misdirected(const struct message *message)
 {
@@ -352,7 +365,7 @@ session_is_answer(const struct message *message, uint64_t id)
 }
 
 /*
- * Sort a received message. Keep an expected answer, accept the answer to a PING as a sign of life,
+ * Filter a received message. Keep an expected answer, accept the answer to a PING as a sign of life,
  * and ignore answers to earlier requests.
  */
 static enum outcome
@@ -385,7 +398,7 @@ filter_message(struct knarr *self, struct span span, struct silence *silence,
     if (message->tag == ANSWER && id == (ping_bit | self->last_ping) && self->last_ping > 0) {
         silence->since_ms = clock_ms();
         if (message->answer.outcome != DONE && !is_misdirected(message))
-            outcome = session_lost(self, "has been started anew meanwhile", report);
+            outcome = session_lost(self, "has restarted meanwhile", report);
     }
     envelope_close(envelope);
     return outcome;
@@ -406,7 +419,7 @@ session_peek(struct knarr *self, struct span span, struct envelope **envelope,
             outcome = filter_message(self, span, &silence, envelope, report);
     }
     if (got < 0)
-        return session_protocol_error(self, "a message has no known form", report);
+        return session_protocol_error(self, "a message is malformed", report);
     return outcome;
 }
 
@@ -428,7 +441,7 @@ session_receive_after(struct knarr *self, struct span span, int got, struct enve
         enum outcome outcome = DONE;
 
         if (got < 0)
-            return session_protocol_error(self, "a message has no known form", report);
+            return session_protocol_error(self, "a message is malformed", report);
         if (got > 0)
             outcome = filter_message(self, span, &silence, envelope, report);
         if (outcome != DONE || *envelope)

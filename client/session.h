@@ -4,7 +4,7 @@
 /*
  * session - a connection to a server, with heartbeats.
  *
- *     closed ──session_open──▶ open ──lost, silent or garbled──▶ closed
+ *     closed ──session_open──▶ open ──lost, silent or invalid──▶ closed
  *              GREET WELCOME    │
  *                               └─ send, receive, send, ...
  *
@@ -31,8 +31,7 @@ enum {
 struct knarr {
     bool is_confined; /* client/confine.h */
     char *endpoint, *account, *user, *client;
-    char *
-        nodes; /* the endpoints of a cluster, with commas; `endpoint` is then the last tried. Or NULL */
+    char *nodes; /* a cluster's endpoints, with commas; or NULL. `endpoint` is the last tried */
     char *server_key, *public_key, *secret_key; /* empty: no encryption */
     uint64_t timeout_ms;
     struct context *context;
@@ -60,7 +59,7 @@ struct span {
 enum outcome session_open(struct knarr *, struct report *);
 void session_close(struct knarr *);
 
-/* A new number for the next request. */
+/* Return a new number for the next request. */
 uint64_t session_id(struct knarr *);
 
 enum outcome session_send_message(struct knarr *, const struct message *, struct body *take_body,

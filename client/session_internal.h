@@ -14,7 +14,7 @@ uint64_t session_min(uint64_t a_ms, uint64_t b_ms);
 /* Read the events of the monitor into is_connected, is_lost and is_key_refused. */
 void session_read_events(struct knarr *);
 
-/* True if a peer is connected and the queue has room. */
+/* True if a peer is connected and the queue is not full. */
 bool session_can_send(struct knarr *);
 
 /* After a lost connection: look for a LEAVING among the last messages. */

@@ -123,7 +123,10 @@ struct parts {
     int count;
 };
 
-/* The flags apply to the first frame. The other frames arrive together with the first. */
+/*
+ * Receive all frames of a message. The flags apply to the first frame. The other frames arrive
+ * together with the first.
+ */
 static int
 receive_parts(void *socket, int flags, struct parts *parts)
 {

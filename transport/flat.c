@@ -13,7 +13,7 @@ length_at(const uint8_t *at, size_t width)
     return length;
 }
 
-/* The size of an element, or 0 for a type that knarr never sends. */
+/* Return the size of an element, or 0 for a type that knarr never sends. */
 static size_t
 element_size(const uint8_t *at, size_t left)
 {

@@ -23,7 +23,7 @@ bool flat_begin(struct view *bytes, size_t *elements);
 /* Read an element, and advance unless its type is FLAT_OTHER. */
 struct flat_element flat_next(struct view *bytes);
 
-/* The size of the flat array at the start, with up to `elements_max` elements; 0 for other data. */
+/* Return the size of the flat array at the start; 0 for other data, or too many elements. */
 size_t flat_size(struct view bytes, size_t elements_max);
 
 #endif

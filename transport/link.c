@@ -56,7 +56,10 @@ send_shared(void *socket, const struct body *frame, bool has_more)
     return is_sent;
 }
 
-/* A ROUTER refuses the first frame if the peer is gone. No other frame may follow then. */
+/*
+ * Send the address and frame 0. A ROUTER refuses the first frame if the peer is gone. No other
+ * frame may follow then.
+ */
 static bool
 send_head(const struct link *link, void *socket, const struct body *peer, uint64_t number,
     bool has_more)

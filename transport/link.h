@@ -11,7 +11,7 @@
  *     frame 1   header                             as in message.h; missing: a heartbeat
  *     frame 2   body                               optional
  *
- * A session can have a rate limit; waiting messages then leave with link_pump(). 
+ * A session can have a rate limit; waiting messages then leave with link_pump().
  *
  * Session 0 is for messages outside of sessions, which may get lost. Such messages begin a session.
  * The server refuses a worker with a different LINK_PROTOCOL. Both sides can report the refusal,
@@ -57,7 +57,7 @@ struct link {
 void link_begin(struct link *, uint64_t session, uint64_t rate);
 void link_end(struct link *);
 
-/* `peer` is the address for a ROUTER, or NULL. */
+/* Send or queue a message. `peer` is the address for a ROUTER, or NULL. */
 void link_send(struct link *, void *socket, const struct body *peer, const struct message *,
     struct body *take_body);
 /* Send waiting messages. Returns the milliseconds until the next call; -1: no message waits. */

@@ -98,7 +98,7 @@ walk_CAUSE(struct walker *w, field_CAUSE *cause)
     return strlen(text) == name.length && cause_find(text, cause);
 }
 
-/* False for an optional field that is left out. */
+/* Count the next field. False for an optional field that is left out. */
 static bool
 has_field(struct walker *w)
 {
@@ -161,7 +161,7 @@ walk(struct walker *w, struct message *m)
     return false;
 }
 
-/* The number of fields on the wire: without the optional fields at the end that are not set. */
+/* Count the fields on the wire: without the unset optional fields at the end. */
 static uint32_t
 count_fields(const struct message *m)
 {
@@ -242,7 +242,10 @@ message_pack(const struct message *message, void *into, size_t size)
     return buffer.used;
 }
 
-/* A different version of a protocol or format may have more fields, and must get a refusal. */
+/*
+ * Return true if unknown fields may follow. A different version of a protocol or format may have
+ * more fields, and must get a refusal.
+ */
 static bool
 may_have_more(enum message_tag tag)
 {

@@ -11,6 +11,7 @@
  * envelope_close().
  */
 
+#include "base/bytes.h"
 #include "base/outcome.h"
 #include "base/view.h"
 #include "transport/body.h"
@@ -47,7 +48,6 @@ struct message {
 #define FIELD(TYPE, name, doc)
 #define END
 #include "transport/messages.def"
-#include "base/bytes.h"
     };
 };
 
@@ -74,15 +74,15 @@ size_t message_pack(const struct message *, void *into, size_t capacity);
  */
 bool message_next(struct view *bytes, struct message *);
 
-void message_append(const struct message *,
-    struct bytes *); /* a message that is too long adds nothing */
+/* Append a packed message. A message that is too long adds nothing. */
+void message_append(const struct message *, struct bytes *);
 
 /* A received message: peer, header and body. */
 struct envelope;
 
-/* Takes the body and copies the header. NULL unless the header is a single valid message. */
+/* Unpack a copy of the header, and take the body. NULL unless the header is one valid message. */
 struct envelope *envelope_open(struct view header, struct view peer, struct body *take_body);
-/* A message for this process, without a socket. Takes the body. NULL: the message is too long. */
+/* Make an envelope without a socket, and take the body. NULL: the message is too long. */
 struct envelope *envelope_make(const struct message *, struct body *take_body);
 const struct message *envelope_message(const struct envelope *);
 struct view envelope_peer(const struct envelope *); /* empty for messages within the process */
@@ -91,7 +91,7 @@ int envelope_connection(const struct envelope *); /* descriptor of the connectio
 const char *envelope_property(const struct envelope *, const char *name); /* see zmq_msg_gets(3) */
 void envelope_close(struct envelope **);
 
-/* For libzmq sockets. `peer` is the first frame unless empty. False: errno has the reason. */
+/* Send on a libzmq socket. `peer` is the first frame unless empty. False: see errno. */
 bool message_send(void *socket, struct view peer, const struct message *, struct body *take_body);
 /*
  * Receive without waiting. Returns 1 and an envelope; 0 without a message; -1 after a malformed

@@ -1,7 +1,10 @@
 #ifndef TRANSPORT_VERIFY_H
 #define TRANSPORT_VERIFY_H
 
-/* The field `work` of VERIFY. */
+/*
+ * verify - the values of the field `work` in the message VERIFY.
+ */
+
 enum verify_work {
     VERIFY_REPORT,
     VERIFY_ENTRIES,

@@ -6,7 +6,7 @@
  * exclusively: one connection serves all threads (files.c), and needs no shared-memory file.
  *
  * A full disk must not fail a commit. So the write-ahead file keeps its blocks, also after a close,
- * and has room for a transaction that changes every page. If the database itself cannot grow, the
+ * and has space for a transaction that changes every page. If the database itself cannot grow, the
  * pages stay in the write-ahead file.
  *
  * One transaction is always open. Only a checkpoint or a change of the backups commits it. So if
@@ -250,7 +250,10 @@ catalog_column_path(sqlite3_stmt *statement, int index, char *into)
     return into;
 }
 
-/* Below "/a" are the paths between "/a/" and "/a0", because '0' follows '/'. */
+/*
+ * Bind the bounds of a tree. Below "/a" are the paths between "/a/" and "/a0", because '0' follows
+ * '/'.
+ */
 void
 catalog_bind_below(sqlite3_stmt *statement, int index, struct catalog_range *range,
     const char *path, const char *after)
@@ -268,9 +271,9 @@ catalog_bind_below(sqlite3_stmt *statement, int index, struct catalog_range *ran
     catalog_bind_path(statement, index + 1, range->most);
 }
 
-/* ---- room on the disk ----------------------------------------------------------- */
+/* ---- space on the disk ---------------------------------------------------------- */
 
-/* NULL if the file is not open. */
+/* Return SQLite's handle of the database or of its write-ahead file; NULL if not open. */
 static sqlite3_file *
 file_of(struct catalog *self, int which)
 {
@@ -291,7 +294,7 @@ catalog_size_bytes(struct catalog *self)
     return database->pMethods->xFileSize(database, &bytes) == SQLITE_OK ? (uint64_t) bytes : 0;
 }
 
-/* A failure leaves the room as it is. */
+/* Enlarge the write-ahead file for the next transaction. A failure leaves the size unchanged. */
 static void
 reserve_space(struct catalog *self)
 {
@@ -305,7 +308,10 @@ reserve_space(struct catalog *self)
     log->pMethods->xFileControl(log, SQLITE_FCNTL_SIZE_HINT, &bytes);
 }
 
-/* Without its header the write-ahead file counts as empty, so the database stands alone. */
+/*
+ * Move all pages into the database, and clear the header of the write-ahead file. Without its
+ * header the write-ahead file counts as empty, so the database stands alone.
+ */
 static void
 empty_log(struct catalog *self)
 {
@@ -344,7 +350,7 @@ create(struct catalog *self, struct report *report)
     return outcome;
 }
 
-/* An empty file becomes a catalog. */
+/* Check the program and the format of the file. An empty file becomes a catalog. */
 static enum outcome
 identify(struct catalog *self, struct report *report)
 {
@@ -380,7 +386,7 @@ prepare(struct catalog *self, struct report *report)
     return DONE;
 }
 
-/* SQLite would create the file world-readable. Its companion files inherit this mode. */
+/* Create the file for its owner only. SQLite's companion files inherit this mode. */
 static enum outcome
 make_file(const struct catalog *self, struct report *report)
 {

@@ -9,11 +9,11 @@
  *     backup      id, name, place id, retired     the permanent identity of each backup
  *     file        path -> seq, size, hash, ...    a row or a tombstone for each path
  *     renamed     (target, seq) -> source         renames that a backup may still lack
- *     finding     (place, path) -> kind           faults that are not mended yet; see findings.def
+ *     finding     (place, path) -> kind           faults that are not repaired yet; see findings.def
  *     scan        place -> path, time             the progress of the scheduled scan
  *     failed      (path, backup id) -> reason     the failed paths that each backup has reported
- *     redirected  path -> content id, keepers     keepers: the backups with the content
- *     garbage     content id -> keepers           content that is no longer needed
+ *     redirected  path -> content id, holders     holders: the backups with the content
+ *     garbage     content id -> holders           content that is no longer needed
  *     item        path -> a packed ITEM           only in a backup's index of its manifest
  *
  * All changes go into one open transaction. catalog_checkpoint() commits the transaction, with the
@@ -111,7 +111,7 @@ struct catalog_scan {
 /* A redirected file: backups keep the content, or will keep it. */
 struct catalog_redirected {
     const char *path;    /* valid until `each` returns; after a get, the caller's string */
-    uint64_t content_id; /* the change that wrote it; its name on the keepers */
+    uint64_t content_id; /* the change that wrote it; its name on the holders */
     struct view holders; /* stable ids, 4 bytes each, little-endian; valid until the next get */
     uint64_t size, mtime_ns;
     uint32_t mode;
@@ -124,7 +124,7 @@ struct catalog_redirected {
 enum outcome catalog_open(struct catalog **, const char *directory, struct report *);
 /* Open an existing catalog for its numbers, and change no byte. An empty file gives DONE and NULL. */
 enum outcome catalog_open_read_only(struct catalog **, const char *directory, struct report *);
-/* A catalog as a cache, whose commits are not synced. NULL is in memory, "" a temporary file. */
+/* Open a backup's index, without syncs. Directory NULL: in memory; "": a temporary file. */
 enum outcome catalog_open_index(struct catalog **, const char *directory, struct report *);
 bool catalog_is_broken(const struct catalog *, struct report *);
 void catalog_close(struct catalog **); /* rolls back to the last commit */
@@ -175,7 +175,8 @@ void catalog_backups(struct catalog *, void (*each)(void *context, const struct 
     void *context);
 
 /*
- * Hashes and attributes tell about content. With `encrypts`, the catalog stores both encrypted.
+ * Set the keys for hashes and attributes, which tell about content.
+ * With `encrypts`, the catalog stores both encrypted.
  * After a change of the root key or of `encrypts`, this call rewrites all rows and commits. Without
  * this call, an encrypted hash reads as unknown. `keys` may be NULL.
  */
@@ -189,9 +190,9 @@ uint64_t catalog_size_bytes(struct catalog *);
 
 typedef void catalog_visit(void *context, const struct catalog_row *);
 
-/* With the position 0, the row gets the next position, and so goes to every backup. */
+/* Store a row. With the position 0, the row gets the next position, and so goes to every backup. */
 void catalog_row_put(struct catalog *, const struct catalog_row *);
-/* The highest position so far. After a crash or a rollback, the next rows are higher again. */
+/* Return the highest position. After a crash or a rollback, the next rows are higher again. */
 uint64_t catalog_head(const struct catalog *);
 /* The files of all accounts, also redirected files.  The cost does not depend on their number. */
 struct catalog_totals {
@@ -204,7 +205,7 @@ uint64_t catalog_counter(const struct catalog *);
 void catalog_set_counter(struct catalog *, uint64_t);
 void catalog_reach(struct catalog *, uint64_t position);     /* raises the head and the counter */
 void catalog_row_delete(struct catalog *, const char *path); /* without a tombstone */
-/* Rows and tombstones after a position, in order, until `each` returns false. */
+/* Visit rows and tombstones after a position, in order, until `each` returns false. */
 typedef bool catalog_follow(void *context, const struct catalog_row *);
 void catalog_rows_after(struct catalog *, uint64_t position, catalog_follow *each, void *context);
 /* The same, but faster: only with path, position, seq, kind, size and mtime_ns. */
@@ -217,11 +218,14 @@ void catalog_tombstones(struct catalog *, const char *below, catalog_follow *eac
 bool catalog_has_doubts(struct catalog *);
 /* True if a path below exists, whatever the doubts about the primary turn out to be. */
 bool catalog_has_certain_below(struct catalog *, const char *path);
-/* The number of rows below a path, and the bytes of their longest path. */
+/* Return the number of rows below a path, and the bytes of their longest path. */
 uint64_t catalog_tree_size(struct catalog *, const char *path, size_t *longest);
-/* False: no file or directory. The result is then the tombstone, or a tombstone with seq 0. */
+/*
+ * Read a row. False: no file or directory. The result is then the tombstone, or a tombstone with
+ * seq 0.
+ */
 bool catalog_row_get(struct catalog *, const char *path, struct catalog_row *);
-/* Files and directories at and below path, in path order, after `after` ("" for the start). */
+/* Visit files and directories at and below `path`, in path order, after `after` or "". */
 size_t catalog_rows(struct catalog *, const char *path, const char *after, size_t limit,
     catalog_visit *each, void *context);
 /* Like catalog_rows, for doubted rows and for files without a hash. */
@@ -238,15 +242,19 @@ void catalog_tree_remove(struct catalog *, const struct catalog_tree *);
 /* Doubt the rows. With `to`, also doubt the paths that the rename would have made. */
 void catalog_tree_doubt(struct catalog *, const struct catalog_tree *);
 /*
- * Released files keep their rows: no scan could find their attributes. These rows lose seq and hash,
- * unless they are pending: after the cursor, or failed.
+ * Delete the rows before a new scan of the primary. Released files keep their rows: no scan could
+ * find their attributes. These rows lose seq and hash, unless they are pending: after the cursor,
+ * or failed.
  */
 void catalog_rows_clear(struct catalog *, uint64_t cursor);
 
-/* files.h shows the rows at and below these paths only before or after the change. `to` may be NULL. */
+/*
+ * Begin an atomic change. files.h shows the rows at and below these paths only before or after the
+ * change. `to` may be NULL.
+ */
 void catalog_change_begin(struct catalog *, const char *path, const char *to);
 void catalog_change_end(struct catalog *);
-/* files.h and catalog_tree_remove() leave out the rows up to this position. */
+/* Hide the rows up to this position from files.h and catalog_tree_remove(). */
 void catalog_hide_lost(struct catalog *, uint64_t position);
 
 void catalog_rename_put(struct catalog *, const char *source, const char *target, uint64_t seq);
@@ -266,9 +274,9 @@ bool catalog_finding_get(struct catalog *, uint32_t place, const char *path,
     struct catalog_finding *);
 /* Replace the finding with the next finding in path order. Begin with the path "". */
 bool catalog_finding_next(struct catalog *, uint32_t place, struct catalog_finding *);
-/* FINDING_KINDS: the path has no finding. */
+/* Return the kind of the path's finding; FINDING_KINDS: no finding. */
 enum finding_kind catalog_finding_at(struct catalog *, uint32_t place, const char *path);
-/* FINDING_KINDS counts all kinds. */
+/* Count the findings of a kind. FINDING_KINDS counts all kinds. */
 uint64_t catalog_finding_count(struct catalog *, uint32_t place, enum finding_kind);
 void catalog_scan_get(struct catalog *, uint32_t place, struct catalog_scan *);
 void catalog_scan_put(struct catalog *, uint32_t place, const struct catalog_scan *);
@@ -280,7 +288,7 @@ bool catalog_failed_delete(struct catalog *, uint32_t backup, const char *path);
 /* Keep only the paths of this session. Returns their number. */
 #define EVERY_SESSION UINT64_MAX
 uint64_t catalog_failed_keep(struct catalog *, uint32_t backup, uint64_t session);
-/* At and below `path`, in path order, until `each` returns false. */
+/* Visit the failed paths at and below `path`, in path order, until `each` returns false. */
 void catalog_failed_each(struct catalog *, uint32_t backup, const char *path,
     bool (*each)(void *context, const struct catalog_failed *), void *context);
 
@@ -311,7 +319,10 @@ void catalog_items_make_due(struct catalog *, const char *path, enum cause);
 uint64_t catalog_items_due_ms(struct catalog *); /* UINT64_MAX: no path has failed */
 void catalog_items_clear(struct catalog *);
 
-/* The previous content at the path becomes garbage, unless the content id is the same. */
+/*
+ * Store a redirected file. The previous content at the path becomes garbage, unless the content id
+ * is the same.
+ */
 enum outcome catalog_redirected_put(struct catalog *, const struct catalog_redirected *,
     struct report *);
 bool catalog_is_holder(struct view holders, uint32_t id);
@@ -320,24 +331,22 @@ bool catalog_redirected_find(struct catalog *, uint64_t content_id, struct catal
 void catalog_redirected_forget(struct catalog *, const char *path); /* with its subtree */
 /* Move the rows at and below `path` to `to`. No rows may exist at or below `to`. */
 void catalog_redirected_move(struct catalog *, const char *path, const char *to);
-/* The released files directly in one directory, ordered by name. */
+/* Visit the released files directly in one directory, ordered by name. */
 void catalog_redirected_in(struct catalog *, const char *directory,
     void (*each)(void *context, const struct catalog_redirected *), void *context);
-/*
- * In the order of `content_id`, starting after `after`, at most limit. `are_open`: only open rows.
- */
+/* Visit at most `limit` files by `content_id`, after `after`. `are_open`: only open rows. */
 size_t catalog_redirected_files(struct catalog *, bool are_open, uint64_t after, size_t limit,
     void (*each)(void *context, const struct catalog_redirected *), void *context);
 
 /* True if the catalog has a redirected file, or garbage that a backup must remove. */
 bool catalog_has_redirected(struct catalog *);
 
-/* Set the backups that still have this garbage. Empty `keepers` deletes the row. */
+/* Set the backups that still have this garbage. Empty `holders` deletes the row. */
 void catalog_garbage_put(struct catalog *, uint64_t content_id, struct view holders);
-/* Garbage that is safe to remove: no crash can restore a row that refers to the content. */
+/* Visit the garbage that is safe to remove: no crash can bring its row back. */
 size_t catalog_garbage(struct catalog *, uint64_t after, size_t limit,
     void (*each)(void *context, uint64_t content_id, struct view holders), void *context);
-/* All content that a row refers to, now or after a crash, by id. Garbage has no path. */
+/* Visit all content that a row refers to, now or after a crash, by id. Garbage has no path. */
 void catalog_kept(struct catalog *, void (*each)(void *context, const struct catalog_redirected *),
     void *context);
 

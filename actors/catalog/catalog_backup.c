@@ -1,4 +1,4 @@
-/* The table of backups: the permanent identity of each backup. */
+/* catalog_backup - the table of backups: the permanent identity of each backup. */
 
 #include "actors/catalog/catalog_internal.h"
 
@@ -42,7 +42,10 @@ catalog_backup_by_place(struct catalog *self, const char *place_id, struct catal
     return find(self, BACKUP_BY_PLACE, place_id, backup);
 }
 
-/* SQLite ignores the id if the statement has no such parameter. */
+/*
+ * Begin a statement with the backup's fields. SQLite ignores the id if the statement has no such
+ * parameter.
+ */
 static sqlite3_stmt *
 bind_backup(struct catalog *self, enum statement how, const struct catalog_backup *backup)
 {

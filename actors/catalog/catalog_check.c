@@ -1,5 +1,5 @@
 /*
- * Inspect a catalog that no process has open, without changing it.
+ * catalog_check - inspects a catalog that no process has open, without changing it.
  *
  * A database in WAL mode needs a write-ahead file even for reading. A clean stop leaves no such
  * file, so the database is opened as immutable. After a crash, the pages in the write-ahead file
@@ -31,7 +31,7 @@ file_uri(const char *file, const char *parameters)
     return uri;
 }
 
-/* -1: the file does not exist. */
+/* Return the size in bytes. -1: the file does not exist. */
 static off_t
 size_of(const char *file)
 {

@@ -1,4 +1,4 @@
-/* The table of failed paths: the journal's copy of the lists that the backups keep. */
+/* catalog_failed - the journal's copy of the backups' lists of failed paths. */
 #include "actors/catalog/catalog_internal.h"
 
 #include <stdio.h>

@@ -1,4 +1,8 @@
-/* The tables of findings and of scans. The totals are in memory, so a healthy place costs no query. */
+/*
+ * catalog_findings - the tables of findings and of scans.
+ *
+ * The totals are in memory, so a healthy place costs no query.
+ */
 #include "actors/catalog/catalog_internal.h"
 
 #include <string.h>

@@ -2,11 +2,11 @@
 #define ACTORS_CATALOG_CATALOG_INTERNAL_H
 
 /*
- * Shared by the files of the catalog: the SQL statements, each compiled once, and the conversion of
+ * catalog_internal - the SQL statements, each compiled once, and the conversion of
  * SQLite failures into reports.
  *
  * A path is bound as a BLOB, which SQLite orders like memcmp. Unsigned 64-bit numbers are stored as
- * signed integers and come back unchanged.
+ * signed integers and come back unchanged. The column `kept` is a content id.
  */
 
 #include "actors/catalog/catalog.h"

@@ -1,8 +1,8 @@
 /*
- * The tables `redirected` and `garbage`.
+ * catalog_redirected - the tables `redirected` and `garbage`.
  *
  * When a row of `redirected` is deleted or gets other content, the old content becomes garbage. The
- * keepers may remove garbage only after the commit of that transaction. Before the commit, a crash
+ * holders may remove garbage only after the commit of that transaction. Before the commit, a crash
  * restores the row.
  */
 
@@ -33,7 +33,7 @@ get_redirected(sqlite3_stmt *statement, struct catalog_redirected *redirected, c
     redirected->is_moved = catalog_column_number(statement, 8);
 }
 
-/* Fetch one row. The catalog keeps a copy of the keepers; the path is written to `path`. */
+/* Fetch one row. The catalog keeps a copy of the holders; the path is written to `path`. */
 static bool
 take_one(struct catalog *self, sqlite3_stmt *statement, struct catalog_redirected *redirected,
     char *path)
@@ -75,7 +75,7 @@ catalog_redirected_get(struct catalog *self, const char *path,
     return found;
 }
 
-/* Sets redirected->path to NULL: the callers do not need the path. */
+/* Find a file by its content id. The path of the result is NULL. */
 bool
 catalog_redirected_find(struct catalog *self, uint64_t content_id,
     struct catalog_redirected *redirected)
@@ -173,7 +173,10 @@ has_other_content(struct catalog *self, const struct catalog_redirected *redirec
     return catalog_end_or_break(self, statement) && is_other;
 }
 
-/* redirected->keepers may point into the result of the last get, so do not call a get here. */
+/*
+ * Store the row. redirected->holders may point into the result of the last get, so do not call a
+ * get here.
+ */
 enum outcome
 catalog_redirected_put(struct catalog *self, const struct catalog_redirected *redirected,
     struct report *report)

@@ -1,5 +1,5 @@
 /*
- * The table of files: a row or a tombstone for each path. And the recent renames, which lead from a
+ * catalog_rows - a row or a tombstone for each path. And the recent renames, which lead from a
  * row to the copy on a backup that lags.
  */
 
@@ -24,7 +24,10 @@ count_row(struct catalog *self, int (*column)(sqlite3 *, int, sqlite3_value **),
     self->totals.bytes += (uint64_t) sign * (uint64_t) sqlite3_value_int64(size);
 }
 
-/* SQLite calls this function for each changed row.  A trigger would double the cost of a row. */
+/*
+ * Update the totals. SQLite calls this function for each changed row. A trigger would double the
+ * cost of a row.
+ */
 static void
 count_change(void *self, sqlite3 *db, int operation, const char *schema, const char *table,
     sqlite3_int64 old_id, sqlite3_int64 new_id)
@@ -53,7 +56,10 @@ catalog_totals(const struct catalog *self)
 #define FILE_BYTES "file_bytes"
 #define LOST_POSITIONS (UINT64_C(1) << 32) /* more than one transaction can use */
 
-/* A backup may have seen rows that a crash or a snapshot has undone. So the counter jumps. */
+/*
+ * Load the totals, the head and the counter. A backup may have seen rows that a crash or a snapshot
+ * has undone. So the counter jumps.
+ */
 void
 catalog_load_positions(struct catalog *self)
 {
@@ -342,7 +348,7 @@ catalog_tree_size(struct catalog *self, const char *path, size_t *longest)
     return count;
 }
 
-/* The last path of the batch that follows `after`; NULL at the end of the tree. */
+/* Return the last path of the batch that follows `after`; NULL at the end of the tree. */
 static char *
 find_batch_end(struct catalog *self, const char *tree, const char *after)
 {
@@ -358,7 +364,10 @@ find_batch_end(struct catalog *self, const char *tree, const char *after)
     return last;
 }
 
-/* SQLite ignores the parameters that a statement does not have. */
+/*
+ * Run a statement on the rows after `after`, up to `last`. SQLite ignores the parameters that a
+ * statement does not have.
+ */
 static void
 run_batch(struct catalog *self, enum statement which, const struct catalog_tree *tree,
     const char *after, const char *last)
@@ -375,7 +384,10 @@ run_batch(struct catalog *self, enum statement which, const struct catalog_tree 
     catalog_run_or_break(self, statement);
 }
 
-/* A single statement would keep all its rows and all changed pages in memory. */
+/*
+ * Run the statement batch by batch. A single statement would keep all its rows and all changed
+ * pages in memory.
+ */
 void
 catalog_run_batches(struct catalog *self, enum statement which, const struct catalog_tree *tree)
 {
@@ -391,7 +403,10 @@ catalog_run_batches(struct catalog *self, enum statement which, const struct cat
     }
 }
 
-/* The tombstones get their positions backwards, so a backup empties a directory first. */
+/*
+ * Move or remove a tree. The tombstones get their positions backwards, so a backup empties a
+ * directory first.
+ */
 void
 catalog_tree_remove(struct catalog *self, const struct catalog_tree *tree)
 {
@@ -490,7 +505,7 @@ catalog_was_moved(struct catalog *self, const char *path, uint64_t seq)
     return is_found;
 }
 
-/* True: the statement has dropped some rows. */
+/* Delete rows up to a position, and raise `highest`. Return true if a row was deleted. */
 static bool
 drop(struct catalog *self, enum statement which, uint64_t position, uint64_t *highest)
 {

@@ -16,7 +16,10 @@ catalog_decrypt(const struct catalog *self, struct view stored, struct attribute
     secrets_decrypt(self->secrets, stored, plain);
 }
 
-/* If the old key is gone, the result is NULL, and the file is hashed again. */
+/*
+ * Encrypt a value with the current key. If the old key is gone, the result is NULL, and the file is
+ * hashed again.
+ */
 void
 catalog_rekey(sqlite3_context *context, int count, sqlite3_value **values)
 {

@@ -98,7 +98,7 @@ is_changing(const struct sharing *self, const char *path, bool is_listed)
     return affects(self->path, path, is_listed) || affects(self->to, path, is_listed);
 }
 
-/* After DONE, the caller has the lock. */
+/* Wait until no change affects the path. After DONE, the caller has the lock. */
 static enum outcome
 enter(struct catalog *catalog, struct fiber *fiber, const char *path, bool is_listed,
     struct report *report)
@@ -117,7 +117,10 @@ enter(struct catalog *catalog, struct fiber *fiber, const char *path, bool is_li
     return report_set(report, RETRY, CAUSE_BUSY, "the server stops");
 }
 
-/* A broken catalog may have returned to its last checkpoint. */
+/*
+ * End the statement, and release the lock. Fail if the catalog is broken. A broken catalog may have
+ * returned to its last checkpoint.
+ */
 static enum outcome
 leave(struct catalog *self, sqlite3_stmt *statement, struct report *report)
 {
@@ -131,7 +134,7 @@ leave(struct catalog *self, sqlite3_stmt *statement, struct report *report)
         is_broken ? "see the log" : sqlite3_errstr(error));
 }
 
-/* False: a tombstone, or a row whose file a restore has lost. */
+/* Fill the entry from a row. False: a tombstone, or a row whose file a restore has lost. */
 static bool
 read_entry(const struct catalog *self, sqlite3_stmt *row, struct entry *entry)
 {
@@ -197,7 +200,10 @@ files_find(struct catalog *self, struct fiber *fiber, const char *path, struct f
         : report_set(report, REFUSED, CAUSE_NOT_FOUND, "%.400s does not exist", path);
 }
 
-/* A file that has vanished before its first hash keeps its row, like a directory without objects. */
+/*
+ * Read the row, and ask the primary if necessary. A file that has vanished before its first hash
+ * keeps its row, like a directory without objects.
+ */
 enum outcome
 files_lookup(struct catalog *self, struct blocking primary, const char *path, struct file *file,
     struct attributes *attributes, struct report *report)
@@ -239,7 +245,7 @@ seek(sqlite3_stmt *rows, char *least, size_t prefix, struct view name, char next
     sqlite3_bind_blob(rows, 1, least, (int) (prefix + name.length + 1), SQLITE_TRANSIENT);
 }
 
-/* True: the caller wants more names. */
+/* Add a row to the listing. True: the caller wants more names. */
 static bool
 add_child(const struct catalog *self, sqlite3_stmt *row, struct view name, struct children *into)
 {
@@ -263,7 +269,10 @@ add_child(const struct catalog *self, sqlite3_stmt *row, struct view name, struc
     return ++into->count < into->limit && !(into->ends_at_directory && child->entry.is_directory);
 }
 
-/* Rows are in the order of their paths. One seek skips the rows below a child: '0' follows '/'. */
+/*
+ * List the next children. Rows are in the order of their paths. One seek skips the rows below a
+ * child: '0' follows '/'.
+ */
 enum outcome
 files_list(struct catalog *self, struct fiber *fiber, const char *path, struct children *children,
     struct report *report)

@@ -28,7 +28,7 @@ struct file {
 };
 
 /*
- * `attributes` may be NULL. NOT_FOUND: the path has no file, and the entry is
+ * Describe a path. `attributes` may be NULL. NOT_FOUND: the path has no file, and the entry is
  * zeros. files_find() never asks the primary.
  */
 enum outcome files_lookup(struct catalog *, struct blocking primary, const char *path,
@@ -50,7 +50,7 @@ struct children {
     size_t limit;                   /* 1 to CHILDREN_MAX */
     bool ends_at_directory;         /* for a caller that enters each directory */
     char after[NAME_BYTES_MAX + 1]; /* "" for the start; each call moves on */
-    struct attributes *attributes;  /* NULL, or room for the attributes of each child */
+    struct attributes *attributes;  /* NULL, or space for the attributes of each child */
     struct child {
         char name[NAME_BYTES_MAX + 1];
         struct entry entry;
@@ -61,7 +61,10 @@ struct children {
     bool has_more; /* also possible without a name */
 };
 
-/* A path that is no directory has no children. The cost does not depend on the other rows. */
+/*
+ * List the next children. A path that is no directory has no children. The cost does not depend on
+ * the other rows.
+ */
 enum outcome files_list(struct catalog *, struct fiber *, const char *path, struct children *,
     struct report *);
 

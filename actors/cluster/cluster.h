@@ -65,7 +65,7 @@ struct local_state {
 enum move {
     MOVE_WAIT,
     MOVE_FOLLOW,
-    MOVE_BOOTSTRAP, /* write the first record, and stand */
+    MOVE_BOOTSTRAP, /* write the first record, and campaign */
     MOVE_CAMPAIGN,  /* try to write the leader's key */
     MOVE_LEAD,      /* the node has that key */
     MOVE_HAND_OVER, /* to cluster_successor() */
@@ -77,7 +77,7 @@ bool cluster_is_complete(const struct cluster *, unsigned node); /* runs, and ma
 bool cluster_is_foreign(const struct cluster *, unsigned node);  /* has other files */
 bool cluster_is_set_back(const struct cluster *);                /* etcd knows less than a node */
 unsigned cluster_successor(const struct cluster *);              /* NO_NODE: the leader stays */
-/* Why the node answers no client, with the remedy. NO_NODE asks about the whole cluster. */
+/* Explain why the node answers no client, with the remedy. NO_NODE: the whole cluster. */
 void cluster_explain(const struct cluster *, const struct conf_cluster *, unsigned node,
     struct report *);
 

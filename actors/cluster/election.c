@@ -48,7 +48,7 @@ struct election {
 
     /* From the journal. */
     struct node_facts facts;
-    uint64_t wanted[NODES_MAX]; /* the members; zeros: no wish */
+    uint64_t wanted[NODES_MAX]; /* the members; zeros: no request */
     uint64_t silent_ms;         /* from this time on */
     uint64_t thread_clock, thread_ns;
 };
@@ -59,7 +59,10 @@ post(struct election *self, const char *to, struct message message)
     host_post(self->host, to, &message, NULL);
 }
 
-/* The router refuses clients with this reason, unless the lease is valid. */
+/*
+ * Publish the node's state, and log a new state. The router refuses clients with this reason,
+ * unless the lease is valid.
+ */
 static void
 explain(struct election *self, const struct report *report)
 {
@@ -98,7 +101,7 @@ renew(struct election *self, struct report *report)
     return DONE;
 }
 
-/* After a failure, the lease ends by itself. */
+/* Revoke the lease. After a failure, the lease ends by itself. */
 static void
 give_up_lease(struct election *self)
 {
@@ -128,7 +131,10 @@ on_node(void *arg, struct envelope *envelope)
     self->silent_ms = clock_ms() + (self->own.leads ? HUNG_MS : BUSY_MS);
 }
 
-/* The move of a large directory keeps the journal silent, too, but busy. */
+/*
+ * Note a fault if the journal hangs. The move of a large directory keeps the journal silent, too,
+ * but busy.
+ */
 static void
 watch_journal(struct election *self)
 {
@@ -217,7 +223,10 @@ become_leader(struct election *self, const struct record *record)
         (struct message){ .tag = ROLE, .role = { self->own.lease, record->is_forced } });
 }
 
-/* A planned change lets the requests under way end first. The supervisor then closes this actor. */
+/*
+ * Give up the lead. A planned change lets the requests under way end first. The supervisor then
+ * closes this actor.
+ */
 static void
 resign(struct election *self, const char *reason, bool is_planned)
 {
@@ -326,7 +335,7 @@ election_open(void *arg, struct host *host, const void *election_args, struct re
     return DONE;
 }
 
-/* An elected node takes its lease to the next process. */
+/* Revoke the lease, unless the node is elected and takes the lease to its next process. */
 static void
 election_close(void *arg)
 {

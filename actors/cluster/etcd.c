@@ -56,7 +56,10 @@ etcd_free(struct etcd **self)
     *self = NULL;
 }
 
-/* A streaming method wraps its answer in "result". Only a good answer has a header. */
+/*
+ * Parse the answer; NULL after an error. A streaming method wraps its answer in "result". Only a
+ * good answer has a header.
+ */
 static json_t *
 read_answer(struct etcd *self)
 {

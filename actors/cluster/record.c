@@ -80,7 +80,10 @@ read_pair(const struct conf_cluster *conf, const json_t *pair, struct cluster *s
     free(path);
 }
 
-/* A range is linearizable: only a majority of etcd can answer. '0' follows '/'. */
+/*
+ * Read all keys of the cluster. A range is linearizable: only a majority of etcd can answer. '0'
+ * follows '/'.
+ */
 enum outcome
 cluster_read(struct etcd *etcd, const struct conf_cluster *conf, struct cluster *self,
     struct report *report)
@@ -133,7 +136,10 @@ transact(struct etcd *etcd, json_t *take_conditions, json_t *take_puts, struct r
     return is_done ? DONE : RETRY;
 }
 
-/* A leader cannot wait for a node that its configuration lacks. So such a node leaves the record. */
+/*
+ * Convert the record to JSON. A leader cannot wait for a node that its configuration lacks. So such
+ * a node leaves the record.
+ */
 static json_t *
 pack_record(const struct conf_cluster *conf, const struct record *record)
 {

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-enum { CAMPAIGN_DELAY_MS = 1000 }; /* a better candidate may stand first */
+enum { CAMPAIGN_DELAY_MS = 1000 }; /* a better candidate may campaign first */
 
 bool
 cluster_is_complete(const struct cluster *self, unsigned node)
@@ -48,7 +48,10 @@ cluster_successor(const struct cluster *self)
     return NO_NODE;
 }
 
-/* A missing node may be the node with the files. */
+/*
+ * Return the first leader of a new cluster: the only node with files, or node 0 if all nodes are
+ * empty. Otherwise return NO_NODE: a missing node may be the node with the files.
+ */
 static unsigned
 first_leader(const struct cluster *self)
 {

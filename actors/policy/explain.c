@@ -25,7 +25,7 @@ add_backups(const struct conf *conf, const struct subject *subject, uint64_t tar
     }
 }
 
-/* The places that a read would ask, in order: "cache, far, primary". */
+/* Name the places that a read would ask, in order: "cache, far, primary". */
 static void
 name_readers(const struct conf *conf, const struct message_evaluate *m,
     const struct conf_targets *redirect_targets, struct bytes *names)

@@ -27,7 +27,7 @@ targets_of(const struct conf *conf, const struct message_commit *m)
     return subject.kind == RELEASE ? 0 : targets; /* the backups already have that content */
 }
 
-/* The number of backups to wait for. --wait waits for every target, also for a cache. */
+/* Return the number of backups to wait for. --wait waits for every target, also for a cache. */
 static uint64_t
 acks_of(const struct conf *conf, const struct message_commit *m)
 {
@@ -100,7 +100,10 @@ pass_on(void *arg, struct envelope *envelope)
     host_post(self->host, "encryption", envelope_message(envelope), NULL);
 }
 
-/* This message shows the journal which COMMITs follow the old rules. */
+/*
+ * Change to the next configuration. This message shows the journal which COMMITs follow the old
+ * rules.
+ */
 static void
 on_reconfigured(void *arg, struct envelope *envelope)
 {

@@ -9,7 +9,7 @@
  * A new name may need the content on the primary, or take a copy from a backup. The policy then
  * sends a RECALL instead of the COMMIT, and the router repeats the COMMIT after the RECALLED.
  *
- * Messages that must not overtake a COMMIT pass unchanged. The rules are in plan.h.
+ * Messages that must not overtake a COMMIT pass unchanged. The rules are in rules.h.
  */
 
 #include "actors/runtime/actor.h"

@@ -22,32 +22,32 @@ struct subject {
     bool is_directory;
 };
 
-/* The backups among `receivers` that get the change. */
+/* Return the backups among `receivers` that get the change. */
 uint64_t rules_targets(const struct conf *, uint64_t receivers, const struct subject *);
 
-/* The acknowledgements that the configuration requires for a change with these targets. */
+/* Return the acknowledgements that the configuration requires for a change with these targets. */
 uint64_t rules_quorum(const struct conf *, uint64_t targets);
 
-/* The durable backups that get a file. 0: the file has no backup. */
+/* Return the durable backups that get a file. 0: the file has no backup. */
 uint64_t rules_backups(const struct conf *, const char *path, uint64_t size);
 
-/* The facts that follow from the configuration alone. The result points to `backups`. */
+/* Return the facts that follow from the configuration alone. The result points to `backups`. */
 struct health_facts rules_health_facts(const struct conf *,
     struct backup_facts backups[BACKUPS_MAX]);
 
-/* The rule that excludes a file from a backup. NULL: the backup gets the file. */
+/* Return the rule that excludes a file from a backup. NULL: the backup gets the file. */
 const char *rules_exclusion(const struct conf *, unsigned backup, const char *path, uint64_t size);
 bool rules_has_excludes(const struct conf *, unsigned backup); /* for some file */
 bool rules_may_exclude_everywhere(const struct conf *); /* there are backups, all with excludes */
 
-/* The rule that redirects a file, and the targets. NULL: the file stays on the primary. */
+/* Return the rule that redirects a file, and the targets. NULL: the file stays on the primary. */
 const struct policy *rules_redirect(const struct conf *, const char *path, uint64_t size,
     const struct conf_targets **);
 
-/* The backups that are to keep the content of a file. 0: the content belongs on the primary. */
+/* Return the backups that must hold a file's content. 0: the content belongs on the primary. */
 uint64_t rules_redirect_targets(const struct conf *, const char *path, uint64_t size);
 
-/* False: the rename of this directory brings no file under another rule. */
+/* Return true if the rename of a directory may bring a file under another rule. */
 bool rules_differ_after_rename(const struct conf *, const char *directory, const char *to);
 
 struct renamed_file {
@@ -65,8 +65,8 @@ bool rules_rename_needs_recall(const struct conf *, const struct renamed_file *)
 
 /* The next step for the content of a file. */
 enum placement {
-    CONTENT_STAYS,   /* on the primary, and needs no keeper */
-    CONTENT_WAITS,   /* on the primary, until a backup keeps the content */
+    CONTENT_STAYS,   /* on the primary, and needs no holder */
+    CONTENT_WAITS,   /* on the primary, until a backup holds the content */
     CONTENT_LEAVES,  /* the primary */
     CONTENT_IS_KEPT, /* by backups only, as the rules say */
     CONTENT_RETURNS, /* to the primary, with the next migration or write */

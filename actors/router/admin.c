@@ -13,6 +13,7 @@
 
 /* ---- for the journal or a backup ------------------------------------------------------------ */
 
+/* Return true if a backup has this name. Otherwise refuse and answer the request. */
 static bool
 is_backup(struct request *r, struct view name)
 {
@@ -65,7 +66,10 @@ on_findings(void *arg, struct envelope *envelope)
             NULL);
 }
 
-/* Logs a request to free versions, and refuses a client: the versions undo the damage by clients. */
+/*
+ * Log a request to free versions, and refuse all but the server's owner. Versions undo the damage
+ * that a client can do.
+ */
 static bool
 may_free_versions(struct request *r, const struct envelope *envelope, const char *backup)
 {
@@ -84,7 +88,7 @@ may_free_versions(struct request *r, const struct envelope *envelope, const char
     return false;
 }
 
-/* The backup answers with ADMIN_RESPONSE. */
+/* Pass the request to a local backup, which answers with an ADMIN_RESPONSE. */
 void
 on_prune_versions(void *arg, struct envelope *envelope)
 {

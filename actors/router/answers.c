@@ -2,10 +2,10 @@
  * answers - deliver answers to a client that may read slowly.
  *
  *     session_send ──▶ the socket, which holds 48 messages of a client
- *          └─full──▶ unsent ──offered again soon──▶ the socket
+ *          └─full──▶ unsent ──sent again soon──▶ the socket
  *
  * ZeroMQ counts messages, not bytes, and rejects a message when its queue is full. Rejected answers
- * wait here, and the session is "late". A late session starts no request with a large answer
+ * wait here, and the session is "blocked". A blocked session starts no request with a large answer
  * (lookups.c). So a client that does not read loses no answer to its permitted requests, and costs
  * at most (48 + RUNNING_LOOKUPS_MAX) * CHUNK_BYTES = 56 MiB of content.
  */
@@ -90,7 +90,7 @@ session_send_go(struct request *r, uint64_t credit)
 {
     r->credit_owed += credit;
     if (r->credit_owed == 0 || session_is_blocked(r->session))
-        return; /* one GO grants all credit when the session is no longer late */
+        return; /* one GO grants all credit when the session is unblocked */
     session_send(r->router, r->session,
         &(struct message){ .tag = GO, .go = { .id = r->id, .credit = r->credit_owed } }, NULL);
     r->credit_owed = 0;
@@ -107,7 +107,7 @@ unsent_free(struct session *session)
     free(first);
 }
 
-/* Offer the oldest unsent answer to the socket. False: the answer must wait longer. */
+/* Send the oldest unsent answer. False: the answer must wait longer. */
 static bool
 send_first(struct router *self, struct session *session)
 {
@@ -126,7 +126,7 @@ send_first(struct router *self, struct session *session)
     return is_sent;
 }
 
-/* Resume the work that was held back while the session was late. */
+/* Resume the work that was held back while the session was blocked. */
 static void
 resume_session(struct router *self, struct session *session)
 {

@@ -1,15 +1,15 @@
 /*
- * backup_reads - backups that serve reads. Such a backup is called a "copy" here.
+ * backup_reads - backups that serve reads. Such a backup is called a "source" here.
  *
- *     ROUTE ──▶ ROUTED: the copies that may answer ──▶ READ_BACKUP the first by priority
+ *     ROUTE ──▶ ROUTED: the sources that may answer ─▶ READ_BACKUP the first by priority
  *                                  ▲                       │
  *                                  └─ the file is missing or has another version,
- *                                     or the copy fails or is too slow
+ *                                     or the source fails or is too slow
  *
- * Each copy in turn increments exactly one counter: hit, miss, failure, stale (may not answer) or
- * rested. So the sum of a copy's counters is the number of reads that no earlier copy answered.
+ * Each source in turn increments exactly one counter: hit, miss, failure, stale (may not answer) or
+ * skipped. So the counters of a source add up to the reads that no earlier source answered.
  *
- * A failed copy is skipped for a time that grows with each failure. A slow copy is skipped until it
+ * A failed source is skipped, with exponential backoff. A slow source is skipped until it
  * answers. The primary is asked last, and only the primary can say that a file does not exist. But
  * if a backup with files of its own does not answer, the result is an error, not "not found".
  */
@@ -39,7 +39,7 @@ by_priority(const struct conf *conf, const struct read_source *a, const struct r
     return one < other ? -1 : one > other;
 }
 
-/* Equal priorities keep the order of the configuration. */
+/* Insert a backup by its priority. Equal priorities keep the order of the configuration. */
 static void
 add_source(struct router *self, unsigned backup)
 {
@@ -66,7 +66,7 @@ backup_reads_open(struct router *self)
             add_source(self, b);
 }
 
-/* ---- asking the copies in turn ------------------------------------------------------ */
+/* ---- asking the sources in turn ----------------------------------------------------- */
 
 static void
 note_failure(struct request *r, struct read_source *source)
@@ -80,7 +80,7 @@ note_failure(struct request *r, struct read_source *source)
         r->unreachable = source;
 }
 
-/* Give the request a new number, so that a late answer from a copy finds no request. */
+/* Give the request a new number, so that a late answer from a source finds no request. */
 static void
 renumber(struct request *r)
 {
@@ -91,7 +91,10 @@ renumber(struct request *r)
     HASH_ADD(hh, self->requests, number, sizeof r->number, r);
 }
 
-/* The recorded hash says nothing about a copy that may lack changes. */
+/*
+ * Return true if the source has every change of the path. The recorded hash says nothing about a
+ * copy that may lack changes.
+ */
 static bool
 is_current(const struct request *r, const struct read_source *source)
 {
@@ -128,7 +131,7 @@ read_backup(struct request *r, struct read_source *source)
         NULL);
 }
 
-/* May this copy be asked now? If not, count the reason. */
+/* Return true if the source may be asked now. Otherwise count the reason. */
 static bool
 is_ready(struct request *r, struct read_source *source)
 {
@@ -306,7 +309,7 @@ is_missing(enum cause cause)
     return cause_is_absent(cause) || cause == CAUSE_IS_A_DIRECTORY;
 }
 
-/* After a reload, the copy may be gone. */
+/* Count an answer of the source, which is NULL if a reload has removed the backup. */
 static void
 note_answer(struct read_source *source)
 {
@@ -355,7 +358,7 @@ on_backup_response(void *arg, struct envelope *envelope)
 
     note_answer(source);
     if (!r)
-        return; /* another copy was asked meanwhile */
+        return; /* another source was asked meanwhile */
     if (r->tag == READ_COPY) {
         answer_named(r, m, &found, envelope_body(envelope));
         return;
@@ -383,7 +386,7 @@ on_backup_response(void *arg, struct envelope *envelope)
     ask_next(r);
 }
 
-/* The place hangs, for example on a dead file server. */
+/* Fail the overdue requests to named backups. A place can hang, as on a dead file server. */
 static void
 give_up_named(struct router *self)
 {
@@ -409,7 +412,7 @@ backup_reads_expire(struct router *self)
         source->is_stuck = true;
         backup_reads_forget(r);
         if (r->wanted.size > VERIFIED_FIRST_BYTES && is_current(r, source))
-            source->misses++; /* the proof goes on, and serves later reads */
+            source->misses++; /* the verification goes on, and serves later reads */
         else
             note_failure(r, source);
         renumber(r);
@@ -419,7 +422,7 @@ backup_reads_expire(struct router *self)
         host_wake_at(self->host, self->at_backups->due_ms);
 }
 
-/* A request that names a backup goes on if the backup's actor does. */
+/* Find the request's backup in the new configuration, or fail the request. */
 static void
 renew_named(struct request *r)
 {

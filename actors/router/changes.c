@@ -11,8 +11,8 @@
 #include <string.h>
 
 /*
- * False: refused and answered. Too many acks are an error here; only the configured count is
- * reduced to the number of backups.
+ * Store how long the change waits, and for how many backups. False: refused and answered. Too many
+ * acks are an error here; only the configured count is reduced to the number of backups.
  */
 static bool
 set_ack_options(struct request *r, uint64_t acks, bool waits, uint64_t timeout_ms)
@@ -35,7 +35,7 @@ set_ack_options(struct request *r, uint64_t acks, bool waits, uint64_t timeout_m
     return false;
 }
 
-/* False: refused and answered. */
+/* Return true if the URI allows this use. False: refused and answered. */
 static bool
 is_permitted(struct request *r, enum uri_use use, struct view uri, const char *path)
 {
@@ -87,9 +87,7 @@ is_valid_write(struct request *r, const struct message_write *m, uint64_t length
     return false;
 }
 
-/*
- * Each upload holds an open file (the stage), and the server has a limited number of descriptors.
- */
+/* Refuse the request if its session has too many uploads. Each upload needs a descriptor. */
 static bool
 is_within_upload_limit(struct request *r)
 {
@@ -126,7 +124,7 @@ stage_large(struct request *r)
     upload_begin(r, NULL, 0, r->size, false);
 }
 
-/* DATA may arrive before the check in stage_large(). */
+/* Begin the upload of a whole file. DATA may arrive before the check in stage_large(). */
 static void
 begin_large(struct request *r)
 {
@@ -138,7 +136,7 @@ begin_large(struct request *r)
     request_run(r, stage_large);
 }
 
-/* A patch of the old file needs the lock first. DATA may arrive before the lock. */
+/* Begin an append or a write at an offset: lock the path. DATA may arrive before the lock. */
 static void
 begin_patch(struct request *r)
 {
@@ -213,7 +211,10 @@ on_delete(void *arg, struct envelope *envelope)
     change_lock(r);
 }
 
-/* Most directories are not empty. The first check needs no lock, and so delays no write. */
+/*
+ * Check the directory, then lock it and check again. Most directories are not empty. The first
+ * check needs no lock, and so delays no write.
+ */
 void
 on_delete_empty(void *arg, struct envelope *envelope)
 {

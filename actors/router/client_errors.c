@@ -65,7 +65,7 @@ client_error_of_path(struct report *report, enum cause cause, const char *path)
         path_to_uri(view_of(path), uri) ? uri : "viking://");
 }
 
-/* Replace every `from` in the text with `to`, as far as there is room. */
+/* Replace every `from` in the text with `to`, as far as the text fits. */
 static void
 replace(char text[REPORT_TEXT_BYTES], const char *from, const char *to)
 {
@@ -99,7 +99,7 @@ is_of_storage(enum cause cause)
         cause == CAUSE_DAMAGED;
 }
 
-/* The server's own user lacks permissions. The fix is on the server's machine. */
+/* Report that the server's own user lacks permissions, and keep the backend's advice. */
 static void
 explain_denial(struct report *report, const char *uri)
 {

@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-/* The size of the file after a PUT, or before any other change. */
+/* Return the size of the file after a PUT, or before any other change. */
 static uint64_t
 size_of(const struct request *r, enum change_kind kind)
 {
@@ -20,7 +20,7 @@ size_of(const struct request *r, enum change_kind kind)
     return r->old.is_directory ? 0 : r->old.size;
 }
 
-/* The file's mtime: the time of the write, equal to the nanosecond in every place. */
+/* Return the file's mtime after the change. The time is equal to the nanosecond in every place. */
 static uint64_t
 mtime_of_change(const struct request *r, enum change_kind kind)
 {

@@ -17,7 +17,10 @@ request_set_attributes(struct request *r, struct view text)
     attributes_fill(r->attributes, text);
 }
 
-/* Ask before the change is in the journal: recovery must be able to repeat every record. */
+/*
+ * Refuse if the primary cannot store attributes. The check precedes the journal, because recovery
+ * must be able to repeat every record.
+ */
 static enum outcome
 check_attribute_support(struct router *self, struct report *report)
 {

@@ -1,5 +1,5 @@
 /*
- * counters - the router's numbers for monitoring. The journal adds its own numbers (survey.c).
+ * counters - the router's numbers for monitoring. The journal adds its own numbers.
  *
  *     client ──MEASURE──▶ router ──MEASURE──▶ journal ──PAGE_RESPONSE──▶ router ──PAGE──▶ client
  */
@@ -14,7 +14,10 @@ static const char *const outcome_names[] = {
     [REFUSED] = "refused",
 };
 
-/* A WAIT_SYNC that times out has the same cause as a missed quorum, but changes nothing. */
+/*
+ * Count an answer and its duration. A WAIT_SYNC that times out has the same cause as a missed
+ * quorum, but changes nothing.
+ */
 void
 counters_note(const struct request *r, const struct message *answer)
 {

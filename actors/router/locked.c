@@ -27,8 +27,8 @@ is_small(const struct request *r, uint64_t size)
 }
 
 /*
- * A change reads nothing of an empty file, but the checksums may show that the content is lost.
- * true: the request has failed.
+ * Fail the request, and return true, if the checksums of an empty file show lost content. The
+ * change itself would read nothing of that file.
  */
 static bool
 was_emptied(struct request *r, const struct entry *old)
@@ -46,7 +46,10 @@ was_emptied(struct request *r, const struct entry *old)
     return true;
 }
 
-/* The change may read only a part of the old file. The journal then gets no hash of that file. */
+/*
+ * Like verify_first(), for a file without block checksums. A change that reads only a part of the
+ * file cannot give the journal a hash to compare.
+ */
 static bool
 verifies_unchecked_first(struct request *r)
 {
@@ -88,7 +91,6 @@ answer_too_large(struct request *r, uint64_t size)
     request_answer(r, REFUSED, &report);
 }
 
-/* An append drops the attributes, so only a file without attributes can stay. */
 static bool
 has_no_attributes(struct request *r)
 {
@@ -101,8 +103,9 @@ has_no_attributes(struct request *r)
 }
 
 /*
- * Recovery repeats such an append, so the journal must lead to the head of the file. A recall has
- * no record, and a careless journal may lose the record that replaced the file.
+ * Return true if the new bytes may be added to the file itself, without a copy. Recovery repeats
+ * such an append, so the journal must lead to the head of the file. A recall has no record, and a
+ * journal without syncs may lose a record. An append must also drop the attributes.
  */
 static bool
 appends_in_place(struct request *r, uint64_t head)
@@ -169,7 +172,7 @@ check_write(struct request *r, struct entry *old, struct report *report)
     return outcome;
 }
 
-/* The stage has the file's earlier mode, and would undo a MODE that was answered since. */
+/* Return true if the stage has an earlier mode, and would undo a MODE that was answered since. */
 static bool
 has_lost_mode(const struct request *r, const struct entry *old)
 {
@@ -177,8 +180,8 @@ has_lost_mode(const struct request *r, const struct entry *old)
 }
 
 /*
- * A small file is simply written again. So is a redirected file: its backups name the content after
- * the change that wrote the file.
+ * Commit new attributes and a new time. A small file is simply written again. So is a redirected
+ * file: its backups name the content after the change that wrote the file.
  */
 static void
 replace_attributes(struct request *r)
@@ -265,7 +268,10 @@ granted_truncate(struct request *r)
         upload_begin(r, r->path, r->size, 0, false);
 }
 
-/* In a cluster, the path must be absent on every node that may lead. */
+/*
+ * Answer the removal of a missing path. In a cluster, the path must be absent on every node that
+ * may lead.
+ */
 static void
 answer_absent(struct request *r, enum outcome outcome, const struct report *report)
 {
@@ -303,7 +309,7 @@ granted_delete(struct request *r)
         change_commit(r, old.is_directory ? REMOVE_TREE : REMOVE);
 }
 
-/* False: the request is answered. */
+/* Return true if the path is an empty directory. Otherwise answer the request. */
 static bool
 is_empty(struct request *r)
 {
@@ -332,7 +338,7 @@ lock_if_empty(struct request *r)
         change_lock(r);
 }
 
-/* REMOVE_TREE, because the primary's directory may still have internal files. */
+/* Commit the removal as a REMOVE_TREE, because the directory may still have internal files. */
 static void
 granted_delete_empty(struct request *r)
 {
@@ -362,7 +368,7 @@ granted_make(struct request *r)
         change_commit(r, MKDIR);
 }
 
-/* The report is already worded for the client. */
+/* Check that a MOVE may use its new path. The report is already worded for the client. */
 static enum outcome
 check_target(struct request *r, const struct entry *from, struct report *report)
 {
@@ -380,7 +386,10 @@ check_target(struct request *r, const struct entry *from, struct report *report)
     return outcome;
 }
 
-/* on_move() does not know the kind of the source, and checks the target only as a directory. */
+/*
+ * Check that the new URI may name a file. on_move() does not know the kind of the source, and
+ * checks the target only as a directory.
+ */
 static enum outcome
 target_takes_file(const struct request *r, struct report *report)
 {
@@ -391,7 +400,10 @@ target_takes_file(const struct request *r, struct report *report)
     return uri_permits(URI_FILE, uri, view_of(r->to), report);
 }
 
-/* The directory would give wrong names to buckets, or lack its files on the backups. */
+/*
+ * Refuse to move a directory onto the root of the buckets, or into or out of the uploads. The
+ * directory would give wrong names to buckets, or lack its files on the backups.
+ */
 static enum outcome
 target_takes_directory(const struct request *r, struct report *report)
 {
@@ -404,7 +416,10 @@ target_takes_directory(const struct request *r, struct report *report)
     return DONE;
 }
 
-/* The record carries the file's content, so recovery does not need to find the file. */
+/*
+ * Commit the RENAME of a file. The record carries the file's content, so recovery does not need to
+ * find the file.
+ */
 static void
 move_file(struct request *r, const struct entry *from)
 {

@@ -38,7 +38,7 @@ send_read_request(struct request *r, const struct message_read_request *asked)
     host_post(r->router->host, "reader", &message, NULL);
 }
 
-/* Clients see a scope without files as a directory, as in a listing. */
+/* Look the path up. Clients see a scope without files as a directory, as in a listing. */
 static enum outcome
 lookup_for_client(struct request *r, struct entry *entry, struct attributes *attributes,
     struct report *report)
@@ -141,7 +141,7 @@ begin_status(struct request *r, const struct message *message)
         &reads);
 }
 
-/* On the primary, a path also reaches files that have no URI. */
+/* Read from the named place. On the primary, a path also reaches files that have no URI. */
 static void
 begin_read_copy(struct request *r, const struct message_read_copy *m)
 {
@@ -182,7 +182,10 @@ may_begin(const struct session *session)
     return !session_is_blocked(session) && session->working_count < RUNNING_LOOKUPS_MAX;
 }
 
-/* The envelope is freed before the lookup starts, so keep the message in wire format. */
+/*
+ * Queue a lookup. The envelope is freed before the lookup starts, so keep the message in wire
+ * format.
+ */
 static void
 wait_for_turn(struct request *r, const struct message *message)
 {
@@ -222,7 +225,7 @@ has_path(struct request *r, enum message_tag tag, struct view name)
     }
 }
 
-/* `name` is a URI or a path. */
+/* Begin a lookup, or queue the lookup. `name` is a URI or a path. */
 static void
 lookup(void *arg, struct envelope *envelope, uint64_t id, struct view name)
 {
@@ -273,7 +276,10 @@ lookup_ended(struct request *r)
     lookups_resume(session);
 }
 
-/* A running lookup continues and still counts. Otherwise a client could exceed the limit. */
+/*
+ * Drop a waiting lookup, or the answer of a running lookup. A running lookup continues and still
+ * counts. Otherwise a client could exceed the limit.
+ */
 void
 lookup_cancel(struct request *r)
 {
@@ -305,7 +311,7 @@ lookups_forget(struct session *session)
     }
 }
 
-/* A cheap STAT does not wait in the queue. */
+/* Answer at once, without the queue: a STAT is cheap. */
 void
 on_stat(void *arg, struct envelope *envelope)
 {

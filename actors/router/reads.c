@@ -2,7 +2,7 @@
  * reads - the content of files, for clients.
  *
  *     READ ──▶ no backup may answer ──▶ the primary ──▶ CONTENT
- *         └──▶ copies.c ──▶ a backup ──▶ CONTENT
+ *         └──▶ backup_reads.c ──▶ a backup ──▶ CONTENT
  *                      └──none──▶ the primary
  *
  * The router itself reads small files that are probably in the page cache, because a round trip to
@@ -41,7 +41,10 @@ read_answer(struct request *r, const struct read_result *found, struct body *tak
 
 /* ---- from the primary ------------------------------------------------------------- */
 
-/* NOT_FOUND from the primary is not final while a backup that did not answer may have the file. */
+/*
+ * Answer a failed read. NOT_FOUND from the primary is not final while a backup that did not answer
+ * may have the file.
+ */
 void
 read_failed(struct request *r, enum outcome outcome, const struct report *report)
 {
@@ -64,8 +67,8 @@ backups_may_answer(const struct request *r)
 }
 
 /*
- * Accept both kinds of version. A client may have begun before a reload, with the other kind, and
- * continues with the version that it knows.
+ * Return true if the file has the expected version. Accept both kinds of version. A client may have
+ * begun before a reload, with the other kind, and continues with the version that it knows.
  */
 static bool
 is_version(const struct request *r, const struct read_result *found)
@@ -74,7 +77,10 @@ is_version(const struct request *r, const struct read_result *found)
         r->version == read_version(found->size, found->mtime_ns);
 }
 
-/* A reload may have removed the backup that served the read. */
+/*
+ * Return the name of the place that has answered. A reload may have removed the backup that served
+ * the read.
+ */
 static const char *
 source_of(const struct router *self, const struct read_result *found)
 {
@@ -136,8 +142,8 @@ is_small_local_read(const struct request *r, const struct entry *entry)
 }
 
 /*
- * A client that does not know the file's size asks for many bytes, even of a small file. The reader
- * takes every case but the plain one: the reader can compare the hash, and can ask a backup.
+ * Read a small file in the router's thread. Leave every other case to the reader, which can compare
+ * the hash and ask a backup.
  */
 static void
 read_here(struct request *r)

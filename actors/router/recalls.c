@@ -15,7 +15,10 @@
 
 #include <string.h>
 
-/* Every read of a damaged file reports the damage again. */
+/*
+ * Return true if a repair of the path is open. Every read of a damaged file reports the damage
+ * again.
+ */
 static bool
 is_being_repaired(const struct router *self, struct view path)
 {
@@ -146,7 +149,10 @@ verify_first(struct request *r)
     return true;
 }
 
-/* A file that the server may not read cannot be proved, but can be renamed. */
+/*
+ * Continue the request that has waited for a RECALL. A file that the server may not read cannot be
+ * verified, but can be renamed.
+ */
 void
 on_recalled(void *arg, struct envelope *envelope)
 {

@@ -1,5 +1,5 @@
 /*
- * router - the life of a request, from its creation to its end.
+ * router - the actor, and the creation and the end of requests.
  */
 
 #include "actors/router/router_internal.h"
@@ -121,7 +121,7 @@ request_optional_path(struct request *request, struct view uri)
     return uri.length == 0 || request_paths(request, uri, view_of(""));
 }
 
-/* The client no longer waits for the request. */
+/* Take the request out of its session: the client no longer waits. */
 static void
 request_detach(struct request *request)
 {
@@ -215,7 +215,10 @@ request_abandon(struct request *request)
             &(struct message){ .tag = CANCEL, .cancel = { request->number } }, NULL);
 }
 
-/* A cancel does not undo a change that is committed or about to be committed. */
+/*
+ * Drop the answer to a request. A cancel does not undo a change that is committed or about to be
+ * committed.
+ */
 static void
 on_cancel(void *arg, struct envelope *envelope)
 {
@@ -275,7 +278,10 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     return DONE;
 }
 
-/* Requests that wait for backups do not count: the wait may be long. */
+/*
+ * Return true while a client waits for an answer. Requests that wait for backups do not count: the
+ * wait may be long.
+ */
 static bool
 router_is_busy(void *arg)
 {
@@ -329,7 +335,10 @@ router_woken(void *arg)
     backup_reads_expire(self);
 }
 
-/* The journal has changed already.  Its messages from here on use the new indexes of backups. */
+/*
+ * Change to the next configuration. The journal has changed already, so its later messages use the
+ * new indexes of backups.
+ */
 static void
 on_reconfigure(void *arg, struct envelope *envelope)
 {

@@ -4,20 +4,19 @@
 /*
  * router - the actor that communicates with clients.
  *
- *     receives  GREET, changes, reads, STATUS ...       from clients
- *               COMMITTED PAGE_RESPONSE ROUTED               from the journal
- *               OFFLOAD RECALLED RECONFIGURE            from the journal
- *               STAGED STAGE_CREDIT                       from the journal
- *               READ_RESPONSE                           from the reader
- *               BACKUP_RESPONSE                         from the verifier
- *               PAGE_RESPONSE                                from the supervisor
- *     sends     WELCOME GO ANSWER CONTENT PAGE          to clients
- *               COMMIT AWAIT RECONFIGURED               to the policy, for the journal
- *               RECALL RETRY_PATHS STATUS_REQUEST ROUTE         to the journal
- *               STAGE DATA                              to the journal
- *               READ_REQUEST                            to the reader
- *               READ_BACKUP                             to the verifier
- *               RELOAD ACCEPT DRILL                     to the supervisor
+ *     receives  GREET, changes, reads, STATUS ...               from clients
+ *               COMMITTED STAGED STAGE_CREDIT RECALLED ROUTED   from the journal
+ *               RELEASE_FILE REWRITE_FILE RECONFIGURE           from the journal
+ *               REPAIR_FILE                                     from the journal and the reader
+ *               READ_RESPONSE                                   from the reader
+ *               BACKUP_RESPONSE                                 from the verifier
+ *               PAGE_RESPONSE ADMIN_RESPONSE                    from the actor that was asked
+ *     sends     WELCOME GO ANSWER CONTENT PAGE LEAVING          to clients
+ *               COMMIT AWAIT RECONFIGURED FINISH                to the policy, for the journal
+ *               STAGE DATA UNSTAGE RECALL ROUTE                 to the journal
+ *               READ_REQUEST                                    to the reader
+ *               READ_BACKUP BROWSE                              to the verifier
+ *               the requests of operators                       see admin.c
  *
  *     a change   checks ──▶ lock ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER
  *                             large: STAGE before or after the lock

@@ -2,9 +2,9 @@
 #define ACTORS_ROUTER_ROUTER_INTERNAL_H
 
 /*
- * The router's state, shared by
+ * router_internal - the router's state, shared by
  *
- *     router.c         the actor; the life of a request
+ *     router.c         the actor; the creation and the end of requests
  *     sessions.c       the connections of clients
  *     answers.c        delivers answers to clients that may be slow
  *     client_errors.c  error messages for clients
@@ -16,9 +16,10 @@
  *     conditions.c     checks the attributes and the expected version of a change
  *     lookups.c        searches and queries of clients
  *     reads.c          the content of files, from the primary or from a backup
- *     copies.c         selects the next backup for a read
+ *     backup_reads.c   selects the next backup for a read
  *     recalls.c        redirected files: content that leaves the primary, or comes back
- *     reload.c         a reload of the configuration
+ *     admin.c          requests of operators
+ *     counters.c       numbers for monitoring
  */
 
 #include "actors/catalog/files.h"
@@ -49,7 +50,7 @@ struct session {
     uint64_t last_id;      /* the highest request id */
 
     /* answers.c */
-    struct unsent *unsent; /* oldest first; a session with unsent answers is late */
+    struct unsent *unsent; /* oldest first; a session with unsent answers is blocked */
     size_t unsent_count;
     uint64_t retry_ms, retry_at_ms;
     struct session *blocked_prev, *blocked_next;
@@ -89,7 +90,7 @@ struct request {
     uint32_t mode;
     bool waits, recursive;
     bool keeps_mode;               /* the client gave no mode: keep the mode of the existing file */
-    struct body body;              /* a small file's bytes; READ: the LACKs of eligible backups */
+    struct body body;              /* a small file's bytes; READ: the STALEs of eligible backups */
     struct attributes *attributes; /* of the file after the change; or NULL */
     uint64_t was_ns;               /* as in COMMIT */
     bool has_content;              /* as in COMMIT */
@@ -115,7 +116,7 @@ struct request {
     size_t queued_length;
     struct request *lookup_prev, *lookup_next;
 
-    /* reads.c, copies.c */
+    /* reads.c, backup_reads.c */
     uint64_t length;   /* of a READ, as is offset */
     uint64_t version;  /* expected by a READ or a change; or 0 */
     uint64_t stale_ms; /* as in ROUTE */
@@ -127,7 +128,7 @@ struct request {
     uint64_t seq;                     /* the primary's seq of the path, or 0 */
     struct fingerprint wanted;        /* from the ROUTED */
     uint64_t refused;                 /* backups that may not answer, by index */
-    size_t turn;                      /* index in router.copies of the next backup to ask */
+    size_t turn;                      /* index in router.sources of the next backup to ask */
     struct read_source *asked;        /* the backup that is being asked, or NULL */
     const struct conf_backend *named; /* the backup that the client names, while being asked */
     struct read_source *unreachable;  /* a backup that did not answer and may have the only copy */
@@ -143,7 +144,7 @@ struct request {
 
     uint64_t content_id; /* as in RELEASE_FILE */
     bool was_recalled;
-    struct file file;        /* the row at path, from the last look */
+    struct file file;        /* the row at path, from the last lookup */
     struct entry old;        /* the entry at path, read under the lock; zeros: no entry */
     struct fingerprint base; /* of the first bytes of `old` that the change has read */
     bool is_base_verified;   /* by verify_first() */
@@ -244,7 +245,7 @@ void on_accept(void *, struct envelope *);
 
 /* router.c */
 void send_journal(struct router *, const struct message *, struct body *take_body);
-/* To the journal, through policy and encryption: behind every earlier COMMIT. */
+/* Send to the journal through policy and encryption, and so behind every earlier COMMIT. */
 void send_in_order(struct router *, const struct message *, struct body *take_body);
 /* Create a request in the sender's session. NULL: the request was refused and answered. */
 struct request *request_new(struct router *, struct envelope *, uint64_t id);
@@ -257,19 +258,19 @@ void request_answer(struct request *, enum outcome, const struct report *);
 /* Like request_answer, for a backend's report. */
 void request_failed(struct request *, enum outcome, const struct report *);
 void request_end(struct request *, const struct message *, struct body *take_body);
-/* The client is gone or wants no answer. The change continues. */
+/* End the upload or the wait of a request without a client. Any other change continues. */
 void request_abandon(struct request *);
 void request_free(struct request *);
 
 /* commits.c */
 void change_commit(struct request *, enum change_kind);
-/* The request's body is the whole file. */
+/* Commit a change whose body is the whole file. */
 void change_commit_small(struct request *, enum change_kind);
 void on_committed(void *, struct envelope *);
 
 /* locked.c */
 bool is_small(const struct request *, uint64_t size);
-/* May a file be written at the path? `old` gets the existing entry, or zeros. */
+/* Check that a file may be written at the path. `old` gets the existing entry, or zeros. */
 enum outcome check_write(struct request *, struct entry *old, struct report *);
 void change_lock(struct request *);
 void lock_if_empty(struct request *);
@@ -289,9 +290,9 @@ void on_mode(void *, struct envelope *);
 /* recalls.c */
 void granted_release(struct request *);
 void granted_rewrite(struct request *);
-/* true: the file's content is recalled to the primary first; then change_granted runs again. */
+/* Bring released content back to the primary. True: change_granted() runs again afterwards. */
 bool recall(struct request *);
-/* true: the file is proved first, and mended if damaged; then change_granted runs again. */
+/* Have the file verified and repaired, once. True: change_granted() runs again afterwards. */
 bool verify_first(struct request *);
 /* Have the damaged file on the primary written again from a backup. */
 void repair_primary(struct router *, struct view path);
@@ -304,7 +305,7 @@ void on_recalled(void *, struct envelope *);
 /* Keep the client's attributes, unless empty. False: the request was refused and answered. */
 bool take_attributes(struct request *, struct view);
 void request_set_attributes(struct request *, struct view);
-/* Is the file as the request expects? `old` is NULL if there is no file. */
+/* Check that the file is as the request expects. `old` is NULL if there is no file. */
 enum outcome check_conditions(struct request *, const struct entry *old, struct report *);
 
 /* uploads.c */
@@ -328,11 +329,11 @@ void on_stage_credit(void *, struct envelope *);
  * Other requests go on meanwhile. After a failure, the step must end the request.
  */
 void request_run(struct request *, void (*step)(struct request *));
-/* NOT_FOUND is an ordinary outcome. */
+/* Look a path up in the catalog. NOT_FOUND is an ordinary outcome. */
 enum outcome request_lookup(struct request *, const char *path, struct entry *, struct report *);
 enum outcome request_lookup_attributes(struct request *, struct entry *, struct attributes *,
     struct report *);
-/* Is anything in the directory? */
+/* Find out whether the directory at the request's path has an entry. */
 enum outcome request_has_children(struct request *, bool *has_names, struct report *);
 /* Read the first `size` bytes of a small file, for a change of a part of the file. */
 enum outcome read_whole(struct request *, uint64_t size, char *into, struct report *);
@@ -354,9 +355,9 @@ void read_primary(struct request *);
 void read_answered(struct request *, const struct message_read_response *, struct body *);
 void read_failed(struct request *, enum outcome, const struct report *);
 
-/* copies.c */
+/* backup_reads.c */
 void backup_reads_open(struct router *);
-/* The backups may have changed: send the open requests again. */
+/* Rebuild the sources after a reload, and route the open reads again. */
 void backup_reads_reconfigure(struct router *);
 /* Read from one named backup, regardless of the other backups. */
 void backup_reads_read(struct request *, const struct message_read_copy *);
@@ -369,7 +370,7 @@ void on_routed(void *, struct envelope *);
 void on_backup_response(void *, struct envelope *);
 
 /* lookups.c */
-/* A lookup of the session has ended, or an answer was sent: waiting lookups may begin. */
+/* Begin waiting lookups, after the end of a lookup or the delivery of an answer. */
 void lookups_resume(struct session *);
 void lookups_forget(struct session *); /* when the session ends */
 void lookup_cancel(struct request *);

@@ -24,7 +24,10 @@ find_session(struct router *self, struct view peer)
     return session;
 }
 
-/* The session's changes continue, except uploads that still need bytes from the client. */
+/*
+ * Free a session. The session's changes continue, except uploads that still need bytes from the
+ * client.
+ */
 void
 session_end(struct router *self, struct session *session)
 {
@@ -44,7 +47,10 @@ session_end(struct router *self, struct session *session)
     free(session);
 }
 
-/* ZeroMQ reports a disconnected peer only when a message is sent to the peer. */
+/*
+ * Probe the connection with an empty GO. ZeroMQ reports a disconnected peer only when a message is
+ * sent to the peer.
+ */
 static bool
 is_connected(struct router *self, const struct session *session)
 {
@@ -86,8 +92,8 @@ sessions_send_leaving(struct router *self)
 }
 
 /*
- * An idle session may stay until its slot is needed. Then end a session whose client has
- * disconnected, however recently. If there is none, end the session with the longest silence.
+ * End a session if the server has `clients_max` sessions. Prefer a client that has disconnected,
+ * and else the client with the longest silence.
  */
 static void
 evict_if_full(struct router *self)
@@ -102,7 +108,10 @@ evict_if_full(struct router *self)
     session_end(self, session ? session : self->by_age);
 }
 
-/* A client that reads no answers may lose the refusals of requests beyond its limit. */
+/*
+ * Refuse a message that has no struct request. A client that reads no answers may lose the refusals
+ * of requests beyond its limit.
+ */
 void
 refuse_peer(struct router *self, struct view peer, uint64_t id, const struct report *report)
 {
@@ -195,7 +204,10 @@ on_greet(void *arg, struct envelope *envelope)
         NULL);
 }
 
-/* A client that sends may also have read answers, so offer the unsent answers again. */
+/*
+ * Find the sender's session, and mark the session as active. The client may also have read answers,
+ * so send the unsent answers.
+ */
 struct session *
 session_of(struct router *self, struct envelope *envelope)
 {

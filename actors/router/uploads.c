@@ -50,7 +50,7 @@ forward_queued(struct request *r)
     r->pieces = NULL;
 }
 
-/* 0 if the size is not known yet. */
+/* Return the size of the resulting file; 0: not known yet. */
 static uint64_t
 whole_size(const struct request *r, uint64_t head, uint64_t size, bool keeps_tail)
 {
@@ -116,7 +116,10 @@ upload_piece(struct request *r, struct body *take_body, bool is_last)
     r->piece_count++;
 }
 
-/* A committed stage belongs to the journal. The journal has already dropped a failed stage. */
+/*
+ * Have the request's stage removed. A committed stage belongs to the journal. The journal has
+ * already dropped a failed stage.
+ */
 void
 upload_drop_stage(struct request *r)
 {
@@ -245,7 +248,10 @@ on_staged(void *arg, struct envelope *envelope)
         change_lock(r);
 }
 
-/* A client with unconfirmed bytes may be waiting for the journal, and does not count as silent. */
+/*
+ * Return an upload whose client has timed out, or NULL. A client with unconfirmed bytes may be
+ * waiting for the journal, and does not count as silent.
+ */
 static struct request *
 find_silent(struct router *self)
 {
@@ -258,7 +264,10 @@ find_silent(struct router *self)
     return NULL;
 }
 
-/* Search again after each upload: its end may grant, refuse and free other requests. */
+/*
+ * Refuse the uploads that have timed out. Search again after each upload: its end may grant, refuse
+ * and free other requests.
+ */
 void
 uploads_expire(struct router *self)
 {

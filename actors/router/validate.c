@@ -2,7 +2,7 @@
  * validate - checks a change against the catalog.
  *
  * The paths are locked during the check, so the result stays true until the change is applied.
- * Each step is a job, because a look may wait (actors/catalog/files.h), and so may a read.
+ * Each step is a job, because a lookup may wait (actors/catalog/files.h), and so may a read.
  */
 
 #include "actors/router/router_internal.h"

@@ -77,7 +77,7 @@ struct actor {
     bool has_ended;
 };
 
-/* The outlet to "backup/1@7" takes the place of the outlet to "backup/1"; see mailbox.h. */
+/* Find or open an outlet. "backup/1@7" replaces "backup/1"; see mailbox.h. */
 static struct outlet *
 outlet_to(struct host *host, const char *name)
 {
@@ -97,8 +97,8 @@ outlet_to(struct host *host, const char *name)
 }
 
 /*
- * Log only the first failed post to an ended actor. During shutdown such failures are normal,
- * because actors stop one by one.
+ * Send a message to an actor. Log only the first failed post to an ended actor. During shutdown
+ * such failures are normal, because actors stop one by one.
  */
 void
 host_post(struct host *host, const char *to, const struct message *message, struct body *take_body)
@@ -217,7 +217,10 @@ warn(struct host *host, const char *event, const char *message, bool is_client)
     host->quiet_until_ms = now + WARN_MS;
 }
 
-/* Clients may send only CLIENT messages, and only the router passes such a message on. */
+/*
+ * Call the handler of a message. Clients may send only CLIENT messages, and only the router passes
+ * such a message on.
+ */
 static void
 dispatch(struct host *host, struct envelope *envelope, bool is_client)
 {
@@ -314,7 +317,10 @@ finish(struct host *host)
     close_sockets(host);
 }
 
-/* Client requests in progress get a short time to complete. */
+/*
+ * Return true if a stopping actor may close now. Client requests in progress get a short time to
+ * complete.
+ */
 static bool
 may_finish(const struct host *host)
 {
@@ -336,8 +342,9 @@ poll_timeout_ms(const struct host *host)
 }
 
 /*
- * Checking a ZeroMQ socket costs several system calls. So the descriptors select the sockets, and
- * a turn reads a selected socket until the socket is empty.
+ * Sleep until a message, a job or a timer is due. Checking a ZeroMQ socket costs several system
+ * calls. So the descriptors select the sockets, and a turn reads a selected socket until the socket
+ * is empty.
  */
 static void
 await_work(struct host *host)

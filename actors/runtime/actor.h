@@ -6,7 +6,7 @@
  *
  *        mailbox ──▶ on_x(self, message)  ─┐
  *     many at once   on_y(self, message)   ├─▶ outbox ──▶ other mailboxes
- *        then once   after_batch(self)        ─┘
+ *        then once   after_batch(self)    ─┘
  *         or late    woken(self)
  *
  * Every actor runs on the same loop. A struct actor_kind defines the differences: how to open and
@@ -62,7 +62,7 @@ enum reply host_reply(struct host *, struct view peer, const struct message *,
 /* Call woken() at this clock_ms() at the latest. The loop keeps only the earliest time. */
 void host_wake_at(struct host *, uint64_t ms);
 
-/* The loop serves this pool, and calls after_batch() after a job has continued. */
+/* Return the actor's pool. The loop calls after_batch() after a job has continued. */
 struct pool *host_pool(struct host *);
 
 /* True after the owner's request to stop. The actor may then drop its remaining messages. */

@@ -35,13 +35,13 @@ struct connection {
 
 /*
  * The monitor reports a connection before its first message can be received. So a thread that holds
- * the lock and has read all events knows every guest that sent a message. The thread never confuses
- * a guest with an earlier connection that had the same descriptor.
+ * the lock and has read all events knows every peer that sent a message. The thread never confuses
+ * a peer with an earlier peer that had the same descriptor.
  */
 struct connection_limit {
     void *socket; /* not owned */
     pthread_t thread;
-    int wakeup; /* an eventfd; wakes the thread for a first guest whose event another thread read */
+    int wakeup; /* an eventfd; wakes the thread for an event that another thread has read */
     pthread_mutex_t lock; /* protects the fields below */
     zsock_t *monitor;     /* receives the monitor's events */
     struct connection *pending;
@@ -91,8 +91,9 @@ forget(struct connection_limit *self, int descriptor)
 }
 
 /*
- * If the peer has disconnected meanwhile, the descriptor may be in use again. For a file,
- * shutdown() has no effect. A newer connection is shut down in place of the old connection.
+ * Count a new connection, and shut it down if the limit is exceeded. If the peer has disconnected
+ * meanwhile, the descriptor may be in use again. For a file, shutdown() has no effect. A newer
+ * connection is shut down in place of the old connection.
  */
 static void
 on_accepted(struct connection_limit *self, int descriptor)
@@ -244,8 +245,8 @@ connection_limit_guard(const char *endpoint)
 }
 
 /*
- * If the last answer and the disconnect reach a client together, libzmq may drop the answer
- * (ZMQ_IMMEDIATE). So wait briefly before closing.
+ * Wait briefly until all clients have left. If the last answer and the disconnect reach a client
+ * together, libzmq may drop the answer (ZMQ_IMMEDIATE).
  */
 static void
 await_disconnects(struct connection_limit *self)

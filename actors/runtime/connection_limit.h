@@ -16,7 +16,10 @@
 
 struct connection_limit;
 
-/* Call before binding. The ZeroMQ socket must belong to the caller's thread. */
+/*
+ * Begin to watch a socket. Call before binding. The ZeroMQ socket must belong to the caller's
+ * thread.
+ */
 struct connection_limit *connection_limit_open(void *socket, size_t connections_max);
 
 /* Accept the connection with this descriptor: the peer may stay. */
@@ -30,7 +33,7 @@ void connection_limit_allow(struct connection_limit *, size_t connections_max);
  */
 bool connection_limit_guard(const char *endpoint);
 
-/* Call before closing the socket. Peers get a moment to read the last answers. */
+/* Stop watching. Call before closing the socket. Peers get a moment to read the last answers. */
 void connection_limit_close(struct connection_limit **);
 
 #endif

@@ -68,11 +68,11 @@ curve_gateway_key(void)
     return &gateway_key;
 }
 
-/* ---- the authenticator --------------------------------------------------------------------------- */
+/* ---- the authenticator ------------------------------------------------------------------- */
 
 /*
  * libzmq sends the authentication requests of all sockets to one address in the process. So one
- * thread, the "authenticator", serves all sockets. A socket's ZAP domain holds the way to refuse and the
+ * thread serves all sockets. A socket's ZAP domain holds the way to refuse and the
  * key directory. Status 400 is sent to the peer, because clients need the reason. Status 300 closes
  * the connection silently.
  */
@@ -104,7 +104,10 @@ roster_free(void **keys)
     *keys = NULL;
 }
 
-/* curve_guard() has already logged the duplicate keys that existed at the start. */
+/*
+ * Return the current keys of a directory. curve_guard() has already logged the duplicate keys that
+ * existed at the start.
+ */
 static const struct roster *
 keys_in(zhashx_t *rosters, const char *directory)
 {
@@ -121,7 +124,7 @@ keys_in(zhashx_t *rosters, const char *directory)
     return keys;
 }
 
-/* Limit the log rate: a refused peer retries several times per second. */
+/* Log an unknown key, at a limited rate: a refused peer retries several times per second. */
 static void
 log_refused(const char *directory, const char *address)
 {
@@ -132,7 +135,10 @@ log_refused(const char *directory, const char *address)
             log_quote(directory));
 }
 
-/* ZeroMQ's RFC 27: version, number, domain, address, identity, mechanism, key. */
+/*
+ * Answer one authentication request. ZeroMQ's RFC 27: version, number, domain, address, identity,
+ * mechanism, key.
+ */
 static void
 answer(zsock_t *zap, zhashx_t *rosters)
 {
@@ -201,7 +207,7 @@ authenticator_count(int sockets)
     pthread_mutex_unlock(&authenticator.mutex);
 }
 
-/* A guard only keeps the authenticator running while the guard's socket exists. */
+/* Keep the authenticator running while the guard's socket exists. */
 static void
 guard_main(zsock_t *pipe, void *arg)
 {
@@ -243,7 +249,10 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
     return DONE;
 }
 
-/* A host name may lead to another address on the machine itself, so only loopback limits the bind. */
+/*
+ * Bind at all addresses, or only at loopback. A host name may lead to another address on the
+ * machine itself, so only loopback limits the bind.
+ */
 enum outcome
 curve_bind_node(zsock_t *socket, const struct conf_cluster *cluster, unsigned offset,
     zactor_t **guard, struct report *report)

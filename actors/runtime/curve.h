@@ -23,14 +23,15 @@
 zcert_t *curve_load(const char *directory, struct report *);
 
 /*
- * Call before binding the socket. Destroy the guard (zactor_destroy) after the socket. A refused
- * peer gets an error, unless `is_silent`.
+ * Encrypt the socket's connections, and admit only the keys in the directory. Call before binding
+ * the socket. Destroy the guard (zactor_destroy) after the socket. A refused peer gets an error,
+ * unless `is_silent`.
  */
 enum outcome curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **guard,
     struct report *);
 
 /*
- * A key pair for the gateways, so that they need not hold the server's secret key.  The guard of
+ * Return a key pair for the gateways, so that they need not hold the server's secret key.  The guard of
  * the clients' socket makes the pair, and admits the pair until the process ends.
  */
 const struct client_key *curve_gateway_key(void);

@@ -18,11 +18,11 @@ struct durations {
 
 void durations_add(struct durations *, uint64_t took_ns);
 
-/* Appends packed COUNTERs: for the name "answer", answers_within, answer_ns and answers. */
+/* Append packed COUNTERs: for the name "answer", answers_within, answer_ns and answers. */
 void durations_pack(const struct durations *, const char *name, const char *subject,
     struct bytes *into);
 
-/* Appends one packed COUNTER. */
+/* Append one packed COUNTER. */
 void counter_pack(struct bytes *into, const char *name, const char *subject, const char *label,
     uint64_t value);
 

@@ -1,3 +1,7 @@
+/*
+ * inbox - the mailbox of the supervisor, which is no actor.
+ */
+
 #include "actors/runtime/actor.h"
 
 #include "actors/runtime/mailbox.h"

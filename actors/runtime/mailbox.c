@@ -14,7 +14,7 @@ mailbox_open(const char *name)
     return socket;
 }
 
-/* Unbind first, because libzmq closes sockets asynchronously. */
+/* Close the socket. Unbind first, because libzmq closes sockets asynchronously. */
 void
 mailbox_close(zsock_t **socket)
 {

@@ -17,9 +17,9 @@
 
 enum { MAILBOX_NAME_BYTES = 64 };
 
-/* NULL: the name is taken. */
+/* Bind a mailbox. NULL: the name is taken. */
 zsock_t *mailbox_open(const char *name);
-/* The name is free when this returns. */
+/* Close a mailbox. The name is free when this returns. */
 void mailbox_close(zsock_t **);
 
 /* A connection to the mailbox of another actor, opened for the first message. */

@@ -4,7 +4,7 @@
 
 #include <sys/wait.h>
 
-/* A process that has ended may have been a child. */
+/* Return true for a child of this process, and for a process that has already ended. */
 static bool
 may_be_child(pid_t process)
 {

@@ -5,7 +5,7 @@
  * sender - tells an operator's command from a program that the server has started.
  *
  * An attacker may control a gateway.  So a gateway must not destroy the data that can undo an attack.
- * The proof is the peer's CURVE key, or the process id from the kernel.  Plain TCP has no proof.
+ * The CURVE key identifies a peer, or the process id from the kernel. Plain TCP has neither.
  */
 
 #include "transport/message.h"
@@ -15,7 +15,7 @@ bool sender_may_be_gateway(const struct envelope *);
 /* True for root and the server's user. Over TCP, the server's own key stands for these users. */
 bool sender_is_owner(const struct envelope *);
 
-/* For the log: an IP address, or "localhost:UID:GID:PID" at a Unix socket. */
+/* Return an IP address, or "localhost:UID:GID:PID" at a Unix socket. */
 const char *sender_address(const struct envelope *);
 
 #endif

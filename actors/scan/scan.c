@@ -14,7 +14,7 @@ enum {
     PAGE_NAMES = 1000,
     PIECE_BYTES = 1 << 20,
     TURN_MS = 4,
-    THROTTLE_FACTOR = 4, /* for each turn of work */
+    THROTTLE_FACTOR = 4, /* a throttled scan pauses this many times as long as it works */
     PAUSE_MAX_MS = 2000,
     REPORT_EVERY_MS = 250,
     REPORT_BYTES = 32 << 10,
@@ -114,7 +114,10 @@ yield_if_due(struct scanner *self, struct fiber *fiber)
 
 /* ---- one path ------------------------------------------------------------------------------ */
 
-/* A failure of the whole place says nothing about the file, and ends the scan. */
+/*
+ * Return the finding for a failed call. A failure of the whole place says nothing about the file,
+ * and ends the scan.
+ */
 static enum finding_kind
 classify_failure(struct scanner *self, enum outcome outcome, const struct report *report)
 {
@@ -131,8 +134,9 @@ classify_failure(struct scanner *self, enum outcome outcome, const struct report
 }
 
 /*
- * A disk may round a time. A bucket keeps the exact time, and otherwise tells the second of the
- * upload. So in a bucket, a near time may belong to the object of another program.
+ * Return true if the file has this modification time. A disk may round a time. A bucket keeps the
+ * exact time, and otherwise tells the second of the upload. So in a bucket, a near time may belong
+ * to the object of another program.
  */
 static bool
 has_time(const struct comparison *self, uint64_t mtime_ns)
@@ -182,7 +186,8 @@ has_attributes(const struct expected *expected, const struct attributes *found)
 }
 
 /*
- * A bad sector is an I/O error. A bucket reports a wrong checksum of a later piece as a conflict.
+ * Read the file, and compare its hash and its attributes. A bad sector is an I/O error. A bucket
+ * reports a wrong checksum of a later piece as a conflict.
  */
 static enum finding_kind
 classify_content(struct comparison *self)
@@ -217,7 +222,7 @@ classify_content(struct comparison *self)
     return is_right ? NO_DIFFERENCE : FINDING_DAMAGED;
 }
 
-/* No plain content leaves the place. */
+/* Add the header of an encrypted file to the report. No plain content leaves the place. */
 static enum finding_kind
 read_header(struct comparison *self)
 {
@@ -231,7 +236,10 @@ read_header(struct comparison *self)
     return NO_DIFFERENCE;
 }
 
-/* The listing may be old, so only a lookup shows a difference. */
+/*
+ * Compare one path to the depth of the scan. The listing may be old, so only a lookup shows a
+ * difference.
+ */
 static enum finding_kind
 classify(struct comparison *self, bool is_listed)
 {
@@ -289,6 +297,7 @@ is_row_unchanged(struct comparison *self)
         memcmp(now.content.hash, before->content.hash, CONTENT_HASH_BYTES) == 0;
 }
 
+/* Return the finding to report. A difference counts only if the row has not changed meanwhile. */
 static enum finding_kind
 confirm(struct comparison *self, enum finding_kind kind)
 {
@@ -376,7 +385,7 @@ level_advance(struct scanner *self, struct blocking place, struct level *level)
     } while (path_flaw(view_of(level->path)));
 }
 
-/* An earlier scan may have seen the whole tree.  '0' follows '/'. */
+/* Begin to list a directory, unless its whole tree lies before `after`. '0' follows '/'. */
 static void
 enter(struct scanner *self, struct blocking place, const char *directory)
 {
@@ -393,7 +402,10 @@ enter(struct scanner *self, struct blocking place, const char *directory)
     level_advance(self, place, level);
 }
 
-/* "/a-b" lies between "/a" and "/a/b", so the deepest level does not always come next. */
+/*
+ * Return the level with the lowest path. "/a-b" lies between "/a" and "/a/b", so the deepest level
+ * does not always come next.
+ */
 static struct level *
 first_level(const struct scanner *self)
 {
@@ -418,7 +430,10 @@ load_rows(struct scanner *self, struct fiber *fiber, const char *after)
         self->failure = report;
 }
 
-/* False at the end.  The version of the entry is 0 if only a row has the path. */
+/*
+ * Take the next path of the rows and the listing. False at the end. The version of the entry is 0
+ * if only a row has the path.
+ */
 static bool
 next_path(struct scanner *self, struct blocking place, char *path, struct entry *entry)
 {

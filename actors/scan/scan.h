@@ -5,11 +5,11 @@
  * scan - compares one place with its rows, in the actor that reads the place.
  *
  *     the rows, by path ─────┐
- *                            ├──▶ each path: expect, look, expect again ──▶ SCANNED
+ *                            ├──▶ each path: expect, compare, expect again ──▶ SCANNED
  *     the listing, by path ──┘
  *
  * A scan changes no file, needs no lock, and can begin after any path.  A difference counts only if
- * the row is the same before and after the look.  The journal turns differences into findings
+ * the row is the same before and after the comparison.  The journal turns differences into findings
  * (actors/journal/scans/scans.h).  The scan works in short turns, so its actor goes on.
  */
 #include "actors/catalog/catalog.h"

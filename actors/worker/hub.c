@@ -110,7 +110,10 @@ listen_at(struct hub *self, const char *endpoint, struct report *report)
                         : DONE;
 }
 
-/* Only the owner may connect: the socket gives full access to the backups. */
+/*
+ * Bind the socket for commands on this machine. Only the owner may connect: the socket gives full
+ * access to the backups.
+ */
 static void
 listen_for_commands(struct hub *self, const char *endpoint)
 {

@@ -5,8 +5,8 @@
  * hub - accepts workers, and carries the messages of their backup actors.
  *
  *     journal, reader, verifier ──▶ the mailbox "hub" ──┐
- *                                                     ├── hub ══ link ══ worker ── backup
- *     a command's proxy ─────────▶ a socket ──────────┘
+ *                                                       ├── hub ══ link ══ worker ── backup
+ *     a command's proxy ─────────▶ a socket ────────────┘
  *
  * A session ends when its worker connects again, or after some seconds of silence. The hub then
  * answers in the backup's name that the place is down. A backup has one worker at a time.
@@ -29,18 +29,18 @@ struct hub_args {
     const char *curve_dir; /* or NULL */
     /* "ipc://...": lets further programs of the same user reach the workers; or NULL. */
     const char *own_endpoint;
-    const struct conf
-        *leader; /* the hub also accepts its standbys, and needs no endpoint; or NULL */
+    /* The hub also accepts the standbys of this leader, and then needs no endpoint; or NULL. */
+    const struct conf *leader;
 };
 
-/* The hub listens when the call returns. */
+/* Start the hub's thread. The hub listens when the call returns. */
 struct hub *hub_open(const struct hub_args *, struct report *);
 /*
  * Set the order of the backups in ov.conf.  If two backups have the same key, the first backup gets
  * the key.  May be called while the hub runs.
  */
 void hub_set_order(struct hub *, const char *const *backups, size_t count);
-/* Close all proxies first. */
+/* Stop the hub. Close all proxies first. */
 void hub_close(struct hub **);
 
 #endif

@@ -1,6 +1,7 @@
 /*
- * The last visit of each worker, for `knarr worker list`.  The list is only in memory: a write to a
- * hanging disk would stop the heartbeats of all workers.
+ * hub_history - the last session of each worker, for `knarr worker list`.
+ *
+ * The list is only in memory: a write to a hanging disk would stop the heartbeats of all workers.
  */
 #include "actors/worker/hub_internal.h"
 
@@ -9,7 +10,7 @@
 
 #include <utlist.h>
 
-enum { HISTORY_MAX = 1024 }; /* then the oldest visit is forgotten */
+enum { HISTORY_MAX = 1024 }; /* then the oldest session is forgotten */
 
 struct past_session {
     struct past_session *prev, *next;

@@ -89,11 +89,12 @@ void keys_begin(struct hub *, const char *directory);
 void keys_end(struct hub *);
 /* True if the key (may be NULL) is valid for the backup; else sets the reason. */
 bool keys_allow(struct hub *, const char *text, const char *backup, char reason[REASON_BYTES]);
-/* Why the backup has no worker. */
+/* Explain why the backup has no worker. */
 void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);
 
 /*
- * hub_invitation.c.  False: the key `text` (may be NULL) is no invitation for the backup.  Else the
+ * hub_invitation.c: exchange an invitation for a key.
+ * False: the key `text` (may be NULL) is no invitation for the backup.  Else the
  * report has the reason of a refusal, or an empty text.
  */
 bool invitation_receive(struct hub *, const char *text, const char *address,

@@ -1,5 +1,5 @@
 /*
- * Invitations (conf/invitation.h): the holder of the line exchanges it for a key of its own.
+ * hub_invitation - a new worker exchanges its invitation (conf/invitation.h) for a key.
  *
  *     JOIN backup, the new public key            ──▶     encrypted with the invitation's key
  *                                                ◀──     ADMIT without a session; or a reason

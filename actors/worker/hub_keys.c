@@ -1,5 +1,5 @@
 /*
- * Workers and their keys: which key is valid for which backup.
+ * hub_keys - which key of a worker is valid for which backup.
  */
 #include "actors/worker/hub_internal.h"
 
@@ -67,7 +67,7 @@ find(const struct roster *keys, const char *backup, const char *text)
     return NULL;
 }
 
-/* A file with the same key, of a backup that is earlier in ov.conf; or NULL. */
+/* Return a file with the same key, of a backup that is earlier in ov.conf; or NULL. */
 static const struct roster_key *
 find_first(struct hub *self, const struct roster *keys, const struct roster_key *key)
 {
@@ -117,7 +117,7 @@ keys_allow(struct hub *self, const char *text, const char *backup, char reason[R
     return key && !first;
 }
 
-/* With one key of its own, the backup only waits for a worker. */
+/* Name a duplicate key as the reason, unless the backup also has a key of its own. */
 void
 keys_explain(struct hub *self, const char *backup, char reason[REASON_BYTES])
 {

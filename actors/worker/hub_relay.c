@@ -1,5 +1,7 @@
 /*
- * The messages of a backup at a worker. An ASSIGN tells the hub the name for a serial number.
+ * hub_relay - carries the messages of a backup at a worker.
+ *
+ * An ASSIGN tells the hub the name for a serial number.
  *
  * A worker may be hostile. So only the messages of a backup pass, and the hub writes the serial
  * number into each message. Without a worker, messages are dropped: the next session begins at the
@@ -125,7 +127,7 @@ assignment_free(struct hub *self, struct assignment *assignment)
     free(assignment);
 }
 
-/* An empty reason: a successor may be starting. */
+/* Tell the journal that the place is absent. An empty reason: a successor may be starting. */
 static void
 report_down(struct hub *self, struct assignment *assignment, const char *reason)
 {
@@ -233,7 +235,10 @@ relay_end(struct hub *self, const struct session *session, const char *reason)
         NULL);
 }
 
-/* The server's own reads follow the ASSIGN, because the backup must first judge its place. */
+/*
+ * Forward or refuse the waiting ACCESSes, and report backups without a worker. The server's own
+ * reads follow the ASSIGN, because the backup must first check its place.
+ */
 void
 relay_tick(struct hub *self)
 {

@@ -1,5 +1,5 @@
 /*
- * Sessions of workers: admission, heartbeats and eviction.
+ * hub_session - the sessions of workers: admission, heartbeats and eviction.
  */
 #include "actors/worker/hub_internal.h"
 
@@ -82,7 +82,7 @@ session_end(struct hub *self, struct session *session, const char *reason)
     session_free(self, session);
 }
 
-/* A libzmq property of the connection; or NULL. */
+/* Return a libzmq property of the connection; or NULL. */
 static const char *
 property_of(const struct parcel *parcel, const char *name)
 {
@@ -91,7 +91,7 @@ property_of(const struct parcel *parcel, const char *name)
     return zmq_msg_gets(&header->frame, name);
 }
 
-/* The public key of the connection.  libzmq has verified that the peer has the secret key. */
+/* Return the public key of the connection. libzmq has verified that the peer has the secret key. */
 static const char *
 key_of(const struct parcel *parcel)
 {
@@ -106,7 +106,7 @@ address_of(const struct parcel *parcel)
     return address ? address : "";
 }
 
-/* Key and address tell the operator later which key belongs to which machine. */
+/* Log a new session. Key and address tell the operator later which key belongs to which machine. */
 static void
 log_joined(const struct session *session, const struct parcel *parcel, struct view program)
 {
@@ -164,7 +164,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
         NULL);
 }
 
-/* Connected, with a recent message.  A frozen worker passes for up to SILENT_MS. */
+/* Return true if the worker is connected, and has sent a message within SILENT_MS. */
 static bool
 is_responsive(struct hub *self, struct session *session)
 {
@@ -172,7 +172,7 @@ is_responsive(struct hub *self, struct session *session)
         link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
 }
 
-/* Log once for each session: the second worker tries again twice a second. */
+/* Log a second worker, once for each session: that worker tries again twice a second. */
 static void
 log_duplicate(struct session *session, const struct parcel *parcel)
 {
@@ -196,7 +196,7 @@ refuse_version(struct hub *self, const struct parcel *parcel, const char *backup
     send_admit(self, parcel, NULL, reason);
 }
 
-/* A connection has at most one session; else a single peer could open any number of sessions. */
+/* Return true if the connection has a session. One peer must not open any number of sessions. */
 static bool
 has_session(const struct hub *self, const struct parcel *parcel)
 {
@@ -211,9 +211,9 @@ has_session(const struct hub *self, const struct parcel *parcel)
 }
 
 /*
- * A new session ends the older session of the backup.  But a session that still answers keeps the
- * backup.  Else two workers would evict each other for ever, and a delayed HELLO from a closed
- * connection would evict its own worker.
+ * Begin a session, or refuse the worker. A new session ends the older session of the backup. But a
+ * session that still answers keeps the backup. Else two workers would evict each other for ever,
+ * and a delayed HELLO from a closed connection would evict its own worker.
  */
 static void
 admit(struct hub *self, const struct parcel *parcel, struct session *older,
@@ -232,7 +232,7 @@ admit(struct hub *self, const struct parcel *parcel, struct session *older,
     }
     connection_limit_welcome(self->limit, parcel->connection);
     if (older)
-        session_end(self, older, is_same ? "the connection broke" : "another one has come");
+        session_end(self, older, is_same ? "the connection broke" : "another worker has connected");
     session_new(self, parcel, m);
 }
 
@@ -268,7 +268,7 @@ on_hello(struct hub *self, const struct parcel *parcel, const struct message_hel
     free(backup);
 }
 
-/* The session with the id, if the parcel came on the session's connection. */
+/* Return the session with the id, if the parcel came on the session's connection. */
 static struct session *
 session_of(const struct hub *self, const struct parcel *parcel, uint64_t id)
 {

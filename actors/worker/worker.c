@@ -39,7 +39,7 @@ struct worker {
 
 /* ---- the session --------------------------------------------------------------------------- */
 
-/* The actor closes its place. */
+/* End the session, and have the actor close its place. */
 static void
 forget_session(struct worker *self)
 {
@@ -58,7 +58,7 @@ first_length(const struct worker *self)
                                          : strlen(self->endpoints);
 }
 
-/* Only the leader of a cluster listens, so the next node follows. */
+/* Close the connection, and turn to the next endpoint: only the leader of a cluster listens. */
 static void
 disconnect(struct worker *self)
 {
@@ -75,7 +75,10 @@ disconnect(struct worker *self)
     free(old);
 }
 
-/* The first rounds of a search are quick. A far server gets its time in later rounds. */
+/*
+ * Return the allowed silence of the server. The first rounds of a search are quick. A far server
+ * gets its time in later rounds.
+ */
 static uint64_t
 timeout_ms(const struct worker *self)
 {
@@ -85,8 +88,8 @@ timeout_ms(const struct worker *self)
 }
 
 /*
- * False after too long a silence; keep_alive() then ends the session.  After a freeze, a received
- * message may be older than the eviction.
+ * Note a message from the server. False after too long a silence; keep_alive() then ends the
+ * session. After a freeze, a received message may be older than the eviction.
  */
 static bool
 note_received(struct worker *self)
@@ -170,7 +173,10 @@ on_admit(struct worker *self, const struct message_admit *m)
         self->args->backup);
 }
 
-/* UNKNOWN_SESSION: libzmq has connected again, or the server has ended the session, perhaps long ago. */
+/*
+ * Handle a message outside of the session. UNKNOWN_SESSION: libzmq has connected again, or the
+ * server has ended the session, perhaps long ago.
+ */
 static void
 on_control(struct worker *self, struct parcel *parcel)
 {
@@ -188,7 +194,10 @@ on_control(struct worker *self, struct parcel *parcel)
     envelope_close(&envelope);
 }
 
-/* The actor of a standby has no ASSIGN, and so answers as to a command. A standby has no limits. */
+/*
+ * Pass a read to the backup actor, and all else to the journal. The actor of a standby has no
+ * ASSIGN, and so answers as to a command. A standby has no limits.
+ */
 static void
 pass_to_standby(struct worker *self, struct message message, struct body *take)
 {

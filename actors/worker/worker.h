@@ -22,9 +22,9 @@ struct worker_args {
     /* Key files of the worker and of the server, from `knarr keygen`; or NULL. */
     const char *key, *server_key;
     /*
- * Only for a standby: the journal takes the rows, and the backup actor only answers reads. The
- * mailbox is "leader", and a LEADER there names the server.
- */
+     * Only for a standby: the journal takes the rows, and the backup actor only answers reads. The
+     * mailbox is "leader", and a LEADER there names the server.
+     */
     const struct cluster_key *node_key;
     uint64_t rate; /* bytes a second in each direction; 0: no limit */
     int stop;      /* the worker stops when the descriptor is readable */

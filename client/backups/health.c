@@ -38,7 +38,10 @@ health_fetch(struct knarr *session, uint64_t max_lag_ms, struct health *health,
     return result->outcome;
 }
 
-/* A single standby also says NOT_LEADER while another node leads. */
+/*
+ * Report a cluster without a leader, or else a server that does not answer. A single standby also
+ * says NOT_LEADER while another node leads.
+ */
 struct health
 health_of_failure(const char *endpoint, const struct knarr_result *result)
 {

@@ -7,10 +7,10 @@
 
 #include "client/knarr.h"
 
-/* The disk travels, within its away_days. */
+/* Return true if the backup's disk is unplugged, and its away_days have not passed. */
 bool lag_is_away(const struct knarr_backup_status *);
 
-/* "SyncFile" for "put".  `op` is from struct knarr_path_status; an unknown name stays unchanged. */
+/* Return OpenViking's name of an operation: "SyncFile" for "put". An unknown name stays. */
 const char *lag_op_for_openviking(const char *op);
 
 #endif

@@ -1,6 +1,5 @@
 /*
- * Questions about the server. The state of the backups comes first: sources of reads, a LAG for
- * each backup, then the state of each path.
+ * status - the requests of operators whose answers come in pages.
  */
 
 #include "client/backups/operate.h"
@@ -205,7 +204,7 @@ knarr_findings(struct knarr *session, const char *place,
 
 /* ---- explain --------------------------------------------------------------------------------- */
 
-/* The policies for a path: an EXPLAINED, then a EXPLAINED_BACKUP for each backup. */
+/* The policies for a path: an EXPLAINED, then an EXPLAINED_BACKUP for each backup. */
 
 struct explainer {
     bool (*explained)(void *context, const struct knarr_explained *);
@@ -276,8 +275,6 @@ knarr_explain(struct knarr *session, const char *uri, uint64_t size,
 }
 
 /* ---- reload ---------------------------------------------------------------------------------- */
-
-/* Reload of the configuration, with the results from the server. */
 
 struct reload_observer {
     bool (*found)(void *context, const struct knarr_reload_item *);

@@ -44,7 +44,7 @@ def entries_of(body):
 
 
 def local_endpoint():
-    """The knarr command knows all rules of ov.conf."""
+    """Ask the knarr command for the endpoint.  The command knows all rules of ov.conf."""
     if not shutil.which("knarr"):
         raise ValueError("name the server's endpoint: without the knarr command, the client cannot read ov.conf")
     done = subprocess.run(["knarr", "health", "--json"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
@@ -91,7 +91,7 @@ class Client:
             self._idle.pop().close()
 
     def _take(self):
-        """A connection without an open request."""
+        """Return a connection without an open request."""
         with contextlib.suppress(IndexError):
             while True:
                 connection = self._idle.pop()
@@ -104,7 +104,7 @@ class Client:
         self._idle.append(connection)
 
     def _run(self, function, repeats=NotReceived):
-        """After a failure, answers may still be on their way.  So the connection is not used again."""
+        """Call function(connection).  Close the connection after a failure: answers may still be on their way."""
         for attempt in range(1, ATTEMPTS + 1):
             try:
                 with contextlib.ExitStack() as on_failure:
@@ -119,7 +119,7 @@ class Client:
                     raise
 
     def _read(self, function):
-        """A read changes nothing, so a new connection can always repeat the read."""
+        """Like _run(), but repeat after any lost connection: a read changes nothing."""
         return self._run(function, ConnectionError)
 
     def _page(self, *request):
@@ -129,7 +129,7 @@ class Client:
         return receipt_of(self._run(lambda connection: connection.call("ANSWER", *request))[0])
 
     def open(self, name, mode="rb", *, encoding="utf-8", newline=None, min_seq=0, **options):
-        """Modes "r", "w", "a" and "x", with "b" for bytes.  A read includes the change with the number `min_seq`."""
+        """Open a file.  Modes "r", "w", "a" and "x", with "b" for bytes.  A read includes the change with the number `min_seq`."""
         kind, is_text = mode.replace("b", "", 1).replace("t", "", 1), "b" not in mode
         if kind == "r" and not options:
             file = io.BufferedReader(Reader(self, uri_of(name), min_seq), READ_BYTES)
@@ -156,7 +156,7 @@ class Client:
         return entries_of(self._page("STAT", uri_of(name))[1])[0]
 
     def ls(self, name="", *, recursive=False):
-        """A list of Entry, also for names that begin with a dot."""
+        """Return a list of Entry, also for names that begin with a dot."""
         entries, more, after = [], True, ""
         while more:
             fields, body = self._page("LIST", uri_of(name), after, PAGE_ENTRIES, int(not recursive), 1)
@@ -165,7 +165,7 @@ class Client:
         return entries
 
     def rm(self, name, *, recursive=False, **options):
-        """A missing file is no error."""
+        """Remove a file or a directory.  A missing file is no error."""
         if not os.fsdecode(name):
             raise ValueError("the name is empty")
         return self._change("DELETE", uri_of(name), int(bool(recursive)), *ack_fields(**options))
@@ -175,7 +175,7 @@ class Client:
         return self._change("DELETE_EMPTY", uri_of(name), *ack_fields(**options))
 
     def mkdir(self, name, **options):
-        """Also creates the parents.  A write needs no mkdir."""
+        """Create a directory and its parents.  A write needs no mkdir."""
         return self._change("MAKE", uri_of(name), 0, *ack_fields(**options))
 
     def mv(self, name, new_name, **options):

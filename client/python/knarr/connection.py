@@ -48,7 +48,7 @@ def refusal(cause, reason, retry=False, seq=0):
 
 
 def unpack(data):
-    """The messages in a header or a body."""
+    """Return the messages in a header or a body."""
     unpacker = msgpack.Unpacker(unicode_errors="surrogateescape")
     unpacker.feed(data)
     return list(unpacker)
@@ -101,7 +101,7 @@ class Connection:
         return self.last_id
 
     def wait(self):
-        """Until a message arrives.  A busy server answers PING."""
+        """Wait until a message arrives.  A busy server answers PING."""
         end = time.monotonic() + self.timeout
         while True:
             ready = dict(self.poller.poll(1000 * min(PING_SECONDS, self.timeout)))
@@ -117,7 +117,7 @@ class Connection:
                 self.send("PING", 0)
 
     def receive(self, *tags):
-        """The next message with a wanted tag: the tag, the fields and the body.  A failed ANSWER raises Error."""
+        """Return the next message with a wanted tag: the tag, the fields and the body.  A failed ANSWER raises Error."""
         while True:
             self.wait()
             header, *body = self.socket.recv_multipart()
@@ -140,7 +140,7 @@ class Connection:
                 return tag, fields, body[0] if body else b""
 
     def call(self, answer, tag, *fields, body=b""):
-        """A request with a single answer: the answer's fields and body."""
+        """Send a request, and return the fields and the body of its single answer."""
         self.request(tag, *fields, body=body)
         return self.receive(answer)[1:]
 

@@ -31,7 +31,7 @@ class Reader(io.RawIOBase):
         return "READ", self.name, offset, length, self.version, 0, 0, self.min_seq
 
     def _fill(self, connection, into):
-        """Several reads overlap, and the answers arrive in any order."""
+        """Fill the buffer.  Several reads overlap, and the answers arrive in any order."""
         offsets = range(0, len(into), connection.chunk)
         for turn in range(len(offsets) + READS_IN_FLIGHT - 1):
             if turn < len(offsets):
@@ -84,7 +84,7 @@ class Writer(io.BufferedIOBase):
         return "WRITE", self.name, self.how, 0, size, 0, *self.options
 
     def _send(self, is_last):
-        """The next part, within the server's credit."""
+        """Send the next part, within the server's credit."""
         if not self.connection:
             self.connection = self.client._take()
             self.id, self.credit = self.connection.request(*self._request(UNKNOWN)), self.connection.credit
@@ -111,7 +111,7 @@ class Writer(io.BufferedIOBase):
         return len(data)
 
     def _finish(self):
-        """A small file is a single request, so a restart of the server does not fail the write."""
+        """Complete the write.  A small file is a single request, so a restart of the server does not fail the write."""
         if not self.connection:
             return self.client._run(lambda connection: connection.call(
                 "ANSWER", *self._request(len(self.pending)), body=self.pending))[0]
@@ -132,7 +132,7 @@ class Writer(io.BufferedIOBase):
             self.discard()
 
     def discard(self):
-        """The server drops the upload of a closed connection."""
+        """Cancel the write.  The server drops the upload of a closed connection."""
         if self.connection:
             self.connection.close()
         self.connection, self.pending = None, bytearray()

@@ -48,7 +48,7 @@ class KnarrFileSystem(AbstractFileSystem):
         return found if detail else [info["name"] for info in found]
 
     def exists(self, path, **_):
-        """fsspec's own method takes every failure for a missing file, and the caller may then overwrite the file."""
+        """Return False only for a missing path.  fsspec does so after any failure, and a caller may then overwrite the file."""
         try:
             return bool(self.info(path))
         except (FileNotFoundError, NotADirectoryError):
