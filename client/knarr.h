@@ -14,8 +14,8 @@
  *     knarr_result_clear(&result);
  *     knarr_close(&knarr);
  *
- * Threads.   Only one thread at a time may use a connection. Every call waits for its answer.
- * Results.   A call overwrites its result without reading it. Clear the result after each call.
+ * Threads.   A single thread at a time may use a connection. Every call waits for its answer.
+ * Results.   A call overwrites the result, and frees nothing. Clear the result after each call.
  * Callbacks. A callback gets the caller's `context`, and returns false to stop the call. Its
  *            arguments, and all their texts, are valid only until the callback returns.
  * Failures.  After a lost connection, the next call connects again. A change that was in progress
@@ -44,7 +44,7 @@ enum knarr_outcome {
     KNARR_REFUSED /* the same call fails until a person removes the cause */
 };
 
-/* The state of a change on one backup. */
+/* The state of a change on a backup. */
 struct knarr_copy {
     char *backup;
     char *state;  /* acked, cached, pending, paused, failed, quarantined or excluded */
@@ -146,7 +146,7 @@ enum { KNARR_ATTRIBUTES_BYTES = 3072 }; /* the longest text */
 
 /*
  * NULL means { .acks = KNARR_ACKS_CONFIGURED }. Begin your own options in the same way: a zeroed
- * struct waits for no backup, whatever the server's configuration says.
+ * struct waits for no backup, even if the server is configured to wait.
  */
 struct knarr_write_options {
     enum knarr_write_mode how;
@@ -170,7 +170,7 @@ struct knarr_write_options {
 
     /*
      * Not 0: knarr_write, knarr_put, knarr_remove and knarr_set_attributes succeed only if the file
-     * has this version at the moment of the change. Otherwise they end with KNARR_REFUSED and the
+     * has this version at the moment of the change. Else the calls end with KNARR_REFUSED and the
      * cause "conflict", or "not_found" if there is no file.
      */
     uint64_t version;
@@ -197,7 +197,7 @@ enum knarr_outcome knarr_remove(struct knarr *, const char *uri, bool recursive,
     const struct knarr_write_options *, struct knarr_result *);
 
 /*
- * Remove a directory only if it is empty; the check and the removal are one step. KNARR_REFUSED
+ * Remove a directory only if it is empty. The check and the removal are atomic. KNARR_REFUSED
  * with the cause "directory_not_empty" or "not_a_directory". A missing directory is no error. A
  * backup that has files in the directory keeps these files.
  */
@@ -247,7 +247,7 @@ struct knarr_read_options {
     enum knarr_consistency consistency;
     uint64_t stale_ms;  /* for KNARR_NO_OLDER */
     uint64_t min_seq;   /* the answer must include this change: `seq` of any client's result */
-    const char *backup; /* read from this backup, whatever the primary has; `uri` is then a path */
+    const char *backup; /* read from this backup, not from the primary; `uri` is then a path */
     bool verifies;      /* compare the primary's file with its hash, not only its block checksums */
     uint64_t version;   /* read only this version; 0: any version */
 };
@@ -316,7 +316,7 @@ struct knarr_entry {
     bool has_gap;      /* the backup has missed the next change */
 };
 
-/* Receives one entry, and may make other calls on the connection. */
+/* Receives an entry, and may make other calls on the connection. */
 typedef bool knarr_found(void *context, const struct knarr_entry *);
 
 /* Describe a file or a directory. */
@@ -369,7 +369,7 @@ struct knarr_health_item {
     bool is_problem;
     const char *code;    /* see docs/reference/problems.md */
     const char *subject; /* "primary", a backup, a node, a folder, a member of etcd; or "" */
-    const char *text;    /* one sentence */
+    const char *text;    /* a sentence */
     const char *example; /* the URI of an affected file; or "" */
     const char *remedy;  /* the next step for the operator */
 };
@@ -422,7 +422,7 @@ struct knarr_backup_status {
 
     /* Numbers of files. */
     uint64_t older;     /* while "filling": existed before the backup; `pending` is the remainder */
-    uint64_t held;      /* the primary never had them; neither served nor removed */
+    uint64_t held;      /* unknown to the primary; neither served nor removed */
     uint64_t missing;   /* disappeared from the primary without a client's request */
     uint64_t set_aside; /* replaced by a repair, and kept until a prune */
     uint64_t left_out;  /* older than the backup, and excluded by "history": false */
@@ -439,7 +439,7 @@ struct knarr_backup_status {
     const char *address;     /* of the last connection of its worker; or "" */
 };
 
-/* The state of one path on one backup. */
+/* The state of a path on a backup. */
 struct knarr_path_status {
     const char *uri, *path;
     const char *op;       /* put, mkdir, remove, remove_tree, rename, chmod or compare */
@@ -531,7 +531,7 @@ enum knarr_outcome knarr_prune_versions(struct knarr *, const char *backup, uint
     bool is_dry, struct knarr_result *);
 
 /*
- * Test a restore of a sample, or of `all` files, without writing them. `backup` is the preferred
+ * Test a restore of a sample, or of `all` files, and write nothing. `backup` is the preferred
  * source; or NULL. `show` gets JSON: the progress several times, and then the result of
  * `knarr drill --json`, with "ok".
  */

@@ -18,7 +18,7 @@ add_worker(uint64_t instance)
 
     session->backup = memory_copy("copy", 4);
     session->instance = instance;
-    session->heard_ms = session->beat_ms = clock_ms();
+    session->received_ms = session->beat_ms = clock_ms();
     body_copy(&session->peer, view_of("somewhere"));
     link_begin(&session->link, instance, 0);
     DL_APPEND(hub.sessions, session);
@@ -39,7 +39,7 @@ end(void)
 {
     sessions_free(&hub);
     relay_free(&hub);
-    visits_free(&hub);
+    history_free(&hub);
     /* Without the unbind, the endpoint becomes free only some time later. */
     check(zmq_unbind(zsock_resolve(hub.proxies), PROXIES) == 0);
     zsock_destroy(&hub.proxies);
@@ -104,8 +104,8 @@ a_second_worker_gets_the_backup_only_if_the_first_is_silent(void)
     begin();
     add_worker(1);
     hello("elsewhere", 2);
-    check(hub.sessions->instance == 1 && hub.sessions->has_rival && !hub.sessions->next);
-    hub.sessions->heard_ms -= 3000;
+    check(hub.sessions->instance == 1 && hub.sessions->has_duplicate && !hub.sessions->next);
+    hub.sessions->received_ms -= 3000;
     hello("elsewhere", 2);
     check(hub.sessions->instance == 2 && !hub.sessions->next);
     end();
@@ -126,7 +126,7 @@ a_new_connection_gets_a_new_session(void)
 {
     begin();
     add_worker(1);
-    hub.sessions->heard_ms -= 3000;
+    hub.sessions->received_ms -= 3000;
     hello("elsewhere", 1);
     check(hub.sessions && hub.sessions->link.session != 1 && !hub.sessions->next);
     end();
