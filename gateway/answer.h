@@ -56,8 +56,8 @@ void answer_failure(struct request *, struct knarr_result *, const char *uri);
 void answer_outcome(struct request *, struct knarr_result *, const char *uri, json_t *take_json);
 
 /*
- * Return the reason with the state of each backup, because clients print only the message. free()
- * it.
+ * Return the reason with the state of each backup, because clients print only the message.  free()
+ * the result.
  */
 char *answer_message(const struct knarr_result *);
 

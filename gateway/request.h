@@ -6,7 +6,7 @@
  *
  *     void fs_stat(struct request *request)
  *     {
- *         const char *uri = request_uri(request);
+ *         const char *uri = request_query(request, "uri");
  *         ...knarr_stat(request->knarr, uri, ...)...
  *         answer_result(request, object);
  *     }

@@ -9,7 +9,7 @@
 #include <pthread.h>
 
 static pthread_mutex_t request_mutex = PTHREAD_MUTEX_INITIALIZER; /* keeps the reports in order */
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;         /* for `last` */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;         /* for `last_report` */
 static json_t *last_report;
 static _Atomic bool is_busy;
 

@@ -134,7 +134,8 @@ bool call_read_xml(struct call *, void (*element)(void *context, const char *pat
     void *context);
 
 /*
- * Check the name and the right of the key, but not the existence.  Call bucket_root_fini() in any case.
+ * Check the name and the right of the key, but not the existence.  Call bucket_root_fini() in any
+ * case.
  */
 bool bucket_root_init(struct call *, struct bucket_root *, struct view name);
 void bucket_root_fini(struct bucket_root *);

@@ -2,8 +2,8 @@
 #define TESTS_SIM_TRIAL_H
 
 /*
- * trial - runs one world from the start to the final check, and finds the shortest script with the same
- * failure.
+ * trial - runs one world from the start to the final check, and finds the shortest script with the
+ * same failure.
  */
 
 #include "tests/sim/plan/script.h"
@@ -25,8 +25,8 @@ struct trial {
 bool trial_run(const struct trial *);
 
 /*
- * Leave out the actions that the last run's failure does not need. The world then has the final state
- * of the shrunk run.
+ * Leave out the actions that the last run's failure does not need.  The world then has the final
+ * state of the shrunk run.
  */
 void trial_shrink(struct trial *);
 

@@ -26,7 +26,7 @@ attributes_of_action(uint64_t id)
     if (action->step.is_chmod && id % 2 == 0)
         snprintf(text, sizeof text, "set: %" PRIu64 "\n", id);
     else if (!action->step.is_chmod && action->step.kind == OP_PUT && id % 3 != 0)
-        snprintf(text, sizeof text, "etag: %" PRIu64 "\nx-amz-meta-deed: %" PRIu64 "\n", id, id);
+        snprintf(text, sizeof text, "etag: %" PRIu64 "\nx-amz-meta-step: %" PRIu64 "\n", id, id);
     return view_of(text);
 }
 

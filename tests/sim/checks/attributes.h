@@ -14,7 +14,8 @@
 #include <stdint.h>
 
 /*
- * Return the attributes that the action with this id sends; mostly empty.  Valid until the next call.
+ * Return the attributes that the action with this id sends; mostly empty.  Valid until the next
+ * call.
  */
 struct view attributes_of_action(uint64_t id);
 /* Check the attributes that `who` has for a file. */

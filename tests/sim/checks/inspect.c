@@ -178,7 +178,7 @@ read_labels(unsigned place, const char *path, struct attributes *found)
     char *key = memory_print(OBJECTS_PREFIX "%s", path), *end;
     const struct object *object = objects_find(place, key);
     const char *text = object_value(object, "x-amz-meta-knarr-attributes-1");
-    const char *action = object_value(object, "x-amz-meta-deed");
+    const char *action = object_value(object, "x-amz-meta-step");
 
     free(key);
     found->length = 0;

@@ -10,7 +10,9 @@
 #include "transport/message.h"
 
 void readback_begin(void); /* the operator's requests follow */
-/* Handle an answer.  Return true when the readback is complete, and world->readback has the result. */
+/*
+ * Handle an answer.  Return true when the readback is complete, and world->readback has the result.
+ */
 bool readback_receive(struct envelope *);
 void readback_retry(void); /* repeats the last request after RETRY */
 
