@@ -1,4 +1,4 @@
-/* The rules of backend.h that are the same for all kinds. */
+/* backend - the rules of backend.h that are the same for all kinds. */
 #include "backends/backend.h"
 
 #include "backends/request.h"
@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-/* Also after a call: an interrupted request must not look like a fault of the place. */
+/* Return `outcome`, or RETRY in a cancelled job: an interrupted call is no fault of the place. */
 static enum outcome
 unless_cancelled(struct blocking place, enum outcome outcome, struct report *report)
 {
@@ -75,7 +75,7 @@ put(struct blocking place, const struct change *change, const void *content, str
     return upload_end(&upload, DONE, report);
 }
 
-/* A kind may try several ways. The caller's report changes only after a failure. */
+/* End a call. A kind may try several ways, so the caller's report changes only after a failure. */
 static enum outcome
 conclude(struct blocking place, enum outcome outcome, const struct report *why,
     struct report *report)

@@ -1,7 +1,7 @@
 #include "backends/backend.h"
 #include "base/mtime.h"
 
-/* A place may have truncated or clamped a time. The real time is then within a range. */
+/* Return true if the times may be equal. A truncated or clamped time stands for a range. */
 static bool
 is_same_time(const struct entry *one, const struct entry *other)
 {

@@ -7,11 +7,11 @@
  * replacing the file. A missing or empty file means no failures. The first line that matches a call
  * decides:
  *
- *     CALL DEED [path=TEXT]
+ *     CALL ACTION [path=TEXT]
  *
  *     CALL   all, change, or one of: open put mkdir remove remove_tree rename
  *            link chmod write finish flush lookup read list space
- *     DEED   fail OUTCOME CAUSE   e.g. fail retry io: not executed, reported as failed
+ *     ACTION fail OUTCOME CAUSE   e.g. fail retry io: not executed, reported as failed
  *            lose OUTCOME CAUSE   executed, but reported as failed (put, other changes, flush)
  *            slow MS              blocks for MS, or until the line leaves CONTROL,
  *                                 then continues as usual
@@ -219,7 +219,7 @@ inner_of(const struct backend *self, struct fiber *fiber)
     return (struct blocking){ self->kind, self->inner, fiber };
 }
 
-/* The planned failure, if the order has this deed. */
+/* Return the planned failure, if the plan has this action. */
 static enum outcome
 fail_if(struct order order, enum deed deed, struct report *report)
 {

@@ -28,7 +28,7 @@ make_table(void)
         }
 }
 
-/* Slicing by eight (Kounavis and Berry, 2005). */
+/* Compute the checksum with slicing by eight (Kounavis and Berry, 2005). */
 uint32_t
 crc32c_by_table(uint32_t seed, const void *bytes, size_t length)
 {

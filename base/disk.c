@@ -21,8 +21,8 @@ enum {
 };
 
 /*
- * Without openat2 (old kernel, sandbox), the call fails with ENOSYS. A fallback to openat() would
- * lose the protection against symbolic links.
+ * Open a path below `dir`, without following links. Without openat2 (old kernel, sandbox), the call
+ * fails with ENOSYS. A fallback to openat() would lose the protection against symbolic links.
  */
 static int
 open_beneath(int dir, const char *path, int flags, mode_t mode)
@@ -50,7 +50,7 @@ real_openat(int dir, const char *path, int flags, mode_t mode)
     return open_beneath(dir, path, flags, mode);
 }
 
-/* For two files between which the kernel cannot copy. */
+/* Copy one chunk through memory, for two files between which the kernel cannot copy. */
 static ssize_t
 copy_by_hand(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes)
 {
@@ -110,7 +110,7 @@ real_statat(int dir, const char *name, struct stat *found)
     return fstatat(dir, name, found, AT_SYMLINK_NOFOLLOW);
 }
 
-/* fchmod() fails for O_PATH descriptors. /proc also works for files without read permission. */
+/* Set the mode. fchmod() fails for O_PATH descriptors; /proc also works for unreadable files. */
 static int
 real_chmod(int fd, mode_t mode)
 {
@@ -129,7 +129,7 @@ real_setxattr(int fd, const char *name, const void *from, size_t bytes)
     return fsetxattr(fd, name, from, bytes, 0);
 }
 
-/* Before Linux 6.10, AT_EMPTY_PATH needs a capability. */
+/* Link a file; an unnamed file through /proc if AT_EMPTY_PATH is forbidden (before Linux 6.10). */
 static int
 real_linkat(int from_dir, const char *from, int to_dir, const char *to)
 {
@@ -142,7 +142,10 @@ real_linkat(int from_dir, const char *from, int to_dir, const char *to)
     return linkat(AT_FDCWD, path, to_dir, to, AT_SYMLINK_FOLLOW);
 }
 
-/* Not ZFS, where such a link waits for the disk, and no file system whose close() can fail. */
+/*
+ * Return true if unnamed files work well here. Not ZFS, where such a link waits for the disk, and
+ * no file system whose close() can fail.
+ */
 static bool
 real_has_unnamed(int dir)
 {
@@ -181,8 +184,8 @@ real_list_end(void **stream)
 }
 
 /*
- * The stream has its own open file description. With dup(), two listings of a directory would share
- * a read position.
+ * Open a directory for a listing. The stream has its own open file description. With dup(), two
+ * listings of a directory would share a read position.
  */
 static DIR *
 open_stream(int dir)
@@ -294,7 +297,10 @@ measure_run(const char *at, size_t bytes, off_t offset, bool is_hole)
     return run;
 }
 
-/* If the file system cannot make the hole, the zeros are written. */
+/*
+ * Write runs of data, and skip runs of zeros. If the file system cannot make the hole, the zeros
+ * are written.
+ */
 int
 disk_append_sparse(int fd, const void *from, size_t bytes, off_t offset)
 {
@@ -369,7 +375,10 @@ disk_read_all(int fd, void *into, size_t bytes, off_t offset)
     return (ssize_t) have;
 }
 
-/* The kernel demands write permission in the mode, even for a file that is open for writing. */
+/*
+ * Set the attribute, if necessary with a temporary write permission. The kernel demands write
+ * permission in the mode, even for a file that is open for writing.
+ */
 int
 disk_write_xattr(int fd, const char *name, const void *from, size_t bytes)
 {

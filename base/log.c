@@ -312,7 +312,7 @@ begin_plain(struct log_line *line, const char *date, const char *level, const ch
     log_put_text(line, event);
 }
 
-/* A process with another stderr inherits the variable, too: see systemd.exec(5). */
+/* Compare stderr with JOURNAL_STREAM, which other processes inherit, too: see systemd.exec(5). */
 const char *
 log_priority(enum log_level level)
 {

@@ -59,7 +59,7 @@ memory_large(size_t bytes)
     return made;
 }
 
-/* glibc keeps twice the size of the largest block that was freed: see mallopt(3). */
+/* Free one large block. glibc then caches twice the size of that block: see mallopt(3). */
 void
 memory_keep_freed(uint64_t passed_bytes)
 {

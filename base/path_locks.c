@@ -123,8 +123,9 @@ advance(struct path_locks *locks, struct node *node)
 }
 
 /*
- * granted() may call path_lock_request() and path_lock_release(). Only the outermost call has the
- * loop, so a thousand locks that end together do not need a thousand nested calls.
+ * Call granted() for each ready lock. granted() may call path_lock_request() and
+ * path_lock_release(). Only the outermost call has the loop, so a thousand locks that end together
+ * do not need a thousand nested calls.
  */
 static void
 run_granted(struct path_locks *locks)

@@ -17,11 +17,11 @@
 #include <unistd.h>
 
 enum {
-    SOON_MS = 1000,        /* after a shorter life, the next gateway will probably fail, too */
-    DELAY_LEAST_MS = 200,  /* doubled after every gateway with a short life */
+    SOON_MS = 1000,        /* after a shorter run, the next gateway will probably fail, too */
+    DELAY_LEAST_MS = 200,  /* doubled after every short run of a gateway */
     DELAY_MOST_MS = 10000, /* also between two attempts to listen at a used port */
     STANDBY_MS = 1500,     /* until a load balancer knows that this node no longer leads */
-    USERS_MS = 1000,       /* between two looks for new users and groups */
+    USERS_MS = 1000,       /* between two checks for new users and groups */
     LOOK_MS = 10,
 };
 
@@ -52,7 +52,7 @@ close_listener(struct gateway_process *self)
     self->host = NULL;
 }
 
-/* Listens at the configured address, unless the listener already does. */
+/* Listen at the configured address, unless the listener already does. */
 static bool
 listen_as(struct gateway_process *self, const struct conf *conf)
 {
@@ -82,7 +82,7 @@ add_key(json_t *keys, char *take_text)
     free(take_text);
 }
 
-/* Adds a text for each right that a secret gives. */
+/* Add a text for each right that a secret gives. */
 static json_t *
 add_keys(json_t *keys, const struct conf *conf, bool is_s3)
 {
@@ -106,6 +106,7 @@ add_keys(json_t *keys, const struct conf *conf, bool is_s3)
     return keys;
 }
 
+/* Return true if a running gateway accepts a key that `conf` lacks. */
 static bool
 loses_key(const struct gateway_process *self, const struct conf *conf)
 {
@@ -165,9 +166,9 @@ stamp_of(const char *path)
 }
 
 /*
- * Without keys, the gateway looks up the groups of a user.  usermod replaces the files, and the
- * sandbox allows only the old inodes, so a new gateway takes over.  Returns the time until the next
- * look, or -1.
+ * Replace the gateway after a change of users or groups. Without keys, the gateway looks up the
+ * groups of a user. usermod replaces the files, and the sandbox allows only the old inodes. Returns
+ * the time until the next check, or -1.
  */
 static int
 follow_users(struct gateway_process *self, const struct conf *conf)
@@ -185,6 +186,7 @@ follow_users(struct gateway_process *self, const struct conf *conf)
     return USERS_MS;
 }
 
+/* Start the gateway if necessary. Returns the time until the next call, or -1. */
 static int
 keep(struct gateway_process *self, const struct conf *conf)
 {
@@ -245,7 +247,7 @@ gateways_replace(struct gateway_process all[GATEWAYS], const struct conf *conf)
 
 /* ---- the end ------------------------------------------------------------------------------- */
 
-/* 0, unless the gateway had a short life. */
+/* Return the delay of the next start: 0, unless the gateway has ended soon after its start. */
 static uint64_t
 next_delay(const struct gateway_process *self)
 {
@@ -280,7 +282,10 @@ gateways_reap(struct gateway_process all[GATEWAYS], pid_t ended, int status)
     }
 }
 
-/* A load balancer can safely repeat a refused connection, but not a broken connection. */
+/*
+ * Close the listeners, then signal the gateways. A load balancer can safely repeat a refused
+ * connection, but not a broken connection.
+ */
 void
 gateways_begin_stop(struct gateway_process all[GATEWAYS])
 {

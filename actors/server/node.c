@@ -3,8 +3,8 @@
  *
  *     a start ──▶ standby ──elected──▶ stop, exec ──▶ leader ──resigns──▶ stop, exec ──▶ standby
  *
- * A process has one role, so no state of the last role survives. The pid stays. Every node starts as
- * a standby, so only a node that has recovered its journal can be elected.
+ * A process has one role, so no state of the last role survives. The pid stays. Every node starts
+ * as a standby, so only a node that has recovered its journal can be elected.
  */
 #include "actors/server/server.h"
 
@@ -25,7 +25,7 @@
 
 enum { HOST_BYTES = 256 };
 
-/* "db1" and "db1.example.com" are the same machine. */
+/* Find the node of this host. "db1" and "db1.example.com" are the same machine. */
 static unsigned
 find_host(const struct conf_cluster *cluster, const char *host)
 {
@@ -39,7 +39,10 @@ find_host(const struct conf_cluster *cluster, const char *host)
     return found;
 }
 
-/* Only a leader uses this key. A standby without the key would fail at the takeover. */
+/*
+ * Return false if the configured key for workers cannot be read. Only a leader uses the key, but a
+ * standby without the key would fail at the failover.
+ */
 static bool
 has_key_for_workers(const struct conf *conf, struct report *report)
 {
@@ -120,7 +123,9 @@ node_stop_link(struct server *s)
     wakeup_free(&s->node.stop);
 }
 
-/* After an upgrade of the package, the new program starts. */
+/*
+ * Execute knarrd again, in the next role. After an upgrade of the package, the new program starts.
+ */
 void
 node_change_role(struct server *s)
 {

@@ -10,7 +10,7 @@
 #include <errno.h>
 #include <unistd.h>
 
-/* Checks that the server may create files in a directory. Takes the path. */
+/* Check that the server may create files in a directory. Takes the path. */
 static enum outcome
 check_directory(char *take_path, bool is_made_by_start, struct report *report)
 {
@@ -23,7 +23,7 @@ check_directory(char *take_path, bool is_made_by_start, struct report *report)
     return is_usable ? DONE : REFUSED;
 }
 
-/* Checks the directory of a Unix socket. A start makes only the directories up to `own`. */
+/* Check the directory of a Unix socket. A start makes only the directories up to `own`. */
 static enum outcome
 check_socket(const char *endpoint, const char *own, struct report *report)
 {
@@ -36,7 +36,7 @@ check_socket(const char *endpoint, const char *own, struct report *report)
         view_is(parent, own) || path_is_under(view_of(own), parent), report);
 }
 
-/* Checks the permissions that a start finds out by trying. `own` is {workspace}/.knarr. */
+/* Check the permissions that a start finds out by trying. `own` is {workspace}/.knarr. */
 static enum outcome
 check_permissions(const struct conf *conf, const char *own, struct report *report)
 {

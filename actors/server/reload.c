@@ -47,7 +47,7 @@ keep_old(struct server *s, const struct report *refused)
     end(s, refused);
 }
 
-/* A renewal that is half done must not replace a working gateway. */
+/* Check the certificate and its key. A half-done renewal must not replace a working gateway. */
 static enum outcome
 check_tls(const struct conf_listener *listener, struct report *report)
 {

@@ -24,7 +24,10 @@
 
 enum { HANG_MS = 1500 }; /* for the stop of all backups of a reload together */
 
-/* The index of a plain backup has plain hashes, which an encrypted workspace must not show. */
+/*
+ * Return the directory for a backup's index, or "". The index of a plain backup has plain hashes,
+ * which an encrypted workspace must not show.
+ */
 static char *
 indexes_of(const struct server *s, const struct conf_backend *backup)
 {
@@ -36,7 +39,7 @@ indexes_of(const struct server *s, const struct conf_backend *backup)
                                               : memory_new(1);
 }
 
-/* These are from the time before the encryption. */
+/* Remove the indexes from the time before the encryption. */
 static enum outcome
 remove_plain_indexes(const struct server *s, struct report *report)
 {
@@ -109,7 +112,10 @@ describe_backups(const struct server *s, const struct conf *conf, struct journal
     }
 }
 
-/* Runs in the journal's thread.  The supervisor leaves these fields alone until RECONFIGURED. */
+/*
+ * Check the next configuration against the catalog, and describe its backups. Runs in the journal's
+ * thread. The supervisor leaves these fields alone until RECONFIGURED.
+ */
 static enum outcome
 describe_next(void *context, struct catalog *catalog, uint64_t absent,
     struct journal_backup *backups, struct report *report)

@@ -64,7 +64,10 @@ open_catalog(struct rescuing *self, struct report *report)
                            : outcome;
 }
 
-/* A new place needs its guard before the first file. */
+/*
+ * Record the start of the restore, and mark the primary. A new place needs its guard before the
+ * first file.
+ */
 static enum outcome
 begin_changes(struct restore_destination *target, struct report *report)
 {
@@ -130,7 +133,10 @@ open_target(struct rescuing *self, struct report *report)
     return target->place.marker.name[0] ? REFUSED : DONE; /* the place of a backup */
 }
 
-/* While a file is missing, a pending removal could take its last relative from a backup. */
+/*
+ * Commit the restored catalog, and end the restore. While a file is missing, a pending removal
+ * could take its last relative from a backup.
+ */
 static enum outcome
 commit(struct rescuing *self, struct report *report)
 {
@@ -162,7 +168,10 @@ check_key(const struct conf *conf, struct report *report)
     return REFUSED;
 }
 
-/* Before the first read: the old server may return at any time, and must not change the place. */
+/*
+ * Mark the backup as promoted, before the first read. The old server may return at any time, and
+ * must not change the place.
+ */
 static enum outcome
 mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct report *report)
 {
@@ -182,7 +191,7 @@ mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct
     return place_mark_timed(conf, backup, &marker, &place, report);
 }
 
-/* A drill needs no workspace, so its disk may be dead. */
+/* Open the places, and start the actors. A drill needs no workspace, so its disk may be dead. */
 static enum outcome
 start(struct rescuing *self, struct report *report)
 {
@@ -209,7 +218,7 @@ start(struct rescuing *self, struct report *report)
     return s->restore ? DONE : REFUSED;
 }
 
-/* The result is shown only after the commit. True: ask again, with `*after`. */
+/* Show a summary; the last summary only after the commit. True: ask again, with `*after`. */
 static bool
 take_summary(struct rescuing *self, struct envelope *envelope, char **after, enum outcome *outcome,
     struct report *report)

@@ -68,8 +68,9 @@ server_descriptors_needed(const struct conf *conf)
 }
 
 /*
- * Clients, and the same number of connections without a greeting.  Half of the remaining
- * descriptors stays free, because clients may connect faster than the server can refuse them.
+ * Return the limit of connections: clients, and as many connections without a greeting. Half of the
+ * remaining descriptors stays free, because clients may connect faster than the server can refuse
+ * them.
  */
 size_t
 server_connections_max(const struct conf *conf)
@@ -163,7 +164,7 @@ server_receive(struct server *s, int timeout_ms, struct envelope **envelope, str
     return outcome;
 }
 
-/* Logs the problems and notes that follow from the configuration. None prevents the start. */
+/* Log the problems and notes that follow from the configuration. None prevents the start. */
 static void
 log_health(const struct conf *conf)
 {
@@ -202,10 +203,7 @@ run(struct server *s, struct report *report)
     return outcome;
 }
 
-/*
- * A socket that cannot be created ends the program at once.  So check the largest need before the
- * first socket.
- */
+/* Check the limit before the first socket: a socket that cannot be created ends the program. */
 enum outcome
 server_check_descriptors(const struct conf *conf, struct report *report)
 {
@@ -220,7 +218,7 @@ server_check_descriptors(const struct conf *conf, struct report *report)
         conf->backup_count, needed, (uint64_t) limit.rlim_cur);
 }
 
-/* Renews the lease from now on, because the check of the primary's marker may take long. */
+/* Take the lease, and renew it from now on: the check of the primary's marker may take long. */
 enum outcome
 server_take_lease(struct server *s, bool is_forced, struct report *report)
 {
@@ -246,7 +244,7 @@ try_primary(struct server *s, struct report *report)
         : outcome;
 }
 
-/* Tries again, because a disk may be mounted late. */
+/* Open the primary. Try again until the primary answers, because a disk may be mounted late. */
 static enum outcome
 begin_primary(struct server *s, struct report *report)
 {
@@ -298,7 +296,7 @@ start(struct server *s, struct report *report)
     return outcome;
 }
 
-/* Waits for the checkpoint that the router's last message requests. */
+/* Wait for the checkpoint that the router's last message requests. */
 static void
 await_finish(struct server *s)
 {
@@ -354,8 +352,8 @@ stop(struct server *s)
 }
 
 /*
- * The router, the reader and the journal outlive a configuration, so the server owns their
- * strings.
+ * Create the server. The router, the reader and the journal outlive a configuration, so the server
+ * owns their strings.
  */
 static struct server *
 server_new(struct conf *conf, const char *named)
@@ -384,7 +382,7 @@ server_free(struct server *s)
     free(s);
 }
 
-/* Call before any thread starts, because threads inherit the signal mask. */
+/* Receive signals through a descriptor. Call before any thread starts: threads inherit the mask. */
 static int
 open_signals(void)
 {
@@ -401,8 +399,8 @@ open_signals(void)
 }
 
 /*
- * An actor that still hangs would block the normal end of the libraries, so the process exits
- * directly.
+ * Wait briefly for late actors. An actor that still hangs would block the normal end of the
+ * libraries, so the process exits directly.
  */
 static void
 end_late(struct server *s, enum outcome outcome)
@@ -416,7 +414,7 @@ end_late(struct server *s, enum outcome outcome)
     _exit(outcome == DONE ? EXIT_SUCCESS : EXIT_FAILURE);
 }
 
-/* The memory contains file content before encryption, and the keys. */
+/* Forbid core dumps: the memory has the keys, and file content before its encryption. */
 void
 server_forbid_dumps(void)
 {

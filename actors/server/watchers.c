@@ -64,7 +64,7 @@ start(struct watcher_child *child, const struct conf *conf, const struct conf_fo
     bytes_free(&words);
 }
 
-/* Ends the watchers that watchers_supervise() has not just marked. */
+/* End the watchers that watchers_supervise() has not just marked. */
 void
 watchers_stop(struct server *s)
 {
@@ -84,7 +84,7 @@ watchers_stop(struct server *s)
     }
 }
 
-/* Marks the watcher with these settings. Returns the watcher if it must start now. */
+/* Mark the watcher with these settings. Returns the watcher if it must start now. */
 static struct watcher_child *
 want(struct server *s, const char *settings)
 {

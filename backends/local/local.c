@@ -36,7 +36,10 @@ open_place(const char *place)
     return disk->openat(AT_FDCWD, place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
 }
 
-/* A disk that was removed and mounted again is a different directory with the same path. */
+/*
+ * Return true if the place's path still leads to the open directory. A disk that was removed and
+ * mounted again is a different directory with the same path.
+ */
 static bool
 is_at_its_path(const struct backend *self)
 {
@@ -125,7 +128,7 @@ is_unused(int root)
 }
 
 /*
- * Closes a new place to other users.  As at the server's socket, the group counts only if the group
+ * Close a new place to other users.  As at the server's socket, the group counts only if the group
  * may write.  Some file systems have no modes, and `knarr doctor` reports a place that stays open.
  */
 static void
@@ -186,7 +189,7 @@ backend_new(const struct backend_args *args)
     self->root_changes = 1;
     self->pool = args->pool;
     self->aside_ns = clock_wall_ns();
-    if (!args->is_trial) /* a trial sweeps no asides: a server may be using them */
+    if (!args->is_trial) /* a trial sweeps no trash: a server may be using it */
         self->swept_ns = self->aside_ns;
     return self;
 }

@@ -88,7 +88,7 @@ name_is_attribute_file(const char *name)
     return strncmp(name, ATTRIBUTE_FILE, sizeof ATTRIBUTE_FILE - 1) == 0;
 }
 
-/* The caller frees the result. */
+/* Return the path of a file's attribute file. The caller frees the path. */
 static char *
 attribute_file_of(const char *path)
 {
@@ -98,7 +98,7 @@ attribute_file_of(const char *path)
         (uint64_t) XXH3_64bits(name, strlen(name)));
 }
 
-/* Returns 0, or -1 with errno. */
+/* Compute the CHECK line. Returns 0, or -1 with errno. */
 static int
 make_check(int fd, struct view text, char check[CHECK_BYTES + 1])
 {
@@ -120,7 +120,7 @@ make_check(int fd, struct view text, char check[CHECK_BYTES + 1])
     return 0;
 }
 
-/* The number of bytes, 0 without an attribute file, or -1 with errno. */
+/* Read the attribute file of `path`. Returns its length, 0 if absent, or -1 with errno. */
 static ssize_t
 read_file(const struct backend *self, const char *path, char bytes[FILE_BYTES_MAX])
 {
@@ -136,7 +136,7 @@ read_file(const struct backend *self, const char *path, char bytes[FILE_BYTES_MA
     return fd < 0 && error == ENOENT ? 0 : got;
 }
 
-/* Without bytes, only remove the old attribute file. Returns 0, or -1 with errno. */
+/* Replace an attribute file; without bytes, only remove it. Returns 0, or -1 with errno. */
 static int
 write_at(int dir, const char *name, struct view bytes)
 {
@@ -250,7 +250,7 @@ attributes_follow(struct backend *self, const struct change *change, struct repo
 
 /* ---- both ------------------------------------------------------------------------------------ */
 
-/* ext4 has one block for all extended attributes of a file. The checksums give way. */
+/* Write the attributes, if necessary instead of the checksums: ext4 has one block for both. */
 static int
 write_over(const struct backend *self, int fd, const struct change *change)
 {
@@ -262,7 +262,7 @@ write_over(const struct backend *self, int fd, const struct change *change)
     return attributes_write(self, fd, change->attributes);
 }
 
-/* The checksums are valid only with the file's time. */
+/* Set the time, and store the checksums again: they are valid only with the file's time. */
 static int
 set_time(int fd, struct timespec time)
 {

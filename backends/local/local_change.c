@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-/* Cached directories at or below a directory were opened under the old mode. */
+/* Set the mode. For a directory, forget the cached parents: they were opened under the old mode. */
 static enum outcome
 change_mode_of(struct backend *self, int fd, const struct stat *found, const struct change *change,
     struct report *report)
@@ -135,7 +135,7 @@ copy_with_mode(struct backend *self, int dir, const struct change *change, struc
     return outcome;
 }
 
-/* The time of a directory is no promise, so a failure does not fail the change. */
+/* Try to set a directory's time. That time is no promise, so a failure does not fail the change. */
 static void
 date_directory(int dir, const struct change *change)
 {
@@ -148,7 +148,10 @@ date_directory(int dir, const struct change *change)
     disk->close(fd);
 }
 
-/* A file with a new time is a new version. Other names of the file keep the old version. */
+/*
+ * Set the mode, the attributes and the time. A file with a new time is a new version. Other names
+ * of the file keep the old version.
+ */
 static enum outcome
 set_attributes(struct backend *self, int dir, int fd, const struct change *change,
     struct report *report)
@@ -215,7 +218,10 @@ change_mode(struct backend *self, const struct change *change, struct report *re
     return outcome;
 }
 
-/* If several names lead to one file, a change must not affect a file with another name. */
+/*
+ * Check the spelling of the change's paths. If several names lead to one file, a change must not
+ * affect a file with another name.
+ */
 static enum outcome
 check_names(struct backend *self, const struct change *change, bool *is_needless,
     struct report *report)

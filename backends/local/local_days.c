@@ -60,7 +60,7 @@ day_of(uint64_t date, uint64_t serial)
     return day;
 }
 
-/* True only for a name that day_of() makes. */
+/* Parse the name of a day. True only for a name that day_of() makes. */
 static bool
 day_parse(const char *name, struct day *day)
 {
@@ -145,7 +145,7 @@ expire(struct backend *self, int dir, const struct days *days, const struct day 
         LOG(WARN, "versions_not_expired", "reason=%s", log_quote(report.text));
 }
 
-/* A rename needs no room on the disk. */
+/* Move the horizon by a rename, which needs no space on the disk. */
 static enum outcome
 set_horizon(struct backend *self, const struct days *days, uint64_t from_ns, struct report *report)
 {
@@ -168,7 +168,7 @@ set_horizon(struct backend *self, const struct days *days, uint64_t from_ns, str
     return outcome;
 }
 
-/* Expired days go first, because the disk may be full. */
+/* Create the directory for a date. Remove expired days first, because the disk may be full. */
 static enum outcome
 begin_day(struct backend *self, int dir, uint64_t date, struct report *report)
 {
@@ -221,7 +221,7 @@ days_tend(struct backend *self)
 
 /* ---- all records ----------------------------------------------------------------------------- */
 
-/* Also removes the directories that become empty, except the day. */
+/* Remove a record, and the directories that become empty, except the day. */
 static enum outcome
 remove_record(struct backend *self, const struct day *day, const char *record,
     struct report *report)
@@ -239,7 +239,10 @@ remove_record(struct backend *self, const struct day *day, const char *record,
     return outcome;
 }
 
-/* Both times count, so a false time from a server brings no version into a prune. */
+/*
+ * Count or remove the old records of a day. Both times count, so a false time from a server brings
+ * no version into a prune.
+ */
 static enum outcome
 visit_day(struct backend *self, struct fiber *fiber, const struct day *day,
     struct old_versions *old, struct report *report)

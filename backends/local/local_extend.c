@@ -54,7 +54,10 @@ is_same_file(const struct stat *one, const struct stat *other)
     return one->st_dev == other->st_dev && one->st_ino == other->st_ino;
 }
 
-/* False: an extension has ended since `before`, and `found` may show a part of its tail. */
+/*
+ * Give `found` the old size and time if the file is being extended. False: an extension has ended
+ * since `before`, and `found` may show a part of its tail.
+ */
 static bool
 hide_tail(struct stat *found, uint64_t before)
 {
@@ -121,7 +124,7 @@ copy_to(int from, off_t bytes, int to, off_t offset)
     return 0;
 }
 
-/* The checksums come last, so the old record is still valid after take_back(). */
+/* Write the tail, the time, and last the checksums: the old record stays valid for take_back(). */
 static int
 write_tail(const struct extension *e, int fd)
 {
@@ -205,7 +208,7 @@ has_other_name(struct backend *self, const struct stat *file)
     return unknown > 0;
 }
 
-/* The file, open for writing; or -1. Setting the old time tests the right to set a time. */
+/* Open the file if it may be extended in place; else -1. Setting the old time tests that right. */
 static int
 open_in_place(struct backend *self, const struct extension *e, int dir)
 {
@@ -253,8 +256,9 @@ extend(struct backend *self, struct extension *e, int dir, int head, struct repo
 }
 
 /*
- * Recovery may find the mode of a later CHMOD, and repeats that CHMOD afterwards. That mode may
- * forbid reading, and a copy may not fit on the disk. After a failure here, the copy is tried.
+ * Give the primary's file the mode of the change. Recovery may find the mode of a later CHMOD, and
+ * repeats that CHMOD afterwards. That mode may forbid reading, and a copy may not fit on the disk.
+ * After a failure here, the copy is tried.
  */
 static void
 undo_later_mode(const struct backend *self, const struct extension *e, int dir)

@@ -7,20 +7,20 @@
  *     local.c            open, close, space, and the table
  *     local_sync.c        flush, and durable changes
  *     local_parent.c     opens the parent directory of a path, part by part
- *     local_temporary.c  writes a file atomically: create, fill, place
+ *     local_temporary.c  writes a file atomically: create, fill, publish
  *     local_put.c        PUT
  *     local_extend.c     appends to a file
  *     local_change.c     MKDIR, REMOVE, REMOVE_TREE, CHMOD
  *     local_move.c       RENAME, LINK
  *     local_tree.c       removes a file or a tree
- *     local_aside.c      moves a tree aside in one step before deletion
+ *     local_trash.c      hides a tree in one step before its deletion
  *     local_read.c       lookup, read
  *     local_list.c       list
  *     local_attributes.c the attributes of files
- *     local_keeps.c      probes which times, modes and names the place can store
+ *     local_probe.c      probes which times, modes and names the place can store
  *     local_names.c      file systems where several names lead to one file
  *     local_rights.c     directories without write permission for the owner
- *     local_versions.h   kept versions
+ *     local_versions.h   old versions
  *
  * Functions that take a directory's fd and a name never follow a link.
  */
@@ -34,7 +34,7 @@ enum {
     TRIES_MAX = 16,           /* when another process changes the place concurrently */
     PARENT_MODE = 0755,       /* of directories created on demand */
     MODE_MASK = 0777,         /* set-id bits are never kept */
-    DAY_PATH_BYTES = 64,      /* of a day with kept versions */
+    DAY_PATH_BYTES = 64,      /* of a day with old versions */
     PREALLOCATE_MIN = 8 << 20 /* bytes */
 };
 
@@ -67,7 +67,7 @@ struct keeps {
     bool drops_dots;  /* and spaces, at the end of names */
 };
 
-/* Sets atime and mtime: some FUSE file systems, such as exfat-fuse, ignore a single time. */
+/* Set atime and mtime: some FUSE file systems, such as exfat-fuse, ignore a single time. */
 int local_set_time(int fd, struct timespec mtime);
 void keeps_find(struct keeps *, int root, const struct backend_args *);
 /* Record in the entry how exact the time and the mode are. */
@@ -99,14 +99,14 @@ struct backend {
     _Atomic int sync_error;             /* errno of a failed sync, from any thread */
     uint64_t root_changes, root_synced; /* count possible new directories in the root */
 
-    uint64_t swept_ns, aside_ns; /* wall clock: older asides are swept; of the last aside name */
-    bool has_leftovers;          /* a tree was set aside and not deleted */
+    uint64_t swept_ns, aside_ns; /* wall clock: older trash is swept; of the last name in the trash */
+    bool has_leftovers;          /* a tree in the trash could not be deleted */
     bool has_lent;               /* some parent has is_lent set */
 
     uint64_t keep_days;
     bool keeps_versions; /* this handle writes records and removes expired days */
     char day_path[DAY_PATH_BYTES];
-    uint64_t day_date, tend_ms; /* the date of day_path; when to look at the days again */
+    uint64_t day_date, tend_ms; /* the date of day_path; when to check the days again */
     uint64_t record_ns;         /* wall clock: of the last record */
 };
 
@@ -123,7 +123,7 @@ enum outcome local_not_made(struct backend *, int error, const char *act, const 
  */
 enum outcome local_explain(struct backend *, const char *path, struct report *);
 
-/* No later flush of this handle succeeds. Returns RETRY. */
+/* Mark the handle as lost, so that no later flush succeeds. Returns RETRY. */
 enum outcome local_lose(struct backend *, const struct report *);
 
 /* Does the path lead to a file with another name? `other`, unless NULL, receives that path. */
@@ -179,7 +179,7 @@ enum outcome temporary_copy(struct backend *, int from, const char *path, uint64
     uint32_t mode, struct report *);
 
 /*
- * Call before the file `fd` replaces `name`. An existing name must never refer to bytes that a
+ * Sync the file `fd` if it will replace `name`. An existing name must never refer to bytes that a
  * power cut can still destroy. Returns 0, or -1 with errno.
  */
 int temporary_settle(const struct backend *, int fd, int dir, const char *name,
@@ -191,7 +191,7 @@ struct aside {
     char name[32];
 };
 
-/* Set aside the file or tree at `name`, if any. The name is free afterwards. */
+/* Move the file or tree at `name`, if any, to the trash. The name is free afterwards. */
 enum outcome aside_take(struct backend *, struct aside *, int dir, const char *name,
     const char *path, struct report *);
 void aside_bring_back(const struct backend *, struct aside *, int dir, const char *name);
@@ -230,7 +230,7 @@ enum outcome local_change(struct backend *, struct fiber *, const struct change 
 enum outcome local_rename(struct backend *, const struct change *, struct report *);
 enum outcome local_link(struct backend *, const struct change *, struct report *);
 
-/* Both return 0, or -1 with errno. `into` may be NULL. */
+/* Read or write the extended attribute. Both return 0, or -1 with errno. `into` may be NULL. */
 int attributes_read(int fd, struct attributes *into);
 int attributes_write(const struct backend *, int fd, struct view);
 /* Give the file at the change's path the attributes, in place. A CHMOD also sets the time. */
@@ -244,7 +244,7 @@ bool name_is_attribute_file(const char *name);
 enum outcome attributes_forget(struct backend *, const char *path, struct report *);
 enum outcome attributes_save(struct backend *, const struct change *, struct report *);
 enum outcome attributes_copy(struct backend *, const char *from, const char *to, struct report *);
-/* Call after a successful change other than PUT. */
+/* Move, copy or remove the attribute file after a successful change other than PUT. */
 enum outcome attributes_follow(struct backend *, const struct change *, struct report *);
 
 /* Make a change with `whole`. The tail is the file `name` in `dir`. */

@@ -56,7 +56,7 @@ rest_next(struct names *names, size_t limit, const char **name)
     return true;
 }
 
-/* This function and the next two return 0, or -1 with errno. */
+/* Read and sort all names. This function and the next two return 0, or -1 with errno. */
 static int
 read_names(int dir, struct names *names)
 {

@@ -24,7 +24,10 @@ past_failed(const struct past *past, int error, const char *path)
     return local_failed(past->place, error, "find an earlier version of", path, past->report);
 }
 
-/* The caller frees the days. A horizon in the future has come from a wrong clock. */
+/*
+ * Read the days, and check the path's time against the horizon. The caller frees the days. A
+ * horizon in the future has come from a wrong clock.
+ */
 static enum outcome
 past_init(struct past *past, struct backend *self, const char *path, struct report *report)
 {
@@ -105,7 +108,10 @@ search_day(const struct past *past, const struct day *day, const char *path, str
     return result;
 }
 
-/* A file without a birth and an earlier record was written without keep_days. Its time must do. */
+/*
+ * Return the time from which the version counts. A file without a birth and an earlier record was
+ * written without keep_days. Its time must do.
+ */
 static uint64_t
 start_of(const struct past *past, const struct version *found, uint64_t mtime_ns)
 {
@@ -119,7 +125,7 @@ start_of(const struct past *past, const struct version *found, uint64_t mtime_ns
     return start_ns > past->horizon_ns ? start_ns : past->horizon_ns;
 }
 
-/* The entry stays the same when the present file becomes a record. */
+/* Describe the version. The entry stays the same when the present file becomes a record. */
 static void
 take_file(const struct past *past, struct version *found, struct entry entry)
 {
@@ -137,7 +143,7 @@ take_file(const struct past *past, struct version *found, struct entry entry)
         found->entry = entry;
 }
 
-/* Start with zeros. */
+/* Find the version of a path. Start with zeros in `found`. */
 static enum outcome
 version_find(const struct past *past, const char *path, struct version *found)
 {

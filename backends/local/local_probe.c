@@ -2,10 +2,10 @@
  * Which times, modes and names can a place store? exFAT, FAT, NTFS and network file systems store
  * less metadata than other file systems.
  *
- * The backend probes the place, and does not rely on the name of the file system. Each probe, a
- * `question`, is a file in /.knarr-keeps with a time, a mode or a name that some places cannot
- * store. The stored result is the answer. The files stay, so a read-only handle has the answers,
- * too. A trial probes under a temporary name and removes the files at once.
+ * The backend probes the place, and does not rely on the name of the file system. Each probe is a
+ * file in /.knarr-keeps with a time, a mode or a name that some places cannot store. The stored
+ * result is the answer. The files stay, so a read-only handle has the answers, too. A trial probes
+ * under a temporary name and removes the files at once.
  *
  *     step     a time whose last digits are all 9: the lost part is less than the resolution
  *     oldest   the year 1870: a place with a later minimum stores the minimum
@@ -55,7 +55,7 @@ is_answer(enum question question, const struct stat *found)
         !mtime_is_before(questions[question].before_ns, mtime_ns);
 }
 
-/* If the disk is full or read-only, the probe is repeated at the next open. */
+/* Create a probe file, unless a valid file exists. After a failure, the next open tries again. */
 static void
 ask(int dir, enum question question)
 {
@@ -147,7 +147,10 @@ keeps_find(struct keeps *keeps, int root, const struct backend_args *args)
     disk->close(dir);
 }
 
-/* ntfs-3g has steps of 100 ns, but reports a time before 1970 as the next whole second. */
+/*
+ * Return the resolution at this time. ntfs-3g has steps of 100 ns, but reports a time before 1970
+ * as the next whole second.
+ */
 static uint64_t
 step_at(const struct keeps *keeps, uint64_t mtime_ns)
 {

@@ -20,8 +20,8 @@
 
 enum {
     /*
-     * A stage, and a file that is read in pieces, need a unique time. The kernel's clock for files is so coarse
-     * that two versions of equal size could get the same time and the same inode.
+     * A stage, and a file that is read in pieces, need a unique time. The kernel's clock for files
+     * is so coarse that two versions of equal size could get the same time and the same inode.
      */
     OWN_TIME_MIN = 64 << 10,
     UNNAMED_MAX = 256 << 10, /* bytes; a failed link costs a copy */
@@ -30,7 +30,7 @@ enum {
 };
 
 struct draft {
-    struct temporary temporary; /* without a parent: placed or dropped */
+    struct temporary temporary; /* without a parent: published or dropped */
     struct summing summing;
 };
 
@@ -46,7 +46,10 @@ set_time(const struct upload *upload, const struct change *change)
     return local_set_time(upload->draft->temporary.fd, mtime_timespec(mtime_ns));
 }
 
-/* No log has the content of a durable PUT, so a power cut must leave the old or the new file. */
+/*
+ * Sync the new file of a durable PUT before it replaces a file. No log has the content of a durable
+ * PUT, so a power cut must leave the old or the new file.
+ */
 static int
 sync_replacement(const struct backend *self, const struct temporary *temporary,
     const struct change *change)
@@ -109,7 +112,10 @@ preallocate(int fd, uint64_t size)
     return errno == EOPNOTSUPP || errno == ENOSYS || errno == EINVAL || errno == EINTR ? 0 : -1;
 }
 
-/* The readers of markers and metadata files have their own rules for torn content. */
+/*
+ * Return true if the file gets checksums. The readers of markers and metadata files have their own
+ * rules for torn content.
+ */
 static bool
 needs_sums(const struct backend *self, const struct change *change)
 {
@@ -142,9 +148,9 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
 }
 
 /*
- * A flush waits for all unwritten data. So a large file goes to the
- * disk as the bytes arrive, and the flush has little left to do. A backup then frees the cache for
- * the next bytes. The primary keeps the cache, because the backups read the file next.
+ * Append bytes to the temporary file. A flush waits for all unwritten data. So a large file goes to
+ * the disk as the bytes arrive, and the flush has little left to do. A backup then frees the cache
+ * for the next bytes. The primary keeps the cache, because the backups read the file next.
  */
 static int
 write_on(const struct backend *self, struct upload *upload, const void *bytes, size_t length)
@@ -195,7 +201,7 @@ local_drop(struct backend *self, struct draft *draft)
     free(draft);
 }
 
-/* A power cut must not leave the new bytes with the old checksums. */
+/* Remove the checksums durably. A power cut must not leave new bytes with old checksums. */
 static int
 drop_sums(int fd)
 {
@@ -204,7 +210,7 @@ drop_sums(int fd)
     return dropped > 0 ? disk->sync(fd) : dropped;
 }
 
-/* All bytes are in the first sector, which a disk writes atomically. */
+/* Overwrite bytes in place. All bytes are in the first sector, which a disk writes atomically. */
 enum outcome
 local_patch(struct backend *self, const char *path, uint64_t version, const void *bytes,
     size_t length, struct report *report)

@@ -115,7 +115,7 @@ replaced(const struct backend *self, const struct reading *reading, struct repor
         self->name, path_excerpt(reading->path).text);
 }
 
-/* A difference is no damage if another program has changed the file during the read. */
+/* Report wrong checksums: as damage, unless another program changed the file during the read. */
 static enum outcome
 differs(struct backend *self, int fd, const struct reading *reading, struct report *report)
 {

@@ -21,7 +21,7 @@ mode_of(const struct stat *found)
     return found->st_mode & MODE_MASK & ~(is_lent ? (mode_t) S_IWUSR : 0);
 }
 
-/* Has no effect on a directory of another user; the existing permissions then apply. */
+/* Add the owner's write permission. A directory of another user keeps its permissions. */
 void
 directory_lend(int fd)
 {

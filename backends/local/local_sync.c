@@ -27,7 +27,7 @@ struct syncing {
     size_t count;
 };
 
-/* Only one of two concurrent syncs may see an error. So each sync fails with the other. */
+/* Fail if any sync of this handle has failed. Only one of two concurrent syncs may see an error. */
 static enum outcome
 check_syncs(struct backend *self, struct report *report)
 {
@@ -65,7 +65,10 @@ sync_place(void *arg)
         self->sync_error = errno;
 }
 
-/* Flushes take turns: the place is not clean until the running flush has succeeded. */
+/*
+ * Sync the file system if the place has changed. Flushes take turns: the place is not clean until
+ * the running flush has succeeded.
+ */
 enum outcome
 local_flush(struct backend *self, struct fiber *fiber, struct report *report)
 {
@@ -86,7 +89,7 @@ local_flush(struct backend *self, struct fiber *fiber, struct report *report)
 
 /* ---- one file ------------------------------------------------------------------------------- */
 
-/* Not fdatasync: the time, the checksums and the count of links must be durable, too. */
+/* Sync the open files. Not fdatasync: time, checksums and link count must be durable, too. */
 static void
 sync_each(void *arg)
 {
@@ -114,7 +117,10 @@ add_path(struct syncing *syncing, struct view path)
     return fd >= 0;
 }
 
-/* A flush serves the rare cases, such as a mode that forbids opening the file. */
+/*
+ * Sync the file and its directories. A flush serves the rare cases, such as a mode that forbids
+ * opening the file.
+ */
 enum outcome
 local_sync_file(struct backend *self, struct fiber *fiber, const char *path, struct report *report)
 {

@@ -1,7 +1,7 @@
 /*
  * A temporary file makes the target appear complete or not at all.
  *
- *     create ──▶ written by the owner ──▶ place     renamed over anything at the target
+ *     create ──▶ written by the owner ──▶ publish   renamed over anything at the target
  *                                 └─────▶ drop      removed
  *
  * A small file for a free path needs no temporary name: the file is created unnamed (O_TMPFILE),
@@ -98,8 +98,9 @@ make_file(struct temporary *temporary, void *context)
 }
 
 /*
- * The umask or a default ACL may have removed bits. The effect on a mode is checked once and cached
- * with the open directory. Old kernels may ignore the umask for an unnamed file.
+ * Give the new file exactly this mode. The umask or a default ACL may have removed bits. The effect
+ * on a mode is checked once and cached with the open directory. Old kernels may ignore the umask
+ * for an unnamed file.
  */
 static int
 correct_mode(const struct backend *self, struct temporary *temporary, mode_t mode)
@@ -171,7 +172,7 @@ temporary_drop(struct temporary *temporary)
     parent_release(&temporary->parent);
 }
 
-/* Rename the temporary over the name in `target`. A directory at the name is set aside first. */
+/* Rename the temporary over the name in `target`. A directory there goes to the trash first. */
 static enum outcome
 rename_over(struct backend *self, const struct temporary *temporary, const struct parent *target,
     const char *path, struct report *report)
@@ -282,7 +283,7 @@ copy_attributes(const struct backend *self, int from, int to)
     return attributes_write(self, to, attributes_view(&attributes)) == 0 ? disk->sync(to) : -1;
 }
 
-/* A damaged file stays damaged in the copy. */
+/* Copy the checksums, so that a damaged file stays damaged in the copy. */
 static int
 copy_sums(int from, const struct stat *source, int to)
 {
@@ -315,7 +316,7 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
     return outcome;
 }
 
-/* A link may succeed in spite of an error, like a rename (disk_rename). */
+/* Link an unnamed file; returns 0 or errno. A link may succeed despite an error (disk_rename). */
 static int
 link_unnamed(int fd, int dir, const char *name)
 {
@@ -325,7 +326,10 @@ link_unnamed(int fd, int dir, const char *name)
     return error != 0 && disk->stat(fd, &found) == 0 && found.st_nlink > 0 ? 0 : error;
 }
 
-/* If the link fails, a copy takes the usual way, which removes obstacles and explains failures. */
+/*
+ * Link the unnamed file to its path. If the link fails, a copy takes the usual way, which removes
+ * obstacles and explains failures.
+ */
 enum outcome
 temporary_name(struct backend *self, struct temporary *temporary, const struct change *change,
     struct report *report)

@@ -1,24 +1,24 @@
 /*
- * A tree that must be removed is first set aside: renamed, in one step, to a temporary name in the
- * root of the place. The whole tree then disappears for every reader, and a replacement can take
- * the name. Deletion follows afterwards. Deletion may take long and may fail halfway, but no reader
- * sees half a tree.
+ * A tree that must be removed first goes to the trash: it is renamed, in one step, to a temporary
+ * name in the root of the place. The whole tree then disappears for every reader, and a replacement
+ * can take the name. Deletion follows afterwards. Deletion may take long and may fail halfway, but
+ * no reader sees half a tree.
  *
- *     take ──▶ the change ──▶ discard     delete the tree; undeletable files remain
- *                   └───────▶ bring_back  the change failed: restore the old name
+ *     move ──▶ the change ──▶ discard     delete the tree; undeletable files remain
+ *                   └───────▶ put_back    the change failed: restore the old name
  *
  * A crash or a failure leaves the tree in the root, under the temporary name. A sweep finds the
  * tree without a walk. Sweeps run when a handle is opened and after another tree is discarded. A
  * sweep takes at most SWEEP_MS; the next sweep continues.
  *
  * The name is the wall-clock time in 16 hexadecimal digits. A sweep removes names older than the
- * handle, or an hour older if other processes may share the place. The temporary file of a PUT has
+ * handle. The temporary file of a PUT has
  * a number far from the wall-clock time: small for an attempt, near the top of the range for a
  * stage.
  *
  * The rename to the root may be refused (EXDEV: the root has another quota; EACCES: no write
- * permission for the directory). The tree is then set aside in its own parent directory, and is
- * removed together with the parent.
+ * permission for the directory). The tree then gets the temporary name in its own parent directory,
+ * and is removed together with the parent.
  */
 #include "backends/local/local_internal.h"
 
@@ -114,7 +114,7 @@ is_old_aside(const struct backend *self, const char *name)
         digits[ASIDE_DIGITS] == '\0' && strtoull(digits, NULL, 16) < self->swept_ns;
 }
 
-/* Skips the asides of this handle: after a failed deletion, the next handle tries again. */
+/* Delete old trash. Skip this handle's own trash: after a failure, the next handle tries again. */
 void
 asides_sweep(struct backend *self)
 {

@@ -4,8 +4,8 @@
  * A tree is emptied depth first, with one open directory per level, down to DEPTH_MAX levels. A
  * deeper directory is moved to the top of the tree under a temporary name, and removed in the next
  * round. So neither the stack nor the number of open files grows with the depth. The removal can be
- * repeated after a crash in the middle. No reader sees a partial tree, because a tree is set aside
- * (local_aside.c) before the removal.
+ * repeated after a crash in the middle. No reader sees a partial tree, because a tree goes to the
+ * trash (local_trash.c) before the removal.
  */
 #include "backends/local/local_internal.h"
 
@@ -28,7 +28,7 @@ struct removal {
     uint64_t until_ns; /* clock_ns() at which to stop; 0: never */
 };
 
-/* The owner may lack the permissions to empty the directory. */
+/* Give the owner the permissions to empty the directory. */
 static void
 unlock(int fd)
 {
@@ -50,7 +50,7 @@ open_directory(int dir, const char *name)
     return disk->openat(dir, name, flags, 0);
 }
 
-/* Returns 0 if the directory may be emptied, else -1 with errno. */
+/* Prepare a directory for its removal. Returns 0, or -1 with errno: EBUSY for a mount point. */
 static int
 prepare(const struct backend *self, int dir)
 {
@@ -86,7 +86,7 @@ hoist(struct removal *removal, int dir, const char *name)
 
 static int remove_name(struct removal *, int dir, const char *name, unsigned char type, int depth);
 
-/* Another process removed or replaced a listed name. The next round handles the name. */
+/* Return true if another process has removed or replaced a listed name. The next round retries. */
 static bool
 is_moving(int error)
 {
@@ -208,7 +208,10 @@ local_remove_tree(struct backend *self, int dir, const char *name, const char *p
     }
 }
 
-/* A tree that contains a mount point gets the old name back, so that the mount does not move. */
+/*
+ * Move a tree to the trash, and delete it there. A tree that contains a mount point gets the old
+ * name back, so that the mount does not move.
+ */
 static enum outcome
 remove_aside(struct backend *self, int dir, const char *name, const char *path,
     struct report *report)
@@ -245,7 +248,7 @@ local_remove_at(struct backend *self, int dir, const char *name, const char *pat
     return remove_aside(self, dir, name, path, report);
 }
 
-/* In a directory without other files, an attribute file has lost its file. */
+/* Return true for a temporary file or an attribute file. Both are garbage without other files. */
 static bool
 is_leftover(const char *name)
 {

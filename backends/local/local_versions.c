@@ -26,7 +26,7 @@ struct keeping {
     struct report *report;
 };
 
-/* Returns 0, or -1 with errno. */
+/* Stat a path below the root. Returns 0, or -1 with errno. */
 static int
 stat_path(const struct backend *self, const char *path, struct stat *found)
 {
@@ -49,7 +49,7 @@ is_nothing(int error)
 
 /* ---- one record ------------------------------------------------------------------------------ */
 
-/* Two changes get different times, even with a coarse clock. */
+/* Choose the time of the change's records. Two changes differ, even with a coarse clock. */
 static enum outcome
 choose_time(struct keeping *keeping)
 {
@@ -71,7 +71,7 @@ is_same_file(int dir, const char *name, const struct stat *file)
     return disk->statat(dir, name, &kept) == 0 && kept.st_ino == file->st_ino && file->st_nlink > 1;
 }
 
-/* A change that fails is repeated many times, and needs only one record. */
+/* Return true if the record exists. A failing change is repeated often, and needs one record. */
 static bool
 has_record(struct backend *self, const struct parent *parent, const struct past_record *wanted,
     const struct stat *file)
@@ -138,7 +138,10 @@ record_empty(const struct keeping *keeping, int dir, const char *record, const s
     return DONE;
 }
 
-/* The succession describes one file: the client's file at the target, or else at the path. */
+/*
+ * Build the record for a path. The succession describes one file: the client's file at the target,
+ * or else at the path.
+ */
 static struct past_record
 describe(const struct keeping *keeping, const char *path, const struct stat *file)
 {
@@ -161,7 +164,7 @@ describe(const struct keeping *keeping, const char *path, const struct stat *fil
     return record;
 }
 
-/* `file` NULL: the path has no file. */
+/* Write one record. `file` NULL: the path has no file. */
 static enum outcome
 write_record(struct keeping *keeping, const char *path, const struct stat *file)
 {
@@ -189,7 +192,10 @@ write_record(struct keeping *keeping, const char *path, const struct stat *file)
 
 /* ---- the files of a change ------------------------------------------------------------------- */
 
-/* If an earlier attempt has removed the file, the record of that attempt is older, and counts. */
+/*
+ * Record that the expected file is missing. If an earlier attempt has removed the file, the record
+ * of that attempt is older, and counts.
+ */
 static enum outcome
 record_loss(struct backend *self, const struct change *change, struct report *report)
 {
@@ -205,7 +211,7 @@ record_loss(struct backend *self, const struct change *change, struct report *re
     return write_record(&(struct keeping){ self, change, LOST, 0, report }, path, &file);
 }
 
-/* A path with a file gets the record of that file instead. */
+/* Record that the path has no file, unless a file exists. */
 static enum outcome
 record_absence(struct keeping *keeping, const char *path)
 {
@@ -247,7 +253,10 @@ keep_below(struct keeping *keeping, const char *path)
     return outcome;
 }
 
-/* The target of a RENAME comes first: an impossible name then fails before any copy is made. */
+/*
+ * Record the file at `path`, or the files below. The target of a RENAME comes first: an impossible
+ * name then fails before any copy is made.
+ */
 static enum outcome
 keep(struct keeping *keeping, const char *path, bool with_tree)
 {
@@ -269,7 +278,7 @@ keep(struct keeping *keeping, const char *path, bool with_tree)
     return outcome == DONE ? write_record(keeping, path, &found) : outcome;
 }
 
-/* A change that creates `path` removes a file that is in the place of a parent directory. */
+/* Record a file that stands where `path` needs a parent directory. The change removes that file. */
 static enum outcome
 keep_above(struct keeping *keeping, const char *path)
 {

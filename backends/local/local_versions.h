@@ -53,7 +53,10 @@ struct days {
     uint64_t from_ns; /* in the name from-NS; or 0 */
 };
 
-/* These functions return 0, or -1 with errno. A missing directory counts as empty. */
+/*
+ * List the days. This function and the next return 0, also for a missing directory; or -1 with
+ * errno.
+ */
 int days_read(struct backend *, struct days *);
 /* The names in a directory, each with a final NUL. The caller frees the bytes. */
 int directory_names(struct backend *, const char *path, struct bytes *);

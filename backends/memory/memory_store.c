@@ -8,7 +8,7 @@ static struct store *stores;
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-/* Half of the nodes have height 1, a quarter height 2, and so on. The generator is xorshift64. */
+/* Return 1 for half of the nodes, 2 for a quarter, and so on. The generator is xorshift64. */
 static int
 random_height(struct store *store)
 {
@@ -153,7 +153,7 @@ node_free(struct store *store, struct node *node)
     free(node);
 }
 
-/* Not recursive: a tree may be deeper than the stack. */
+/* Free the subtree without recursion: a tree may be deeper than the stack. */
 void
 node_remove(struct store *store, struct node *top)
 {

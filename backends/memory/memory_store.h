@@ -62,7 +62,7 @@ void store_give_back(struct store **);
 
 struct content *content_new(struct store *);
 void content_release(struct store *, struct content **);
-/* Make room for more bytes, evicting files if necessary. false: there is not enough room. */
+/* Grow the content, and evict files if necessary. False: the store has too little space. */
 bool content_grow(struct store *, struct content *, uint64_t more);
 
 struct node *node_new(struct store *, struct view name, bool is_directory);

@@ -203,7 +203,7 @@ metafile_append(struct metafile_draft *draft, struct view bytes, struct report *
     return write_bytes(draft, &encrypted, report);
 }
 
-/* Syncs the content first, and then the name. */
+/* Sync the content first, and then the name. */
 enum outcome
 metafile_finish(const struct metafile *self, struct metafile_draft *draft, struct report *report)
 {

@@ -1,6 +1,6 @@
 /*
- * Metadata files in a bucket are ordinary objects.  A draft is an unfinished PUT, so readers see
- * only the complete file.
+ * metafile_store - metadata files in a bucket, as ordinary objects. A draft is an unfinished PUT,
+ * so readers see only the complete file.
  */
 #include "backends/openviking/metafile_internal.h"
 

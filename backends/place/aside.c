@@ -20,7 +20,7 @@ aside_name(const char *path, uint64_t version)
     return memory_print(ASIDE_DIRECTORY "/%016" PRIx64 "%s", id, fits ? path : strrchr(path, '/'));
 }
 
-/* Without hard links, a later file may get the same version. So the bytes count, too. */
+/* Name the copy by its version and bytes. Without hard links, two files may get one version. */
 char *
 aside_name_of(const struct verification *wrong)
 {
@@ -32,7 +32,7 @@ aside_name_of(const struct verification *wrong)
         XXH3_64bits_withSeed(hash, sizeof hash, wrong->entry.version));
 }
 
-/* The name is in the same directory, so an encrypted file stays in its account. */
+/* Append the time. The file stays in its directory, so an encrypted file stays in its account. */
 char *
 aside_name_of_newer(const struct verification *newer)
 {
@@ -77,7 +77,7 @@ aside_link(struct blocking place, const char *owner, uint64_t seq, const struct 
         is_hidden ? "not the recorded version" : "newer than on the primary", why.text);
 }
 
-/* Each directory below an ID has one name. */
+/* Visit the file below an ID. Each directory below an ID has one name. */
 static void
 visit_file(struct blocking place, const struct name *id, aside_visit *each, void *context)
 {

@@ -83,7 +83,7 @@ marker_parse(struct marker *marker, struct view text)
     }
 }
 
-/* The longest marker has 512 runs of at most 64 bytes each. */
+/* Print the marker. The longest marker has 512 runs of at most 64 bytes each. */
 size_t
 marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
 {

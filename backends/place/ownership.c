@@ -32,7 +32,7 @@ is_away(struct report *report)
 
 enum line { SAME_LINE, BACKUP_IS_AHEAD, FORKED };
 
-/* The last run (run of the server) before this run in which the primary changed. */
+/* Return the last earlier run in which the primary changed. */
 static const struct server_run *
 last_changed(const struct marker *primary)
 {
@@ -43,6 +43,7 @@ last_changed(const struct marker *primary)
     return primary->run_count > 0 ? &primary->runs[i] : NULL;
 }
 
+/* Compare the histories in two markers of one workspace. */
 static enum line
 compare(const struct marker *primary, const struct marker *backup)
 {
@@ -59,7 +60,7 @@ compare(const struct marker *primary, const struct marker *backup)
 
 struct question {
     const struct known_places *known;
-    const struct known_place *backup; /* the backup to judge */
+    const struct known_place *backup; /* the backup that wants the place */
     const char *where;
     const struct marker *found;
 };
@@ -99,6 +100,9 @@ judge_unmarked(const struct question *q, bool has_others, struct report *report)
     return PLACE_NEW;
 }
 
+/*
+ * Return `verdict` if the primary has all changes of the backup. Otherwise explain the difference.
+ */
 static enum ownership
 judge_line(const struct question *q, enum ownership verdict, struct report *report)
 {
@@ -144,7 +148,7 @@ ownership_refuse_replaced(const char *backup, struct report *report)
         backup, backup, backup);
 }
 
-/* The marker is from this workspace. */
+/* Classify a place whose marker is from this workspace. */
 static enum ownership
 judge_marked(const struct question *q, struct report *report)
 {
@@ -172,7 +176,10 @@ judge_marked(const struct question *q, struct report *report)
     return judge_line(q, PLACE_NEW, report);
 }
 
-/* A primary in memory has no workspace id. Then only the catalog knows the places. */
+/*
+ * Return true if the marker is from another workspace. A primary in memory has no workspace id.
+ * Then only the catalog knows the places.
+ */
 static bool
 is_of_another_workspace(const struct question *q)
 {
@@ -219,7 +226,7 @@ is_last(const struct known_primary *known, const struct server_run *last)
     return !last || last->id == known->run_id || last->id == known->next_run_id;
 }
 
-/* Lives tell two runs apart.  Within a run, the highest change tells. */
+/* Compare the ages of the files and of the workspace: by the run, and then by the highest seq. */
 static enum start_action
 judge_age(const struct known_primary *known, const struct place *place)
 {

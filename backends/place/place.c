@@ -27,7 +27,7 @@ put(const struct backend_kind *kind, struct backend *backend, const char *path, 
     return backend_change(kind, backend, &change, bytes.at, report);
 }
 
-/* DONE with *got bytes. A missing file gives 0 bytes. */
+/* Read a small file. A missing file is DONE, with 0 bytes. */
 static enum outcome
 get(const struct backend_kind *kind, struct backend *backend, const char *path, char *into,
     size_t capacity, size_t *got, struct report *report)
@@ -71,7 +71,7 @@ place_try_keys(const struct encrypted_args *args, const char *path, struct view 
     return outcome;
 }
 
-/* The guard is an empty file: plain in a plain place, encrypted in an encrypted place. */
+/* Find the shape from the guard: an empty file that is encrypted only in an encrypted place. */
 static enum outcome
 read_guard(struct place *place, const struct backend_args *args, struct view guard,
     struct report *report)
@@ -204,8 +204,8 @@ place_read_marker(const struct backend_kind *kind, const struct backend_args *ar
 }
 
 /*
- * A backup that hung during its stop may mark a new place at the same time as its successor.
- * Therefore every backup of this process gives a place the same id.
+ * Make the id for a new place. A backup that hung during its stop may mark a new place at the same
+ * time as its successor. Therefore every backup of this process gives a place the same id.
  */
 static enum outcome
 new_id(const struct backend_args *args, char id[PLACE_ID_BYTES], struct report *report)
@@ -244,8 +244,9 @@ remove_guard(const struct backend_kind *kind, struct backend *backend, struct re
 }
 
 /*
- * Without a guard, OpenViking reads every file to find the shape. knarr does the same, also if the
- * guard differs from the configuration, because the files may have changed since.
+ * Write the guard for the configured shape, if the files have that shape. Without a guard,
+ * OpenViking reads every file to find the shape. knarr does the same, also if the guard differs
+ * from the configuration, because the files may have changed since.
  */
 static enum outcome
 put_guard(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
@@ -273,7 +274,7 @@ put_guard(const struct backend_kind *kind, struct backend *backend, const struct
     return outcome;
 }
 
-/* A hung backup may still write when the place responds again. Another server may write, too. */
+/* Lock out other servers, and a hung backup that may write when the place responds again. */
 enum outcome
 place_lock(const struct backend_kind *kind, struct backend *backend,
     const struct backend_args *args, struct report *report)

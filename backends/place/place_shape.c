@@ -1,6 +1,6 @@
 /*
- * Find out whether the files of a place without a guard are encrypted, as OpenViking does. Empty
- * files are ignored, and so are OpenViking's locks, queue files and server information.
+ * place_shape - finds out whether the files of a place without a guard are encrypted. As in
+ * OpenViking, empty files, locks, queue files and server information are ignored.
  */
 
 #include "backends/place/place.h"
@@ -10,7 +10,7 @@
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 
-/* A file that has the magic bytes by chance has no valid header. */
+/* Add one file to the place's shape. A file with the magic bytes by chance has no valid header. */
 static enum outcome
 look_at(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
     const char *path, struct place *place, struct report *report)

@@ -43,7 +43,10 @@ refuse(const struct verification *self, struct report *report)
         path_excerpt(self->owner ? self->owner : self->path).text);
 }
 
-/* A bad sector is an I/O error. A bucket reports a wrong checksum of a later piece as a conflict. */
+/*
+ * Decide whether a failed read shows a damaged copy. A bad sector is an I/O error. A bucket reports
+ * a wrong checksum of a later piece as a conflict.
+ */
 static enum outcome
 judge_failure(struct blocking place, struct verification *self, enum outcome outcome,
     struct report *report)

@@ -67,7 +67,10 @@ find_copy(struct verified_copies *self, const char *path)
     return copy;
 }
 
-/* A second download shares the verification of a download in progress. */
+/*
+ * Restart a verification that is outdated, or complete at the start of a new download. A second
+ * download shares the verification of a download in progress.
+ */
 static void
 renew(struct verified_copy *copy, const struct reading *reading, const struct fingerprint *wanted)
 {
@@ -84,6 +87,7 @@ renew(struct verified_copy *copy, const struct reading *reading, const struct fi
     proof->owner = reading->owner;
 }
 
+/* Hash a piece, and verify the whole copy if verified_read.h demands that now. */
 static enum outcome
 judge_piece(const struct verified_copies *self, struct verified_copy *copy, struct blocking place,
     const struct reading *reading, const struct fingerprint *wanted, uint64_t first_bytes,

@@ -26,7 +26,7 @@ host_of(const struct bucket *bucket)
 
 static void s3_close(struct backend **);
 
-/* Without kept versions, only the first request shows whether the service is reachable. */
+/* Open a handle. Without keep_days, only the first request shows that the service is reachable. */
 static enum outcome
 s3_open(struct backend **backend, const struct backend_args *args, struct report *report)
 {

@@ -14,7 +14,10 @@ struct s3_traits {
     int64_t skew_s;      /* seconds that the service's clock is ahead */
 };
 
-/* Not DONE: the service lacks a required feature, and the report names the feature. */
+/*
+ * Test the service. Not DONE: the service lacks a required feature, and the report names the
+ * feature.
+ */
 enum outcome s3_examine(const struct backend_args *, struct s3_traits *, struct report *);
 
 /* How the bucket keeps the versions below the prefix. */
@@ -24,7 +27,7 @@ struct s3_keeping {
     bool is_expiry_known; /* the keys may read the lifecycle rules */
 };
 
-/* Not DONE: the bucket keeps no versions, or the keys cannot list versions. */
+/* Read the settings. Not DONE: the bucket keeps no versions, or the keys cannot list versions. */
 enum outcome s3_examine_keeping(const struct backend_args *, struct s3_keeping *, struct report *);
 
 /* Unfinished multipart uploads below the prefix. */

@@ -66,7 +66,10 @@ is_public_name(const struct backend *self, const char *name)
         !rest[strspn(rest, "abcdefghijklmnopqrstuvwxyz0123456789-")];
 }
 
-/* Signatures and services change runs of blanks, bytes outside ASCII, and RFC 2047 words. */
+/*
+ * Return true if a header preserves the value. Signatures and services change runs of blanks, bytes
+ * outside ASCII, and RFC 2047 words.
+ */
 static bool
 is_public_value(struct view value)
 {
@@ -80,7 +83,10 @@ is_public_value(struct view value)
     return true;
 }
 
-/* The ask owns only values, so the name is stored after the value. False: the name is taken. */
+/*
+ * Add a header with a copy of its name. The request owns only values, so the name is stored after
+ * the value. False: the name is taken.
+ */
 static bool
 add_header(struct ask *ask, const char *name, struct view value)
 {
@@ -150,7 +156,7 @@ is_small(const struct backend *self, struct view attributes, bool has_metadata)
     return bytes + (self->keep_days > 0 ? CHANGED_BYTES : 0) <= SMALL_BYTES;
 }
 
-/* A backup must get the content even if the service has no room for all attributes. */
+/* Add the attributes that fit. A backup must get the content even if the service limits them. */
 void
 object_add_attributes(const struct backend *self, struct ask *ask, const char *key,
     struct view attributes)
@@ -189,7 +195,7 @@ read_private(const struct ask *response, struct bytes *text)
     }
 }
 
-/* A line without a value stands for a header. */
+/* Rebuild the attributes from the private text. A line without a value stands for a header. */
 static void
 expand(const struct ask *response, struct view private, struct bytes *text)
 {

@@ -1,15 +1,14 @@
 /*
- * The block hashes of a large object (s3_blocks.c) are in a separate object "beside" the large
- * object:
+ * The block hashes of a large object (s3_blocks.c) are in a separate object, the sidecar:
  *
  *     .knarr-uploads/HASH OF THE KEY-blocks      "blocks", ETag, key: a line each; then all digits
  *
- * The hash object is uploaded after the large object, whose ETag identifies the content. knarr may
+ * The sidecar is uploaded after the large object, whose ETag identifies the content. knarr may
  * be killed in between. So hashes for another version are ignored, and missing hashes are no error.
  * A copied object gets a copy of the hashes. s3_tidy.c removes the hashes of deleted objects.
  *
  * The first read of an object waits for the hashes, which then stay cached for a while. Written
- * hashes are cached, too: a staged file is soon renamed, and has no hash object until then.
+ * hashes are cached, too: a staged file is soon renamed, and has no sidecar until then.
  */
 #include "backends/s3/s3_upload.h"
 
@@ -50,7 +49,7 @@ besides_free(struct backend *self)
         forget(self, self->besides);
 }
 
-/* The most recently used entry is last. */
+/* Evict the least recently used entries until `length` more bytes fit. */
 static void
 make_room(struct backend *self, size_t length)
 {
@@ -74,7 +73,7 @@ make_room(struct backend *self, size_t length)
     }
 }
 
-/* NULL: not cached, and the caller may fetch the hashes. */
+/* Find an entry. NULL: not cached, and the caller may fetch the hashes. */
 static struct beside *
 find(struct backend *self, const char *key, const char *tag)
 {

@@ -55,7 +55,7 @@ blocks_free(struct blocks **blocks)
     free(self);
 }
 
-/* One hash beyond the limit marks an object with too many blocks. */
+/* Store the block's hash. One hash beyond the limit marks an object with too many blocks. */
 static void
 end_block(struct blocks *self)
 {

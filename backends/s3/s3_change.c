@@ -9,7 +9,7 @@
  * A directory must survive the removal of its last object. So a directory without a marker gets a
  * marker first.
  *
- * A change waits while its keys are in doubt (s3_doubt.c). For PUT, see s3_write.c.
+ * A change waits while its keys are uncertain (s3_doubt.c). For PUT, see s3_write.c.
  */
 #include "backends/s3/s3_internal.h"
 
@@ -71,7 +71,7 @@ delete_file(struct task *task)
     return is_missing(job, outcome) ? DONE : outcome;
 }
 
-/* The task's path is no file. NOT_FOUND if the path is no directory either. */
+/* Return NOT_FOUND unless the task's path, which is no file, is a directory. */
 static enum outcome
 expect_directory(struct task *task)
 {
@@ -231,7 +231,7 @@ transfer_directory(struct task *task)
 
 /* ---- dispatch ------------------------------------------------------------------------------- */
 
-/* CHMOD, RENAME and LINK treat files and directories differently. */
+/* Apply a CHMOD, RENAME or LINK, which treat files and directories differently. */
 static enum outcome
 change_existing(struct task *task)
 {
@@ -250,7 +250,7 @@ change_existing(struct task *task)
     return outcome;
 }
 
-/* OpenViking may have stored the file under another key, and lookups would find that object. */
+/* Delete the object under OpenViking's key for the same file. Lookups would find that object. */
 static enum outcome
 delete_theirs_if_done(struct task *task, enum outcome outcome)
 {

@@ -72,7 +72,7 @@ add_labels(const struct copying *self, struct ask *ask)
     ask_header_own(ask->place, ask);
 }
 
-/* Skips the content-type, which an attribute may have replaced. */
+/* Return true if the object is the wanted copy. An attribute may have replaced the content-type. */
 static bool
 is_made(const struct copying *self, const struct ask *head)
 {
@@ -147,8 +147,8 @@ send_once(const struct copying *self, const char *id, unsigned number)
 }
 
 /*
- * After a 412, check whether the source was really replaced. For a multipart object, Swift compares
- * with a different ETag than the reported ETag.
+ * Send a copy request. After a 412, check whether the source was really replaced. For a multipart
+ * object, Swift compares with a different ETag than the reported ETag.
  */
 static enum outcome
 send_copy(struct copying *self, const char *id, unsigned number)
@@ -187,8 +187,9 @@ record(const struct copying *self)
 /* ---- multipart copy ------------------------------------------------------------------------- */
 
 /*
- * The completion may succeed without a confirmation: an earlier response was lost, or the response
- * is invalid. For a key of about a thousand bytes, Ceph's response is not valid XML.
+ * Complete a multipart copy. The completion may succeed without a confirmation: an earlier response
+ * was lost, or the response is invalid. For a key of about a thousand bytes, Ceph's response is not
+ * valid XML.
  */
 static enum outcome
 complete(const struct copying *self, const char *id, const struct parts *parts)
@@ -209,7 +210,7 @@ complete(const struct copying *self, const char *id, const struct parts *parts)
         job->place->name, self->copy->to);
 }
 
-/* The note lets s3_tidy.c abort the upload if the upload is abandoned. */
+/* Copy all parts. The record lets s3_tidy.c abort the upload if the upload is abandoned. */
 static enum outcome
 fill_upload(struct copying *self, const char *id)
 {

@@ -50,7 +50,7 @@ object_print_time(char text[OBJECT_TIME_BYTES], uint64_t mtime_ns)
         ns / MTIME_SECOND, ns % MTIME_SECOND);
 }
 
-/* Time and mode in the format of rclone and s3fs, and hashes for comparisons by other programs. */
+/* Add time and mode as rclone and s3fs do, and hashes for comparisons by other programs. */
 void
 object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
 {
@@ -102,8 +102,9 @@ object_is_made(const struct task *task, struct view body, const struct ask *head
 }
 
 /*
- * If the caller gave a time, the time identifies the file. Two files may have the same time, but
- * not the same hash. A stage has neither time nor size, and the ETag identifies the stage.
+ * Compare a multipart object with the PUT. If the caller gave a time, the time identifies the file.
+ * Two files may have the same time, but not the same hash. A stage has neither time nor size, and
+ * the ETag identifies the stage.
  */
 bool
 object_in_parts_is_made(const struct task *task, const struct ask *head, bool has_tag)
@@ -133,7 +134,7 @@ object_is_of_last_life(const struct ask *head)
 
 /* ---- reading metadata ----------------------------------------------------------------------- */
 
-/* Services send the ETag with or without quotes. */
+/* Hash an ETag, which services send with or without quotes. */
 uint64_t
 version_of(const char *etag)
 {
@@ -143,7 +144,7 @@ version_of(const char *etag)
     return !*begin ? 0 : version ? version : 1;
 }
 
-/* "1234567890.987654321", as written by rclone, s3fs and knarr; else the upload time. */
+/* Read the time "1234567890.987654321" of rclone, s3fs and knarr; else the upload time. */
 static uint64_t
 time_of(const struct ask *ask)
 {
@@ -204,7 +205,7 @@ object_is_encrypted(const struct ask *ask)
         http_header(&ask->http, "x-amz-server-side-encryption-customer-algorithm");
 }
 
-/* The ETag of a multipart object is not an MD5 either. */
+/* Return true if the ETag is the content's MD5: not for a multipart or an encrypted object. */
 bool
 object_tag_is_md5(const struct ask *ask)
 {

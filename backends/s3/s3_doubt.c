@@ -1,7 +1,9 @@
 /*
+ * s3_uncertain - keys that a late request may still change.
+ *
  * A request without a response may still be executed, after a newer request. So the keys that were
- * being changed at that time are "in doubt" for a while. The doubt also applies to the next handle,
- * which a reload opens at once.
+ * being changed at that time are uncertain for a while. That also applies to the next handle, which
+ * a reload opens at once.
  */
 #include "backends/s3/s3_internal.h"
 
@@ -16,7 +18,7 @@ struct doubt {
     char key[];
 };
 
-/* The doubts of a bucket, shared by all handles, including future handles. */
+/* The uncertain keys of a bucket, shared by all handles, including future handles. */
 struct place {
     struct place *next;
     struct bucket *bucket;
@@ -26,7 +28,7 @@ struct place {
 static struct place *places;
 static struct mutex places_guard = { PTHREAD_MUTEX_INITIALIZER };
 
-/* The caller holds places_guard. */
+/* Find the entry of a bucket. The caller holds places_guard. */
 static struct place *
 find(const struct bucket *bucket)
 {
@@ -81,7 +83,7 @@ doubt_begin(struct backend *self, const char *key)
     add_doubt(self, key, clock_ms() + DOUBT_MS);
 }
 
-/* The service, a proxy or this client gave up on the request, so the result is unknown. */
+/* Return true if the result of a change is unknown: the service, a proxy or this client gave up. */
 static bool
 is_lost(const struct ask *ask, enum outcome outcome)
 {
@@ -92,9 +94,9 @@ is_lost(const struct ask *ask, enum outcome outcome)
 }
 
 /*
- * A request for a directory may still be executed when no change waits any more. A late PUT of the
- * marker recreates the directory. A late DELETE of the file at the directory's path may hit a new
- * file.
+ * Mark a directory as uncertain. A request for a directory may still be executed when no change
+ * waits any more. A late PUT of the marker recreates the directory. A late DELETE of the file at
+ * the directory's path may hit a new file.
  */
 static void
 doubt_folder(struct backend *self, const struct ask *ask)
@@ -108,7 +110,9 @@ doubt_folder(struct backend *self, const struct ask *ask)
     free(nameless);
 }
 
-/* A lost copy or batch delete may continue, and finish long after the retry. */
+/*
+ * Count a lost attempt. A lost copy or batch delete may continue, and finish long after the retry.
+ */
 void
 doubt_lost(struct backend *self, struct ask *ask, enum outcome outcome)
 {
@@ -121,7 +125,10 @@ doubt_lost(struct backend *self, struct ask *ask, enum outcome outcome)
         add_doubt(self, ask->tree ? ask->tree : ask->key, clock_ms() + DOUBT_MS + ask->work_ms);
 }
 
-/* An upload completes only once. So a completion can be late only if no attempt was confirmed. */
+/*
+ * Mark the key of an unconfirmed completion as uncertain. An upload completes only once. So a
+ * completion can be late only if no attempt was confirmed.
+ */
 void
 doubt_given_up(struct backend *self, const struct ask *ask)
 {
@@ -130,7 +137,7 @@ doubt_given_up(struct backend *self, const struct ask *ask)
         add_doubt(self, ask->key, clock_ms() + DOUBT_MS + ask->work_ms);
 }
 
-/* The keys are equal, or one key is below the other. */
+/* Return true if the keys are equal, or one key is below the other. */
 static bool
 keys_meet(const char *a, const char *b)
 {
@@ -141,7 +148,7 @@ keys_meet(const char *a, const char *b)
         (!next || next == '/' || (length > 0 && a[length - 1] == '/'));
 }
 
-/* Drop expired doubts. False: no doubts remain, and `place` is freed. */
+/* Drop expired keys. False: no keys remain, and `place` is freed. */
 static bool
 forget_old(struct place *place)
 {

@@ -86,7 +86,7 @@ md5_add(EVP_MD_CTX *md5, const void *bytes, size_t length)
         memory_exhausted();
 }
 
-/* Also resets the context. */
+/* Write the hash, and reset the context. */
 static void
 md5_take(EVP_MD_CTX *md5, uint8_t hash[MD5_BYTES])
 {
@@ -157,12 +157,12 @@ etag_digits(struct s3_etag *self, char text[S3_MD5_BYTES])
 /* ---- verifying an object that is read in pieces --------------------------------------------- */
 
 /*
- * A trail is the running ETag of a reader that reads the whole object in order. The last piece
- * completes the check. After a mismatch, the last piece fails as if the file had been replaced, and
- * the reader starts again. Concurrent reads of pieces end in order (s3_read.c).
+ * The running ETag of a reader that reads the whole object in order. The last piece completes the
+ * check. After a mismatch, the last piece fails as if the file had been replaced, and the reader
+ * starts again. Concurrent reads of pieces end in order (s3_read.c).
  */
 struct trail {
-    struct trail *prev, *next; /* the most recently used trail is last */
+    struct trail *prev, *next; /* the most recently used entry is last */
     uint64_t version, size;
     uint64_t at; /* offset of the next piece */
     struct s3_etag *etag;
@@ -185,7 +185,7 @@ trails_free(struct backend *self)
         trail_free(self, self->trails);
 }
 
-/* Creates no trail if the ETag cannot be verified. */
+/* Start the check of an object, unless its ETag cannot be computed. */
 void
 trail_begin(struct backend *self, const char *key, const struct ask *ask, const struct entry *entry)
 {

@@ -32,7 +32,7 @@ struct examination {
     struct s3_traits *traits;
 };
 
-/* Is a PUT refused? The probe exists and does not match the condition. */
+/* Return true if the service refuses a PUT whose condition the existing probe does not meet. */
 static bool
 heeds(struct job *job, const char *probe, const char *condition, const char *value)
 {
@@ -113,7 +113,7 @@ s3_examine(const struct backend_args *args, struct s3_traits *traits, struct rep
     return outcome;
 }
 
-/* ---- kept versions -------------------------------------------------------------------------- */
+/* ---- old versions -------------------------------------------------------------------------- */
 
 struct settings {
     const char *prefix; /* of the place */
@@ -247,7 +247,7 @@ on_note(struct job *job, const struct listed *note)
     bytes_add(&((struct count *) job)->notes, (struct view){ note->key, strlen(note->key) + 1 });
 }
 
-/* The service does not report who began an upload. knarr's uploads have a note (s3_upload.c). */
+/* Return true if the upload has knarr's record (s3_upload.c). The service names no uploader. */
 static bool
 has_note(const struct count *count, const char *key, const char *what)
 {

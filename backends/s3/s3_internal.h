@@ -17,7 +17,7 @@
  *                   s3_read.c     lookup and read
  *                   s3_examine.c  tests the features of the service
  *                   s3_tidy.c     removes garbage
- *                   directory/    markers, listings, kept versions, and changes of whole trees
+ *                   directory/    markers, listings, old versions, and changes of whole trees
  *                   request/      one request: credentials, signature, retries, HTTP
  *     objects       s3_key.c      maps paths to object keys
  *                   s3_describe.c object metadata
@@ -30,14 +30,11 @@
  *
  * Names in the code:
  *
- *     ask      a request, including the retries
  *     task     a change in progress
- *     folder   the cached state of a directory
  *     marker   the object "a/", which represents the directory "a"
- *     doubt    a period in which a request without a response may still change a key
  *     tag      an ETag
  *     label    a metadata header of an object
- *     note     an object that records a multipart upload
+ *     record   an object that describes a multipart upload
  */
 
 #include "backends/backend.h"
@@ -208,7 +205,7 @@ enum { DOUBT_MS = 5000 }; /* longest time to execute a received request, plus wo
 void doubt_lost(struct backend *, struct ask *, enum outcome);
 void doubt_given_up(struct backend *, const struct ask *);
 void doubt_begin(struct backend *, const char *key); /* a late request may still hit the key */
-/* When the doubt about the key, the keys above and the keys below ends; 0: no doubt. */
+/* Return the time until which the key, a key above or a key below is uncertain; or 0. */
 uint64_t doubt_of(struct backend *, const char *key);
 
 /* ---- changes ---- */
@@ -228,11 +225,11 @@ struct task {
     bool is_stored;           /* the object exists */
 };
 
-/* The task has the lock on its paths. */
+/* Apply the change. The task has the lock on its paths. */
 enum outcome change_run(struct task *);
 enum outcome object_write(struct task *); /* s3_write.c */
 enum outcome tree_move(struct task *);    /* s3_move.c */
-/* When the doubt about the task's keys ends; 0: no doubt. */
+/* Return the time until which a key of the task is uncertain; or 0. */
 uint64_t doubt_of_task(const struct task *);
 
 /* s3_task.c. After DONE from task_init(), call task_fini(). */

@@ -24,7 +24,7 @@ struct job {
 };
 
 void job_init(struct job *, struct backend *, struct fiber *);
-/* Returns `outcome`, and copies the report of a failure. */
+/* End the job. Returns `outcome`, and copies the report of a failure. */
 enum outcome job_fini(struct job *, enum outcome, struct report *);
 /* Run the job while the thread waits. */
 enum outcome job_run(struct backend *, struct job *, enum outcome (*run)(struct job *),

@@ -24,7 +24,7 @@ is_escape(const char *at)
     return at[0] == '!' && isxdigit((unsigned char) at[1]) && isxdigit((unsigned char) at[2]);
 }
 
-/* XML also forbids U+FFFE and U+FFFF. */
+/* Return true for invalid UTF-8, a control character, U+FFFE and U+FFFF: XML forbids them. */
 static bool
 is_unfit(const char *at, size_t length)
 {

@@ -47,7 +47,7 @@ void object_print_time(char text[OBJECT_TIME_BYTES], uint64_t mtime_ns);
 
 /* ---- s3_attributes.c ---- */
 
-/* Call before adding other headers, because an attribute replaces the usual content-type. */
+/* Add the attributes, before other headers: an attribute replaces the usual content-type. */
 void object_add_attributes(const struct backend *, struct ask *, const char *key, struct view);
 void object_attributes(const struct ask *response, struct attributes *into); /* may be NULL */
 
@@ -91,7 +91,7 @@ enum {
 };
 enum proof { PROOF_NONE, PROOF_FOR, PROOF_AGAINST };
 
-/* Computes the block hashes of a stream of bytes. Start with a NULL pointer. */
+/* Compute the block hashes of a stream of bytes. Start with a NULL pointer. */
 struct blocks;
 void blocks_add(struct blocks **, struct view bytes);
 struct view blocks_end(struct blocks *); /* "" for too many blocks */

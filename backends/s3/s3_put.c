@@ -23,7 +23,7 @@ struct draft {
     enum outcome outcome;      /* of the requests; the task's job has the report */
 };
 
-/* 0: unknown. */
+/* Return the announced or estimated size; 0: unknown. */
 static uint64_t
 size_of(const struct change *change)
 {
@@ -40,7 +40,7 @@ outcome_of(const struct draft *draft, struct report *report)
 
 /* ---- parts ---------------------------------------------------------------------------------- */
 
-/* The job begins at once, and takes the buffer. */
+/* Send one part. The job begins at once, and takes the buffer. */
 static enum outcome
 part_job(struct fiber *fiber, void *owner, void *unused, struct report *report)
 {
@@ -188,7 +188,10 @@ s3_finish(struct backend *self, struct upload *upload, struct report *report)
     return outcome_of(draft, report);
 }
 
-/* After a failed request or a stop, the next attempt resumes the upload. */
+/*
+ * Free the draft, and abort an upload that the caller has abandoned. After a failed request or a
+ * stop, the next attempt resumes the upload.
+ */
 void
 s3_drop(struct backend *self, struct draft *draft)
 {

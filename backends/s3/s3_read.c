@@ -37,7 +37,10 @@ struct piece {
 
 /* ---- lookup --------------------------------------------------------------------------------- */
 
-/* After the service has lost the metadata, any time, mode and attributes may be right. */
+/*
+ * Fill the entry and the attributes. After the service has lost the metadata, any time, mode and
+ * attributes may be right.
+ */
 static void
 describe(const struct ask *response, struct reading *reading)
 {
@@ -73,7 +76,7 @@ head(struct job *job, const char *key, const char *version_id, struct reading *r
     return DONE;
 }
 
-/* No file has the key. Sets entry->is_directory if a directory has the key. */
+/* Set the entry if a directory has the key, which no file has. */
 static enum outcome
 find_directory(struct job *job, const char *key, struct entry *entry)
 {
@@ -163,8 +166,9 @@ object_lookup(struct job *job, struct reading *reading)
 /* ---- fetching a piece ----------------------------------------------------------------------- */
 
 /*
- * An encrypted file verifies itself. If only a higher layer knows about the encryption, a read of
- * the header is recognised by the length. The header of every listed file is read.
+ * Return true if the read needs whole blocks for its verification. An encrypted file verifies
+ * itself. If only a higher layer knows about the encryption, a read of the header is recognised by
+ * the length. The header of every listed file is read.
  */
 static bool
 is_for_blocks(const struct backend *self, const struct reading *reading)
@@ -191,9 +195,10 @@ choose_range(struct piece *piece)
 }
 
 /*
- * Ceph needs two lookups for a range of an object, and one lookup for the whole object. So a first
- * piece is requested without a range. If the object is larger, the connection is lost, and the next
- * RANGES_AFTER_MORE first pieces are requested with a range.
+ * Return true if the request needs a range. Ceph needs two lookups for a range of an object, and
+ * one lookup for the whole object. So a first piece is requested without a range. If the object is
+ * larger, the connection is lost, and the next RANGES_AFTER_MORE first pieces are requested with a
+ * range.
  */
 static bool
 needs_range(struct backend *self, const struct reading *reading)
@@ -234,7 +239,7 @@ has_predecessor(const struct piece *piece)
     return false;
 }
 
-/* The piece alone cannot be verified, but all pieces in order may be (s3_etag.c). */
+/* Add a piece without block hashes to the running ETag, in the order of the pieces (s3_etag.c). */
 static enum outcome
 follow(struct piece *piece, const struct ask *response)
 {

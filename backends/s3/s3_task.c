@@ -62,8 +62,8 @@ record_doubts(const struct task *task)
 }
 
 /*
- * Late effects are not in the cache: the path may now be a file or a directory, and the parent may
- * have lost the marker.
+ * Wait for late requests, and then forget the cached directories. Late effects are not in the
+ * cache: the path may now be a file or a directory, and the parent may have lost the marker.
  */
 static void
 await_certainty(struct task *task)

@@ -1,10 +1,10 @@
 /*
  * Cleans up abandoned multipart uploads, because most services charge for the parts until the
  * upload ends. A writer's handle starts a cleanup with the first change, and then with a change
- * every few hours. The cleanup first handles uploads whose note (s3_upload.c) is older than a day,
- * and then uploads that a crash left without a note.
+ * every few hours. The cleanup first handles uploads whose record (s3_upload.c) is older than a
+ * day, and then uploads that a crash left without a record.
  *
- *     LIST the notes ──▶ GET an old note ──▶ end the upload
+ *     LIST the records ──▶ GET an old record ──▶ end the upload
  *             │         └──▶ block hashes (s3_beside.c): HEAD the object ──▶ delete if obsolete
  *             └──▶ LIST the uploads ──▶ end the old uploads
  *
@@ -12,7 +12,7 @@
  *
  *     LIST the parts ──▶ a part is less than a day old: the upload is in use
  *             └──▶ HEAD the object ──▶ made of these parts: on Swift an abort would destroy it
- *                          └──▶ abort the upload, delete the note
+ *                          └──▶ abort the upload, delete the record
  *
  * Both lists are read page by page. Block hashes are checked only once a week, because most belong
  * to existing objects.
@@ -32,7 +32,7 @@ enum {
     OLD_HOURS = 24,
     AGAIN_HOURS = 6,
     WEEK = 7 * 24 / AGAIN_HOURS,
-    START_BYTES = 2048, /* start of a note or hash object, enough to include the key */
+    START_BYTES = 2048, /* start of a record or sidecar, enough to include the key */
     PAGES_MAX = 1000    /* a list may be endless */
 };
 
@@ -122,7 +122,7 @@ is_old(const struct backend *self, uint64_t time_ns)
 
 /*
  * Abort the upload, unless the upload is complete or may be in use. `is_given_up`: the upload is
- * abandoned, whatever the age. Returns true if the upload needs no note any more.
+ * abandoned, whatever the age. Returns true if the upload needs no record any more.
  */
 static bool
 end_upload(struct job *job, const char *key, const char *id, bool is_given_up)
@@ -182,7 +182,10 @@ ends_with(const char *key, const char *what)
     return length > end && strcmp(key + length - end, what) == 0;
 }
 
-/* Names of hash objects begin with random digits, which spread the checks over the week. */
+/*
+ * Return true if this cleanup checks the record. Names of sidecars begin with random digits,
+ * which spread the checks over the week.
+ */
 static bool
 is_due(const struct backend *self, const struct listed *note)
 {
@@ -194,7 +197,10 @@ is_due(const struct backend *self, const struct listed *note)
             (turn + (uint64_t) name[0] * 16 + (uint64_t) name[1]) % WEEK == 0);
 }
 
-/* A hash object has the form of a note, with the object's ETag instead of the upload id. */
+/*
+ * Return true if the record may be deleted, and end its upload first. A sidecar has the form of a
+ * record, with the object's ETag instead of the upload id.
+ */
 static bool
 is_obsolete(struct job *job, const char *note)
 {

@@ -1,16 +1,16 @@
 /*
  * Multipart uploads. After a failure or a crash, an upload resumes from the existing parts.
  *
- *     read the note ──▶ matches: list the parts ──▶ send the missing parts ──▶ complete
+ *     read the record ──▶ matches: list the parts ──▶ send the missing parts ──▶ complete
  *          │                         └──▶ the upload is gone: check whether it was completed
- *          └──▶ different or missing: create ──▶ write a note ──▶ send the parts
+ *          └──▶ different or missing: create ──▶ write a record ──▶ send the parts
  *
  * S3 does not report for which version of a file an upload was begun. So a separate object, the
- * note, records the version. The note .knarr-uploads/HASH OF THE KEY has the upload id and the data
+ * record, has the version. The record .knarr-uploads/HASH OF THE KEY has the upload id and the data
  * needed to resume: the file's time and size, the part size, and the key.
  *
- * The note is deleted when the object exists. A process that is killed afterwards repeats the PUT
- * without a note. So a file older than this handle may already exist, if the object was uploaded
+ * The record is deleted when the object exists. A process that is killed afterwards repeats the PUT
+ * without a record. So a file older than this handle may already exist, if the object was uploaded
  * shortly before the handle was opened. An encrypted file is always sent again.
  */
 #include "backends/s3/s3_upload.h"
@@ -76,7 +76,7 @@ on_part_element(void *context, const char *path, char *text)
         page->is_list = true;
 }
 
-/* A response has at most a thousand parts. Each further page must add a part. */
+/* List all parts. A response has at most a thousand parts. Each further page must add a part. */
 enum outcome
 parts_list(struct job *job, const char *key, const char *id, struct parts *parts)
 {
@@ -103,7 +103,7 @@ parts_list(struct job *job, const char *key, const char *id, struct parts *parts
 
 /* ---- single requests ------------------------------------------------------------------------ */
 
-/* The text of the element that proves the success of a request. */
+/* The text of the element that confirms the success of a request. */
 struct proven {
     const char *path;
     char *text;
@@ -169,7 +169,7 @@ upload_join(struct job *job, const char *key, const char *id, const struct parts
     return outcome;
 }
 
-/* ---- notes ---------------------------------------------------------------------------------- */
+/* ---- records -------------------------------------------------------------------------------- */
 
 char *
 note_key(const struct backend *self, const char *key, const char *what)
@@ -191,7 +191,7 @@ note_write(struct job *job, const char *note, const char *version, const char *i
     return outcome;
 }
 
-/* The note's lines: the version, the upload, the key. */
+/* Parse the record's lines: the version, the upload, the key. */
 char *
 note_read(struct view note, char **key)
 {
@@ -216,8 +216,9 @@ note_read(struct view note, char **key)
 /* ---- beginning ------------------------------------------------------------------------------ */
 
 /*
- * Without a time from the caller, the file cannot be told apart from another version. An upload
- * keeps the attributes of its creation, and a new root key changes only these.
+ * Print the first line of the record. Without a time from the caller, the file cannot be told apart
+ * from another version. An upload keeps the attributes of its creation, and a new root key changes
+ * only these.
  */
 static void
 print_version(const struct multipart *upload, char version[VERSION_BYTES])
@@ -234,7 +235,10 @@ print_version(const struct multipart *upload, char version[VERSION_BYTES])
         change->mode, label, hash);
 }
 
-/* The version ends with a hash, which a repeated PUT may lack. The parts are compared anyway. */
+/*
+ * Return true if the record is for this version. The version ends with a hash, which a repeated PUT
+ * may lack. The parts are compared anyway.
+ */
 static bool
 is_of_version(struct view note, const char *version)
 {
@@ -244,7 +248,7 @@ is_of_version(struct view note, const char *version)
         (note.at[length] == '\n' || version[length - 1] == ' ');
 }
 
-/* Take the upload id from a note for this version. An upload for another version is garbage. */
+/* Take the upload id from a record for this version. An upload for another version is garbage. */
 static enum outcome
 find_upload(struct job *job, struct multipart *upload, const char *version)
 {
@@ -276,7 +280,7 @@ look(struct job *job, struct multipart *upload)
     return DONE;
 }
 
-/* Did an earlier process complete the upload? Another root key would give the same metadata. */
+/* Find out if an earlier process completed the upload. The metadata shows no change of root key. */
 static enum outcome
 look_for_earlier(struct job *job, struct multipart *upload, bool has_note)
 {
@@ -343,7 +347,7 @@ digest_part(void *arg)
     s3_md5(digest->bytes, digest->tag);
 }
 
-/* The ETag of a part is the part's MD5, unless the service encrypts. */
+/* Return true if the service has this part. Its ETag is its MD5, unless the service encrypts. */
 static bool
 has_part(struct job *job, const struct parts *parts, unsigned number, struct view bytes)
 {
@@ -376,9 +380,9 @@ multipart_send(struct job *job, struct multipart *upload, unsigned number, struc
 /* ---- ending --------------------------------------------------------------------------------- */
 
 /*
- * The response to an earlier completion may have been lost. If the upload is gone, the file's
- * metadata must decide. If the upload still exists, the object may be another encryption of the
- * same file, so the ETag must match, too.
+ * Find out if the upload is complete. The response to an earlier completion may have been lost. If
+ * the upload is gone, the file's metadata must decide. If the upload still exists, the object may
+ * be another encryption of the same file, so the ETag must match, too.
  */
 static enum outcome
 look_for_result(struct job *job, struct multipart *upload, bool has_upload)
@@ -440,7 +444,7 @@ multipart_complete(struct job *job, struct multipart *upload)
     return DONE;
 }
 
-/* Never abort an upload that may be complete: Swift would delete the object's bytes. */
+/* Abort the upload, unless it may be complete: Swift would delete the object's bytes. */
 void
 multipart_abort(struct multipart *upload)
 {

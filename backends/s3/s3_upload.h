@@ -33,21 +33,22 @@ enum outcome upload_join(struct job *, const char *key, const char *id, const st
 /* The ETag in the response to a copy or to upload_join(); "" if absent. */
 void upload_tag(const struct ask *, char tag[S3_TAG_BYTES]);
 
-/* ---- notes, and uploads of all writers ---- */
+/* ---- records, and uploads of all writers ---- */
 
 #define NOTES ".knarr-uploads"
 /*
- * The key of the note for an object's upload. The suffix `what` distinguishes the notes of one
+ * The key of the record for an object's upload. The suffix `what` distinguishes the records of one
  * object.
  */
 char *note_key(const struct backend *, const char *key, const char *what);
 enum outcome note_write(struct job *, const char *note, const char *version, const char *id,
     const char *key);
-/* Parse a note: returns the upload id and the object's key, or NULL if invalid. Free both. */
+/* Parse a record: returns the upload id and the object's key, or NULL if invalid. Free both. */
 char *note_read(struct view note, char **key);
 
 /*
- * s3_tidy.c: call `found` for each note, or for each unfinished upload. `found` may send requests.
+ * s3_tidy.c: call `found` for each record, or for each unfinished upload. `found` may send
+ * requests.
  */
 struct listed;
 struct unfinished {

@@ -3,8 +3,8 @@
  *
  *     parent directory ──▶ PUT, or complete the upload ──▶ delete a directory at the path
  *
- * A PUT does not wait if the key is in doubt (s3_doubt.c). Instead, the PUT checks the object again
- * after the doubt ends, and must be repeated if the object differs.
+ * A PUT does not wait if the key is uncertain (s3_doubt.c). Instead, the PUT checks the object
+ * again afterwards, and must be repeated if the object differs.
  */
 #include "backends/request.h"
 #include "backends/s3/s3_upload.h"
@@ -33,7 +33,7 @@ send_object(struct task *task)
     return ask_send(&task->job, HTTP_PUT, task->key);
 }
 
-/* After DONE, the job's last response has the ETag of the object. */
+/* Send a small object. After DONE, the job's last response has the ETag of the object. */
 static enum outcome
 put_object(struct task *task)
 {
@@ -102,7 +102,10 @@ outlast_doubt(struct task *task, uint64_t version)
         path_excerpt(task->change->path).text);
 }
 
-/* A directory that only the caller knows begins to exist in the bucket with this object. */
+/*
+ * Create the parent, unless the caller knows that it exists. A directory that only the caller knows
+ * begins to exist in the bucket with this object.
+ */
 static enum outcome
 prepare_parent(struct task *task)
 {

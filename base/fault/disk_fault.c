@@ -20,7 +20,7 @@ is_stopped(const struct fault *fault)
     return true;
 }
 
-/* The caller sees a successful sync. The tests check that a power cut then loses data. */
+/* Return true if the sync only pretends success. Tests check that a power cut then loses data. */
 static bool
 is_skipped(const struct fault *fault)
 {
@@ -67,7 +67,7 @@ fault_openat(int dir, const char *path, int flags, mode_t mode)
     return ended(&fault, fd);
 }
 
-/* As on Linux, the file is closed even if close() fails. */
+/* Close the file, also if the call fails, as Linux does. */
 static int
 fault_close(int fd)
 {
@@ -97,7 +97,7 @@ fault_pwrite(int fd, const void *from, size_t bytes, off_t offset)
     return ended_bytes(&fault, below->pwrite(fd, from, part_of(&fault, bytes), offset));
 }
 
-/* A short write has half of the parts, or half of a single part. */
+/* Write the parts. A short write has half of the parts, or half of a single part. */
 static ssize_t
 fault_pwritev(int fd, const struct iovec *from, int count, off_t offset)
 {
@@ -195,7 +195,7 @@ fault_mkdirat(int dir, const char *name, mode_t mode)
     return is_stopped(&fault) ? -1 : ended(&fault, below->mkdirat(dir, name, mode));
 }
 
-/* path= matches the new name. */
+/* Rename. path= matches the new name. */
 static int
 fault_renameat(int from_dir, const char *from, int to_dir, const char *to)
 {
@@ -204,7 +204,7 @@ fault_renameat(int from_dir, const char *from, int to_dir, const char *to)
     return is_stopped(&fault) ? -1 : ended(&fault, below->renameat(from_dir, from, to_dir, to));
 }
 
-/* The first name of an unnamed file counts as a rename: both put a new file in place. */
+/* Link. The first name of an unnamed file counts as a rename: both publish a new file. */
 static int
 fault_linkat(int from_dir, const char *from, int to_dir, const char *to)
 {

@@ -252,7 +252,7 @@ log_fired(const struct rule *rule, const char *call)
         rule->is_sticky ? "+" : "", call, rule->matched);
 }
 
-/* The caller has the lock. Every matching rule counts the call, and the first due rule decides. */
+/* Count a call in every matching rule. The first due rule decides. The caller has the lock. */
 static struct fault
 follow_rules(const char *call, bool is_changing, int fd, const char *name)
 {
@@ -303,7 +303,7 @@ write_counts(void)
         close(fd);
 }
 
-/* Write the counts first. pause(), because the signal may reach another thread first. */
+/* Write the counts, and die. pause(), because the signal may reach another thread first. */
 void
 fault_kill(void)
 {
@@ -341,7 +341,7 @@ count_point(const char *name)
     points[i].count++;
 }
 
-/* A point can only kill or freeze: there is no caller for an error. */
+/* Count a point. A point can only kill or freeze: there is no caller for an error. */
 void
 fault_reach(const char *name)
 {
@@ -360,7 +360,7 @@ fault_fails_allocation(void)
     return is_installed && fault_for_call(FAULT_MALLOC, -1, NULL).act == FAULT_FAIL;
 }
 
-/* The caller has the lock. */
+/* Return a count by its name. The caller has the lock. */
 static uint64_t
 count_of(const char *name)
 {
@@ -396,7 +396,7 @@ fault_count(const char *name)
     return count;
 }
 
-/* The caller has the lock. */
+/* Reset the counts, and install the rules. The caller has the lock. */
 static void
 lay_plan(const char *text)
 {

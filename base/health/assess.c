@@ -20,7 +20,7 @@ backup_state_name(enum backup_state state)
 
 /* ---- sentences ----------------------------------------------------------------------------- */
 
-/* Adds an item, with the remedy of its code. `example` may be NULL. */
+/* Add an item, with the remedy of its code. `example` may be NULL. */
 __attribute__((format(printf, 5, 6))) static void
 add(struct health *health, enum health_code code, const char *subject, const char *example,
     const char *format, ...)
@@ -44,7 +44,7 @@ plural(uint64_t count)
     return count == 1 ? "" : "s";
 }
 
-/* Adds an item with the backup's state and backlog. */
+/* Add an item with the backup's state and backlog. */
 static void
 add_state(struct health *health, enum health_code code, const struct backup_facts *backup)
 {
@@ -59,7 +59,7 @@ add_state(struct health *health, enum health_code code, const struct backup_fact
         has_reason ? backup->reason : "");
 }
 
-/* Adds an item for files that wait for this backup, and have no other backup. */
+/* Add an item for files that wait for this backup, and have no other backup. */
 static void
 add_unprotected(struct health *health, enum health_code code, const struct backup_facts *backup,
     struct file_facts files)
@@ -124,7 +124,7 @@ exceeds_lag(const struct health_facts *facts, const struct backup_facts *backup)
     return backup->lag_ms > MAX(allowed_ms, backup->away_ms);
 }
 
-/* Unless the operator has chosen a lag, no file may wait for the end of a pause. */
+/* Assess a paused backup. Unless the operator has chosen a lag, no file may wait for the pause. */
 static void
 assess_paused(const struct health_facts *facts, const struct backup_facts *backup,
     struct health *health)
@@ -141,7 +141,7 @@ assess_paused(const struct health_facts *facts, const struct backup_facts *backu
         add_state(health, HEALTH_BACKUP_PAUSED, backup);
 }
 
-/* away_days excuse new changes, but not the loss of a copy that a file already had. */
+/* Assess an absent backup. away_days excuse new changes, but not the loss of an existing copy. */
 static void
 assess_away(const struct backup_facts *backup, struct health *health)
 {
@@ -150,7 +150,7 @@ assess_away(const struct backup_facts *backup, struct health *health)
     add(health, HEALTH_BACKUP_AWAY, backup->name, NULL, "%s is %s", backup->name, backup->absence);
 }
 
-/* The first copy has no time limit, so the lag says nothing. */
+/* Assess a new backup. The first copy has no time limit, so the lag says nothing. */
 static void
 assess_filling(const struct backup_facts *backup, struct health *health)
 {
@@ -171,7 +171,7 @@ assess_copying(const struct health_facts *facts, const struct backup_facts *back
         add_unprotected(health, HEALTH_MOVED_WITHOUT_BACKUP, backup, backup->moved);
 }
 
-/* Assesses whether a backup gets its files in time. */
+/* Assess whether a backup gets its files in time. */
 static void
 assess_progress(const struct health_facts *facts, const struct backup_facts *backup,
     struct health *health)
@@ -186,7 +186,7 @@ assess_progress(const struct health_facts *facts, const struct backup_facts *bac
     }
 }
 
-/* Adds only the worst failure. A stalled backup without pending changes has findings instead. */
+/* Add only the worst failure. A stalled backup without pending changes has findings instead. */
 static void
 assess_failures(const struct backup_facts *backup, struct health *health)
 {
@@ -227,7 +227,7 @@ assess_backup(const struct health_facts *facts, const struct backup_facts *backu
 
 /* ---- all backups together ------------------------------------------------------------------ */
 
-/* Adds the problem, and says why the configured entries do not count. */
+/* Add the problem, and says why the configured entries do not count. */
 static void
 add_no_backup(const struct health_facts *facts, struct health *health)
 {

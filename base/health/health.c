@@ -35,7 +35,7 @@ health_remedy(enum health_code code, const char *subject)
 
 /* ---- the list ------------------------------------------------------------------------------ */
 
-/* Copies a text, with '?' for each control character or invalid byte. File names may have both. */
+/* Copy a text, with '?' for each control character or invalid byte. File names may have both. */
 static char *
 copy_printable(const char *text)
 {
@@ -167,7 +167,7 @@ health_sentence(const struct health_item *item)
     return memory_print("%s%s%s", item->text, *item->example ? ", such as " : "", item->example);
 }
 
-/* Appends a problem with its remedy, or a note, to a line. */
+/* Append a problem with its remedy, or a note, to a line. */
 static void
 append_item(struct bytes *line, const struct health_item *item)
 {

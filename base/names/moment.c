@@ -25,7 +25,7 @@ parse_age(const char *text, uint64_t now_ns, uint64_t *at_ns)
     return true;
 }
 
-/* Returns the rest of the text, or NULL. */
+/* Parse HH:MM[:SS[.FRACTION]]. Returns the rest of the text, or NULL. */
 static const char *
 parse_clock(const char *text, struct tm *parts, uint64_t *ns)
 {

@@ -63,7 +63,7 @@ object_add_name(struct bytes *name, struct view part)
     }
 }
 
-/* Only parts that begin with '%' or '.' are escaped. */
+/* Append the part for an escaped name. Only parts that begin with '%' or '.' are escaped. */
 static bool
 add_escaped(struct bytes *part, struct view name)
 {

@@ -93,7 +93,7 @@ escape_at(struct view text, size_t i)
     return (int) strtol((const char[]){ text.at[i + 1], text.at[i + 2], '\0' }, NULL, 16);
 }
 
-/* Neither '/' nor '.' has an escape, so an escape cannot change the structure of a path. */
+/* Return true for the six escaped signs. '/' and '.' have no escape, so a path keeps its parts. */
 static bool
 has_own_escape(int byte)
 {
@@ -291,7 +291,7 @@ add_rest(struct building *self, struct view rest, struct view user, struct repor
 
 /* ---- buckets ---------------------------------------------------------------- */
 
-/* Such a name comes into a bucket with a moved directory. */
+/* Return true if no key has this name. Such a name comes into a bucket with a moved directory. */
 static bool
 is_keyless(struct view name)
 {
@@ -329,7 +329,7 @@ add_object_part(struct building *self, struct view part, struct report *report)
     return outcome;
 }
 
-/* `rest` begins with the slash before the bucket. */
+/* Append the path of an object. `rest` begins with the slash before the bucket. */
 static enum outcome
 add_object(struct building *self, struct view rest, struct report *report)
 {
@@ -363,7 +363,7 @@ show_name(struct bytes *shown, struct view name)
     bytes_free(&part);
 }
 
-/* `rest` is the path below the buckets. False: no URI leads to the path. */
+/* Write the s3:// URI for `rest`, the path below the buckets. False: no URI leads to the path. */
 static bool
 object_to_uri(struct view rest, char uri[URI_BYTES_MAX + 1])
 {

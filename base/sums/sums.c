@@ -64,7 +64,7 @@ get_number(const uint8_t *at, size_t bytes)
     return le64toh(little);
 }
 
-/* False, and `sums` is unchanged, unless the file has a record with this time. */
+/* Read the record. False, and `sums` is unchanged, unless the record has this time. */
 static bool
 read_record(struct sums *sums, int fd, uint64_t mtime_ns)
 {
@@ -86,7 +86,10 @@ read_record(struct sums *sums, int fd, uint64_t mtime_ns)
     return true;
 }
 
-/* An append that keeps the time may have stored a larger size since `found`. */
+/*
+ * Return true if the file is shorter than its record. An append that keeps the time may have stored
+ * a larger size since `found`.
+ */
 static bool
 is_cut(const struct sums *sums, int fd, const struct stat *found)
 {
@@ -379,7 +382,7 @@ last_hash(const struct summing *self)
     return (uint32_t) XXH3_64bits_digest(self->block);
 }
 
-/* `length` reaches at most the end of the block. */
+/* Hash more bytes. `length` reaches at most the end of the block. */
 static void
 add_to_block(struct summing *self, const void *bytes, size_t length)
 {
@@ -433,8 +436,8 @@ summing_add_file(struct summing *self, int fd, uint64_t length)
 }
 
 /*
- * The hash of the incomplete last block is subtracted, as the block is on the disk now. If the
- * block is damaged, the error thus stays in the sum.
+ * Continue the sums of the head. The hash of the incomplete last block is subtracted, as the block
+ * is on the disk now. If the block is damaged, the error thus stays in the sum.
  *
  * A record of more than `head` bytes is from before a crash, and the append is being repeated. The
  * bytes after the head may be torn, so the range with the end of the head gets no sum.

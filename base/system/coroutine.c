@@ -35,7 +35,7 @@ struct coroutine {
     void *arg;
 };
 
-/* swapcontext() would do the same, but the address sanitizer warns of that function. */
+/* Switch stacks like swapcontext(), of which the address sanitizer warns. */
 static void
 switch_stacks(struct side *from, struct side *to)
 {
@@ -55,7 +55,7 @@ switch_stacks(struct side *from, struct side *to)
         __sanitizer_finish_switch_fiber(fake_stack, &to->stack, &to->stack_bytes);
 }
 
-/* makecontext() passes only arguments of the size of an int. */
+/* Enter the coroutine. makecontext() passes only arguments of the size of an int. */
 static void
 begin(unsigned high, unsigned low)
 {

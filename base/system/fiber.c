@@ -101,7 +101,7 @@ begin(struct fibers *fibers, struct order order)
     resume(self);
 }
 
-/* Only the outermost call loops, so a long queue of quick jobs needs no deep stack. */
+/* Start queued jobs. Only the outermost call loops, so a long queue needs no deep stack. */
 static void
 begin_queued(struct fibers *fibers)
 {

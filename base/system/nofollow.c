@@ -44,7 +44,10 @@ nofollow_open(int directory, const char *path, int flags)
     return fd < 0 && errno == ENOSYS ? open_name_by_name(directory, name, flags) : fd;
 }
 
-/* With O_NONBLOCK, the kernel does not wait for the holder of a lease either, such as Samba. */
+/*
+ * Open the file, and wait for the end of another program's file lease. With O_NONBLOCK, the kernel
+ * does not wait for the holder of a lease either, such as Samba.
+ */
 int
 nofollow_open_file(int directory, const char *path)
 {
@@ -82,7 +85,10 @@ nofollow_stat(int directory, const char *path, struct stat *found)
 
 /* ---- the top --------------------------------------------------------------------------------- */
 
-/* Reads the owner and the target from the same descriptor, because the link can be replaced. */
+/*
+ * Read a link of root or of this user. The owner and the target come from the same descriptor,
+ * because the link can be replaced.
+ */
 static bool
 read_trusted_link(int directory, const char *name, char target[PATH_MAX])
 {

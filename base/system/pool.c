@@ -164,7 +164,7 @@ add_helper(struct pool *self, const struct call *call)
     call->queue->helper_count++;
 }
 
-/* False: the system refuses even one thread. */
+/* Queue a call for a helper thread. False: the system refuses even one thread. */
 static bool
 submit(struct pool *self, struct call *call)
 {
@@ -186,7 +186,7 @@ submit(struct pool *self, struct call *call)
     return call->queue->helper_count > 0;
 }
 
-/* The call uses the stack of its job, so the job cannot end earlier. */
+/* Take back a call, or wait for its return: the call uses the stack of its job. */
 static void
 withdraw(struct pool *self, struct call *call, void (*interrupt)(void *))
 {

@@ -20,7 +20,7 @@ program_beside(const char *name)
     return memory_print("%.*s/%s", slash ? (int) (slash - own) : 0, own, name);
 }
 
-/* The server blocks signals, but the child needs them. */
+/* Start the child with all signals unblocked. The server blocks signals. */
 int
 program_spawn(pid_t *child, const char *program, char *const arguments[], struct inheritance gets)
 {

@@ -91,7 +91,7 @@ is_member(gid_t gid)
     return gid == getegid() || contains(groups, getgroups(GROUPS_MAX, groups), gid);
 }
 
-/* Reads the current groups of the user. The process may have older groups. */
+/* Return true if the user is in the group after the next login. A process has older groups. */
 static bool
 will_be_member(const char *user, gid_t gid)
 {
@@ -125,8 +125,8 @@ lacks_at_end(struct denial *self, int error)
 }
 
 /*
- * FAT, exFAT and NTFS have no owners. With FUSE, exFAT and NTFS have a block device, and other file
- * systems have none.
+ * Return true if the file system stores owners. FAT, exFAT and NTFS have no owners. With FUSE,
+ * exFAT and NTFS have a block device, and other file systems have none.
  */
 static bool
 has_owners(const struct denial *denial)
@@ -144,7 +144,7 @@ has_owners(const struct denial *denial)
     }
 }
 
-/* False if the whole path is accessible. */
+/* Find the first part of the path that denies access. False if the whole path is accessible. */
 static bool
 find_denial(struct denial *self, struct view path, int error)
 {
@@ -194,7 +194,7 @@ quote(char into[PATH_BYTES + 2], struct view path)
     return true;
 }
 
-/* False if the text is too long. The advice is then empty, because half a command could do harm. */
+/* Print the advice. A text that is too long gives false and "": half a command could do harm. */
 static bool __attribute__((format(printf, 2, 3)))
 print_line(struct advice *advice, const char *format, ...)
 {
@@ -210,7 +210,7 @@ print_line(struct advice *advice, const char *format, ...)
     return false;
 }
 
-/* The group has the permission, so the user can join. Services never join the group of a person. */
+/* Advise joining a group that has the permission. Services never join the group of a person. */
 static bool
 by_group(struct advice *advice, const struct denial *denial, const char *user)
 {
@@ -229,7 +229,7 @@ by_group(struct advice *advice, const struct denial *denial, const char *user)
         group_name(gid).text, user, again);
 }
 
-/* Files of a service keep their owner: the user should run the command as the service. */
+/* Advise running the command as the service that owns the files. */
 static bool
 by_other_user(struct advice *advice, const struct denial *denial, const char *user)
 {

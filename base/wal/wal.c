@@ -9,7 +9,7 @@
  *
  *       0  8  "KNARRWAL"             32  8  number of the previous segment, 0: none
  *       8  2  format version, 1      40  8  the end of the previous segment
- *      10  2  flags (1: careless)    48  8  highest seq in all earlier segments
+ *      10  2  flags (1: unsynced)    48  8  highest seq in all earlier segments
  *      12  4  epoch                  56  4  salt
  *      16  8  number of segment     508  4  CRC-32C of 0..507
  *      24  8  bytes of segment
@@ -56,7 +56,7 @@
  * damage to the last record is detected.
  *
  * Rejected. An end mark in each segment: after a failed sync, the mark would go to the same bad
- * file. A single file as a ring: no other place after a failed sync. Checksums of whole groups: a
+ * file. A single file as a ring: no other file after a failed sync. Checksums of whole groups: a
  * bad sector would destroy a group of many writes. O_DIRECT: the page cache costs little at these
  * sizes, and file systems have different requirements. sync_file_range: the call does not flush the
  * cache of the drive.
@@ -74,7 +74,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Users who store files cannot predict the salt. Readers of the disk may know the salt. */
+/* Make a salt that users who store files cannot predict. Readers of the disk may know the salt. */
 static uint32_t
 new_salt(const struct wal *wal)
 {
@@ -83,7 +83,7 @@ new_salt(const struct wal *wal)
     return crc32c(0, seeds, sizeof seeds);
 }
 
-/* The segment never began: no header page will name the file, and wal_release removes the file. */
+/* Abandon a segment that never began. No header page names the file; wal_release removes it. */
 static enum outcome
 give_up(struct wal *wal, const char *act, struct report *report)
 {
@@ -135,9 +135,9 @@ break_down(struct wal *wal, struct report *report)
 }
 
 /*
- * The next header page confirms the end of this segment, so the segment must be durable. Only
- * careless mode still needs a sync. If the sync fails, the log is broken: the records are no longer
- * in memory, so a new segment cannot get a copy.
+ * Close the current segment. The next header page confirms its end, so the segment must be durable.
+ * Only a log with skips_syncs still needs a sync. If the sync fails, the log is broken: the records
+ * are no longer in memory, so a new segment cannot get a copy.
  */
 static enum outcome
 end_segment(struct wal *wal, struct report *report)
@@ -200,8 +200,8 @@ place_all(struct wal *wal, struct report *report)
 }
 
 /*
- * If a new segment cannot be created (no space), only this group fails, because nothing was
- * written. After a failed write or sync, a second segment gets a try.
+ * Write the pending records. If a new segment cannot be created (no space), only this group fails,
+ * because nothing was written. After a failed write or sync, a second segment gets a try.
  */
 enum outcome
 wal_commit(struct wal *wal, struct report *report)
@@ -273,7 +273,7 @@ wal_resize(struct wal *wal, uint64_t segment_bytes, struct report *report)
     return outcome;
 }
 
-/* Oldest first. The last segment stays: its header page has the highest seq and the epoch. */
+/* Recycle segments, oldest first. The last segment stays: it has the highest seq and the epoch. */
 static enum outcome
 release_chain(struct wal *wal, uint64_t before_segment, struct report *report)
 {
@@ -303,8 +303,8 @@ release_garbage(struct wal *wal, uint64_t before_segment, struct report *report)
 }
 
 /*
- * To release the last segment, begin the next segment first. The older segments have already made
- * room for the new file.
+ * Release old segments. To release the last segment, begin the next segment first. The older
+ * segments have already freed space for the new file.
  */
 enum outcome
 wal_release(struct wal *wal, uint64_t before_segment, struct report *report)
@@ -342,7 +342,7 @@ wal_disk_bytes(const struct wal *wal)
     return bytes_of(&wal->chain) + bytes_of(&wal->spares) + bytes_of(&wal->garbage) + preparing;
 }
 
-/* An empty group marks a clean stop. Without the mark, the next start assumes a crash. */
+/* Mark a clean stop with an empty group. Without the mark, the next start assumes a crash. */
 static void
 mark_end(struct wal *wal)
 {

@@ -117,7 +117,7 @@ wal_forget_pending(struct wal *wal)
     }
 }
 
-/* Merge parts that are adjacent in memory. */
+/* Add a part for pwritev. Merge parts that are adjacent in memory. */
 static void
 add_piece(struct wal *wal, const void *at, size_t bytes)
 {
@@ -184,7 +184,7 @@ place_filler(struct wal *wal, size_t bytes)
     add_piece(wal, wal->filler, bytes);
 }
 
-/* After a failed write or sync, bytes beyond the last good position are never trusted. */
+/* Close the segment. Bytes beyond the last good position are never trusted. */
 enum outcome
 wal_abandon(struct wal *wal, int error, const char *act, struct report *report)
 {

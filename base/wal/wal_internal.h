@@ -130,7 +130,7 @@ void wal_record_seal(char record[WAL_RECORD_HEADER_BYTES], uint32_t crc);
 /* The checksum of the header, and the start value for the checksum of the data. */
 uint32_t wal_record_crc(const char record[WAL_RECORD_HEADER_BYTES], uint32_t salt);
 bool wal_record_is_sealed(const char *record, size_t bytes, uint32_t salt);
-/* False without the marks of a record. The checksum is not tested here. */
+/* Parse a header. False without the marks of a record. The checksum is not tested here. */
 bool wal_record_get(const char from[WAL_RECORD_HEADER_BYTES], struct wal_record *, size_t *length,
     uint64_t *group_offset);
 

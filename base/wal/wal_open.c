@@ -17,7 +17,7 @@
  *
  * The last commit is written again and synced before wal_open returns. After a crash between write
  * and sync, the commit may be only in the page cache. After a failed sync, the cache may even
- * contain, as clean pages, data that the disk refused. Reading the commit back would prove nothing.
+ * contain, as clean pages, data that the disk refused. Reading the commit back would show nothing.
  */
 
 #include "base/disk.h"
@@ -166,8 +166,9 @@ check_version(const struct seen *seen, struct report *report)
 }
 
 /*
- * The header page is synced before the first group. So after a half-written header page, the file
- * has its full size but no start of a group, and the earlier segments are complete.
+ * Return true if a crash has torn the header page. The header page is synced before the first
+ * group. So after a half-written header page, the file has its full size but no start of a group,
+ * and the earlier segments are complete.
  */
 static bool
 is_torn_begin(const struct opening *opening, const struct seen *seen)
@@ -185,7 +186,7 @@ is_torn_begin(const struct opening *opening, const struct seen *seen)
     return is_torn;
 }
 
-/* Files above the last begun segment must be spares. */
+/* Find the last begun segment. Files above that segment must be spares. */
 static enum outcome
 find_last(struct opening *opening, struct report *report)
 {
@@ -225,7 +226,7 @@ check_below(struct opening *opening, uint64_t number, struct report *report)
     return DONE;
 }
 
-/* From the last segment to the first, by the field `previous` of each header page. */
+/* Mark the chain, from the last segment to the first, by `previous` in each header page. */
 static enum outcome
 follow_chain(struct opening *opening, struct report *report)
 {
@@ -361,7 +362,10 @@ read_chain(struct opening *opening, struct report *report)
     return outcome;
 }
 
-/* Files of failed attempts are never reused: their part of the disk may be bad. */
+/*
+ * Use the files outside the chain as spares, or remove them. Files of failed attempts are never
+ * reused: their part of the disk may be bad.
+ */
 static enum outcome
 sort_out_rest(struct opening *opening, struct report *report)
 {

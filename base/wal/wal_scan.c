@@ -1,9 +1,9 @@
 /*
- * Read a segment up to the last whole record, and judge the bytes after that record.
+ * Read a segment up to the last whole record, and classify the bytes after that record.
  *
  * Each commit is synced before the next commit. So a sector that did not reach the disk can only
  * belong to the last commit. Whole records after a hole are no sign of damage if they belong to the
- * same commit as the hole. A whole record of a later commit proves damage.
+ * same commit as the hole. A whole record of a later commit shows damage.
  */
 
 #include "base/disk.h"

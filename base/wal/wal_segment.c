@@ -81,7 +81,7 @@ wal_file_remove(struct wal *wal, uint64_t number, struct report *report)
     return DONE;
 }
 
-/* Above the numbers of all spares, and of the current segment if the segment has begun. */
+/* Return a number above all spares, and above the current segment if that segment has begun. */
 static uint64_t
 next_spare_number(const struct wal *wal)
 {
@@ -121,7 +121,7 @@ wal_prepare_stop(struct wal *wal)
     wal->prepared_bytes = 0;
 }
 
-/* On a file system without fallocate, writing the zeros allocates the blocks. */
+/* Create the file of a spare. Without fallocate, writing the zeros allocates the blocks. */
 static enum outcome
 prepare_start(struct wal *wal, struct report *report)
 {

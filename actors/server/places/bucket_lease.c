@@ -52,7 +52,7 @@ begins(const char *text, const char *with)
     return strncmp(text, with, strlen(with)) == 0;
 }
 
-/* No object: an empty text. */
+/* Read the lease. A missing object gives an empty text. */
 static enum outcome
 read_lease(struct bucket_lease *self, char text[TEXT_BYTES], struct report *report)
 {
@@ -121,7 +121,7 @@ lease_new(struct bucket_lease **lease, const struct conf *conf, struct report *r
     return self->kind->open(&self->backend, &args, report);
 }
 
-/* DONE: the other server is dead.  REFUSED: the other server runs. */
+/* Check another server's lease for renewals. DONE: that server is dead. REFUSED: it runs. */
 static enum outcome
 watch_other(struct bucket_lease *self, const char *text, struct report *report)
 {
@@ -139,7 +139,10 @@ watch_other(struct bucket_lease *self, const char *text, struct report *report)
     return DONE;
 }
 
-/* A container may return with another host name, but its catalog knows the last run. */
+/*
+ * Refuse a primary whose last run belongs to another server. A container may return with another
+ * host name, but its catalog knows the last run.
+ */
 static enum outcome
 check_last_user(struct bucket_lease *self, const struct conf *conf, struct workspace *workspace,
     struct report *report)
@@ -242,7 +245,10 @@ bucket_lease_free(struct bucket_lease **lease)
 
 /* ---- while the server runs --------------------------------------------------------------- */
 
-/* REFUSED: another server has the lease, or has come and gone since the last renewal. */
+/*
+ * Read the lease, and write the next lease. REFUSED: another server has the lease, or has come and
+ * gone since the last renewal.
+ */
 static enum outcome
 renew_once(struct bucket_lease *self, struct report *report)
 {
@@ -285,7 +291,7 @@ struct renewer {
     struct bucket_lease *lease;
 };
 
-/* Reads the lease again: if two servers wrote a lease at the same time, the second lease counts. */
+/* Renew the lease at once: of two servers that wrote at the same time, the second server wins. */
 static enum outcome
 renewer_open(void *arg, struct host *host, const void *lease, struct report *report)
 {
@@ -302,8 +308,8 @@ renewer_open(void *arg, struct host *host, const void *lease, struct report *rep
 }
 
 /*
- * After the loss of the lease, the server ends without another write, as in a power cut.  The
- * journal has every acknowledged change.
+ * Renew the lease. After the loss of the lease, the server ends without another write, as in a
+ * power cut. The journal has every acknowledged change.
  */
 static void
 renewer_woken(void *arg)

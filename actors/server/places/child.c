@@ -19,8 +19,8 @@ enum { PIECE_BYTES = 4096 };
 /* ---- the child -------------------------------------------------------------------------- */
 
 /*
- * A child that hangs must not hold the lock of the workspace, nor a pipe of the shell that reads
- * the output of this command.
+ * Close all descriptors except `output`. A child that hangs must not hold the lock of the
+ * workspace, nor a pipe of the shell that reads the output of this command.
  */
 static void
 keep_only(int output)
@@ -79,7 +79,7 @@ child_start(struct child *self, bool (*work)(void *), void *context)
 }
 
 /*
- * The last line is the answer, as a control character: a process that
+ * Pass on the complete lines. The last line is the answer, as a control character: a process that
  * hangs while it exits has no exit status.
  */
 static void
@@ -123,7 +123,7 @@ child_receive(struct child *self, void (*on_line)(void *, const char *), void *c
     }
 }
 
-/* Without waitpid(): a process that hangs in the kernel does not end. */
+/* Kill the child, without waitpid(): a process that hangs in the kernel does not end. */
 static void
 leave(struct child *self)
 {
@@ -132,7 +132,7 @@ leave(struct child *self)
     self->end = CHILD_TIMED_OUT;
 }
 
-/* Time until the next child runs out of patience; -1: all children have ended. */
+/* Return the time until the next timeout of a child; -1: all children have ended. */
 static int
 patience_left(const struct child *at, size_t count)
 {

@@ -167,7 +167,7 @@ identity_rename(const struct conf *conf, const char *directory, const char *from
 
 /* Redirected files that only one backup has. */
 struct sole {
-    const struct conf *conf; /* NULL: all other keepers count */
+    const struct conf *conf; /* NULL: all other holders count */
     uint64_t staying;        /* the backups of `conf` that count */
     uint32_t id, *others;
     size_t other_count;
@@ -222,7 +222,7 @@ find_sole(struct catalog *catalog, uint32_t id, const struct conf *conf, uint64_
     return sole;
 }
 
-/* Under a new name, a backup is recognised by the marker at its place. */
+/* Return true if `next` has the backup. Under a new name, the marker identifies the backup. */
 static bool
 continues(const struct conf_backend *backup, const struct conf *next)
 {
@@ -316,7 +316,10 @@ removed_backups(const struct conf *conf, const struct conf *next)
     return removed & conf_durable_receivers(conf);
 }
 
-/* A disk that travels may lag for days without a problem, so only its present files count. */
+/*
+ * Count the files that lose their last backup. A disk that travels may lag for days without a
+ * problem, so only its present files count.
+ */
 enum outcome
 places_check_coverage(const struct conf *conf, const struct conf *next, struct catalog *catalog,
     struct report *report)
@@ -357,7 +360,7 @@ check_sole(struct catalog *catalog, const struct catalog_backup *row, struct rep
         row->name, sole.count, log_quote(sole.path));
 }
 
-/* Refuses the place of another backup, and of the primary. */
+/* Refuse the place of another backup, and of the primary. */
 static enum outcome
 check_free(const struct known_places *places, const struct conf_backend *backend,
     const struct marker *found, struct report *report)
@@ -398,7 +401,10 @@ is_in_use(const struct acceptance *self, const struct marker *primary, const str
         found->promoted_s <= primary->promoted_s && strcmp(found->name, self->name) == 0;
 }
 
-/* A known place keeps its id, so the catalog's data about the place stay valid. */
+/*
+ * Write the backup's marker. A known place keeps its id, so the catalog's data about the place stay
+ * valid.
+ */
 enum outcome
 acceptance_mark(struct acceptance *self, const struct conf *conf, const struct known_places *places,
     struct report *report)
@@ -429,8 +435,8 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
 }
 
 /*
- * The backup is marked as retired.  A start or a reload finds it in the configuration, uses it
- * again, and compares all files.
+ * Record the place, and mark the backup as retired. A start or a reload then finds the backup in
+ * the configuration, uses the backup again, and compares all files.
  */
 enum outcome
 acceptance_commit(const struct acceptance *self, struct catalog *catalog, struct report *report)

@@ -149,7 +149,8 @@ primary_load_known(const struct conf *conf, struct workspace *workspace,
 /* ---- places -------------------------------------------------------------------------------- */
 
 /*
- * If the primary is empty and a backup has files, a disk may not be mounted. Workers connect later.
+ * Refuse to start with an empty primary if a backup has files: a disk may not be mounted. Workers
+ * connect later, and are not asked.
  */
 static enum outcome
 ask_backups(const struct conf *conf, struct report *report)
@@ -171,7 +172,7 @@ ask_backups(const struct conf *conf, struct report *report)
     return outcome;
 }
 
-/* The marker names the other server's workspace, and the workspace has the pid. */
+/* Report which server uses the primary. The marker names its workspace, which has the pid. */
 static enum outcome
 report_to_user(const struct conf *conf, struct report *report)
 {
@@ -190,7 +191,7 @@ report_to_user(const struct conf *conf, struct report *report)
         *pid ? pid : "unknown", host[0] ? host : "this machine", conf->primary.place);
 }
 
-/* Two workspaces may use the same primary.  Some file systems have no locks. */
+/* Lock the directory, which two workspaces may share. Some file systems have no locks. */
 enum outcome
 primary_lock(const struct conf *conf, struct workspace *workspace, struct report *report)
 {
@@ -204,7 +205,7 @@ primary_lock(const struct conf *conf, struct workspace *workspace, struct report
     return report_to_user(conf, report);
 }
 
-/* ---- the run of this run ---------------------------------------------------------------- */
+/* ---- the record of this run ----------------------------------------------------------------- */
 
 void
 primary_print_user(const struct conf *conf, char used_by[MARKER_USER_BYTES])
@@ -218,7 +219,7 @@ primary_print_user(const struct conf *conf, char used_by[MARKER_USER_BYTES])
             *at = '?';
 }
 
-/* If the last numbers are lost, continues in a range that was never used. */
+/* Return the last seq before this run. If that seq is lost, choose a range that was never used. */
 static uint64_t
 last_change(const struct beginning *self)
 {
@@ -283,8 +284,9 @@ write_marker(struct beginning *self, const struct marker *marker, struct report 
 }
 
 /*
- * The catalog stores two runs, and the marker must end with one of them.  So the marker loses an
- * unused run before the catalog gets a new run.
+ * Announce the run in the catalog, then write the marker. The catalog stores two runs, and the
+ * marker must end with one of them. So the marker loses an unused run before the catalog gets a new
+ * run.
  */
 static enum outcome
 add_life(struct beginning *self, struct catalog *catalog, const struct marker *marker,
@@ -300,8 +302,8 @@ add_life(struct beginning *self, struct catalog *catalog, const struct marker *m
 }
 
 /*
- * Backups get only runs that are durable in the primary's marker.  If the marker cannot be
- * written, for example on a full disk, the server continues in the run of the last run.
+ * Make the new run durable in the marker and in the catalog. Backups get only such runs. If the
+ * marker cannot be written, for example on a full disk, the server keeps the id of the last run.
  */
 static enum outcome
 write_life(struct beginning *self, struct catalog *catalog, struct marker *marker,
@@ -337,8 +339,9 @@ primary_has_older_backup(struct catalog *catalog, const char *backup)
 }
 
 /*
- * A new catalog for marked files does not know the backups.  An empty place may be a mount point.
- * And an extra file of a backup may be lost, as after a restore.
+ * After the loss of the catalog, record that the configured backups may be older than the catalog.
+ * Then an empty place may be a mount point, and an extra file of a backup may be a lost file, as
+ * after a restore.
  */
 static enum outcome
 note_older_backups(const struct beginning *self, struct catalog *catalog, struct report *report)
@@ -358,8 +361,8 @@ note_older_backups(const struct beginning *self, struct catalog *catalog, struct
 }
 
 /*
- * A standby goes on with the runs of its leader, so the backups know this node. The node's own last
- * run stays the last, as add_life() needs. Any number of the last leader may be in use.
+ * Continue the runs of the last leader, so that the backups know this node. The node's own last run
+ * stays the last, as add_life() needs. Any seq of the last leader may be in use.
  */
 static void
 inherit_lives(struct beginning *self, struct catalog *catalog)
@@ -433,10 +436,7 @@ follow(struct beginning *self, enum start_action verdict, struct report *report)
     return DONE;
 }
 
-/*
- * Looks at the primary and at the workspace, and changes nothing. The outcomes are those of a
- * start.
- */
+/* Inspect the primary and the workspace, and decide how to start. Change nothing. */
 static enum outcome
 judge(struct beginning *self, enum start_action *verdict, struct report *report)
 {
@@ -456,7 +456,7 @@ judge(struct beginning *self, enum start_action *verdict, struct report *report)
 }
 
 /*
- * Compares the encryption of the files with the configuration. A start does that in begin_life().
+ * Compare the encryption of the files with the configuration. A start does that in begin_life().
  */
 static enum outcome
 check_encryption(struct beginning *self, struct report *report)
@@ -543,7 +543,10 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
     return outcome;
 }
 
-/* Numbers go on in a new epoch. The catalog comes first: the marker says that the rows are back. */
+/*
+ * Commit the catalog, and then write the marker, which says that the rows are back. Seqs go on in a
+ * new epoch.
+ */
 enum outcome
 primary_commit_restore(const struct conf *conf, struct restore_destination *target,
     struct report *report)

@@ -55,7 +55,7 @@ thread_main(void *arg)
     return NULL;
 }
 
-/* NULL: no pipe could be created. */
+/* Allocate a call for two threads. NULL: no pipe could be created. */
 static struct look *
 look_new(const struct backend_kind *kind, const struct backend_args *args,
     const struct marker *wanted)
@@ -74,7 +74,7 @@ look_new(const struct backend_kind *kind, const struct backend_args *args,
     return look;
 }
 
-/* Uses the timeout of poll(), because a clock may be set. */
+/* Wait for the result. The timeout is that of poll(), because a clock may be set. */
 static bool
 has_ended(const struct look *look, int timeout_ms)
 {
@@ -88,7 +88,7 @@ has_ended(const struct look *look, int timeout_ms)
     return count == 1 && read(look->ended[0], &byte, 1) == 1;
 }
 
-/* NULL: no pipe could be created. */
+/* Start a call in a new thread. NULL: no pipe could be created. */
 static struct look *
 begin(const struct backend_kind *kind, const struct backend_args *args, const struct marker *wanted)
 {

@@ -85,7 +85,7 @@ workspace_open(struct workspace *workspace, const struct conf *conf, struct repo
     return outcome == DONE ? take_lock(workspace, report) : outcome;
 }
 
-/* A refused start leaves no files behind, because a disk may be mounted there later. */
+/* Remove the new directory of a refused start, because a disk may be mounted there later. */
 static void
 remove_unused(const struct workspace *workspace)
 {

@@ -1,5 +1,5 @@
 /*
- * Emulates directories, which S3 does not have. A folder is the cached state of a directory.
+ * Emulates directories, which S3 does not have. 
  *
  *     default/            the marker, an empty object: the directory exists, even if empty
  *     default/a.txt       this object alone would also make the directory exist
@@ -21,7 +21,7 @@
 #include <utlist.h>
 #include <xxhash.h>
 
-enum { FOLDERS_MAX = 4096, NAMES_MAX = 65536 /* per folder */, PAGES_MAX = 32 };
+enum { FOLDERS_MAX = 4096, NAMES_MAX = 65536 /* per cache entry */, PAGES_MAX = 32 };
 
 struct subdirectory {
     UT_hash_handle hh;
@@ -36,11 +36,11 @@ struct folder_wait {
     enum outcome outcome;
 };
 
-/* A folder that is not ready belongs to the job that examines the directory. */
+/* A cache entry that is not ready belongs to the job that examines the directory. */
 struct folder {
     UT_hash_handle hh; /* by key */
     struct backend *place;
-    struct folder_wait *waits; /* waiting for this folder */
+    struct folder_wait *waits; /* waiting for this cache entry */
     bool is_ready;
     bool knows_all; /* `names` has all subdirectories; else every PUT must check */
     bool is_there, is_marked, was_moved, is_new;
@@ -235,7 +235,7 @@ folders_free(struct backend *self)
         folder_free(self->folders);
 }
 
-/* Evict the oldest ready folder. */
+/* Evict the oldest ready cache entry. */
 static void
 make_room(struct backend *self)
 {
@@ -250,8 +250,8 @@ make_room(struct backend *self)
 /* ---- examining a directory ------------------------------------------------------------------ */
 
 /*
- * After an unconfirmed PUT, a file and a directory may both exist. The parent's listing shows the
- * file.
+ * Return true if a file may have the directory's path. After an unconfirmed PUT, a file and a
+ * directory may both exist. The parent's listing shows the file.
  */
 static bool
 may_be_file(const struct folder *folder)
@@ -307,8 +307,8 @@ delete_own(struct job *job, const char *key)
 }
 
 /*
- * A directory that was moved away is now reused, so delete the MOVED object now. A later DELETE
- * might hit the MOVED object of the next RENAME.
+ * Delete the MOVED object of a directory that is used again. A later DELETE might hit the MOVED
+ * object of the next RENAME.
  */
 static enum outcome
 delete_moved(struct job *job, const struct folder *folder)
@@ -358,7 +358,7 @@ examine(struct job *job, struct folder *folder)
 
 /* ---- one examination for all jobs ----------------------------------------------------------- */
 
-/* The waiting jobs share the result. After a cancel, one of these jobs starts again. */
+/* Examine a directory, and give waiting jobs the result. After a cancel, one job starts again. */
 static enum outcome
 examine_for_all(struct job *job, const char *key, bool *is_new)
 {
@@ -388,7 +388,7 @@ examine_for_all(struct job *job, const char *key, bool *is_new)
     return outcome;
 }
 
-/* DONE: the examination has not failed. */
+/* Wait for another job's examination. DONE: the examination has not failed. */
 static enum outcome
 await_examination(struct job *job, struct folder *folder, bool *is_new)
 {
@@ -437,7 +437,6 @@ folder_make_parent(struct job *job, const char *key)
 
 /* ---- markers --------------------------------------------------------------------------------- */
 
-/* The marker object of a directory, and the metadata in the marker. */
 
 uint64_t
 folder_id(const struct ask *ask)

@@ -208,8 +208,8 @@ keep_sorted(struct names *all, struct names *names)
 /* ---- fetching the listing ------------------------------------------------------------------- */
 
 /*
- * Each page waits until any doubt ends. A writer lists in order to compare; the comparison would
- * miss a late object, and the object would stay.
+ * List the whole directory. Each page waits until no key is uncertain. A writer lists in order to
+ * compare; the comparison would miss a late object, and the object would stay.
  */
 static enum outcome
 fill(struct job *job, struct directory *directory)
@@ -245,7 +245,7 @@ fill_from_past(struct job *job, struct directory *directory, uint64_t at_ns)
     return outcome;
 }
 
-/* No objects are below the key. The report says whether the key is a file. */
+/* Refuse a listing without objects. The report says whether the key is a file. */
 static enum outcome
 refuse_missing(struct job *job, const struct directory *directory)
 {

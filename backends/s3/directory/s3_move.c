@@ -30,7 +30,7 @@ outlast_losses(struct task *task)
         task->job.place->losses > task->losses ? clock_ms() + DOUBT_MS : 0);
 }
 
-/* If MOVED names the target, the target already has all files, also the files deleted here. */
+/* Delete the old target, unless MOVED names it: then the target has the files deleted here. */
 static enum outcome
 clear_target(const struct move *move)
 {
@@ -74,7 +74,7 @@ copy_tree(struct move *move)
     return outcome;
 }
 
-/* The marker identifies the source directory until the end, and is deleted last. */
+/* Delete the copied objects. The marker identifies the source directory, and is deleted last. */
 static enum outcome
 clear_source(struct move *move)
 {
@@ -107,7 +107,7 @@ clear_source(struct move *move)
     return outcome;
 }
 
-/* Waiting is better than a half-done change, but only up to a deadline. */
+/* Repeat clear_source() up to a deadline: waiting is better than a half-done change. */
 static enum outcome
 clear_source_of_primary(struct move *move)
 {

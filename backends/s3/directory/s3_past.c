@@ -16,7 +16,7 @@
 
 enum { PAGES_MAX = 10000 /* of 1,000 versions */, ID_BYTES = 1025 };
 
-/* An older time would give only the files that have not changed since. */
+/* Refuse a time before keep_days, which would give only the files that have not changed since. */
 static enum outcome
 past_check(const struct backend *self, uint64_t at_ns, struct report *report)
 {
@@ -124,7 +124,10 @@ version_free(struct version *version)
     free(version->id);
 }
 
-/* Swift does not encode the key for the next page, and always names the version "null". */
+/*
+ * Decode the keys of a page. Swift does not encode the key for the next page, and always names the
+ * version "null".
+ */
 static void
 decode_keys(struct page *page)
 {
@@ -330,7 +333,10 @@ read_label(const char *text, struct succession *change)
     *change = (struct succession){ strtoull(text, NULL, 10), .has_gap = strstr(text, GAP) };
 }
 
-/* The last note between the marker and the version before the marker counts. */
+/*
+ * Find the time of the change behind a delete marker. The last record between the marker and the
+ * version before the marker counts.
+ */
 static enum outcome
 date_removal(struct job *job, const struct versions *all, size_t index, struct succession *change)
 {
@@ -366,7 +372,9 @@ date_version(struct job *job, const struct versions *all, size_t index, struct s
     return outcome;
 }
 
-/* A binary search, because each time costs a request. An object is right even for an old time. */
+/*
+ * Use a binary search, because each time costs a request. An object is right even for an old time.
+ */
 enum outcome
 past_find(struct job *job, const char *key, uint64_t at_ns, char **id, struct entry *entry)
 {

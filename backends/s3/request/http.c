@@ -92,7 +92,10 @@ set_headers(struct transfer *transfer)
     curl_easy_setopt(transfer->easy, CURLOPT_HTTPHEADER, transfer->headers);
 }
 
-/* The last moment for a check: a queue, a retry, a new connection or a freeze may have taken long. */
+/*
+ * Check the lease. The last moment for a check: a queue, a retry, a new connection or a freeze may
+ * have taken long.
+ */
 static bool
 may_send(struct transfer *transfer)
 {

@@ -53,8 +53,9 @@ static const struct meaning {
 };
 
 /*
- * A 404 without an error code does not come from the service, except for a HEAD. A HEAD consists
- * only of credentials and an address, so a 400 for a HEAD means that one of these is wrong.
+ * Return the status for the table above. A 404 without an error code does not come from the
+ * service, except for a HEAD. A HEAD consists only of credentials and an address, so a 400 for a
+ * HEAD means that one of these is wrong.
  */
 static int
 status_of(const struct ask *ask, const char *code)
@@ -102,8 +103,9 @@ on_element(void *context, const char *path, char *text)
 }
 
 /*
- * A proxy that responds instead of the service sends neither an ETag nor a request id. The ETag
- * alone is not enough: some services have no ETag for a copied object.
+ * Return true if the response describes no object. A proxy that responds instead of the service
+ * sends neither an ETag nor a request id. The ETag alone is not enough: some services have no ETag
+ * for a copied object.
  */
 static bool
 is_no_object(const struct ask *ask)

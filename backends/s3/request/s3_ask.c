@@ -1,7 +1,7 @@
 /*
- * An ask is one request, repeated until the result is final.
+ * A request is repeated until the result is final.
  *
- *     wait for room in the window ──▶ sign, send ──▶ the result
+ *     wait for a slot in window ────▶ sign, send ──▶ the result
  *        ▲                              │
  *        └──────── sleep ◀── a retry may help
  *
@@ -9,10 +9,10 @@
  * window grows by one per success; afterwards by one per full window of successes. Every overload
  * halves the window (slow start, additive increase, multiplicative decrease, as in TCP).
  *
- * Each retry waits about twice as long as the previous retry, with jitter. A retry costs
- * "patience", a budget that successes refill. So a service that is down gets few retries, not
- * several per request. All handles of a bucket in this process share the budget, across threads.
- * Source: "Retry behavior", AWS SDKs and Tools Reference Guide, standard mode.
+ * Each retry waits about twice as long as the previous retry, with jitter. Retries spend a budget
+ * that successes refill. So a service that is down gets few retries, not several per request. All
+ * handles of a bucket in this process share the budget, across threads. Source: "Retry behavior",
+ * AWS SDKs and Tools Reference Guide, standard mode.
  */
 #include "backends/s3/s3_internal.h"
 
@@ -34,7 +34,7 @@ enum {
     WORK_BYTES_PER_MS = 8 << 10, /* speed of a slow service */
 };
 
-/* A job that waits for room in the window. */
+/* A job that waits for a slot in the window. */
 struct ticket {
     struct ticket *prev, *next;
     struct job *job;
@@ -109,7 +109,7 @@ path_of(const struct backend *self, const struct ask *ask)
     return bytes_text(&path);
 }
 
-/* A signature in the headers is valid for some minutes. */
+/* Add the signature, which is valid for some minutes. */
 static void
 sign_headers(const struct backend *self, struct ask *ask, struct s3_signing *signing,
     const char *session_token)
@@ -129,7 +129,7 @@ sign_headers(const struct backend *self, struct ask *ask, struct s3_signing *sig
     free(authorization);
 }
 
-/* Every attempt is signed again. */
+/* Build and sign the HTTP request, again for every attempt. */
 static void
 write_request(struct backend *self, struct ask *ask)
 {
@@ -297,7 +297,7 @@ admit(struct backend *self)
     }
 }
 
-/* First come, first served, but retries go first. False: the job is cancelled. */
+/* Wait for a slot in the window: in order, but retries first. False: the job is cancelled. */
 static bool
 window_enter(struct job *job)
 {
@@ -329,7 +329,7 @@ window_leave(struct backend *self)
 
 /* ---- sending -------------------------------------------------------------------------------- */
 
-/* Uses the connection that was idle for the shortest time. The window limits the connections. */
+/* Send one attempt, on the most recently used connection. The window limits the connections. */
 static enum outcome
 attempt(struct job *job)
 {
@@ -373,8 +373,8 @@ try_until_final(struct job *job)
 }
 
 /*
- * Services require an MD5 of the body of a batch delete, even with other checksums. Amazon also
- * requires the MD5 for each PUT in a bucket with Object Lock.
+ * Hash the body. Services require an MD5 of the body of a batch delete, even with other checksums.
+ * Amazon also requires the MD5 for each PUT in a bucket with Object Lock.
  */
 static void
 hash_body(void *arg)

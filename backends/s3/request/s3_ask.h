@@ -22,10 +22,10 @@ struct ask {
     struct http_call http; /* the caller may set into, room and takes_start */
 
     /* Optional, from the caller. */
-    char *query; /* owned by the ask */
+    char *query; /* owned by the request */
     struct view body;
     char hash[SIGV4_HEX_BYTES]; /* of the body; "": not computed yet */
-    /* The XML element that proves success in a 2xx response. NULL: a PUT needs an ETag header. */
+    /* The XML element that confirms success in a 2xx response. NULL: a PUT needs an ETag header. */
     const char *proof; /* may have a wildcard */
     const char *tree;  /* of a batch delete: the prefix of all keys */
     bool is_of_folder; /* creates a directory, which concerns other changes, too */
@@ -45,7 +45,7 @@ struct ask {
 
 /* Discard the job's last response, and return the empty next request. */
 struct ask *ask_next(struct job *);
-/* The first header with a name wins: the service would refuse a signature over duplicates. */
+/* Add a header, unless its name exists: the service would refuse a signature over duplicates. */
 void ask_header(struct ask *, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Extend the timeout by the time that the service needs to copy or join `bytes` bytes. */
@@ -84,8 +84,9 @@ struct refusal {
     unsigned how;                                            /* flags: possible remedies */
 };
 /*
- * False if the response is a success. A long response may start as a success and then end with an
- * error, or be cut off. A response may also come from a proxy in front of the service.
+ * Parse the error in a response. False if the response is a success. A long response may start as a
+ * success and then end with an error, or be cut off. A response may also come from a proxy in front
+ * of the service.
  */
 bool refusal_read(const struct ask *, struct refusal *);
 enum outcome refusal_report(const struct backend *, const struct ask *, const struct refusal *,

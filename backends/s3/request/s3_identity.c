@@ -72,7 +72,7 @@ read_keys(const char *answer)
     return found;
 }
 
-/* If no new keys were found, the current keys are tried again. */
+/* Use the keys that a search has found. Without new keys, the current keys are tried again. */
 static void
 end_search(struct backend *self, struct identity found)
 {
@@ -88,7 +88,7 @@ end_search(struct backend *self, struct identity found)
     self->is_identity_refused = false;
 }
 
-/* Returns the response body, or NULL. Free the result with secret_free(). */
+/* Ask the metadata service. Returns the body, or NULL. Free the result with secret_free(). */
 static char *
 fetch(struct job *job, struct http *http, enum http_method method, const char *path,
     const char *header)
@@ -200,7 +200,7 @@ identity_missing(const struct backend *self, struct report *report)
         self->name);
 }
 
-/* The name of a setting, or NULL.  A header may have an encryption key. */
+/* Return the name of a setting whose variable is not set, or NULL. A header may have a key. */
 static const char *
 unset_secret(const struct bucket *bucket)
 {
@@ -213,7 +213,10 @@ unset_secret(const struct bucket *bucket)
                                                  : NULL;
 }
 
-/* Keys are renewed only while requests are sent. No request waits while the old keys are valid. */
+/*
+ * Wait for credentials. Keys are renewed only while requests are sent. No request waits while the
+ * old keys are valid.
+ */
 enum outcome
 identity_await(struct job *job)
 {
