@@ -16,7 +16,7 @@ unless_cancelled(struct blocking place, enum outcome outcome, struct report *rep
 /* ---- changes -------------------------------------------------------------------------------- */
 
 static bool
-goes_on(struct upload *self)
+may_continue(struct upload *self)
 {
     self->outcome = unless_cancelled(self->place, self->outcome, &self->report);
     return self->outcome == DONE;
@@ -33,33 +33,34 @@ void
 upload_start(struct upload *self, struct blocking place)
 {
     self->place = place;
-    if (goes_on(self))
+    if (may_continue(self))
         self->outcome = place.kind->begin(place.backend, self, &self->report);
 }
 
 bool
 upload_write(struct upload *self, struct view bytes)
 {
-    if (goes_on(self) && bytes.length > self->change.size - self->written)
+    if (may_continue(self) && bytes.length > self->change.size - self->written)
         refuse_size(self, "more");
-    if (goes_on(self) && bytes.length > 0) {
+    if (may_continue(self) && bytes.length > 0) {
         self->outcome = self->place.kind->write(self->place.backend, self, bytes, &self->report);
         self->written += bytes.length;
     }
-    return goes_on(self) && self->written < self->change.size;
+    return may_continue(self) && self->written < self->change.size;
 }
 
 enum outcome
 upload_end(struct upload *self, enum outcome source, struct report *report)
 {
-    if (goes_on(self) && self->change.size != SIZE_UNKNOWN && self->written < self->change.size)
+    if (may_continue(self) && self->change.size != SIZE_UNKNOWN &&
+        self->written < self->change.size)
         refuse_size(self, "fewer");
-    if (source == DONE && goes_on(self))
+    if (source == DONE && may_continue(self))
         self->outcome = self->place.kind->finish(self->place.backend, self, &self->report);
     if (self->draft)
         self->place.kind->drop(self->place.backend, self->draft);
     self->draft = NULL;
-    if (source != DONE || goes_on(self))
+    if (source != DONE || may_continue(self))
         return source;
     *report = self->report;
     return self->outcome;

@@ -1,3 +1,5 @@
+/* entry - compares two entries, within the limits of their places. */
+
 #include "backends/backend.h"
 #include "base/mtime.h"
 

@@ -30,9 +30,9 @@
 #include <stdio.h>
 #include <time.h>
 
-enum { LINE_BYTES = 4096, LOOK_MS = 10 };
+enum { LINE_BYTES = 4096, POLL_MS = 10 };
 
-enum deed { PASS, FAIL, LOSE };
+enum action { PASS, FAIL, LOSE };
 
 struct backend {
     char *name;
@@ -42,15 +42,15 @@ struct backend {
 };
 
 /* The planned result of a call. */
-struct order {
-    enum deed deed;
+struct plan {
+    enum action action;
     enum outcome outcome;
     struct report report;
 };
 
 struct draft {
     struct upload inner;
-    struct order order;
+    struct plan plan;
 };
 
 static bool
@@ -77,7 +77,7 @@ fits(char *line, const char *call, const char *path)
 }
 
 static bool
-still_says(const struct backend *self, const char *order)
+control_has_line(const struct backend *self, const char *plan)
 {
     FILE *control = fopen(self->control, "r");
     char line[LINE_BYTES];
@@ -85,7 +85,7 @@ still_says(const struct backend *self, const char *order)
 
     while (control && !found && fgets(line, sizeof line, control)) {
         line[strcspn(line, "\n")] = '\0';
-        found = strcmp(line, order) == 0;
+        found = strcmp(line, plan) == 0;
     }
     if (control)
         fclose(control);
@@ -93,53 +93,53 @@ still_says(const struct backend *self, const char *order)
 }
 
 static void
-rest_ms(const struct backend *self, const char *order, uint64_t ms)
+delay(const struct backend *self, const char *plan, uint64_t ms)
 {
     for (uint64_t now = clock_ms(), end = now + ms; now < end; now = clock_ms()) {
-        const uint64_t nap = end - now < LOOK_MS ? end - now : LOOK_MS;
+        const uint64_t nap = end - now < POLL_MS ? end - now : POLL_MS;
 
         nanosleep(&(struct timespec){ .tv_nsec = (long) nap * 1000000 }, NULL);
-        if (!still_says(self, order))
+        if (!control_has_line(self, plan))
             return;
     }
 }
 
 static void
-fill(struct order *order, const struct backend *self, const char *call, const char *outcome,
+fill(struct plan *plan, const struct backend *self, const char *call, const char *outcome,
     const char *cause)
 {
     enum cause found = CAUSE_IO;
 
     cause_find(cause, &found);
-    order->outcome = strcmp(outcome, "refused") == 0 ? REFUSED : RETRY;
-    report_set(&order->report, order->outcome, found, "%s: %s was told to fail: %s", self->name,
-        call, cause);
+    plan->outcome = strcmp(outcome, "refused") == 0 ? REFUSED : RETRY;
+    report_set(&plan->report, plan->outcome, found, "%s: %s was told to fail: %s", self->name, call,
+        cause);
 }
 
-/* Execute the line's delay, if any, and store the remaining action in `order`. */
+/* Execute the line's delay, if any, and store the remaining action in `plan`. */
 static void
-obey(struct order *order, const struct backend *self, const char *call, const char *line)
+apply_line(struct plan *plan, const struct backend *self, const char *call, const char *line)
 {
-    char deed[16] = "", outcome[16] = "", cause[64] = "";
+    char action[16] = "", outcome[16] = "", cause[64] = "";
     uint64_t ms = 0;
 
-    sscanf(line, "%*s %15s %15s %63s", deed, outcome, cause);
-    if (strcmp(deed, "slow") == 0 && sscanf(outcome, "%" SCNu64, &ms) == 1)
-        rest_ms(self, line, ms);
-    if (strcmp(deed, "down") == 0) {
-        order->deed = FAIL;
-        fill(order, self, call, "retry", cause_name(CAUSE_NETWORK));
+    sscanf(line, "%*s %15s %15s %63s", action, outcome, cause);
+    if (strcmp(action, "slow") == 0 && sscanf(outcome, "%" SCNu64, &ms) == 1)
+        delay(self, line, ms);
+    if (strcmp(action, "down") == 0) {
+        plan->action = FAIL;
+        fill(plan, self, call, "retry", cause_name(CAUSE_NETWORK));
     }
-    if (strcmp(deed, "fail") == 0 || strcmp(deed, "lose") == 0) {
-        order->deed = deed[0] == 'f' ? FAIL : LOSE;
-        fill(order, self, call, outcome, cause);
+    if (strcmp(action, "fail") == 0 || strcmp(action, "lose") == 0) {
+        plan->action = action[0] == 'f' ? FAIL : LOSE;
+        fill(plan, self, call, outcome, cause);
     }
 }
 
-static struct order
-order_for(const struct backend *self, const char *call, const char *path)
+static struct plan
+plan_for(const struct backend *self, const char *call, const char *path)
 {
-    struct order order = { .deed = PASS };
+    struct plan plan = { .action = PASS };
     char line[LINE_BYTES];
     FILE *control = self->control ? fopen(self->control, "r") : NULL;
 
@@ -147,12 +147,12 @@ order_for(const struct backend *self, const char *call, const char *path)
         line[strcspn(line, "\n")] = '\0';
         if (!fits(line, call, path))
             continue;
-        obey(&order, self, call, line);
+        apply_line(&plan, self, call, line);
         break;
     }
     if (control)
         fclose(control);
-    return order;
+    return plan;
 }
 
 static void
@@ -187,12 +187,12 @@ open_inner(struct backend *self, const struct backend_args *args, struct report 
     if (!colon || !self->kind) {
         report_set(report, REFUSED, CAUSE_CONFIG, "%s: not KIND:PLACE: %s", args->name, place);
     } else {
-        const struct order order = order_for(self, "open", NULL);
+        const struct plan plan = plan_for(self, "open", NULL);
 
         inner.place = colon + 1;
-        *report = order.report;
+        *report = plan.report;
         outcome =
-            order.deed == FAIL ? order.outcome : self->kind->open(&self->inner, &inner, report);
+            plan.action == FAIL ? plan.outcome : self->kind->open(&self->inner, &inner, report);
     }
     free(place);
     return outcome;
@@ -221,35 +221,35 @@ inner_of(const struct backend *self, struct fiber *fiber)
 
 /* Return the planned failure, if the plan has this action. */
 static enum outcome
-fail_if(struct order order, enum deed deed, struct report *report)
+fail_if(struct plan plan, enum action action, struct report *report)
 {
-    if (order.deed != deed)
+    if (plan.action != action)
         return DONE;
-    *report = order.report;
-    return order.outcome;
+    *report = plan.report;
+    return plan.outcome;
 }
 
 static enum outcome
 flaky_change(struct backend *self, struct fiber *fiber, const struct change *change,
     struct report *report)
 {
-    const struct order order = order_for(self, change_name(change->kind), change->path);
-    enum outcome outcome = fail_if(order, FAIL, report);
+    const struct plan plan = plan_for(self, change_name(change->kind), change->path);
+    enum outcome outcome = fail_if(plan, FAIL, report);
 
     if (outcome == DONE)
         outcome = blocking_change(inner_of(self, fiber), change, NULL, report);
-    return outcome == DONE ? fail_if(order, LOSE, report) : outcome;
+    return outcome == DONE ? fail_if(plan, LOSE, report) : outcome;
 }
 
 static enum outcome
 flaky_begin(struct backend *self, struct upload *upload, struct report *report)
 {
-    const struct order order = order_for(self, "put", upload->change.path);
+    const struct plan plan = plan_for(self, "put", upload->change.path);
 
-    if (order.deed == FAIL)
-        return fail_if(order, FAIL, report);
+    if (plan.action == FAIL)
+        return fail_if(plan, FAIL, report);
     upload->draft = memory_new(sizeof *upload->draft);
-    *upload->draft = (struct draft){ { .change = upload->change }, order };
+    *upload->draft = (struct draft){ { .change = upload->change }, plan };
     upload_start(&upload->draft->inner, inner_of(self, upload->place.fiber));
     return upload_outcome(&upload->draft->inner, report);
 }
@@ -258,7 +258,7 @@ static enum outcome
 flaky_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
 {
     const enum outcome outcome =
-        fail_if(order_for(self, "write", upload->change.path), FAIL, report);
+        fail_if(plan_for(self, "write", upload->change.path), FAIL, report);
 
     if (outcome != DONE)
         return outcome;
@@ -272,11 +272,11 @@ flaky_finish(struct backend *self, struct upload *upload, struct report *report)
     enum outcome outcome = DONE;
 
     if (upload->change.size == SIZE_UNKNOWN)
-        outcome = fail_if(order_for(self, "finish", upload->change.path), FAIL, report);
+        outcome = fail_if(plan_for(self, "finish", upload->change.path), FAIL, report);
     if (outcome == DONE && upload->change.is_durable)
-        outcome = fail_if(order_for(self, "flush", NULL), FAIL, report);
+        outcome = fail_if(plan_for(self, "flush", NULL), FAIL, report);
     outcome = upload_end(&upload->draft->inner, outcome, report);
-    return outcome == DONE ? fail_if(upload->draft->order, LOSE, report) : outcome;
+    return outcome == DONE ? fail_if(upload->draft->plan, LOSE, report) : outcome;
 }
 
 static void
@@ -290,19 +290,19 @@ flaky_drop(struct backend *self, struct draft *draft)
 static enum outcome
 flaky_flush(struct backend *self, struct fiber *fiber, struct report *report)
 {
-    const struct order order = order_for(self, "flush", NULL);
-    enum outcome outcome = fail_if(order, FAIL, report);
+    const struct plan plan = plan_for(self, "flush", NULL);
+    enum outcome outcome = fail_if(plan, FAIL, report);
 
     if (outcome == DONE)
         outcome = blocking_flush(inner_of(self, fiber), report);
-    return outcome == DONE ? fail_if(order, LOSE, report) : outcome;
+    return outcome == DONE ? fail_if(plan, LOSE, report) : outcome;
 }
 
 static enum outcome
 flaky_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
     struct report *report)
 {
-    const enum outcome outcome = fail_if(order_for(self, "lookup", lookup->path), FAIL, report);
+    const enum outcome outcome = fail_if(plan_for(self, "lookup", lookup->path), FAIL, report);
 
     return outcome == DONE ? blocking_lookup(inner_of(self, fiber), lookup, report) : outcome;
 }
@@ -311,7 +311,7 @@ static enum outcome
 flaky_read(struct backend *self, struct fiber *fiber, struct reading *reading,
     struct report *report)
 {
-    const enum outcome outcome = fail_if(order_for(self, "read", reading->path), FAIL, report);
+    const enum outcome outcome = fail_if(plan_for(self, "read", reading->path), FAIL, report);
 
     return outcome == DONE ? blocking_read(inner_of(self, fiber), reading, report) : outcome;
 }
@@ -320,7 +320,7 @@ static enum outcome
 flaky_list(struct backend *self, struct fiber *fiber, const struct listing *listing,
     struct names *names, struct report *report)
 {
-    const enum outcome outcome = fail_if(order_for(self, "list", listing->path), FAIL, report);
+    const enum outcome outcome = fail_if(plan_for(self, "list", listing->path), FAIL, report);
 
     return outcome == DONE ? blocking_list(inner_of(self, fiber), listing, names, report) : outcome;
 }
@@ -328,12 +328,12 @@ flaky_list(struct backend *self, struct fiber *fiber, const struct listing *list
 static enum outcome
 flaky_space(struct backend *self, struct space *space, struct report *report)
 {
-    const struct order order = order_for(self, "space", NULL);
+    const struct plan plan = plan_for(self, "space", NULL);
 
-    if (order.deed != FAIL)
+    if (plan.action != FAIL)
         return self->kind->space(self->inner, space, report);
-    *report = order.report;
-    return order.outcome;
+    *report = plan.report;
+    return plan.outcome;
 }
 
 static int

@@ -1,3 +1,5 @@
+/* kinds - the kinds of backend, the names of changes, and copies of a backend's arguments. */
+
 #include "backends/backend.h"
 
 #include "base/memory.h"
@@ -45,22 +47,22 @@ change_name(enum change_kind kind)
 }
 
 void
-backend_args_copy(struct backend_args *kept, const struct backend_args *given)
+backend_args_copy(struct backend_args *copy, const struct backend_args *given)
 {
     const char *place = given->place ? given->place : "";
 
-    *kept = *given;
-    kept->name = memory_copy(given->name, strlen(given->name));
-    kept->place = memory_copy(place, strlen(place));
-    bucket_hold(kept->bucket);
-    keys_hold(kept->encrypted.keys);
+    *copy = *given;
+    copy->name = memory_copy(given->name, strlen(given->name));
+    copy->place = memory_copy(place, strlen(place));
+    bucket_hold(copy->bucket);
+    keys_hold(copy->encrypted.keys);
 }
 
 void
-backend_args_fini(struct backend_args *kept)
+backend_args_fini(struct backend_args *copy)
 {
-    free((char *) (uintptr_t) kept->name);
-    free((char *) (uintptr_t) kept->place);
-    bucket_free(&kept->bucket);
-    keys_free(&kept->encrypted.keys);
+    free((char *) (uintptr_t) copy->name);
+    free((char *) (uintptr_t) copy->place);
+    bucket_free(&copy->bucket);
+    keys_free(&copy->encrypted.keys);
 }

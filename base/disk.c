@@ -175,12 +175,12 @@ disk_is_marked(int fd)
 static void
 real_list_end(void **stream)
 {
-    const int kept = errno;
+    const int saved_errno = errno;
 
     if (*stream)
         closedir(*stream);
     *stream = NULL;
-    errno = kept;
+    errno = saved_errno;
 }
 
 /*

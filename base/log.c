@@ -330,7 +330,7 @@ log_priority(enum log_level level)
 void
 log_event(enum log_level level, const char *event, const char *pairs, ...)
 {
-    const int kept = errno; /* callers may use errno after logging */
+    const int saved_errno = errno; /* callers may use errno after logging */
     char printed[LOG_PAIRS_BYTES];
     char date[STAMP_BYTES];
     struct log_line line;
@@ -356,5 +356,5 @@ log_event(enum log_level level, const char *event, const char *pairs, ...)
     }
     line.text[line.length++] = '\n';
     write_line(&line);
-    errno = kept;
+    errno = saved_errno;
 }

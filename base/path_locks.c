@@ -48,7 +48,7 @@ struct path_lock_ticket {
 struct path_locks {
     struct node *nodes;
     struct path_lock_ticket *ready;
-    bool is_telling;
+    bool is_calling_back;
 };
 
 struct path_locks *
@@ -100,7 +100,7 @@ node_at(struct path_locks *locks, const struct node *parent, struct view name)
 }
 
 static bool
-may_go(const struct path_lock_ticket *ticket)
+may_be_granted(const struct path_lock_ticket *ticket)
 {
     const struct path_lock_ticket *first = ticket->node->queue;
 
@@ -111,7 +111,7 @@ may_go(const struct path_lock_ticket *ticket)
 static void
 advance(struct path_locks *locks, struct node *node)
 {
-    while (node->waiting && may_go(node->waiting)) {
+    while (node->waiting && may_be_granted(node->waiting)) {
         struct path_lock_ticket *ticket = node->waiting, *first = ticket->lock->tickets;
 
         node->waiting = ticket->next;
@@ -130,9 +130,9 @@ advance(struct path_locks *locks, struct node *node)
 static void
 run_granted(struct path_locks *locks)
 {
-    if (locks->is_telling)
+    if (locks->is_calling_back)
         return;
-    locks->is_telling = true;
+    locks->is_calling_back = true;
     while (locks->ready) {
         struct path_lock_ticket *first = locks->ready;
         struct path_lock *lock = first->lock;
@@ -142,7 +142,7 @@ run_granted(struct path_locks *locks)
         if (lock->granted)
             lock->granted(lock);
     }
-    locks->is_telling = false;
+    locks->is_calling_back = false;
 }
 
 static size_t
@@ -157,7 +157,7 @@ count_parts(struct view path)
 }
 
 static struct path_lock_ticket *
-add_place(struct path_locks *locks, struct path_lock *lock, const struct node *parent,
+add_ticket(struct path_locks *locks, struct path_lock *lock, const struct node *parent,
     struct view name)
 {
     struct path_lock_ticket *ticket = &lock->tickets[lock->ticket_count++];
@@ -188,7 +188,7 @@ add_path(struct path_locks *locks, struct path_lock *lock, struct view path, siz
 
     for (size_t i = 0; path_next(&path, &part); i++)
         if (i >= known)
-            ticket = add_place(locks, lock, ticket->node, part);
+            ticket = add_ticket(locks, lock, ticket->node, part);
     ticket->is_exclusive = true;
 }
 
@@ -216,7 +216,7 @@ path_lock_request(struct path_locks *locks, struct path_lock *lock, const char *
     capacity = 1 + count_parts(a) + (b.at ? count_parts(b) : 0);
     lock->tickets = memory_new(capacity * sizeof *lock->tickets);
     lock->ticket_count = 0;
-    add_place(locks, lock, NULL, view_of(""));
+    add_ticket(locks, lock, NULL, view_of(""));
     add_path(locks, lock, a, 0);
     if (b.at)
         add_path(locks, lock, b, count_common(a, b));

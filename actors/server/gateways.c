@@ -17,12 +17,12 @@
 #include <unistd.h>
 
 enum {
-    SOON_MS = 1000,        /* after a shorter run, the next gateway will probably fail, too */
-    DELAY_LEAST_MS = 200,  /* doubled after every short run of a gateway */
-    DELAY_MOST_MS = 10000, /* also between two attempts to listen at a used port */
-    STANDBY_MS = 1500,     /* until a load balancer knows that this node no longer leads */
-    USERS_MS = 1000,       /* between two checks for new users and groups */
-    LOOK_MS = 10,
+    SHORT_RUN_MS = 1000,    /* after a shorter run, the next gateway will probably fail, too */
+    BACKOFF_MIN_MS = 200,   /* doubled after every short run of a gateway */
+    BACKOFF_MAX_MS = 10000, /* also between two attempts to listen at a used port */
+    STANDBY_MS = 1500,      /* until a load balancer knows that this node no longer leads */
+    USERS_MS = 1000,        /* between two checks for new users and groups */
+    POLL_MS = 10,
 };
 
 void
@@ -92,8 +92,8 @@ add_keys(json_t *keys, const struct conf *conf, bool is_s3)
                 conf->http.root_key ? conf->http.root_key : ""));
     for (size_t i = 0; is_s3 && i < conf->s3.key_count; i++) {
         const struct conf_s3_key *key = &conf->s3.keys[i];
-        struct report untold;
-        char *secret = conf_s3_secret(key, &untold);
+        struct report ignored;
+        char *secret = conf_s3_secret(key, &ignored);
 
         for (char *const *bucket = key->buckets; secret && *bucket; bucket++)
             add_key(keys,
@@ -120,7 +120,7 @@ loses_key(const struct gateway_process *self, const struct conf *conf)
 }
 
 static void
-note_start(struct gateway_process *self, const struct conf *conf)
+record_start(struct gateway_process *self, const struct conf *conf)
 {
     self->running = memory_resize(self->running, (self->running_count + 1) * sizeof *self->running);
     self->running[self->running_count++] = self->pid;
@@ -188,10 +188,10 @@ follow_users(struct gateway_process *self, const struct conf *conf)
 
 /* Start the gateway if necessary. Returns the time until the next call, or -1. */
 static int
-keep(struct gateway_process *self, const struct conf *conf)
+supervise(struct gateway_process *self, const struct conf *conf)
 {
     const uint64_t now_ms = clock_ms();
-    int look_ms;
+    int check_ms;
 
     if (!(self->is_s3 ? conf->s3.is_on : conf->http.is_on)) {
         close_listener(self);
@@ -202,9 +202,9 @@ keep(struct gateway_process *self, const struct conf *conf)
         close_listener(self);
         return -1;
     }
-    look_ms = follow_users(self, conf);
+    check_ms = follow_users(self, conf);
     if (self->pid > 0)
-        return look_ms;
+        return check_ms;
     if (conf->cluster.role == AS_STANDBY && self->began_ms == 0 && self->restart_ms == 0)
         self->restart_ms = now_ms + STANDBY_MS;
     if (now_ms < self->restart_ms)
@@ -213,17 +213,18 @@ keep(struct gateway_process *self, const struct conf *conf)
     if (listen_as(self, conf))
         start(self, conf);
     if (self->pid > 0) {
-        note_start(self, conf);
-        return look_ms;
+        record_start(self, conf);
+        return check_ms;
     }
-    self->restart_ms = now_ms + DELAY_MOST_MS;
-    return DELAY_MOST_MS;
+    self->restart_ms = now_ms + BACKOFF_MAX_MS;
+    return BACKOFF_MAX_MS;
 }
 
 int
 gateways_supervise(struct gateway_process all[GATEWAYS], const struct conf *conf)
 {
-    const int api_ms = keep(&all[GATEWAY_API], conf), s3_ms = keep(&all[GATEWAY_S3], conf);
+    const int api_ms = supervise(&all[GATEWAY_API], conf),
+              s3_ms = supervise(&all[GATEWAY_S3], conf);
 
     return api_ms < 0 || (s3_ms >= 0 && s3_ms < api_ms) ? s3_ms : api_ms;
 }
@@ -251,20 +252,20 @@ gateways_replace(struct gateway_process all[GATEWAYS], const struct conf *conf)
 static uint64_t
 next_delay(const struct gateway_process *self)
 {
-    if (clock_ms() - self->began_ms >= SOON_MS)
+    if (clock_ms() - self->began_ms >= SHORT_RUN_MS)
         return 0;
     if (self->delay_ms == 0)
-        return DELAY_LEAST_MS;
-    return self->delay_ms * 2 < DELAY_MOST_MS ? self->delay_ms * 2 : DELAY_MOST_MS;
+        return BACKOFF_MIN_MS;
+    return self->delay_ms * 2 < BACKOFF_MAX_MS ? self->delay_ms * 2 : BACKOFF_MAX_MS;
 }
 
 static void
-note_end(struct gateway_process *self, int status)
+record_end(struct gateway_process *self, int status)
 {
     self->pid = 0;
     self->delay_ms = next_delay(self);
     self->restart_ms = clock_ms() + self->delay_ms;
-    if (self->delay_ms < DELAY_MOST_MS)
+    if (self->delay_ms < BACKOFF_MAX_MS)
         LOG(WARN, self->is_s3 ? "s3_ended" : "http_ended", "%s=%d again_ms=%d",
             WIFSIGNALED(status) ? "signal" : "status",
             WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status), (int) self->delay_ms);
@@ -278,7 +279,7 @@ gateways_reap(struct gateway_process all[GATEWAYS], pid_t ended, int status)
             if (ended == self->running[i])
                 self->running[i] = self->running[--self->running_count];
         if (ended == self->pid)
-            note_end(self, status);
+            record_end(self, status);
     }
 }
 
@@ -299,7 +300,7 @@ gateways_begin_stop(struct gateway_process all[GATEWAYS])
 void
 gateways_stop(struct gateway_process all[GATEWAYS], uint64_t by_ms)
 {
-    const struct timespec pause = { 0, LOOK_MS * 1000000 };
+    const struct timespec pause = { 0, POLL_MS * 1000000 };
 
     for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
         while (self->pid > 0 && waitpid(self->pid, NULL, WNOHANG) == 0) {

@@ -36,14 +36,14 @@ end(struct server *s, const struct report *refused)
 }
 
 static void
-keep_old(struct server *s, const struct report *refused)
+refuse(struct server *s, const struct report *refused)
 {
-    struct report untold;
+    struct report ignored;
 
     conf_free(&s->conf->next);
     if (!workers_are_expected(s->conf))
         workers_close(&s->workers); /* the next reload may name another endpoint */
-    workers_open(&s->workers, s->conf, false, &untold);
+    workers_open(&s->workers, s->conf, false, &ignored);
     end(s, refused);
 }
 
@@ -75,7 +75,7 @@ begin(struct server *s)
         workers_open(&s->workers, next, false, &report) != DONE ||
         (s->accepted.name[0] && !s->accepted.is_removal &&
             acceptance_mark(&s->accepted, next, &s->places, &report) != DONE)) {
-        keep_old(s, &report);
+        refuse(s, &report);
     } else {
         s->router_args.connections_max = server_connections_max(next);
         inbox_post(s->inbox, "journal",
@@ -84,7 +84,7 @@ begin(struct server *s)
 }
 
 static void
-take_asked(struct server *s)
+take_request(struct server *s)
 {
     const struct message *m = envelope_message(s->requests[0]);
 
@@ -104,7 +104,7 @@ reload_work(struct server *s)
     while (!s->conf->next && (s->wants_reload || s->request_count > 0)) {
         s->wants_reload = false;
         if (s->request_count > 0)
-            take_asked(s);
+            take_request(s);
         begin(s);
     }
 }
@@ -116,7 +116,7 @@ on_reconfigured(struct server *s, const struct message_reconfigured *m, struct r
 
     if (m->outcome != DONE) {
         snprintf(refused.text, sizeof refused.text, "%.*s", VIEW(m->reason));
-        keep_old(s, &refused);
+        refuse(s, &refused);
         return DONE;
     }
     if (replication_follow(s, report) != DONE)

@@ -24,9 +24,9 @@
 
 enum { STOP_MS = 1000 };
 
-struct rescuing {
+struct offline_restore {
     struct restore_destination target; /* first: the actor hands back a pointer to it */
-    struct restore_options *wish;
+    struct restore_options *options;
     struct server server;
 };
 
@@ -53,7 +53,7 @@ server_drill(struct server *s, const struct message *drill)
 /* ---- the primary --------------------------------------------------------------------------- */
 
 static enum outcome
-open_catalog(struct rescuing *self, struct report *report)
+open_catalog(struct offline_restore *self, struct report *report)
 {
     const struct conf *conf = self->server.conf;
     const enum outcome outcome =
@@ -71,11 +71,12 @@ open_catalog(struct rescuing *self, struct report *report)
 static enum outcome
 begin_changes(struct restore_destination *target, struct report *report)
 {
-    struct rescuing *self = (struct rescuing *) target;
+    struct offline_restore *self = (struct offline_restore *) target;
     const struct conf *conf = self->server.conf;
-    const struct restore_options *wish = self->wish;
-    char *command = memory_print("knarr restore%s%s%s%s", *wish->backup ? " " : "", wish->backup,
-        wish->is_whole ? " --whole" : "", wish->takes_unlisted ? " --unlisted" : "");
+    const struct restore_options *options = self->options;
+    char *command =
+        memory_print("knarr restore%s%s%s%s", *options->backup ? " " : "", options->backup,
+            options->is_whole ? " --whole" : "", options->takes_unlisted ? " --unlisted" : "");
     enum outcome outcome = workspace_set_restoring(&self->server.workspace, command, report);
     struct place place = target->place;
 
@@ -90,7 +91,7 @@ begin_changes(struct restore_destination *target, struct report *report)
 }
 
 static enum outcome
-know_workspace(struct rescuing *self, struct report *report)
+load_workspace(struct offline_restore *self, struct report *report)
 {
     struct server *s = &self->server;
     enum outcome outcome = primary_load_known(s->conf, &s->workspace, &self->target.known, report);
@@ -107,7 +108,7 @@ know_workspace(struct rescuing *self, struct report *report)
 }
 
 static enum outcome
-open_target(struct rescuing *self, struct report *report)
+open_target(struct offline_restore *self, struct report *report)
 {
     struct restore_destination *target = &self->target;
     struct server *s = &self->server;
@@ -124,7 +125,7 @@ open_target(struct rescuing *self, struct report *report)
     if (outcome == DONE)
         outcome = primary_lock(s->conf, &s->workspace, report);
     if (outcome == DONE)
-        outcome = know_workspace(self, report);
+        outcome = load_workspace(self, report);
     if (outcome != DONE)
         return outcome;
     target->is_described = ownership_decide_start(&target->known, primary->place, &target->place,
@@ -138,7 +139,7 @@ open_target(struct rescuing *self, struct report *report)
  * could take its last relative from a backup.
  */
 static enum outcome
-commit(struct rescuing *self, struct report *report)
+commit(struct offline_restore *self, struct report *report)
 {
     struct restore_destination *target = &self->target;
     enum outcome outcome = journal_expect_restored(target->catalog, target->passed_seq, report);
@@ -193,11 +194,11 @@ mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct
 
 /* Open the places, and start the actors. A drill needs no workspace, so its disk may be dead. */
 static enum outcome
-start(struct rescuing *self, struct report *report)
+start(struct offline_restore *self, struct report *report)
 {
     struct server *s = &self->server;
     const struct restore_args args = { s->conf,
-        .destination = self->wish->is_drill ? NULL : &self->target };
+        .destination = self->options->is_drill ? NULL : &self->target };
     enum outcome outcome = check_key(s->conf, report);
 
     if (!args.destination)
@@ -208,8 +209,8 @@ start(struct rescuing *self, struct report *report)
         outcome = open_target(self, report);
     if (outcome == DONE)
         outcome = workers_open(&s->workers, s->conf, false, report);
-    if (outcome == DONE && self->wish->promoted)
-        outcome = mark_promoted(s->conf, self->wish->promoted, report);
+    if (outcome == DONE && self->options->promoted)
+        outcome = mark_promoted(s->conf, self->options->promoted, report);
     if (outcome == DONE)
         outcome = replication_start_backups(s, report);
     if (outcome != DONE)
@@ -220,8 +221,8 @@ start(struct rescuing *self, struct report *report)
 
 /* Show a summary; the last summary only after the commit. True: ask again, with `*after`. */
 static bool
-take_summary(struct rescuing *self, struct envelope *envelope, char **after, enum outcome *outcome,
-    struct report *report)
+take_summary(struct offline_restore *self, struct envelope *envelope, char **after,
+    enum outcome *outcome, struct report *report)
 {
     const struct message_page_response *m = &envelope_message(envelope)->page_response;
     struct view body = body_view(envelope_body(envelope));
@@ -231,12 +232,12 @@ take_summary(struct rescuing *self, struct envelope *envelope, char **after, enu
     *outcome = report_set(report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
     if (!m->more)
         actor_stop(&self->server.restore);
-    if (*outcome == DONE && !m->more && !self->wish->is_drill)
+    if (*outcome == DONE && !m->more && !self->options->is_drill)
         *outcome = commit(self, report);
     if (*outcome != DONE || !message_next(&body, &summary))
         return false;
     json = view_dup(summary.drilled.json);
-    self->wish->show(self->wish->context, json);
+    self->options->show(self->options->context, json);
     free(json);
     free(*after);
     *after = view_dup(m->next);
@@ -244,7 +245,7 @@ take_summary(struct rescuing *self, struct envelope *envelope, char **after, enu
 }
 
 static enum outcome
-run(struct rescuing *self, struct report *report)
+run(struct offline_restore *self, struct report *report)
 {
     enum outcome outcome = DONE;
     char *after = memory_new(1);
@@ -254,7 +255,7 @@ run(struct rescuing *self, struct report *report)
 
         inbox_post(self->server.inbox, "restore",
             &(struct message){ .tag = DRILL,
-                .drill = { 1, self->wish->reads_all, view_of(self->wish->backup),
+                .drill = { 1, self->options->reads_all, view_of(self->options->backup),
                     view_of(after) } },
             NULL);
         while (!envelope && outcome == DONE)
@@ -267,7 +268,7 @@ run(struct rescuing *self, struct report *report)
 }
 
 static void
-stop(struct rescuing *self)
+stop(struct offline_restore *self)
 {
     struct server *s = &self->server;
     uint64_t by_ms;
@@ -276,7 +277,7 @@ stop(struct rescuing *self)
     actor_stop(&s->restore);
     by_ms = clock_ms() + STOP_MS;
     for (size_t i = 0; i < BACKUPS_MAX; i++)
-        self->wish->has_hung |= !actor_stop_by(&s->backups[i], by_ms);
+        self->options->has_hung |= !actor_stop_by(&s->backups[i], by_ms);
     workers_close(&s->workers);
     actor_stop(&s->renewer);
     bucket_lease_free(&s->lease);
@@ -286,22 +287,22 @@ stop(struct rescuing *self)
 }
 
 enum outcome
-serve_restore(struct conf *conf, struct restore_options *wish, struct report *report)
+serve_restore(struct conf *conf, struct restore_options *options, struct report *report)
 {
-    struct rescuing *self = memory_new(sizeof *self);
+    struct offline_restore *self = memory_new(sizeof *self);
     enum outcome outcome;
 
     if (conf->keys)
         server_forbid_dumps();
     zsys_handler_set(NULL);
-    self->wish = wish;
+    self->options = options;
     self->server = (struct server){ .conf = conf,
         .workspace = { .lock = -1, .primary = -1 },
         .signals = -1,
         .inbox = inbox_open("supervisor") };
     self->target = (struct restore_destination){ .kind = backend_kind_of(conf, &conf->primary),
-        .is_whole = wish->is_whole,
-        .takes_unlisted = wish->takes_unlisted,
+        .is_whole = options->is_whole,
+        .takes_unlisted = options->takes_unlisted,
         .begin = begin_changes };
     backend_args_of(conf, &conf->primary, &self->target.args);
     outcome = start(self, report);

@@ -30,7 +30,7 @@
  */
 enum { STOP_MS = 8000, FINISH_MS = 4000, LATE_MS = 200 };
 enum { REQUESTS_MS = 1000 }; /* of STOP_MS, for HTTP requests under way */
-enum { AGAIN_MS = 5000 };    /* until the next attempt to reach the primary */
+enum { RETRY_MS = 5000 };    /* until the next attempt to reach the primary */
 
 /* Measured with all directories cached: 29 for each place.  The rest is for clients. */
 enum { DESCRIPTORS = 64, DESCRIPTORS_PER_PLACE = 32, CONNECTIONS_LEAST = 16 };
@@ -249,12 +249,12 @@ static enum outcome
 begin_primary(struct server *s, struct report *report)
 {
     struct envelope *envelope = NULL;
-    struct report untold;
+    struct report ignored;
     enum outcome outcome = try_primary(s, report);
 
     while (outcome == RETRY && !s->is_stopping) {
-        LOG(WARN, "primary_away", "reason=%s again_ms=%d", log_quote(report->text), AGAIN_MS);
-        server_receive(s, AGAIN_MS, &envelope, &untold);
+        LOG(WARN, "primary_away", "reason=%s again_ms=%d", log_quote(report->text), RETRY_MS);
+        server_receive(s, RETRY_MS, &envelope, &ignored);
         envelope_close(&envelope);
         if (!s->is_stopping)
             outcome = try_primary(s, report);

@@ -18,7 +18,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
-enum { AGAIN_MS = 5000 }; /* between two starts of a watcher */
+enum { RETRY_MS = 5000 }; /* between two starts of a watcher */
 
 struct watcher_child {
     struct watcher_child *next;
@@ -36,7 +36,7 @@ spawn(struct watcher_child *child, char *const words[])
     const int error =
         program_spawn(&child->pid, program, words, (struct inheritance){ -1, -1, environ });
 
-    child->restart_ms = clock_ms() + AGAIN_MS;
+    child->restart_ms = clock_ms() + RETRY_MS;
     if (error != 0)
         LOG(WARN, "watcher_off", "program=%s reason=%s", log_quote(program),
             log_quote(strerror(error)));
@@ -86,7 +86,7 @@ watchers_stop(struct server *s)
 
 /* Mark the watcher with these settings. Returns the watcher if it must start now. */
 static struct watcher_child *
-want(struct server *s, const char *settings)
+mark_wanted(struct server *s, const char *settings)
 {
     struct watcher_child *child = s->watchers;
 
@@ -102,12 +102,12 @@ want(struct server *s, const char *settings)
 }
 
 static void
-keep_notifier(struct server *s)
+supervise_notifier(struct server *s)
 {
     const struct conf *conf = s->conf;
     char *settings = memory_print("%s %d %" PRIu64 " %" PRIu64, conf->notify_url,
         (int) conf->notify_service, conf->settings.notify_after_s, conf->settings.notify_repeat_s);
-    struct watcher_child *child = want(s, settings);
+    struct watcher_child *child = mark_wanted(s, settings);
     char server[32];
 
     free(settings);
@@ -126,15 +126,15 @@ watchers_supervise(struct server *s, int wait_ms)
     struct watcher_child *child;
 
     for (size_t i = 0; i < s->conf->folder_count; i++) {
-        child = want(s, s->conf->folders[i].text);
+        child = mark_wanted(s, s->conf->folders[i].text);
         if (child)
             start(child, s->conf, &s->conf->folders[i]);
     }
     if (s->conf->notify_url)
-        keep_notifier(s);
+        supervise_notifier(s);
     watchers_stop(s);
     LL_SEARCH_SCALAR(s->watchers, child, pid, 0);
-    return child && (wait_ms < 0 || wait_ms > AGAIN_MS) ? AGAIN_MS : wait_ms;
+    return child && (wait_ms < 0 || wait_ms > RETRY_MS) ? RETRY_MS : wait_ms;
 }
 
 void

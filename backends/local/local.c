@@ -56,7 +56,7 @@ is_at_its_path(const struct backend *self)
 }
 
 enum outcome
-local_not_made(struct backend *self, int error, const char *act, const char *path,
+local_create_failed(struct backend *self, int error, const char *act, const char *path,
     struct report *report)
 {
     const enum outcome outcome = local_explain(self, path, report);
@@ -65,7 +65,7 @@ local_not_made(struct backend *self, int error, const char *act, const char *pat
 }
 
 enum outcome
-local_lose(struct backend *self, const struct report *report)
+local_mark_lost(struct backend *self, const struct report *report)
 {
     self->is_lost = true;
     self->loss = *report;
@@ -79,7 +79,7 @@ local_explain(struct backend *self, const char *path, struct report *report)
         report_set(report, RETRY, CAUSE_IO,
             "%s: cannot write in %.150s: the directory was removed, or its disk is gone",
             self->name, self->place);
-        return local_lose(self, report);
+        return local_mark_lost(self, report);
     }
     if (!names_are_possible(self, path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
@@ -96,16 +96,16 @@ make_place(const char *place)
     int result = 0;
 
     for (char *at = path + 1; result == 0; at++) {
-        const char kept = *at;
+        const char separator = *at;
 
-        if (kept != '/' && kept != '\0')
+        if (separator != '/' && separator != '\0')
             continue;
         *at = '\0';
-        if (disk->mkdirat(AT_FDCWD, path, kept ? PARENT_MODE : S_IRWXU | S_IRWXG) != 0 &&
+        if (disk->mkdirat(AT_FDCWD, path, separator ? PARENT_MODE : S_IRWXU | S_IRWXG) != 0 &&
             errno != EEXIST)
             result = -1;
-        *at = kept;
-        if (kept == '\0')
+        *at = separator;
+        if (separator == '\0')
             break;
     }
     free(path);
@@ -132,12 +132,12 @@ is_unused(int root)
  * may write.  Some file systems have no modes, and `knarr doctor` reports a place that stays open.
  */
 static void
-close_if_new(int root, mode_t mode)
+make_private_if_new(int root, mode_t mode)
 {
-    const mode_t strangers = S_IRWXO | (mode & S_IWGRP && !(mode & S_IWOTH) ? 0 : S_IRWXG);
+    const mode_t others_bits = S_IRWXO | (mode & S_IWGRP && !(mode & S_IWOTH) ? 0 : S_IRWXG);
 
-    if (mode & strangers && is_unused(root))
-        disk->chmod(root, mode & ALLPERMS & ~strangers);
+    if (mode & others_bits && is_unused(root))
+        disk->chmod(root, mode & ALLPERMS & ~others_bits);
 }
 
 static enum outcome
@@ -159,10 +159,10 @@ open_root(struct backend *self, const struct backend_args *args, struct report *
             self->name, self->place);
     }
     if (!args->is_reader && !args->is_trial)
-        close_if_new(self->root, found.st_mode);
+        make_private_if_new(self->root, found.st_mode);
     self->device = found.st_dev;
     self->has_unnamed = disk->has_unnamed && disk->has_unnamed(self->root);
-    keeps_find(&self->keeps, self->root, args);
+    fs_limits_probe(&self->limits, self->root, args);
     self->has_attribute_files = attributes_need_files(self);
     return DONE;
 }
@@ -188,9 +188,9 @@ backend_new(const struct backend_args *args)
     self->is_dirty = true;
     self->root_changes = 1;
     self->pool = args->pool;
-    self->aside_ns = clock_wall_ns();
+    self->trash_ns = clock_wall_ns();
     if (!args->is_trial) /* a trial sweeps no trash: a server may be using it */
-        self->swept_ns = self->aside_ns;
+        self->swept_ns = self->trash_ns;
     return self;
 }
 
@@ -227,7 +227,7 @@ local_open(struct backend **backend, const struct backend_args *args, struct rep
         return outcome;
     }
     if (!args->is_reader)
-        asides_sweep(self);
+        trash_sweep(self);
     *backend = self;
     return DONE;
 }

@@ -1,4 +1,6 @@
 /*
+ * local_attributes - stores the attributes of files.
+ *
  * The attributes of a file are one extended attribute. An empty value means no attributes.
  *
  * A backup without extended attributes has an attribute file beside each file with attributes:

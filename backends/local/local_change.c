@@ -1,6 +1,6 @@
 /*
- * The changes other than PUT. Each change tries the plain system call first, and looks for
- * obstacles only after a failure.
+ * local_change - the changes other than PUT. Each change tries the plain system call first, and
+ * looks for obstacles only after a failure.
  */
 #include "backends/local/local_internal.h"
 
@@ -16,7 +16,7 @@ static enum outcome
 change_mode_of(struct backend *self, int fd, const struct stat *found, const struct change *change,
     struct report *report)
 {
-    if (self->keeps.has_no_modes)
+    if (self->limits.has_no_modes)
         return DONE;
     if (disk->chmod(fd, change->mode & MODE_MASK) != 0)
         return local_failed(self, errno, "set the mode of", change->path, report);
@@ -65,7 +65,7 @@ make_at(struct backend *self, int dir, const struct change *change, struct repor
         if (disk->mkdirat(dir, name, change->mode & MODE_MASK) == 0)
             break;
         if (errno != EEXIST || tries == TRIES_MAX)
-            return local_not_made(self, errno, "make", change->path, report);
+            return local_create_failed(self, errno, "make", change->path, report);
         if (is_directory(dir, name))
             break;
         outcome = local_remove_at(self, dir, name, change->path, report);
@@ -137,7 +137,7 @@ copy_with_mode(struct backend *self, int dir, const struct change *change, struc
 
 /* Try to set a directory's time. That time is no promise, so a failure does not fail the change. */
 static void
-date_directory(int dir, const struct change *change)
+set_directory_time(int dir, const struct change *change)
 {
     const int fd = disk->openat(dir, name_of(change->path),
         O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
@@ -160,7 +160,7 @@ set_attributes(struct backend *self, int dir, int fd, const struct change *chang
         .path = change->path,
         .seq = change->seq,
         .succession = change->succession };
-    enum outcome outcome = versions_keep(self, &put, true, report);
+    enum outcome outcome = versions_record(self, &put, true, report);
     struct stat found;
 
     if (outcome != DONE)
@@ -187,8 +187,8 @@ set_mode(struct backend *self, int dir, int fd, const struct change *change, str
     if (S_ISREG(found.st_mode) && change->sets_attributes)
         return set_attributes(self, dir, fd, change, report);
     if (S_ISDIR(found.st_mode) && change->mtime_ns > 0)
-        date_directory(dir, change);
-    if (mode_of(&found) == mode || self->keeps.has_no_modes)
+        set_directory_time(dir, change);
+    if (mode_of(&found) == mode || self->limits.has_no_modes)
         return DONE;
     if (S_ISREG(found.st_mode) && found.st_nlink > 1)
         return copy_with_mode(self, dir, change, report);
@@ -223,16 +223,15 @@ change_mode(struct backend *self, const struct change *change, struct report *re
  * affect a file with another name.
  */
 static enum outcome
-check_names(struct backend *self, const struct change *change, bool *is_needless,
-    struct report *report)
+check_names(struct backend *self, const struct change *change, bool *is_noop, struct report *report)
 {
     const bool is_removal = change->kind == REMOVE || change->kind == REMOVE_TREE;
 
-    *is_needless = false;
+    *is_noop = false;
     if (change->kind == PUT || change->kind == MKDIR)
         return names_allow(self, change->path, NULL, report);
-    *is_needless = names_differ(self, change->path, NULL);
-    if (*is_needless && !is_removal)
+    *is_noop = names_differ(self, change->path, NULL);
+    if (*is_noop && !is_removal)
         return local_failed(self, ENOENT, change_name(change->kind), change->path, report);
     if (!change->to)
         return DONE;
@@ -250,30 +249,30 @@ static enum outcome (*const changes[CHANGE_KINDS])(struct backend *, const struc
 };
 
 enum outcome
-local_prepare(struct backend *self, const struct change *change, bool *is_needless,
+local_prepare(struct backend *self, const struct change *change, bool *is_noop,
     struct report *report)
 {
     enum outcome outcome = change_check(self->name, change, report);
 
     if (outcome == DONE)
-        outcome = check_names(self, change, is_needless, report);
+        outcome = check_names(self, change, is_noop, report);
     if (outcome != DONE)
         return outcome;
     self->is_dirty = true; /* even if the change fails */
     self->root_changes += change->kind == MKDIR || change->kind == RENAME;
-    return *is_needless ? DONE : versions_keep(self, change, false, report);
+    return *is_noop ? DONE : versions_record(self, change, false, report);
 }
 
 enum outcome
 local_change(struct backend *self, struct fiber *fiber, const struct change *change,
     struct report *report)
 {
-    bool is_needless = false;
-    enum outcome outcome = local_prepare(self, change, &is_needless, report);
+    bool is_noop = false;
+    enum outcome outcome = local_prepare(self, change, &is_noop, report);
 
-    if (outcome == DONE && !is_needless)
+    if (outcome == DONE && !is_noop)
         outcome = changes[change->kind](self, change, report);
-    if (outcome == DONE && !is_needless)
+    if (outcome == DONE && !is_noop)
         outcome = attributes_follow(self, change, report);
     if (change->kind == REMOVE && outcome == DONE)
         names_forget(self, change->path);

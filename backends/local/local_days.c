@@ -1,5 +1,5 @@
 /*
- * The days in /.knarr-versions; see local_versions.h.
+ * local_days - the days in /.knarr-versions; see local_versions.h.
  *
  * An expired day is first renamed, so no reader sees a part of a day. The removal then takes at
  * most REMOVAL_MS at a time. Names that are not days are never removed.
@@ -21,7 +21,7 @@
 #define EXPIRED INTERNAL_PREFIX "-expired"
 #define FROM "from-%" PRIu64
 
-enum { S_PER_DAY = 86400, TEND_MS = 30000, REMOVAL_MS = 500, STEP_NAMES = 256 };
+enum { S_PER_DAY = 86400, DAY_CHECK_MS = 30000, REMOVAL_MS = 500, STEP_NAMES = 256 };
 
 int
 directory_names(struct backend *self, const char *path, struct bytes *names)
@@ -187,7 +187,7 @@ begin_day(struct backend *self, int dir, uint64_t date, struct report *report)
         return local_failed(self, errno, "make", today.path, report);
     memcpy(self->day_path, today.path, sizeof today.path);
     self->day_date = date;
-    self->tend_ms = clock_ms() + TEND_MS;
+    self->day_check_ms = clock_ms() + DAY_CHECK_MS;
     return DONE;
 }
 
@@ -197,7 +197,7 @@ days_enter(struct backend *self, uint64_t now_ns, struct report *report)
     enum outcome outcome;
     int dir;
 
-    if (self->day_date == now_ns / NS_PER_DAY && clock_ms() < self->tend_ms)
+    if (self->day_date == now_ns / NS_PER_DAY && clock_ms() < self->day_check_ms)
         return DONE;
     /* Private, because the directories of a record lack the modes of the real directories. */
     if (disk->mkdirat(self->root, name_of(VERSIONS), 0700) != 0 && errno != EEXIST)
@@ -211,7 +211,7 @@ days_enter(struct backend *self, uint64_t now_ns, struct report *report)
 }
 
 void
-days_tend(struct backend *self)
+days_update(struct backend *self)
 {
     struct report report; /* the next change that needs a record reports the failure */
 
@@ -278,7 +278,7 @@ local_versions(struct backend *self, struct fiber *fiber, struct old_versions *o
     enum outcome outcome = DONE;
     struct days days;
 
-    days_tend(self);
+    days_update(self);
     if (days_read(self, &days) != 0)
         return local_failed(self, errno, "list", VERSIONS, report);
     if (old->removes && days.count > 0 && old->before_ns > days.from_ns)

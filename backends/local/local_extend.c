@@ -1,5 +1,6 @@
 /*
- * Gives a file a new end (change.whole): the only change that writes into an existing file.
+ * local_extend - gives a file a new end (change.whole): the only change that writes into an
+ * existing file.
  *
  *     in place     write the tail after the head, cut off further bytes, set the time
  *     by a copy    head and tail go to a temporary file, as in a PUT
@@ -124,7 +125,7 @@ copy_to(int from, off_t bytes, int to, off_t offset)
     return 0;
 }
 
-/* Write the tail, the time, and last the checksums: the old record stays valid for take_back(). */
+/* Write the tail, the time, and last the checksums: the old record stays valid for roll_back(). */
 static int
 write_tail(const struct extension *e, int fd)
 {
@@ -137,7 +138,7 @@ write_tail(const struct extension *e, int fd)
 }
 
 static bool
-take_back(const struct extension *e, int fd)
+roll_back(const struct extension *e, int fd)
 {
     struct stat found;
 
@@ -156,9 +157,9 @@ extend_in_place(struct backend *self, struct extension *e, int fd, struct report
     announce(e, fd);
     if (write_tail(e, fd) != 0)
         outcome = local_failed(self, errno, "append to", e->path, report);
-    if (outcome != DONE && !take_back(e, fd)) {
+    if (outcome != DONE && !roll_back(e, fd)) {
         report->cause = CAUSE_DAMAGED;
-        outcome = local_lose(self, report);
+        outcome = local_mark_lost(self, report);
     }
     withdraw(e);
     return outcome;
@@ -177,7 +178,7 @@ extend_by_copy(struct backend *self, const struct extension *e, int head, struct
     /* Sync now: after a power cut, the repeated change writes only the tail. */
     if (copy_to(head, e->head_bytes, temporary.fd, 0) == 0 && write_tail(e, temporary.fd) == 0 &&
         disk->sync(temporary.fd) == 0)
-        return temporary_place(self, &temporary, e->path, report);
+        return temporary_publish(self, &temporary, e->path, report);
     outcome = local_failed(self, errno, "append to", e->path, report);
     temporary_drop(&temporary);
     return outcome;
@@ -215,7 +216,7 @@ open_in_place(struct backend *self, const struct extension *e, int dir)
     struct stat found;
     int fd;
 
-    if ((!self->keeps.has_no_modes && mode_of(&e->old) != (e->change->mode & MODE_MASK)) ||
+    if ((!self->limits.has_no_modes && mode_of(&e->old) != (e->change->mode & MODE_MASK)) ||
         has_other_name(self, &e->old))
         return -1;
     fd = disk->openat(dir, name_of(e->path), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
@@ -250,7 +251,7 @@ extend(struct backend *self, struct extension *e, int dir, int head, struct repo
     if (disk->close(fd) != 0 && outcome == DONE) { /* some file systems report errors only here */
         local_failed(self, errno, "append to", e->path, report);
         report->cause = CAUSE_DAMAGED;
-        return local_lose(self, report);
+        return local_mark_lost(self, report);
     }
     return outcome;
 }
@@ -267,7 +268,7 @@ undo_later_mode(const struct backend *self, const struct extension *e, int dir)
     struct stat found;
     int fd;
 
-    if (!self->is_primary || self->keeps.has_no_modes)
+    if (!self->is_primary || self->limits.has_no_modes)
         return;
     fd = disk->openat(dir, name_of(e->path), O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
     if (fd < 0)

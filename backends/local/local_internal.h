@@ -42,11 +42,11 @@ enum {
 struct parent {
     int fd;
     unsigned references;
-    uint64_t generation;     /* of the backend when it was opened */
-    uint64_t verified_ns;    /* when the path last led to this directory */
-    bool is_closed, is_lent; /* no write permission; permission lent. See local_rights.c */
-    mode_t mode_asked;       /* a file was created here with this mode */
-    mode_t mode_got;         /* and got this mode, after umask and default ACLs */
+    uint64_t generation;        /* of the backend when it was opened */
+    uint64_t verified_ns;       /* when the path last led to this directory */
+    bool is_read_only, is_lent; /* no write permission; permission lent. See local_rights.c */
+    mode_t mode_asked;          /* a file was created here with this mode */
+    mode_t mode_got;            /* and got this mode, after umask and default ACLs */
     size_t length;
     char path[]; /* "" is the root, else as "/a/b" */
 };
@@ -56,10 +56,10 @@ struct parent {
 
 struct known_names; /* cache of names known to exist */
 
-#define KEEPS_NAME INTERNAL_PREFIX "-keeps"
+#define PROBE_DIRECTORY INTERNAL_PREFIX "-keeps"
 
 /* The times, modes and names that the place can store. */
-struct keeps {
+struct fs_limits {
     uint64_t step_ns;              /* resolution of modification times; 1: exact */
     uint64_t oldest_ns, newest_ns; /* times outside this range are clamped */
     bool has_no_modes;
@@ -69,9 +69,9 @@ struct keeps {
 
 /* Set atime and mtime: some FUSE file systems, such as exfat-fuse, ignore a single time. */
 int local_set_time(int fd, struct timespec mtime);
-void keeps_find(struct keeps *, int root, const struct backend_args *);
+void fs_limits_probe(struct fs_limits *, int root, const struct backend_args *);
 /* Record in the entry how exact the time and the mode are. */
-void keeps_widen(const struct keeps *, struct entry *);
+void fs_limits_apply(const struct fs_limits *, struct entry *);
 
 struct backend {
     char *name;
@@ -84,7 +84,7 @@ struct backend {
     bool has_attribute_files;     /* see local_attributes.c */
     bool makes_sums, checks_sums; /* base/sums/sums.h; encrypted files have their own check */
     uint64_t damaged_version;     /* of the last damaged file in the log */
-    struct keeps keeps;
+    struct fs_limits limits;
     struct known_names *names; /* or NULL */
 
     struct parent *top;                  /* the root */
@@ -99,22 +99,23 @@ struct backend {
     _Atomic int sync_error;             /* errno of a failed sync, from any thread */
     uint64_t root_changes, root_synced; /* count possible new directories in the root */
 
-    uint64_t swept_ns, aside_ns; /* wall clock: older trash is swept; of the last name in the trash */
-    bool has_leftovers;          /* a tree in the trash could not be deleted */
-    bool has_lent;               /* some parent has is_lent set */
+    uint64_t swept_ns,
+        trash_ns;       /* wall clock: older trash is swept; of the last name in the trash */
+    bool has_leftovers; /* a tree in the trash could not be deleted */
+    bool has_lent;      /* some parent has is_lent set */
 
     uint64_t keep_days;
     bool keeps_versions; /* this handle writes records and removes expired days */
     char day_path[DAY_PATH_BYTES];
-    uint64_t day_date, tend_ms; /* the date of day_path; when to check the days again */
-    uint64_t record_ns;         /* wall clock: of the last record */
+    uint64_t day_date, day_check_ms; /* the date of day_path; when to check the days again */
+    uint64_t record_ns;              /* wall clock: of the last record */
 };
 
 /* Fail with a report that names the action, the path and the root. */
 enum outcome local_failed(struct backend *, int error, const char *act, const char *path,
     struct report *);
 /* Like local_failed, after a failure to create `path`. Also detects an impossible name. */
-enum outcome local_not_made(struct backend *, int error, const char *act, const char *path,
+enum outcome local_create_failed(struct backend *, int error, const char *act, const char *path,
     struct report *);
 
 /*
@@ -124,7 +125,7 @@ enum outcome local_not_made(struct backend *, int error, const char *act, const 
 enum outcome local_explain(struct backend *, const char *path, struct report *);
 
 /* Mark the handle as lost, so that no later flush succeeds. Returns RETRY. */
-enum outcome local_lose(struct backend *, const struct report *);
+enum outcome local_mark_lost(struct backend *, const struct report *);
 
 /* Does the path lead to a file with another name? `other`, unless NULL, receives that path. */
 bool names_differ(struct backend *, const char *path, char *other);
@@ -163,13 +164,13 @@ enum outcome temporary_create(struct backend *, struct temporary *, const char *
 /* Create the temporary as a hard link to the file `name` in `from`. */
 enum outcome temporary_link(struct backend *, struct temporary *, const char *path, uint64_t seq,
     struct parent *from, const char *name, struct report *);
-/* Like temporary_place, for an unnamed temporary. */
-enum outcome temporary_name(struct backend *, struct temporary *, const struct change *,
+/* Like temporary_publish, for an unnamed temporary. */
+enum outcome temporary_publish_unnamed(struct backend *, struct temporary *, const struct change *,
     struct report *);
 /*
  * Rename the temporary over anything at `path`. The temporary is gone afterwards, also on failure.
  */
-enum outcome temporary_place(struct backend *, struct temporary *, const char *path,
+enum outcome temporary_publish(struct backend *, struct temporary *, const char *path,
     struct report *);
 void temporary_drop(struct temporary *);
 /* Remove a crash's leftover of this attempt, when no new temporary is needed. */
@@ -182,21 +183,21 @@ enum outcome temporary_copy(struct backend *, int from, const char *path, uint64
  * Sync the file `fd` if it will replace `name`. An existing name must never refer to bytes that a
  * power cut can still destroy. Returns 0, or -1 with errno.
  */
-int temporary_settle(const struct backend *, int fd, int dir, const char *name,
+int temporary_sync_if_replacing(const struct backend *, int fd, int dir, const char *name,
     bool has_attributes);
 
 /* A file or tree under a temporary name, waiting for deletion. `name` is "" while unused. */
-struct aside {
+struct trash {
     int dir;
     char name[32];
 };
 
 /* Move the file or tree at `name`, if any, to the trash. The name is free afterwards. */
-enum outcome aside_take(struct backend *, struct aside *, int dir, const char *name,
+enum outcome trash_move(struct backend *, struct trash *, int dir, const char *name,
     const char *path, struct report *);
-void aside_bring_back(const struct backend *, struct aside *, int dir, const char *name);
-void aside_discard(struct backend *, struct aside *);
-void asides_sweep(struct backend *);
+void trash_put_back(const struct backend *, struct trash *, int dir, const char *name);
+void trash_discard(struct backend *, struct trash *);
+void trash_sweep(struct backend *);
 
 /*
  * Remove the file or tree at `name`. After a failure the tree is still complete, unless another
@@ -215,9 +216,8 @@ enum outcome local_flush(struct backend *, struct fiber *, struct report *);
 /* Make the file at the path durable, with its name. */
 enum outcome local_sync_file(struct backend *, struct fiber *, const char *path, struct report *);
 
-/* The first step of every change. `is_needless`: a removal has no work. */
-enum outcome local_prepare(struct backend *, const struct change *, bool *is_needless,
-    struct report *);
+/* The first step of every change. `is_noop`: a removal has no work. */
+enum outcome local_prepare(struct backend *, const struct change *, bool *is_noop, struct report *);
 
 enum outcome local_begin(struct backend *, struct upload *, struct report *);
 enum outcome local_write(struct backend *, struct upload *, struct view, struct report *);
@@ -260,8 +260,9 @@ enum outcome local_list(struct backend *, struct fiber *, const struct listing *
     struct report *);
 
 /* Keep the names after names->last for the next pages. In `all`, each name ends with a NUL. */
-void rest_fill(struct names *, const struct bytes *all);
-bool rest_next(struct names *, size_t limit, const char **name); /* false: the page is complete */
+void later_pages_fill(struct names *, const struct bytes *all);
+bool later_pages_next(struct names *, size_t limit,
+    const char **name); /* false: the page is complete */
 
 /* The last part of a legal path. */
 static inline const char *

@@ -1,6 +1,7 @@
 /*
- * list. readdir has no order and cannot start at a name. So the first page reads and sorts all
- * names, and leaves them with the caller. Each page looks at its own files.
+ * local_list - lists a directory. readdir has no order and cannot start at a name. So the first
+ * page reads and sorts all names, and leaves them with the caller. Each page looks at its own
+ * files.
  */
 #include "backends/local/local_internal.h"
 
@@ -22,11 +23,11 @@ static bool
 is_hidden(const char *name)
 {
     return name_is_temporary(name) || name_is_attribute_file(name) ||
-        strcmp(name, KEEPS_NAME) == 0 || strlen(name) > NAME_BYTES_MAX;
+        strcmp(name, PROBE_DIRECTORY) == 0 || strlen(name) > NAME_BYTES_MAX;
 }
 
 void
-rest_fill(struct names *names, const struct bytes *all)
+later_pages_fill(struct names *names, const struct bytes *all)
 {
     const char **sorted;
     size_t count = 0;
@@ -46,7 +47,7 @@ rest_fill(struct names *names, const struct bytes *all)
 }
 
 bool
-rest_next(struct names *names, size_t limit, const char **name)
+later_pages_next(struct names *names, size_t limit, const char **name)
 {
     names->has_more = names->rest_offset < names->rest.length;
     if (!names->has_more || names->count == limit)
@@ -70,7 +71,7 @@ read_names(int dir, struct names *names)
         bytes_add(&all, (struct view){ name, strlen(name) + 1 });
     disk->list_end(&stream);
     if (more == 0)
-        rest_fill(names, &all);
+        later_pages_fill(names, &all);
     bytes_free(&all);
     return more;
 }
@@ -83,7 +84,7 @@ list_sorted(const struct backend *self, int dir, size_t limit, struct names *nam
 
     if (names->rest.length == 0 && read_names(dir, names) != 0)
         return -1;
-    while (rest_next(names, limit, &name)) {
+    while (later_pages_next(names, limit, &name)) {
         if (local_stat(dir, name, &found) != 0) {
             if (errno != ENOENT)
                 return -1;

@@ -1,5 +1,5 @@
 /*
- * RENAME and LINK.
+ * local_move - RENAME and LINK.
  *
  * If source and target are two names of one inode, rename(2) succeeds and leaves both names. LINK
  * creates such pairs of names, so RENAME and LINK first compare the inodes.
@@ -51,7 +51,7 @@ rename_at(struct backend *self, int from_dir, int to_dir, const struct change *c
     struct report *report)
 {
     const char *from = name_of(change->path), *to = name_of(change->to);
-    struct aside aside = { .name = "" };
+    struct trash trash = { .name = "" };
     enum outcome outcome = DONE;
     bool is_lent = false;
 
@@ -59,7 +59,7 @@ rename_at(struct backend *self, int from_dir, int to_dir, const struct change *c
         if (disk_rename(from_dir, from, to_dir, to) == 0) {
             if (is_lent)
                 directory_at(to_dir, to, directory_restore);
-            aside_discard(self, &aside);
+            trash_discard(self, &trash);
             return DONE;
         }
         if (errno == EACCES && tries == 1) { /* a moved directory needs write permission */
@@ -70,14 +70,14 @@ rename_at(struct backend *self, int from_dir, int to_dir, const struct change *c
         if (!is_occupied(errno) || tries == TRIES_MAX)
             outcome = rename_failed(self, change, report);
         else
-            outcome = aside_take(self, &aside, to_dir, to, change->to, report);
+            outcome = trash_move(self, &trash, to_dir, to, change->to, report);
     }
-    aside_bring_back(self, &aside, to_dir, to);
+    trash_put_back(self, &trash, to_dir, to);
     return outcome;
 }
 
 static int
-settle(const struct backend *self, int from_dir, int to_dir, const struct change *change)
+sync_if_replacing(const struct backend *self, int from_dir, int to_dir, const struct change *change)
 {
     int fd, result;
 
@@ -85,7 +85,8 @@ settle(const struct backend *self, int from_dir, int to_dir, const struct change
         return 0;
     fd = disk->openat(from_dir, name_of(change->path),
         O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
-    result = fd < 0 ? -1 : temporary_settle(self, fd, to_dir, name_of(change->to), false);
+    result =
+        fd < 0 ? -1 : temporary_sync_if_replacing(self, fd, to_dir, name_of(change->to), false);
     if (fd >= 0)
         disk->close(fd);
     return result;
@@ -107,7 +108,7 @@ rename_to(struct backend *self, int from_dir, const struct stat *source,
         outcome = disk->unlinkat(from_dir, name_of(change->path), 0) == 0
             ? DONE
             : rename_failed(self, change, report);
-    else if (S_ISREG(source->st_mode) && settle(self, from_dir, to->fd, change) != 0)
+    else if (S_ISREG(source->st_mode) && sync_if_replacing(self, from_dir, to->fd, change) != 0)
         outcome = rename_failed(self, change, report);
     else
         outcome = rename_at(self, from_dir, to->fd, change, report);
@@ -170,7 +171,7 @@ link_to(struct backend *self, struct parent *from, const struct stat *source,
     /* A hard link can fail for many reasons. The copy then reports any real problem. */
     if (temporary_link(self, &temporary, change->to, change->seq, from, name_of(change->path),
             report) == DONE)
-        return temporary_place(self, &temporary, change->to, report);
+        return temporary_publish(self, &temporary, change->to, report);
     return copy_to(self, from, source, change, report);
 }
 

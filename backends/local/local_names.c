@@ -1,6 +1,7 @@
 /*
- * File systems where several names lead to one file. exFAT, FAT, SMB and macOS do not distinguish
- * `Notes` from `notes`. Some file systems do not distinguish é from e with a combining accent.
+ * local_names - file systems where several names lead to one file. exFAT, FAT, SMB and macOS do not
+ * distinguish `Notes` from `notes`. Some file systems do not distinguish é from e with a combining
+ * accent.
  *
  * On such a file system, a path may lead to a different file. So before a path is used, each part
  * is compared with the listing of the parent directory. A file whose name collides is refused with
@@ -109,7 +110,7 @@ names_differ(struct backend *self, const char *path, char *other)
     const char *at = path;
     bool is_other = false;
 
-    while (self->keeps.folds_names && dir >= 0 && at[1] && !is_other) {
+    while (self->limits.folds_names && dir >= 0 && at[1] && !is_other) {
         const size_t length = strcspn(at + 1, "/");
         const struct view directory = { path, (size_t) (at - path) };
         char name[NAME_BYTES_MAX + 1], found[NAME_BYTES_MAX + 1];
@@ -146,7 +147,7 @@ refuse(const struct backend *self, const char *path, const char *other, struct r
 
 /* Does a part of the path end with a dot or a space, which the place would drop? */
 static bool
-has_loose_end(const char *path)
+has_trailing_dot_or_space(const char *path)
 {
     for (const char *at = path; *at; at++)
         if ((*at == '.' || *at == ' ') && (at[1] == '/' || at[1] == '\0'))
@@ -159,7 +160,7 @@ names_allow(struct backend *self, const char *path, const char *from, struct rep
 {
     char other[PATH_BYTES_MAX + 1];
 
-    if (self->keeps.drops_dots && has_loose_end(path))
+    if (self->limits.drops_dots && has_trailing_dot_or_space(path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
             "%s: cannot keep %s: %.150s has no names that end with a dot or a space", self->name,
             path_excerpt(path).text, self->place);
@@ -177,31 +178,32 @@ is_name_error(int error)
 
 /* Test the name by creating a file in the probe directory, where the file is harmless. */
 static bool
-takes_name(int keeps, const char *name)
+takes_name(int probes, const char *name)
 {
     const int fd =
-        disk->openat(keeps, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+        disk->openat(probes, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
 
     if (fd < 0)
         return !is_name_error(errno);
     disk->close(fd);
-    disk->unlinkat(keeps, name, 0);
+    disk->unlinkat(probes, name, 0);
     return true;
 }
 
 bool
 names_are_possible(const struct backend *self, const char *path)
 {
-    const int keeps = disk->openat(self->root, KEEPS_NAME, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
+    const int probes =
+        disk->openat(self->root, PROBE_DIRECTORY, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
     char name[NAME_BYTES_MAX + 1];
     bool are_possible = true;
 
-    if (keeps < 0)
+    if (probes < 0)
         return true;
     for (const char *at = path; *at && are_possible; at += 1 + strcspn(at + 1, "/")) {
         snprintf(name, sizeof name, "%.*s", (int) strcspn(at + 1, "/"), at + 1);
-        are_possible = takes_name(keeps, name);
+        are_possible = takes_name(probes, name);
     }
-    disk->close(keeps);
+    disk->close(probes);
     return are_possible;
 }

@@ -1,5 +1,5 @@
 /*
- * Opens the parent directory of a change.
+ * local_parent - opens the parent directory of a change.
  *
  * The walk starts at the root and opens each part relative to the previous part, never through a
  * link. So no path leads out of the root, and a link in the path is detected. The walk costs a
@@ -52,7 +52,7 @@ parents_forget(struct backend *self)
 
 /* Put `parent` at the front of the cache. `slot` is the old position, or the evicted slot. */
 static void
-keep(struct backend *self, struct parent *parent, size_t slot)
+move_to_front(struct backend *self, struct parent *parent, size_t slot)
 {
     memmove(self->parents + 1, self->parents, slot * sizeof *self->parents);
     self->parents[0] = parent;
@@ -78,7 +78,7 @@ nearest(struct backend *self, const char *path, size_t length)
         slot = i;
     }
     if (best != self->top)
-        keep(self, best, slot);
+        move_to_front(self, best, slot);
     best->references++;
     return best;
 }
@@ -97,14 +97,14 @@ parent_new(struct backend *self, const struct parent *above, int fd, const char 
     parent->length = length;
     memcpy(parent->path, path, length);
     parent_release(&self->parents[PARENTS_MAX - 1]);
-    keep(self, parent, PARENTS_MAX - 1);
+    move_to_front(self, parent, PARENTS_MAX - 1);
     return parent;
 }
 
 static void
 lend(struct backend *self, struct parent *parent)
 {
-    if (!parent->is_closed || parent->is_lent)
+    if (!parent->is_read_only || parent->is_lent)
         return;
     directory_lend(parent->fd);
     parent->is_lent = self->has_lent = true;
@@ -168,7 +168,7 @@ step(struct backend *self, struct parent *above, const char *path, bool make, st
         return outcome;
     }
     *below = parent_new(self, above, fd, path, length);
-    (*below)->is_closed = !(mode_of(&found) & S_IWUSR) && !self->keeps.has_no_modes;
+    (*below)->is_read_only = !(mode_of(&found) & S_IWUSR) && !self->limits.has_no_modes;
     (*below)->is_lent = found.st_mode & S_ISUID;
     self->has_lent = self->has_lent || (*below)->is_lent;
     return DONE;

@@ -1,6 +1,7 @@
 /*
- * Answers for the paths of the past (base/names/past.h), from the records of local_versions.h.
- * The backup's thread both writes and reads the records, so no change comes in between.
+ * local_past - answers for the paths of the past (base/names/past.h), from the records of
+ * local_versions.h. The backup's thread both writes and reads the records, so no change comes in
+ * between.
  */
 #include "backends/local/local_versions.h"
 
@@ -284,7 +285,7 @@ gather(const struct past *past, const char *path, struct names *names)
         free(directory);
     }
     outcome = result == 0 ? DONE : past_failed(past, errno, path);
-    rest_fill(names, &all);
+    later_pages_fill(names, &all);
     bytes_free(&all);
     return outcome;
 }
@@ -315,7 +316,7 @@ past_list(struct backend *self, const struct listing *listing, struct names *nam
 
     if (outcome == DONE && names->rest.length == 0)
         outcome = gather(&past, directory, names);
-    while (outcome == DONE && rest_next(names, listing->limit, &name))
+    while (outcome == DONE && later_pages_next(names, listing->limit, &name))
         outcome = emit_name(&past, directory, name, names);
     free(past.days.at);
     return outcome;

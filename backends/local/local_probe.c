@@ -1,6 +1,6 @@
 /*
- * Which times, modes and names can a place store? exFAT, FAT, NTFS and network file systems store
- * less metadata than other file systems.
+ * local_probe - finds the times, modes and names that a place can store. exFAT, FAT, NTFS and
+ * network file systems store less metadata than other file systems.
  *
  * The backend probes the place, and does not rely on the name of the file system. Each probe is a
  * file in /.knarr-keeps with a time, a mode or a name that some places cannot store. The stored
@@ -32,12 +32,12 @@
 
 enum { MODE_ASKED = 0614 }; /* no mount option gives this mode to all files */
 
-enum question { STEP, OLDEST, NEWEST, COMPOSED, DOTTED, QUESTIONS };
+enum probe { STEP, OLDEST, NEWEST, COMPOSED, DOTTED, PROBES };
 
 static const struct {
     const char *name, *alias;
     uint64_t mtime_ns, after_ns, before_ns; /* the last two bound a valid answer */
-} questions[QUESTIONS] = {
+} probes[PROBES] = {
     [STEP] = { "step", "STEP", 1000000000 * NS_PER_S - 1, 999999997 * NS_PER_S,
         1000000001 * NS_PER_S },
     [OLDEST] = { "oldest", NULL, MTIME_MIN, MTIME_MIN, 999999997 * NS_PER_S },
@@ -47,67 +47,67 @@ static const struct {
 };
 
 static bool
-is_answer(enum question question, const struct stat *found)
+is_plausible(enum probe probe, const struct stat *found)
 {
     const uint64_t mtime_ns = mtime_of(&found->st_mtim);
 
-    return !mtime_is_before(mtime_ns, questions[question].after_ns) &&
-        !mtime_is_before(questions[question].before_ns, mtime_ns);
+    return !mtime_is_before(mtime_ns, probes[probe].after_ns) &&
+        !mtime_is_before(probes[probe].before_ns, mtime_ns);
 }
 
 /* Create a probe file, unless a valid file exists. After a failure, the next open tries again. */
 static void
-ask(int dir, enum question question)
+write_probe(int dir, enum probe probe)
 {
-    const uint64_t mtime_ns = questions[question].mtime_ns;
+    const uint64_t mtime_ns = probes[probe].mtime_ns;
     struct stat found;
     int fd;
 
-    if (disk->statat(dir, questions[question].name, &found) == 0 && is_answer(question, &found) &&
+    if (disk->statat(dir, probes[probe].name, &found) == 0 && is_plausible(probe, &found) &&
         (found.st_mode & MODE_MASK) == MODE_ASKED)
         return;
-    fd = disk->openat(dir, questions[question].name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
+    fd = disk->openat(dir, probes[probe].name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
         MODE_ASKED);
     if (fd < 0)
         return;
     disk->chmod(fd, MODE_ASKED);
-    if (disk->stat(fd, &found) == 0 && !is_answer(question, &found))
+    if (disk->stat(fd, &found) == 0 && !is_plausible(probe, &found))
         local_set_time(fd, mtime_timespec(mtime_ns));
     disk->close(fd);
 }
 
 static void
-read_time(struct keeps *keeps, enum question question, const struct stat *found)
+read_time(struct fs_limits *limits, enum probe probe, const struct stat *found)
 {
-    const uint64_t asked_ns = questions[question].mtime_ns;
+    const uint64_t asked_ns = probes[probe].mtime_ns;
     const uint64_t got_ns = mtime_of(&found->st_mtim);
 
-    if (question == STEP) {
-        keeps->step_ns = got_ns <= asked_ns ? asked_ns - got_ns + 1 : COARSEST_NS;
-    } else if (question == OLDEST) {
-        keeps->oldest_ns = got_ns;
-    } else if (question == NEWEST) {
-        keeps->newest_ns = got_ns;
+    if (probe == STEP) {
+        limits->step_ns = got_ns <= asked_ns ? asked_ns - got_ns + 1 : COARSEST_NS;
+    } else if (probe == OLDEST) {
+        limits->oldest_ns = got_ns;
+    } else if (probe == NEWEST) {
+        limits->newest_ns = got_ns;
     }
 }
 
 static void
-read_answer(struct keeps *keeps, int dir, enum question question)
+read_probe(struct fs_limits *limits, int dir, enum probe probe)
 {
-    const char *alias = questions[question].alias;
+    const char *alias = probes[probe].alias;
     struct stat found;
 
-    if (disk->statat(dir, questions[question].name, &found) != 0)
+    if (disk->statat(dir, probes[probe].name, &found) != 0)
         return;
-    keeps->has_no_modes = (found.st_mode & MODE_MASK) != MODE_ASKED;
-    if (is_answer(question, &found))
-        read_time(keeps, question, &found);
+    limits->has_no_modes = (found.st_mode & MODE_MASK) != MODE_ASKED;
+    if (is_plausible(probe, &found))
+        read_time(limits, probe, &found);
     if (!alias || disk->statat(dir, alias, &found) != 0)
         return;
-    if (question == DOTTED)
-        keeps->drops_dots = true;
+    if (probe == DOTTED)
+        limits->drops_dots = true;
     else
-        keeps->folds_names = true;
+        limits->folds_names = true;
 }
 
 int
@@ -117,33 +117,33 @@ local_set_time(int fd, struct timespec mtime)
 }
 
 static void
-forget(int root, int dir)
+remove_probes(int root, int dir)
 {
-    for (enum question question = 0; question < QUESTIONS; question++)
-        disk->unlinkat(dir, questions[question].name, 0);
+    for (enum probe probe = 0; probe < PROBES; probe++)
+        disk->unlinkat(dir, probes[probe].name, 0);
     disk->unlinkat(root, TRIAL_NAME, AT_REMOVEDIR);
 }
 
 void
-keeps_find(struct keeps *keeps, int root, const struct backend_args *args)
+fs_limits_probe(struct fs_limits *limits, int root, const struct backend_args *args)
 {
-    const bool may_ask = !args->is_reader, is_trial = may_ask && args->is_trial;
-    const char *name = is_trial ? TRIAL_NAME : KEEPS_NAME;
+    const bool may_write = !args->is_reader, is_trial = may_write && args->is_trial;
+    const char *name = is_trial ? TRIAL_NAME : PROBE_DIRECTORY;
     int dir;
 
-    *keeps = (struct keeps){ .step_ns = 1, .oldest_ns = MTIME_MIN, .newest_ns = MTIME_MAX };
-    if (may_ask)
+    *limits = (struct fs_limits){ .step_ns = 1, .oldest_ns = MTIME_MIN, .newest_ns = MTIME_MAX };
+    if (may_write)
         disk->mkdirat(root, name, PARENT_MODE);
     dir = disk->openat(root, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
     if (dir < 0)
         return;
-    for (enum question question = 0; question < QUESTIONS; question++) {
-        if (may_ask)
-            ask(dir, question);
-        read_answer(keeps, dir, question);
+    for (enum probe probe = 0; probe < PROBES; probe++) {
+        if (may_write)
+            write_probe(dir, probe);
+        read_probe(limits, dir, probe);
     }
     if (is_trial)
-        forget(root, dir);
+        remove_probes(root, dir);
     disk->close(dir);
 }
 
@@ -152,25 +152,25 @@ keeps_find(struct keeps *keeps, int root, const struct backend_args *args)
  * as the next whole second.
  */
 static uint64_t
-step_at(const struct keeps *keeps, uint64_t mtime_ns)
+step_at(const struct fs_limits *limits, uint64_t mtime_ns)
 {
     const bool is_cut = !mtime_is_before(0, mtime_ns) && mtime_timespec(mtime_ns).tv_nsec == 0;
 
-    return is_cut && keeps->step_ns > 1 && keeps->step_ns < NS_PER_S ? NS_PER_S : keeps->step_ns;
+    return is_cut && limits->step_ns > 1 && limits->step_ns < NS_PER_S ? NS_PER_S : limits->step_ns;
 }
 
 void
-keeps_widen(const struct keeps *keeps, struct entry *entry)
+fs_limits_apply(const struct fs_limits *limits, struct entry *entry)
 {
-    const uint64_t mtime_ns = entry->mtime_ns, less_ns = step_at(keeps, mtime_ns) - 1;
+    const uint64_t mtime_ns = entry->mtime_ns, less_ns = step_at(limits, mtime_ns) - 1;
 
-    entry->has_no_mode = keeps->has_no_modes;
+    entry->has_no_mode = limits->has_no_modes;
     entry->least_ns = mtime_ns - less_ns;
     entry->most_ns = mtime_ns + less_ns;
-    if (mtime_ns == keeps->oldest_ns) {
+    if (mtime_ns == limits->oldest_ns) {
         entry->least_ns = MTIME_MIN;
         entry->most_ns = copy_mtime_ns(entry->most_ns); /* 0 would mean no bounds */
     }
-    if (mtime_ns == keeps->newest_ns)
+    if (mtime_ns == limits->newest_ns)
         entry->most_ns = MTIME_MAX;
 }

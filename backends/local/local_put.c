@@ -1,7 +1,8 @@
 /*
- * PUT: bytes are written to a temporary file as they arrive. After the last byte, the file gets the
- * target's name. A small new file in a cached directory costs fstatat, openat, pwrite, linkat and
- * close, and fstat and fsetxattr for its checksums. Long runs of zeros become holes.
+ * local_put - PUT: bytes are written to a temporary file as they arrive. After the last byte, the
+ * file gets the target's name. A small new file in a cached directory costs fstatat, openat,
+ * pwrite, linkat and close, and fstat and fsetxattr for its checksums. Long runs of zeros become
+ * holes.
  *
  * A flush may happen between any two pieces, and covers only the earlier pieces. So every piece,
  * and the end, marks the place dirty again.
@@ -71,7 +72,7 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
     enum outcome outcome = names_allow(self, change->path, NULL, report); /* check again */
 
     if (outcome == DONE && change->whole > 0)
-        outcome = versions_keep(self, change, true, report);
+        outcome = versions_record(self, change, true, report);
     if (outcome != DONE)
         return outcome;
     if (change->whole > 0)
@@ -82,18 +83,18 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
         sums_store(&upload->draft->summing.sums, temporary->fd) != 0 ||
         sync_replacement(self, temporary, change) != 0 ||
         (!temporary->is_unnamed &&
-            temporary_settle(self, temporary->fd, temporary->parent->fd, name_of(change->path),
-                has_attributes) != 0))
+            temporary_sync_if_replacing(self, temporary->fd, temporary->parent->fd,
+                name_of(change->path), has_attributes) != 0))
         return local_failed(self, errno, "finish", change->path, report);
-    outcome = versions_date(self, change, temporary->fd, report);
+    outcome = versions_set_birth(self, change, temporary->fd, report);
     if (outcome == DONE)
-        outcome = versions_keep(self, change, true, report);
+        outcome = versions_record(self, change, true, report);
     if (outcome == DONE)
         outcome = attributes_forget(self, change->path, report);
     if (outcome != DONE)
         return outcome;
-    outcome = temporary->is_unnamed ? temporary_name(self, temporary, change, report)
-                                    : temporary_place(self, temporary, change->path, report);
+    outcome = temporary->is_unnamed ? temporary_publish_unnamed(self, temporary, change, report)
+                                    : temporary_publish(self, temporary, change->path, report);
     return outcome == DONE ? attributes_save(self, change, report) : outcome;
 }
 
@@ -153,7 +154,7 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
  * for the next bytes. The primary keeps the cache, because the backups read the file next.
  */
 static int
-write_on(const struct backend *self, struct upload *upload, const void *bytes, size_t length)
+append_bytes(const struct backend *self, struct upload *upload, const void *bytes, size_t length)
 {
     const off_t begin = (off_t) (upload->written / STEP_BYTES * STEP_BYTES);
     const int fd = upload->draft->temporary.fd;
@@ -175,7 +176,7 @@ enum outcome
 local_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
 {
     self->is_dirty = true;
-    if (write_on(self, upload, bytes.at, bytes.length) != 0)
+    if (append_bytes(self, upload, bytes.at, bytes.length) != 0)
         return local_failed(self, errno, "write", upload->change.path, report);
     return DONE;
 }

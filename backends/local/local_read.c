@@ -1,7 +1,7 @@
 /*
- * lookup and read. Each request opens the path once, relative to the root, and never follows a link
- * at the end of the path. All checks use the opened fd. A read compares the content with the file's
- * checksums (base/sums/sums.h).
+ * local_read - lookup and read. Each request opens the path once, relative to the root, and never
+ * follows a link at the end of the path. All checks use the opened fd. A read compares the content
+ * with the file's checksums (base/sums/sums.h).
  */
 #include "backends/local/local_internal.h"
 
@@ -17,7 +17,7 @@
 #include <xxhash.h>
 
 enum {
-    TO_LOOK = O_PATH | O_NOFOLLOW | O_CLOEXEC,
+    TO_STAT = O_PATH | O_NOFOLLOW | O_CLOEXEC,
     TO_READ = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC,
 };
 
@@ -38,7 +38,7 @@ entry_of(const struct backend *self, const struct stat *found)
         .version = version ? version : 1,
     };
 
-    keeps_widen(&self->keeps, &entry);
+    fs_limits_apply(&self->limits, &entry);
     return entry;
 }
 
@@ -88,10 +88,10 @@ local_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
     (void) fiber;
     if (past_time(view_of(lookup->path)) > 0)
         return past_lookup(self, lookup, report);
-    outcome = open_path(self, "look at", lookup->path, attributes ? TO_READ : TO_LOOK, &fd, report);
+    outcome = open_path(self, "look at", lookup->path, attributes ? TO_READ : TO_STAT, &fd, report);
     if (outcome != DONE && attributes && report->cause == CAUSE_PERMISSION_DENIED) {
         attributes = NULL; /* only a readable file shows its attributes */
-        outcome = open_path(self, "look at", lookup->path, TO_LOOK, &fd, report);
+        outcome = open_path(self, "look at", lookup->path, TO_STAT, &fd, report);
     }
     if (outcome != DONE)
         return outcome;
@@ -117,7 +117,7 @@ replaced(const struct backend *self, const struct reading *reading, struct repor
 
 /* Report wrong checksums: as damage, unless another program changed the file during the read. */
 static enum outcome
-differs(struct backend *self, int fd, const struct reading *reading, struct report *report)
+report_mismatch(struct backend *self, int fd, const struct reading *reading, struct report *report)
 {
     struct stat now;
 
@@ -146,14 +146,14 @@ read_content(struct backend *self, int fd, const struct stat *found, struct read
         reading->entry.size = sums.size;
     reading->is_unchecked = sums.shift == 0 && !reading->shows_damage && length > 0;
     if (reading->entry.size != size && length > 0) /* a comparison asks for no bytes */
-        return differs(self, fd, reading, report);
+        return report_mismatch(self, fd, reading, report);
     if (reading->offset >= size)
         return DONE;
     if (length > size - reading->offset)
         length = size - reading->offset; /* saves a read at the end */
     got = sums_read(&sums, &source, reading->into, (size_t) length, reading->offset);
     if (got < 0 && sums.shift > 0 && errno == EBADMSG)
-        return differs(self, fd, reading, report);
+        return report_mismatch(self, fd, reading, report);
     if (got < 0 && reading->is_bounded && errno == EAGAIN)
         return report_set(report, REFUSED, CAUSE_ELSEWHERE, "%s: the check of %s takes long",
             self->name, path_excerpt(reading->path).text);
@@ -190,7 +190,7 @@ local_read(struct backend *self, struct fiber *fiber, struct reading *reading,
     int fd = -1;
 
     (void) fiber;
-    days_tend(self); /* an idle backup only reads its marker, once a minute */
+    days_update(self); /* an idle backup only reads its marker, once a minute */
     if (past_time(view_of(reading->path)) > 0)
         return past_read(self, reading, report);
     outcome = open_path(self, "read", reading->path, TO_READ, &fd, report);

@@ -1,5 +1,6 @@
 /*
- * Directories without write permission for the owner, as in a module cache (mode 0555).
+ * local_rights - directories without write permission for the owner, as in a module cache (mode
+ * 0555).
  *
  * A server that is not root owns these directories and must still write to them. So the server adds
  * the owner's write permission while writing. The set-user-id bit has no meaning on a directory;

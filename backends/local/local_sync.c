@@ -1,4 +1,6 @@
 /*
+ * local_sync - makes changes durable.
+ *
  * flush is one syncfs, which also waits for the unwritten data of other programs. A durable change
  * syncs only its file and the directories above. For a job, a helper thread makes these calls.
  *
@@ -40,7 +42,7 @@ check_syncs(struct backend *self, struct report *report)
     report_set(report, RETRY, CAUSE_IO,
         "%s: what changed since the last flush may not be on the disk of %.150s: %s", self->name,
         self->place, strerror(self->sync_error));
-    return local_lose(self, report);
+    return local_mark_lost(self, report);
 }
 
 static enum outcome

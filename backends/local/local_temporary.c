@@ -1,5 +1,5 @@
 /*
- * A temporary file makes the target appear complete or not at all.
+ * local_temporary - a temporary file makes the target appear complete or not at all.
  *
  *     create ──▶ written by the owner ──▶ publish   renamed over anything at the target
  *                                 └─────▶ drop      removed
@@ -25,7 +25,7 @@
 #include <stdio.h>
 
 static enum outcome
-disturbed(struct backend *self, const char *path, struct report *report)
+report_interference(struct backend *self, const char *path, struct report *report)
 {
     const enum outcome outcome = local_explain(self, path, report);
 
@@ -72,7 +72,7 @@ create(struct backend *self, struct temporary *temporary, const char *path, uint
         if (outcome != DONE)
             return outcome;
     }
-    return disturbed(self, path, report);
+    return report_interference(self, path, report);
 }
 
 struct target {
@@ -109,7 +109,7 @@ correct_mode(const struct backend *self, struct temporary *temporary, mode_t mod
     struct parent *parent = temporary->parent;
     struct stat found;
 
-    if (self->keeps.has_no_modes)
+    if (self->limits.has_no_modes)
         return 0;
     if (parent->mode_asked != asked) {
         if (disk->stat(temporary->fd, &found) != 0)
@@ -178,20 +178,20 @@ rename_over(struct backend *self, const struct temporary *temporary, const struc
     const char *path, struct report *report)
 {
     const char *name = name_of(path);
-    struct aside aside = { .name = "" };
+    struct trash trash = { .name = "" };
     enum outcome outcome = DONE;
 
     for (int tries = 1; outcome == DONE; tries++) {
         if (disk_rename(temporary->parent->fd, temporary->name, target->fd, name) == 0) {
-            aside_discard(self, &aside);
+            trash_discard(self, &trash);
             return DONE;
         }
         if (errno != EISDIR || tries == TRIES_MAX)
-            outcome = local_not_made(self, errno, "put in place", path, report);
+            outcome = local_create_failed(self, errno, "put in place", path, report);
         else
-            outcome = aside_take(self, &aside, target->fd, name, path, report);
+            outcome = trash_move(self, &trash, target->fd, name, path, report);
     }
-    aside_bring_back(self, &aside, target->fd, name);
+    trash_put_back(self, &trash, target->fd, name);
     return outcome;
 }
 
@@ -218,11 +218,12 @@ place(struct backend *self, struct temporary *temporary, const char *path, struc
             return outcome;
         parents_forget(self);
     }
-    return disturbed(self, path, report);
+    return report_interference(self, path, report);
 }
 
 int
-temporary_settle(const struct backend *self, int fd, int dir, const char *name, bool has_attributes)
+temporary_sync_if_replacing(const struct backend *self, int fd, int dir, const char *name,
+    bool has_attributes)
 {
     struct stat old;
 
@@ -234,7 +235,7 @@ temporary_settle(const struct backend *self, int fd, int dir, const char *name, 
 }
 
 enum outcome
-temporary_place(struct backend *self, struct temporary *temporary, const char *path,
+temporary_publish(struct backend *self, struct temporary *temporary, const char *path,
     struct report *report)
 {
     const int fd = temporary->fd;
@@ -308,7 +309,7 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
             copy_attributes(self, from, temporary.fd) == 0 &&
             copy_sums(from, &source, temporary.fd) == 0 && disk->datasync(temporary.fd) == 0) {
             birth_copy(self, from, temporary.fd);
-            return temporary_place(self, &temporary, path, report);
+            return temporary_publish(self, &temporary, path, report);
         }
     }
     outcome = local_failed(self, errno, "copy to", path, report);
@@ -331,8 +332,8 @@ link_unnamed(int fd, int dir, const char *name)
  * obstacles and explains failures.
  */
 enum outcome
-temporary_name(struct backend *self, struct temporary *temporary, const struct change *change,
-    struct report *report)
+temporary_publish_unnamed(struct backend *self, struct temporary *temporary,
+    const struct change *change, struct report *report)
 {
     struct parent *target = NULL;
     enum outcome outcome = parent_open(self, change->path, true, &target, report);

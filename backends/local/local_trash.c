@@ -1,4 +1,6 @@
 /*
+ * local_trash - hides a tree before its deletion.
+ *
  * A tree that must be removed first goes to the trash: it is renamed, in one step, to a temporary
  * name in the root of the place. The whole tree then disappears for every reader, and a replacement
  * can take the name. Deletion follows afterwards. Deletion may take long and may fail halfway, but
@@ -31,15 +33,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SWEEP_MS = 500, ASIDE_DIGITS = 16 };
+enum { SWEEP_MS = 500, TRASH_DIGITS = 16 };
 
 static void
-next_name(struct backend *self, struct aside *aside)
+next_name(struct backend *self, struct trash *trash)
 {
     const uint64_t now = clock_wall_ns();
 
-    self->aside_ns = now > self->aside_ns ? now : self->aside_ns + 1;
-    snprintf(aside->name, sizeof aside->name, BACKEND_TEMPORARY "%016" PRIx64, self->aside_ns);
+    self->trash_ns = now > self->trash_ns ? now : self->trash_ns + 1;
+    snprintf(trash->name, sizeof trash->name, BACKEND_TEMPORARY "%016" PRIx64, self->trash_ns);
 }
 
 static bool
@@ -49,41 +51,41 @@ is_taken(int error)
 }
 
 enum outcome
-aside_take(struct backend *self, struct aside *aside, int dir, const char *name, const char *path,
+trash_move(struct backend *self, struct trash *trash, int dir, const char *name, const char *path,
     struct report *report)
 {
-    aside_discard(self, aside); /* another process has filled the name again */
+    trash_discard(self, trash); /* another process has filled the name again */
     parents_forget(self);
-    aside->dir = self->root;
+    trash->dir = self->root;
     for (int tries = 1;; tries++) {
-        next_name(self, aside);
-        if (disk_rename(dir, name, aside->dir, aside->name) == 0)
+        next_name(self, trash);
+        if (disk_rename(dir, name, trash->dir, trash->name) == 0)
             return DONE;
         if (errno == EACCES && tries == 1)
             directory_at(dir, name, directory_lend);
-        else if ((errno == EXDEV || errno == EACCES || errno == EPERM) && aside->dir != dir)
-            aside->dir = dir;
+        else if ((errno == EXDEV || errno == EACCES || errno == EPERM) && trash->dir != dir)
+            trash->dir = dir;
         else if (!is_taken(errno) || tries == TRIES_MAX)
             break;
     }
-    aside->name[0] = '\0';
+    trash->name[0] = '\0';
     return errno == ENOENT ? DONE : local_removal_failed(self, path, report);
 }
 
 void
-aside_bring_back(const struct backend *self, struct aside *aside, int dir, const char *name)
+trash_put_back(const struct backend *self, struct trash *trash, int dir, const char *name)
 {
-    if (!aside->name[0])
+    if (!trash->name[0])
         return;
-    if (disk_rename(aside->dir, aside->name, dir, name) != 0)
+    if (disk_rename(trash->dir, trash->name, dir, name) != 0)
         LOG(ERROR, "not_brought_back", "place=%s name=%s stands=%s reason=%s",
-            log_quote(self->place), log_quote(name), log_quote(aside->name),
+            log_quote(self->place), log_quote(name), log_quote(trash->name),
             log_quote(strerror(errno)));
-    aside->name[0] = '\0';
+    trash->name[0] = '\0';
 }
 
 static void
-note_leftover(struct backend *self, const char *name, const char *reason)
+log_leftover(struct backend *self, const char *name, const char *reason)
 {
     if (!self->has_leftovers)
         LOG(WARN, "leftover", "place=%s name=%s reason=%s", log_quote(self->place), log_quote(name),
@@ -92,31 +94,31 @@ note_leftover(struct backend *self, const char *name, const char *reason)
 }
 
 void
-aside_discard(struct backend *self, struct aside *aside)
+trash_discard(struct backend *self, struct trash *trash)
 {
     struct report report;
 
-    if (!aside->name[0])
+    if (!trash->name[0])
         return;
-    if (local_remove_at(self, aside->dir, aside->name, aside->name, &report) != DONE)
-        note_leftover(self, aside->name, report.text);
+    if (local_remove_at(self, trash->dir, trash->name, trash->name, &report) != DONE)
+        log_leftover(self, trash->name, report.text);
     else if (self->has_leftovers)
-        asides_sweep(self);
-    aside->name[0] = '\0';
+        trash_sweep(self);
+    trash->name[0] = '\0';
 }
 
 static bool
-is_old_aside(const struct backend *self, const char *name)
+is_old_trash(const struct backend *self, const char *name)
 {
     const char *digits = name + sizeof BACKEND_TEMPORARY - 1;
 
-    return name_is_temporary(name) && strspn(digits, "0123456789abcdef") == ASIDE_DIGITS &&
-        digits[ASIDE_DIGITS] == '\0' && strtoull(digits, NULL, 16) < self->swept_ns;
+    return name_is_temporary(name) && strspn(digits, "0123456789abcdef") == TRASH_DIGITS &&
+        digits[TRASH_DIGITS] == '\0' && strtoull(digits, NULL, 16) < self->swept_ns;
 }
 
 /* Delete old trash. Skip this handle's own trash: after a failure, the next handle tries again. */
 void
-asides_sweep(struct backend *self)
+trash_sweep(struct backend *self)
 {
     const uint64_t until_ns = clock_ns() + SWEEP_MS * UINT64_C(1000000);
     struct report report;
@@ -126,8 +128,8 @@ asides_sweep(struct backend *self)
 
     self->has_leftovers = false;
     while (disk->list(self->root, &stream, &name, &type) > 0)
-        if (is_old_aside(self, name) && disk->unlinkat(self->root, name, 0) != 0 &&
+        if (is_old_trash(self, name) && disk->unlinkat(self->root, name, 0) != 0 &&
             local_remove_tree(self, self->root, name, name, until_ns, &report) != DONE)
-            note_leftover(self, name, report.text);
+            log_leftover(self, name, report.text);
     disk->list_end(&stream);
 }

@@ -1,5 +1,5 @@
 /*
- * Removes a file or a tree.
+ * local_tree - removes a file or a tree.
  *
  * A tree is emptied depth first, with one open directory per level, down to DEPTH_MAX levels. A
  * deeper directory is moved to the top of the tree under a temporary name, and removed in the next
@@ -30,7 +30,7 @@ struct removal {
 
 /* Give the owner the permissions to empty the directory. */
 static void
-unlock(int fd)
+grant_owner_access(int fd)
 {
     struct stat found;
 
@@ -46,7 +46,7 @@ open_directory(int dir, const char *name)
 
     if (fd >= 0 || errno != EACCES)
         return fd;
-    directory_at(dir, name, unlock);
+    directory_at(dir, name, grant_owner_access);
     return disk->openat(dir, name, flags, 0);
 }
 
@@ -62,7 +62,7 @@ prepare(const struct backend *self, int dir)
     if (found.st_dev != self->device)
         return -1;
     if ((found.st_mode & S_IRWXU) != S_IRWXU)
-        unlock(dir);
+        grant_owner_access(dir);
     return 0;
 }
 
@@ -78,7 +78,7 @@ hoist(struct removal *removal, int dir, const char *name)
         if (disk_rename(dir, name, removal->top, temporary) == 0)
             return 0;
         if (errno == EACCES && tries == 1)
-            directory_at(dir, name, unlock);
+            directory_at(dir, name, grant_owner_access);
         else if ((errno != ENOTEMPTY && errno != EEXIST && errno != ENOTDIR) || tries == 1 << 16)
             return -1;
     }
@@ -88,7 +88,7 @@ static int remove_name(struct removal *, int dir, const char *name, unsigned cha
 
 /* Return true if another process has removed or replaced a listed name. The next round retries. */
 static bool
-is_moving(int error)
+is_concurrent_change(int error)
 {
     return error == ENOENT || error == ENOTDIR || error == ELOOP;
 }
@@ -103,7 +103,7 @@ remove_names(struct removal *removal, int dir, int depth)
     int more = disk->list(dir, &stream, &name, &type);
 
     while (more > 0) {
-        if (remove_name(removal, dir, name, type, depth) != 0 && !is_moving(errno))
+        if (remove_name(removal, dir, name, type, depth) != 0 && !is_concurrent_change(errno))
             more = -1;
         else
             more = disk->list(dir, &stream, &name, &type);
@@ -158,7 +158,7 @@ remove_name(struct removal *removal, int dir, const char *name, unsigned char ty
 enum outcome
 local_removal_failed(struct backend *self, const char *path, struct report *report)
 {
-    if (errno == ENOTEMPTY || errno == EEXIST || errno == EISDIR || is_moving(errno))
+    if (errno == ENOTEMPTY || errno == EEXIST || errno == EISDIR || is_concurrent_change(errno))
         return report_set(report, RETRY, CAUSE_BUSY,
             "%s: cannot remove %s in %.150s: somebody else keeps changing it", self->name,
             path_excerpt(path).text, self->place);
@@ -213,20 +213,20 @@ local_remove_tree(struct backend *self, int dir, const char *name, const char *p
  * name back, so that the mount does not move.
  */
 static enum outcome
-remove_aside(struct backend *self, int dir, const char *name, const char *path,
+remove_through_trash(struct backend *self, int dir, const char *name, const char *path,
     struct report *report)
 {
-    struct aside aside = { .name = "" };
-    enum outcome outcome = aside_take(self, &aside, dir, name, path, report);
+    struct trash trash = { .name = "" };
+    enum outcome outcome = trash_move(self, &trash, dir, name, path, report);
 
-    if (outcome != DONE || !aside.name[0])
+    if (outcome != DONE || !trash.name[0])
         return outcome;
-    outcome = local_remove_tree(self, aside.dir, aside.name, path, 0, report);
+    outcome = local_remove_tree(self, trash.dir, trash.name, path, 0, report);
     if (outcome == REFUSED && report->cause == CAUSE_UNSUPPORTED) {
-        aside_bring_back(self, &aside, dir, name);
+        trash_put_back(self, &trash, dir, name);
         return outcome;
     }
-    aside_discard(self, &aside); /* the name is gone, even if leftovers remain */
+    trash_discard(self, &trash); /* the name is gone, even if leftovers remain */
     return DONE;
 }
 
@@ -245,7 +245,7 @@ local_remove_at(struct backend *self, int dir, const char *name, const char *pat
         return local_removal_failed(self, path, report);
     if (name_is_temporary(name))
         return local_remove_tree(self, dir, name, path, 0, report);
-    return remove_aside(self, dir, name, path, report);
+    return remove_through_trash(self, dir, name, path, report);
 }
 
 /* Return true for a temporary file or an attribute file. Both are garbage without other files. */
@@ -269,7 +269,7 @@ sweep(struct backend *self, int dir)
         is_swept = is_leftover(name);
     disk->list_end(&stream);
     if (is_swept)
-        unlock(dir);
+        grant_owner_access(dir);
     while (is_swept && disk->list(dir, &stream, &name, &type) > 0)
         if (is_leftover(name))
             local_remove_at(self, dir, name, name, &report);

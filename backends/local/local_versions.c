@@ -16,12 +16,12 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-enum fate { REPLACED, REMOVED, RENAMED, LOST };
+enum ending { REPLACED, REMOVED, RENAMED, LOST };
 
-struct keeping {
+struct recording {
     struct backend *place;
     const struct change *change;
-    enum fate fate;
+    enum ending ending;
     uint64_t made_ns; /* the same for all files of the change; 0 before the first record */
     struct report *report;
 };
@@ -42,7 +42,7 @@ stat_path(const struct backend *self, const char *path, struct stat *found)
 }
 
 static bool
-is_nothing(int error)
+is_missing(int error)
 {
     return error == ENOENT || error == ENOTDIR || error == ELOOP;
 }
@@ -51,24 +51,25 @@ is_nothing(int error)
 
 /* Choose the time of the change's records. Two changes differ, even with a coarse clock. */
 static enum outcome
-choose_time(struct keeping *keeping)
+choose_time(struct recording *recording)
 {
-    struct backend *self = keeping->place;
+    struct backend *self = recording->place;
     const uint64_t now = clock_wall_ns();
     const bool is_used = now <= self->record_ns && self->record_ns - now < MTIME_SECOND;
 
-    if (keeping->made_ns > 0)
+    if (recording->made_ns > 0)
         return DONE;
-    keeping->made_ns = self->record_ns = is_used ? self->record_ns + 1 : now;
-    return days_enter(self, keeping->made_ns, keeping->report);
+    recording->made_ns = self->record_ns = is_used ? self->record_ns + 1 : now;
+    return days_enter(self, recording->made_ns, recording->report);
 }
 
 static bool
 is_same_file(int dir, const char *name, const struct stat *file)
 {
-    struct stat kept;
+    struct stat recorded;
 
-    return disk->statat(dir, name, &kept) == 0 && kept.st_ino == file->st_ino && file->st_nlink > 1;
+    return disk->statat(dir, name, &recorded) == 0 && recorded.st_ino == file->st_ino &&
+        file->st_nlink > 1;
 }
 
 /* Return true if the record exists. A failing change is repeated often, and needs one record. */
@@ -92,7 +93,7 @@ has_record(struct backend *self, const struct parent *parent, const struct past_
 }
 
 static enum outcome
-copy_file(const struct keeping *keeping, int from, const char *path, const char *record,
+copy_file(const struct recording *recording, int from, const char *path, const char *record,
     const struct stat *file)
 {
     const int fd =
@@ -100,38 +101,39 @@ copy_file(const struct keeping *keeping, int from, const char *path, const char 
     enum outcome outcome;
 
     if (fd < 0)
-        return local_failed(keeping->place, errno, "keep a version of", path, keeping->report);
-    outcome = temporary_copy(keeping->place, fd, record, keeping->change->seq, mode_of(file),
-        keeping->report);
+        return local_failed(recording->place, errno, "keep a version of", path, recording->report);
+    outcome = temporary_copy(recording->place, fd, record, recording->change->seq, mode_of(file),
+        recording->report);
     disk->close(fd);
     return outcome;
 }
 
 static enum outcome
-record_file(const struct keeping *keeping, const char *path, int dir, const char *record,
+record_file(const struct recording *recording, const char *path, int dir, const char *record,
     const struct stat *file)
 {
     struct parent *from = NULL;
-    enum outcome outcome = parent_open(keeping->place, path, false, &from, keeping->report);
+    enum outcome outcome = parent_open(recording->place, path, false, &from, recording->report);
 
     if (outcome == DONE) /* first, because the file may move to the record */
-        outcome = attributes_copy(keeping->place, path, record, keeping->report);
+        outcome = attributes_copy(recording->place, path, record, recording->report);
     if (outcome == DONE && disk->linkat(from->fd, name_of(path), dir, name_of(record)) != 0 &&
-        (keeping->fate != REMOVED ||
+        (recording->ending != REMOVED ||
             disk_rename(from->fd, name_of(path), dir, name_of(record)) != 0))
-        outcome = copy_file(keeping, from->fd, path, record, file);
+        outcome = copy_file(recording, from->fd, path, record, file);
     parent_release(&from);
     return outcome;
 }
 
 static enum outcome
-record_empty(const struct keeping *keeping, int dir, const char *record, const struct stat *file)
+record_empty(const struct recording *recording, int dir, const char *record,
+    const struct stat *file)
 {
     const int fd =
         disk->openat(dir, name_of(record), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 
     if (fd < 0)
-        return local_failed(keeping->place, errno, "create", record, keeping->report);
+        return local_failed(recording->place, errno, "create", record, recording->report);
     if (file)
         local_set_time(fd, file->st_mtim);
     disk->close(fd);
@@ -143,21 +145,21 @@ record_empty(const struct keeping *keeping, int dir, const char *record, const s
  * or else at the path.
  */
 static struct past_record
-describe(const struct keeping *keeping, const char *path, const struct stat *file)
+describe(const struct recording *recording, const char *path, const struct stat *file)
 {
-    const struct change *change = keeping->change;
+    const struct change *change = recording->change;
     const struct succession *succession = &change->succession;
     const bool has_target = change->to && !path_is_internal(view_of(change->to));
     struct past_record record = { .kind = RECORD_ABSENT,
-        .made_ns = keeping->made_ns,
-        .until_ns = succession->changed_ns > 0 ? succession->changed_ns : keeping->made_ns };
+        .made_ns = recording->made_ns,
+        .until_ns = succession->changed_ns > 0 ? succession->changed_ns : recording->made_ns };
 
     if (!file)
         return record;
     if (strcmp(path, has_target ? change->to : change->path) == 0)
         record.stored = succession->replaced;
     record.kind = change->kind == PUT && change->whole > 0 ? RECORD_HEAD : RECORD_FILE;
-    if (keeping->fate == LOST)
+    if (recording->ending == LOST)
         record.kind = RECORD_LOST;
     record.stored.size = (uint64_t) file->st_size;
     record.has_gap = succession->has_gap;
@@ -166,11 +168,11 @@ describe(const struct keeping *keeping, const char *path, const struct stat *fil
 
 /* Write one record. `file` NULL: the path has no file. */
 static enum outcome
-write_record(struct keeping *keeping, const char *path, const struct stat *file)
+write_record(struct recording *recording, const char *path, const struct stat *file)
 {
-    struct backend *self = keeping->place;
-    enum outcome outcome = choose_time(keeping);
-    const struct past_record facts = describe(keeping, path, file);
+    struct backend *self = recording->place;
+    enum outcome outcome = choose_time(recording);
+    const struct past_record facts = describe(recording, path, file);
     char name[RECORD_NAME_BYTES], *record;
     struct parent *parent = NULL;
 
@@ -178,11 +180,11 @@ write_record(struct keeping *keeping, const char *path, const struct stat *file)
         return outcome;
     past_record_name(&facts, name);
     record = memory_print("%s%s/%s", self->day_path, path, name);
-    outcome = parent_open(self, record, true, &parent, keeping->report);
+    outcome = parent_open(self, record, true, &parent, recording->report);
     if (outcome == DONE &&
-        !(keeping->change->succession.is_repeated && has_record(self, parent, &facts, file)))
-        outcome = facts.kind == RECORD_FILE ? record_file(keeping, path, parent->fd, record, file)
-                                            : record_empty(keeping, parent->fd, record, file);
+        !(recording->change->succession.is_repeated && has_record(self, parent, &facts, file)))
+        outcome = facts.kind == RECORD_FILE ? record_file(recording, path, parent->fd, record, file)
+                                            : record_empty(recording, parent->fd, record, file);
     if (outcome != DONE)
         attributes_forget(self, record, &(struct report){ .cause = CAUSE_NONE });
     parent_release(&parent);
@@ -206,47 +208,49 @@ record_loss(struct backend *self, const struct change *change, struct report *re
     struct stat found;
 
     if (!change->succession.ends_copy || path_is_internal(view_of(path)) ||
-        (stat_path(self, path, &found) == 0 ? S_ISREG(found.st_mode) : !is_nothing(errno)))
+        (stat_path(self, path, &found) == 0 ? S_ISREG(found.st_mode) : !is_missing(errno)))
         return DONE;
-    return write_record(&(struct keeping){ self, change, LOST, 0, report }, path, &file);
+    return write_record(&(struct recording){ self, change, LOST, 0, report }, path, &file);
 }
 
 /* Record that the path has no file, unless a file exists. */
 static enum outcome
-record_absence(struct keeping *keeping, const char *path)
+record_absence(struct recording *recording, const char *path)
 {
     struct stat found;
 
     if (path_is_internal(view_of(path)) ||
-        (stat_path(keeping->place, path, &found) == 0 && S_ISREG(found.st_mode)))
+        (stat_path(recording->place, path, &found) == 0 && S_ISREG(found.st_mode)))
         return DONE;
-    return write_record(keeping, path, NULL);
+    return write_record(recording, path, NULL);
 }
 
 static enum outcome
-record_target(struct keeping *keeping, const char *path)
+record_target(struct recording *recording, const char *path)
 {
-    char *target = memory_print("%s%s", keeping->change->to, path + strlen(keeping->change->path));
-    const enum outcome outcome = record_absence(keeping, target);
+    char *target =
+        memory_print("%s%s", recording->change->to, path + strlen(recording->change->path));
+    const enum outcome outcome = record_absence(recording, target);
 
     free(target);
     return outcome;
 }
 
-static enum outcome keep(struct keeping *, const char *path, bool with_tree);
+static enum outcome record_path(struct recording *, const char *path, bool with_tree);
 
 static enum outcome
-keep_below(struct keeping *keeping, const char *path)
+record_below(struct recording *recording, const char *path)
 {
     enum outcome outcome = DONE;
     struct bytes names;
 
-    if (directory_names(keeping->place, path, &names) != 0)
-        outcome = local_failed(keeping->place, errno, "keep versions of", path, keeping->report);
+    if (directory_names(recording->place, path, &names) != 0)
+        outcome =
+            local_failed(recording->place, errno, "keep versions of", path, recording->report);
     for (size_t at = 0; outcome == DONE && at < names.length; at += strlen(names.at + at) + 1) {
         char *below = memory_print("%s/%s", path[1] ? path : "", names.at + at);
 
-        outcome = keep(keeping, below, true);
+        outcome = record_path(recording, below, true);
         free(below);
     }
     bytes_free(&names);
@@ -258,85 +262,86 @@ keep_below(struct keeping *keeping, const char *path)
  * name then fails before any copy is made.
  */
 static enum outcome
-keep(struct keeping *keeping, const char *path, bool with_tree)
+record_path(struct recording *recording, const char *path, bool with_tree)
 {
     enum outcome outcome = DONE;
     struct stat found;
 
     if (path_is_internal(view_of(path)))
         return DONE;
-    if (stat_path(keeping->place, path, &found) != 0)
-        return is_nothing(errno)
+    if (stat_path(recording->place, path, &found) != 0)
+        return is_missing(errno)
             ? DONE
-            : local_failed(keeping->place, errno, "keep a version of", path, keeping->report);
+            : local_failed(recording->place, errno, "keep a version of", path, recording->report);
     if (S_ISDIR(found.st_mode) && with_tree)
-        return keep_below(keeping, path);
+        return record_below(recording, path);
     if (!S_ISREG(found.st_mode))
         return DONE;
-    if (keeping->fate == RENAMED)
-        outcome = record_target(keeping, path);
-    return outcome == DONE ? write_record(keeping, path, &found) : outcome;
+    if (recording->ending == RENAMED)
+        outcome = record_target(recording, path);
+    return outcome == DONE ? write_record(recording, path, &found) : outcome;
 }
 
 /* Record a file that stands where `path` needs a parent directory. The change removes that file. */
 static enum outcome
-keep_above(struct keeping *keeping, const char *path)
+record_above(struct recording *recording, const char *path)
 {
     char *above = memory_copy(path, strlen(path));
     enum outcome outcome = DONE;
     struct stat found;
 
-    while (stat_path(keeping->place, above, &found) != 0 && errno == ENOTDIR &&
+    while (stat_path(recording->place, above, &found) != 0 && errno == ENOTDIR &&
         strrchr(above, '/') != above)
         *strrchr(above, '/') = '\0';
     if (strcmp(above, path) != 0)
-        outcome = keep(keeping, above, false);
+        outcome = record_path(recording, above, false);
     free(above);
     return outcome;
 }
 
 static enum outcome
-keep_for_move(struct keeping *keeping)
+record_move(struct recording *recording)
 {
-    const struct change *change = keeping->change;
+    const struct change *change = recording->change;
     struct stat source;
     enum outcome outcome;
 
     if (strcmp(change->path, change->to) == 0 ||
-        (stat_path(keeping->place, change->path, &source) != 0 && is_nothing(errno)))
+        (stat_path(recording->place, change->path, &source) != 0 && is_missing(errno)))
         return DONE;
-    outcome = keep_above(keeping, change->to);
+    outcome = record_above(recording, change->to);
     if (outcome == DONE)
-        outcome = keep(keeping, change->to, true);
+        outcome = record_path(recording, change->to, true);
     if (outcome == DONE && (change->kind == LINK || path_is_internal(view_of(change->path))))
-        outcome = record_absence(keeping, change->to);
-    keeping->fate = RENAMED;
-    return outcome == DONE && change->kind == RENAME ? keep(keeping, change->path, true) : outcome;
+        outcome = record_absence(recording, change->to);
+    recording->ending = RENAMED;
+    return outcome == DONE && change->kind == RENAME ? record_path(recording, change->path, true)
+                                                     : outcome;
 }
 
 enum outcome
-versions_keep(struct backend *self, const struct change *change, bool is_placing,
+versions_record(struct backend *self, const struct change *change, bool is_publishing,
     struct report *report)
 {
-    struct keeping keeping = { self, change, REPLACED, 0, report };
+    struct recording recording = { self, change, REPLACED, 0, report };
     enum outcome outcome;
 
     if (!self->keeps_versions || change->kind == CHMOD || change->succession.is_repair)
         return DONE;
-    days_tend(self);
-    outcome = is_placing ? DONE : record_loss(self, change, report);
+    days_update(self);
+    outcome = is_publishing ? DONE : record_loss(self, change, report);
     if (outcome != DONE)
         return outcome;
     if (change->kind == RENAME || change->kind == LINK)
-        return keep_for_move(&keeping);
+        return record_move(&recording);
     if (change->kind == REMOVE || change->kind == REMOVE_TREE) {
-        keeping.fate = REMOVED;
-        return keep(&keeping, change->path, change->kind == REMOVE_TREE);
+        recording.ending = REMOVED;
+        return record_path(&recording, change->path, change->kind == REMOVE_TREE);
     }
-    outcome = keep_above(&keeping, change->path);
-    if (outcome != DONE || (change->kind == PUT && !is_placing))
+    outcome = record_above(&recording, change->path);
+    if (outcome != DONE || (change->kind == PUT && !is_publishing))
         return outcome;
-    return keep(&keeping, change->path, change->kind == PUT);
+    return record_path(&recording, change->path, change->kind == PUT);
 }
 
 /* ---- births ---------------------------------------------------------------------------------- */
@@ -379,7 +384,7 @@ birth_copy(const struct backend *self, int from, int to)
 }
 
 enum outcome
-versions_date(struct backend *self, const struct change *change, int fd, struct report *report)
+versions_set_birth(struct backend *self, const struct change *change, int fd, struct report *report)
 {
     uint64_t birth_ns = change->succession.changed_ns;
 
@@ -391,5 +396,5 @@ versions_date(struct backend *self, const struct change *change, int fd, struct 
         birth_ns = clock_wall_ns();
     if (write_birth(fd, birth_ns))
         return DONE;
-    return record_absence(&(struct keeping){ self, change, REPLACED, 0, report }, change->path);
+    return record_absence(&(struct recording){ self, change, REPLACED, 0, report }, change->path);
 }

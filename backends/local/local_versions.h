@@ -64,20 +64,20 @@ int directory_names(struct backend *, const char *path, struct bytes *);
 /* Set backend.day_path to the day of this time. Creates the day, and removes expired days. */
 enum outcome days_enter(struct backend *, uint64_t now_ns, struct report *);
 /* Like days_enter for the present time, also without a change. Mostly returns at once. */
-void days_tend(struct backend *);
+void days_update(struct backend *);
 
 enum outcome local_versions(struct backend *, struct fiber *, struct old_versions *,
     struct report *);
 
 /*
  * Keep the files that the change will take from their paths. A PUT needs two calls: at the start,
- * and with `is_placing` before the new file gets its name.
+ * and with `is_publishing` before the new file gets its name.
  */
-enum outcome versions_keep(struct backend *, const struct change *, bool is_placing,
+enum outcome versions_record(struct backend *, const struct change *, bool is_publishing,
     struct report *);
 
 /* Give the new file of a PUT its birth. */
-enum outcome versions_date(struct backend *, const struct change *, int fd, struct report *);
+enum outcome versions_set_birth(struct backend *, const struct change *, int fd, struct report *);
 uint64_t birth_of(const struct backend *, const char *path); /* 0: unknown */
 void birth_copy(const struct backend *, int from, int to);
 

@@ -25,7 +25,7 @@ memory_open(struct backend **backend, const struct backend_args *args, struct re
 
     (void) report;
     self->name = memory_copy(args->name, strlen(args->name));
-    self->store = store_take(args->place ? args->place : "", args->max_bytes);
+    self->store = store_acquire(args->place ? args->place : "", args->max_bytes);
     *backend = self;
     return DONE;
 }
@@ -37,7 +37,7 @@ memory_close(struct backend **backend)
 
     if (!self)
         return;
-    store_give_back(&self->store);
+    store_release(&self->store);
     free(self->name);
     free(self);
     *backend = NULL;
@@ -212,16 +212,16 @@ memory_write(struct backend *self, struct upload *upload, struct view bytes, str
     const struct change *change = &upload->change;
     struct content *content = upload->draft->content;
     const uint64_t size = content->size, length = bytes.length;
-    bool is_kept;
+    bool has_grown;
 
     if (!can_hold(self->store, size + length))
         return too_large(self, change->path, size + length, report);
     pthread_mutex_lock(&self->store->lock);
-    is_kept = content_grow(self->store, content, length);
-    if (is_kept)
+    has_grown = content_grow(self->store, content, length);
+    if (has_grown)
         memcpy(content->bytes + size, bytes.at, bytes.length);
     pthread_mutex_unlock(&self->store->lock);
-    if (is_kept)
+    if (has_grown)
         return DONE;
     return report_set(report, RETRY, CAUSE_NO_SPACE,
         "%s: no room for %s beside the files that are being written", self->name,

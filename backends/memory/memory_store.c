@@ -204,7 +204,7 @@ store_new(const char *name, uint64_t max_bytes)
 }
 
 struct store *
-store_take(const char *name, uint64_t max_bytes)
+store_acquire(const char *name, uint64_t max_bytes)
 {
     struct store *store;
 
@@ -223,7 +223,7 @@ store_take(const char *name, uint64_t max_bytes)
 }
 
 void
-store_give_back(struct store **taken)
+store_release(struct store **taken)
 {
     struct store *store = *taken;
     struct store **link = &stores;
@@ -290,7 +290,7 @@ store_set_file(struct store *store, const char *path, struct content *take_conte
 
 /* Evict files until the rest fits, or until only unfinished writes remain. */
 static bool
-fits(struct store *store)
+evict_until_fitting(struct store *store)
 {
     while (store->max_bytes && store->used_bytes > store->max_bytes && store->oldest)
         node_remove(store, store->oldest);
@@ -304,7 +304,7 @@ content_new(struct store *store)
 
     content->references = 1;
     store->used_bytes += CONTENT_OVERHEAD;
-    fits(store);
+    evict_until_fitting(store);
     return content;
 }
 
@@ -327,7 +327,7 @@ content_grow(struct store *store, struct content *content, uint64_t more)
     const uint64_t size = content->size + more;
 
     store->used_bytes += more;
-    if (!fits(store)) {
+    if (!evict_until_fitting(store)) {
         store->used_bytes -= more;
         return false;
     }

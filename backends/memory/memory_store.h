@@ -57,8 +57,8 @@ struct store {
     struct node *newest, *oldest;
 };
 
-struct store *store_take(const char *name, uint64_t max_bytes); /* adds a handle */
-void store_give_back(struct store **);
+struct store *store_acquire(const char *name, uint64_t max_bytes); /* adds a handle */
+void store_release(struct store **);
 
 struct content *content_new(struct store *);
 void content_release(struct store *, struct content **);

@@ -84,11 +84,11 @@ visit_file(struct blocking place, const struct name *id, aside_visit *each, void
     char *path = memory_print(ASIDE_DIRECTORY "/%s", id->name);
     struct entry entry = id->entry;
     struct names names = { 0 };
-    struct report untold;
+    struct report ignored;
 
     while (entry.is_directory &&
         blocking_list(place, &(struct listing){ .path = path, .after = "", .limit = 1 }, &names,
-            &untold) == DONE &&
+            &ignored) == DONE &&
         names.count > 0 && !path_flaw(view_of(path))) {
         char *below = memory_print("%s/%s", path, names.at->name);
 
@@ -107,9 +107,9 @@ asides_list(struct blocking place, aside_visit *each, void *context)
 {
     const struct listing listing = { .path = ASIDE_DIRECTORY, .limit = PAGE_NAMES };
     struct names ids = { .has_more = true };
-    struct report untold;
+    struct report ignored;
 
-    while (ids.has_more && blocking_list(place, &listing, &ids, &untold) == DONE)
+    while (ids.has_more && blocking_list(place, &listing, &ids, &ignored) == DONE)
         for (size_t i = 0; i < ids.count && !fiber_is_cancelled(place.fiber); i++)
             visit_file(place, &ids.at[i], each, context);
     names_free(&ids);

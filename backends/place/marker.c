@@ -31,7 +31,7 @@ take_used(struct marker *marker, const char *value)
 }
 
 static void
-take_life(struct marker *marker, const char *value)
+take_run(struct marker *marker, const char *value)
 {
     char *rest;
     struct server_run run = { .id = strtoull(value, &rest, 16) };
@@ -58,7 +58,7 @@ take_line(struct marker *marker, const char *line)
     else if (strncmp(line, "used ", 5) == 0)
         take_used(marker, line + 5);
     else if (strncmp(line, "life ", 5) == 0)
-        take_life(marker, line + 5);
+        take_run(marker, line + 5);
 }
 
 void

@@ -129,7 +129,7 @@ read_seq(const struct backend_kind *kind, struct backend *backend, struct place 
 }
 
 static enum outcome
-look(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
+inspect(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
     struct place *place, struct report *report)
 {
     char guard[CIPHER_OVERHEAD];
@@ -183,7 +183,7 @@ place_inspect(const struct backend_kind *kind, const struct backend_args *args, 
     outcome = open_reader(kind, &backend, args, report);
     if (outcome != DONE)
         return report->cause == CAUSE_NOT_FOUND ? DONE : outcome; /* no directory: an empty place */
-    outcome = look(kind, backend, args, place, report);
+    outcome = inspect(kind, backend, args, place, report);
     kind->close(&backend);
     return outcome;
 }
@@ -328,7 +328,7 @@ mark(const struct backend_kind *kind, struct backend *backend, const struct back
     char id[PLACE_ID_BYTES];
 
     if (outcome == DONE)
-        outcome = look(kind, backend, args, place, report);
+        outcome = inspect(kind, backend, args, place, report);
     if (outcome != DONE)
         return outcome;
     if (args->must_exist && strcmp(place->marker.id, wanted->id) != 0) {
@@ -349,7 +349,7 @@ enum outcome
 place_mark(const struct backend_kind *kind, const struct backend_args *args,
     const struct marker *wanted, struct place *place, struct report *report)
 {
-    struct backend_args careful = *args;
+    struct backend_args synced = *args;
     struct backend *backend;
     enum outcome outcome;
 
@@ -357,9 +357,9 @@ place_mark(const struct backend_kind *kind, const struct backend_args *args,
     if (!(kind->traits & IS_PERSISTENT))
         return DONE;
     /* With any durability setting, a power cut must leave either the old or the new marker. */
-    careful.skips_syncs = false;
-    careful.never_tears = true;
-    outcome = kind->open(&backend, &careful, report);
+    synced.skips_syncs = false;
+    synced.never_tears = true;
+    outcome = kind->open(&backend, &synced, report);
     if (outcome != DONE)
         return outcome;
     outcome = mark(kind, backend, args, wanted, place, report);

@@ -12,8 +12,8 @@
 
 /* Add one file to the place's shape. A file with the magic bytes by chance has no valid header. */
 static enum outcome
-look_at(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
-    const char *path, struct place *place, struct report *report)
+add_file_shape(const struct backend_kind *kind, struct backend *backend,
+    const struct backend_args *args, const char *path, struct place *place, struct report *report)
 {
     char header[CIPHER_HEADER];
     struct reading beginning = { .path = path,
@@ -23,13 +23,13 @@ look_at(const struct backend_kind *kind, struct backend *backend, const struct b
     enum outcome outcome = backend_read(kind, backend, &beginning, report);
     enum shape found = SHAPE_PLAIN;
     bool is_retired;
-    struct report untold;
+    struct report ignored;
     uint64_t size;
 
     if (outcome != DONE)
         return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
     if (cipher_plain_size((struct view){ header, beginning.got }, beginning.entry.size, &size,
-            &untold) == DONE) {
+            &ignored) == DONE) {
         outcome = place_try_keys(&args->encrypted, path, (struct view){ header, beginning.got },
             &is_retired, report);
         if (outcome == RETRY)
@@ -43,7 +43,7 @@ look_at(const struct backend_kind *kind, struct backend *backend, const struct b
 }
 
 static bool
-says_something(const struct walk *walk)
+shows_shape(const struct walk *walk)
 {
     return !walk->entry.is_directory && walk->entry.size > 0 &&
         !path_is_under(view_of(walk->path), view_of("/queue")) &&
@@ -64,8 +64,8 @@ place_find_shape(const struct backend_kind *kind, struct backend *backend,
     walk_init(walk, kind, backend, "/");
     do {
         step = walk_next(walk);
-        if (step == WALK_ENTRY && says_something(walk))
-            outcome = look_at(kind, backend, args, walk->path, place, report);
+        if (step == WALK_ENTRY && shows_shape(walk))
+            outcome = add_file_shape(kind, backend, args, walk->path, place, report);
     } while (outcome == DONE && step == WALK_ENTRY && place->shape != SHAPE_MIXED);
     if (step == WALK_FAILED) {
         outcome = walk->outcome;

@@ -48,16 +48,16 @@ refuse(const struct verification *self, struct report *report)
  * a wrong checksum of a later piece as a conflict.
  */
 static enum outcome
-judge_failure(struct blocking place, struct verification *self, enum outcome outcome,
+classify_failure(struct blocking place, struct verification *self, enum outcome outcome,
     struct report *report)
 {
     struct lookup now = { .path = self->path };
-    struct report untold;
+    struct report ignored;
 
     if (report->cause != CAUSE_DAMAGED && report->cause != CAUSE_IO &&
         report->cause != CAUSE_CONFLICT)
         return outcome;
-    if (blocking_lookup(place, &now, &untold) != DONE ||
+    if (blocking_lookup(place, &now, &ignored) != DONE ||
         (self->hash && now.entry.version != self->entry.version)) {
         report->cause = report->cause == CAUSE_IO ? CAUSE_IO : CAUSE_BUSY;
         return RETRY;
@@ -82,7 +82,7 @@ read_piece(struct blocking place, struct verification *self, size_t length, stru
         verification_add(self, &reading);
     free(reading.into);
     if (outcome != DONE)
-        return judge_failure(place, self, outcome, report);
+        return classify_failure(place, self, outcome, report);
     return reading.got == 0 && self->hashed < self->entry.size ? refuse(self, report) : DONE;
 }
 

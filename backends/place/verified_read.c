@@ -10,8 +10,8 @@
 
 enum {
     SMALL_BYTES = 64 << 10, /* every read of such a file has a verification of its own */
-    COPIES_KEPT = 256,
-    REST_MS = 300000,
+    COPIES_MAX = 256,
+    IDLE_MS = 300000,
 };
 
 /* Reads of a bucket end in any order. The hash gets the pieces in the order of the requests. */
@@ -24,10 +24,10 @@ struct turn {
 struct verified_copy {
     struct verified_copy *prev, *next;
     struct turn *turns;
-    struct verification proof;
+    struct verification verification;
     uint64_t used_ms;
-    uint8_t hash[CONTENT_HASH_BYTES];        /* wanted */
-    enum { UNPROVED, RIGHT, WRONG } verdict; /* of the last verification */
+    uint8_t hash[CONTENT_HASH_BYTES];         /* wanted */
+    enum { UNVERIFIED, RIGHT, WRONG } result; /* of the last verification */
     char path[];
 };
 
@@ -36,7 +36,7 @@ forget(struct verified_copies *self, struct verified_copy *copy)
 {
     DL_DELETE(self->copies, copy);
     self->count--;
-    verification_fini(&copy->proof);
+    verification_fini(&copy->verification);
     free(copy);
 }
 
@@ -52,7 +52,7 @@ find_copy(struct verified_copies *self, const char *path)
 {
     struct verified_copy *copy;
 
-    while (self->count > COPIES_KEPT && !self->copies->turns)
+    while (self->count > COPIES_MAX && !self->copies->turns)
         forget(self, self->copies);
     for (copy = self->copies; copy && strcmp(copy->path, path) != 0;)
         copy = copy->next;
@@ -60,7 +60,7 @@ find_copy(struct verified_copies *self, const char *path)
         DL_DELETE(self->copies, copy);
     } else {
         copy = memory_new(sizeof *copy + strlen(path) + 1);
-        copy->proof.path = strcpy(copy->path, path);
+        copy->verification.path = strcpy(copy->path, path);
         self->count++;
     }
     DL_APPEND(self->copies, copy);
@@ -74,60 +74,60 @@ find_copy(struct verified_copies *self, const char *path)
 static void
 renew(struct verified_copy *copy, const struct reading *reading, const struct fingerprint *wanted)
 {
-    struct verification *proof = &copy->proof;
-    const bool is_outdated = proof->entry.version != reading->entry.version ||
+    struct verification *verification = &copy->verification;
+    const bool is_outdated = verification->entry.version != reading->entry.version ||
         memcmp(copy->hash, wanted->hash, sizeof copy->hash) != 0 ||
-        clock_ms() - copy->used_ms > REST_MS;
+        clock_ms() - copy->used_ms > IDLE_MS;
 
-    if (is_outdated || (reading->offset == 0 && proof->hashed == proof->entry.size))
-        verification_fini(proof);
-    if (is_outdated && copy->verdict == RIGHT)
-        copy->verdict = UNPROVED;
+    if (is_outdated || (reading->offset == 0 && verification->hashed == verification->entry.size))
+        verification_fini(verification);
+    if (is_outdated && copy->result == RIGHT)
+        copy->result = UNVERIFIED;
     memcpy(copy->hash, wanted->hash, sizeof copy->hash);
-    proof->owner = reading->owner;
+    verification->owner = reading->owner;
 }
 
 /* Hash a piece, and verify the whole copy if verified_read.h demands that now. */
 static enum outcome
-judge_piece(const struct verified_copies *self, struct verified_copy *copy, struct blocking place,
+verify_piece(const struct verified_copies *self, struct verified_copy *copy, struct blocking place,
     const struct reading *reading, const struct fingerprint *wanted, uint64_t first_bytes,
     struct report *report)
 {
     const bool is_cheap = wanted->size <= VERIFIED_FIRST_BYTES && self->is_near;
-    bool proves_first = wanted->size <= first_bytes ||
+    bool verifies_first = wanted->size <= first_bytes ||
         !fingerprint_fits(wanted, reading->entry.size, reading->entry.mtime_ns);
     enum outcome outcome;
 
     renew(copy, reading, wanted);
-    if (copy->verdict != UNPROVED)
-        proves_first = copy->verdict == WRONG || is_cheap;
+    if (copy->result != UNVERIFIED)
+        verifies_first = copy->result == WRONG || is_cheap;
     copy->used_ms = clock_ms();
-    verification_add(&copy->proof, reading);
-    if (!proves_first && copy->proof.hashed < wanted->size)
+    verification_add(&copy->verification, reading);
+    if (!verifies_first && copy->verification.hashed < wanted->size)
         return DONE;
-    outcome = verify_copy(place, &copy->proof, wanted, report);
+    outcome = verify_copy(place, &copy->verification, wanted, report);
     copy->used_ms = clock_ms();
     if (outcome != DONE && !is_wrong_copy(outcome, report))
         return outcome;
-    copy->verdict = outcome == DONE ? RIGHT : WRONG;
-    if (outcome == DONE || proves_first)
+    copy->result = outcome == DONE ? RIGHT : WRONG;
+    if (outcome == DONE || verifies_first)
         return outcome;
     report->cause = CAUSE_CONFLICT;
     return RETRY;
 }
 
 static enum outcome
-read_and_prove(struct blocking place, struct reading *reading, const struct fingerprint *wanted,
+read_and_verify(struct blocking place, struct reading *reading, const struct fingerprint *wanted,
     struct report *report)
 {
-    struct verification proof = { .path = reading->path, .owner = reading->owner };
+    struct verification verification = { .path = reading->path, .owner = reading->owner };
     enum outcome outcome = reading->got > 0 ? DONE : blocking_read(place, reading, report);
 
     if (outcome != DONE)
         return outcome;
-    verification_add(&proof, reading);
-    outcome = verify_copy(place, &proof, wanted, report);
-    verification_fini(&proof);
+    verification_add(&verification, reading);
+    outcome = verify_copy(place, &verification, wanted, report);
+    verification_fini(&verification);
     return outcome;
 }
 
@@ -140,7 +140,7 @@ read_verified(struct verified_copies *self, struct blocking place, struct readin
     enum outcome outcome;
 
     if (wanted->size <= SMALL_BYTES || (reading->offset == 0 && reading->length >= wanted->size))
-        return read_and_prove(place, reading, wanted, report);
+        return read_and_verify(place, reading, wanted, report);
     copy = find_copy(self, reading->path);
     turn.has_come = !copy->turns;
     DL_APPEND(copy->turns, &turn);
@@ -148,7 +148,7 @@ read_verified(struct verified_copies *self, struct blocking place, struct readin
     if (!fiber_wait(place.fiber, &turn.has_come))
         outcome = report_set(report, RETRY, CAUSE_BUSY, "the location was closed");
     if (outcome == DONE)
-        outcome = judge_piece(self, copy, place, reading, wanted, first_bytes, report);
+        outcome = verify_piece(self, copy, place, reading, wanted, first_bytes, report);
     DL_DELETE(copy->turns, &turn);
     if (copy->turns) {
         copy->turns->has_come = true;

@@ -51,7 +51,7 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->locks = path_locks_new();
     self->keep_days = args->keep_days;
     if (self->keep_days > 0 && !args->is_reader &&
-        job_run(self, &job, versioning_demand, report) != DONE) {
+        job_run(self, &job, versioning_require, report) != DONE) {
         s3_close(&self);
         return RETRY;
     }
@@ -70,11 +70,11 @@ s3_close(struct backend **backend)
     fibers_cancel(&self->background);
     assert(!self->jobs);
     pool_free(&self->own_pool);
-    trails_free(self);
-    besides_free(self);
+    etag_checks_free(self);
+    sidecars_free(self);
     tags_free(self);
     recents_free(self);
-    folders_free(self);
+    dircache_free(self);
     identity_free(self);
     path_locks_free(&self->locks);
     while (self->idle_count > 0)

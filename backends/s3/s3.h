@@ -21,14 +21,15 @@ struct s3_traits {
 enum outcome s3_examine(const struct backend_args *, struct s3_traits *, struct report *);
 
 /* How the bucket keeps the versions below the prefix. */
-struct s3_keeping {
+struct s3_retention {
     uint64_t expiry_days; /* the shortest lifecycle rule for old versions; 0: none */
     uint64_t lock_days;   /* default retention of Object Lock; 0: none, or not readable */
     bool is_expiry_known; /* the keys may read the lifecycle rules */
 };
 
 /* Read the settings. Not DONE: the bucket keeps no versions, or the keys cannot list versions. */
-enum outcome s3_examine_keeping(const struct backend_args *, struct s3_keeping *, struct report *);
+enum outcome s3_examine_retention(const struct backend_args *, struct s3_retention *,
+    struct report *);
 
 /* Unfinished multipart uploads below the prefix. */
 struct s3_uploads {

@@ -1,5 +1,5 @@
 /*
- * The attributes of a file as headers of its object.
+ * s3_attributes - the attributes of a file as headers of its object.
  *
  *     attribute                 its own header    in the private text
  *     content-type: text/html   yes               content-type: text/html
@@ -26,7 +26,7 @@
 enum {
     VALUE_MAX = 256,
     PIECE_BYTES = VALUE_MAX / 4 * 3,
-    NAME_ROOM = 128,
+    HEADER_NAME_BYTES = 128,
     HEADERS_MAX = 64,   /* Swift allows 90 */
     CHANGED_BYTES = 36, /* the label of s3_past.h */
     SMALL_BYTES =
@@ -88,51 +88,52 @@ is_public_value(struct view value)
  * the value. False: the name is taken.
  */
 static bool
-add_header(struct ask *ask, const char *name, struct view value)
+add_header(struct s3_request *request, const char *name, struct view value)
 {
-    const size_t before = ask->header_count;
+    const size_t before = request->header_count;
 
-    ask_header(ask, name, "%.*s%c%s", VIEW(value), '\0', name);
-    for (size_t i = 0; i < ask->header_count; i++)
-        if (ask->headers[i].name == name)
-            ask->headers[i].name = ask->headers[i].value + value.length + 1;
-    return ask->header_count > before;
+    s3_request_header(request, name, "%.*s%c%s", VIEW(value), '\0', name);
+    for (size_t i = 0; i < request->header_count; i++)
+        if (request->headers[i].name == name)
+            request->headers[i].name = request->headers[i].value + value.length + 1;
+    return request->header_count > before;
 }
 
 static void
-add_private(struct ask *ask, struct view text)
+add_private(struct s3_request *request, struct view text)
 {
-    char name[NAME_ROOM], piece[VALUE_MAX + 1];
+    char name[HEADER_NAME_BYTES], piece[VALUE_MAX + 1];
 
     for (size_t at = 0; at < text.length; at += PIECE_BYTES) {
         const size_t length = text.length - at < PIECE_BYTES ? text.length - at : PIECE_BYTES;
 
         base64_encode(piece, text.at + at, length);
         snprintf(name, sizeof name, PRIVATE, (unsigned) (at / PIECE_BYTES + 1));
-        add_header(ask, name, view_of(piece));
+        add_header(request, name, view_of(piece));
     }
 }
 
 static void
-add_all(const struct backend *self, struct ask *ask, struct view attributes, bool has_metadata)
+add_all(const struct backend *self, struct s3_request *request, struct view attributes,
+    bool has_metadata)
 {
-    char *text = view_dup(attributes), name[NAME_ROOM];
+    char *text = view_dup(attributes), name[HEADER_NAME_BYTES];
     struct bytes private = { NULL, 0, 0 };
     struct view found, value;
 
     for (const char *at = text; attributes_next(&at, &found, &value);) {
-        const bool fits = snprintf(name, sizeof name, "%.*s", VIEW(found)) < NAME_ROOM;
+        const bool fits = snprintf(name, sizeof name, "%.*s", VIEW(found)) < HEADER_NAME_BYTES;
 
         if (is_metadata(name) && !has_metadata)
             continue;
         bytes_add(&private, found);
-        if (fits && ask->header_count < HEADERS_MAX && is_public_name(self, name) &&
-            is_public_value(value) && add_header(ask, name, value) && is_metadata(name))
+        if (fits && request->header_count < HEADERS_MAX && is_public_name(self, name) &&
+            is_public_value(value) && add_header(request, name, value) && is_metadata(name))
             bytes_add(&private, view_of("\n"));
         else
             bytes_add(&private, (struct view){ value.at - 2, value.length + 3 });
     }
-    add_private(ask,
+    add_private(request,
         cipher_is_encrypted(attributes) ? attributes : (struct view){ private.at, private.length });
     bytes_free(&private);
     free(text);
@@ -141,7 +142,7 @@ add_all(const struct backend *self, struct ask *ask, struct view attributes, boo
 static bool
 is_small(const struct backend *self, struct view attributes, bool has_metadata)
 {
-    struct ask trial = { .header_count = 0 };
+    struct s3_request trial = { .header_count = 0 };
     size_t bytes = 0;
 
     add_all(self, &trial, attributes, has_metadata);
@@ -158,26 +159,26 @@ is_small(const struct backend *self, struct view attributes, bool has_metadata)
 
 /* Add the attributes that fit. A backup must get the content even if the service limits them. */
 void
-object_add_attributes(const struct backend *self, struct ask *ask, const char *key,
+object_add_attributes(const struct backend *self, struct s3_request *request, const char *key,
     struct view attributes)
 {
     if (attributes.length == 0)
         return;
     if (self->is_primary || !self->bucket->limits_metadata || is_small(self, attributes, true)) {
-        add_all(self, ask, attributes, true);
+        add_all(self, request, attributes, true);
         return;
     }
     LOG(WARN, "attributes_too_large", "backup=%s key=%s", self->name, log_quote(key));
     if (is_small(self, attributes, false))
-        add_all(self, ask, attributes, false);
+        add_all(self, request, attributes, false);
 }
 
 /* ---- reading -------------------------------------------------------------------------------- */
 
 static void
-read_private(const struct ask *response, struct bytes *text)
+read_private(const struct s3_request *response, struct bytes *text)
 {
-    char name[NAME_ROOM];
+    char name[HEADER_NAME_BYTES];
     uint8_t piece[PIECE_BYTES];
 
     for (unsigned number = 1; text->length < ATTRIBUTES_STORED_BYTES; number++) {
@@ -197,7 +198,7 @@ read_private(const struct ask *response, struct bytes *text)
 
 /* Rebuild the attributes from the private text. A line without a value stands for a header. */
 static void
-expand(const struct ask *response, struct view private, struct bytes *text)
+expand(const struct s3_request *response, struct view private, struct bytes *text)
 {
     char *lines = view_dup(private), *rest = NULL;
 
@@ -216,7 +217,7 @@ expand(const struct ask *response, struct view private, struct bytes *text)
 }
 
 void
-object_attributes(const struct ask *response, struct attributes *into)
+object_attributes(const struct s3_request *response, struct attributes *into)
 {
     struct bytes private = { NULL, 0, 0 }, text = { NULL, 0, 0 };
     struct view found;

@@ -1,9 +1,9 @@
 /*
- * Verifies a piece of an object. No service reports the hash of a piece. So an object has the
- * hashes of its blocks in the metadata, and every response includes the hashes:
+ * s3_blocks - verifies a piece of an object. No service reports the hash of a piece. So an object
+ * has the hashes of its blocks in the metadata, and every response includes the hashes:
  *
  *     x-amz-meta-knarr-blocks: 0123abcd4567cdef...     eight digits for each 256 KiB
- *                              beside                  hashes in another object (s3_beside.c)
+ *                              beside                  hashes in another object (s3_sidecar.c)
  *
  * A hash is the first eight digits of the block's XXH3 (64 bits). The last block may be shorter. A
  * read of some bytes of a block fetches the whole block. An object of one block needs no hashes:
@@ -97,17 +97,17 @@ blocks_end(struct blocks *self)
 }
 
 void
-blocks_describe(struct ask *ask)
+blocks_describe(struct s3_request *request)
 {
     struct blocks *blocks = NULL;
     struct view hashes;
 
-    if (ask->body.length > S3_LABEL_MAX) {
-        ask_header(ask, S3_BLOCKS_LABEL, S3_BLOCKS_BESIDE);
-    } else if (ask->body.length > S3_BLOCK_BYTES) {
-        blocks_add(&blocks, ask->body);
+    if (request->body.length > S3_LABEL_MAX) {
+        s3_request_header(request, S3_BLOCKS_LABEL, S3_BLOCKS_IN_SIDECAR);
+    } else if (request->body.length > S3_BLOCK_BYTES) {
+        blocks_add(&blocks, request->body);
         hashes = blocks_end(blocks);
-        ask_header(ask, S3_BLOCKS_LABEL, "%.*s", (int) hashes.length, hashes.at);
+        s3_request_header(request, S3_BLOCKS_LABEL, "%.*s", (int) hashes.length, hashes.at);
         blocks_free(&blocks);
     }
 }
@@ -151,21 +151,21 @@ are_whole(uint64_t size, uint64_t offset, struct view bytes)
 }
 
 bool
-object_is_intact(const struct ask *ask, struct view whole)
+object_is_intact(const struct s3_request *request, struct view whole)
 {
-    const char *hash = http_header(&ask->http, "x-amz-meta-sha256");
+    const char *hash = http_header(&request->http, "x-amz-meta-sha256");
     char text[SIGV4_HEX_BYTES];
 
-    if (object_tag_is_md5(ask)) {
+    if (object_tag_is_md5(request)) {
         s3_md5(whole, text);
-        return version_of(http_header(&ask->http, "ETag")) == version_of(text);
+        return version_of(http_header(&request->http, "ETag")) == version_of(text);
     }
     sigv4_hash(whole, text);
     return !hash || strcmp(hash, text) == 0;
 }
 
 struct check {
-    const struct ask *ask;
+    const struct s3_request *request;
     struct view bytes;
     bool is_intact;
 };
@@ -175,27 +175,27 @@ check_whole(void *arg)
 {
     struct check *check = arg;
 
-    check->is_intact = object_is_intact(check->ask, check->bytes);
+    check->is_intact = object_is_intact(check->request, check->bytes);
 }
 
-enum proof
-object_prove(struct job *job, const struct ask *ask, uint64_t size, uint64_t offset,
+enum piece_check
+object_verify(struct job *job, const struct s3_request *request, uint64_t size, uint64_t offset,
     struct view bytes)
 {
-    const char *hashes = http_header(&ask->http, S3_BLOCKS_LABEL);
-    const bool is_whole = offset == 0 && bytes.length == size && object_part_bytes(ask) == 0;
-    struct check check = { ask, bytes, false };
+    const char *hashes = http_header(&request->http, S3_BLOCKS_LABEL);
+    const bool is_whole = offset == 0 && bytes.length == size && object_part_bytes(request) == 0;
+    struct check check = { request, bytes, false };
 
     if (is_whole) {
         job_compute(job, bytes.length, check_whole, &check);
-        return check.is_intact ? PROOF_FOR : PROOF_AGAINST;
+        return check.is_intact ? PIECE_INTACT : PIECE_DAMAGED;
     }
     if (!are_whole(size, offset, bytes))
-        return PROOF_NONE;
-    if (hashes && strcmp(hashes, S3_BLOCKS_BESIDE) == 0)
-        hashes = beside_read(job, ask->key, http_header(&ask->http, "ETag"), size);
+        return PIECE_UNCHECKED;
+    if (hashes && strcmp(hashes, S3_BLOCKS_IN_SIDECAR) == 0)
+        hashes = sidecar_read(job, request->key, http_header(&request->http, "ETag"), size);
     if (!are_all(hashes, size))
-        return PROOF_NONE;
-    return are_same(hashes + offset / S3_BLOCK_BYTES * S3_BLOCK_DIGITS, bytes) ? PROOF_FOR
-                                                                               : PROOF_AGAINST;
+        return PIECE_UNCHECKED;
+    return are_same(hashes + offset / S3_BLOCK_BYTES * S3_BLOCK_DIGITS, bytes) ? PIECE_INTACT
+                                                                               : PIECE_DAMAGED;
 }

@@ -1,5 +1,5 @@
 /*
- * All changes. S3 can put, copy and delete objects. A change of several objects is
+ * s3_change - all changes. S3 can put, copy and delete objects. A change of several objects is
  * ordered so that a repeat after a crash at any point reaches the intended state:
  *
  *     RENAME     remove the target, copy the object, delete the source; directories: s3_move.c
@@ -9,7 +9,7 @@
  * A directory must survive the removal of its last object. So a directory without a marker gets a
  * marker first.
  *
- * A change waits while its keys are uncertain (s3_doubt.c). For PUT, see s3_write.c.
+ * A change waits while its keys are uncertain (s3_uncertain.c). For PUT, see s3_write.c.
  */
 #include "backends/s3/s3_internal.h"
 
@@ -30,8 +30,8 @@ refuse(struct task *task, enum cause cause, const char *why)
 static enum outcome
 mark(struct job *job, const char *marker, uint32_t mode, uint64_t id)
 {
-    folder_describe(job->place, ask_next(job), mode, id);
-    return ask_send(job, HTTP_PUT, marker);
+    directory_describe(job->place, s3_next_request(job), mode, id);
+    return s3_send(job, HTTP_PUT, marker);
 }
 
 /* Make sure that the parent survives a removal. Internal files do not make a directory exist. */
@@ -44,7 +44,7 @@ keep_parent(struct task *task)
     enum outcome outcome = DONE;
 
     if (!path_is_internal(view_of(task->change->path)) && self->bucket->marker != MARKER_NONE &&
-        !folder_is_known(self, parent) && strlen(parent) > strlen(self->bucket->prefix) + 1)
+        !dircache_has(self, parent) && strlen(parent) > strlen(self->bucket->prefix) + 1)
         outcome = listed_below(&task->job, parent, &below);
     if (below.has_content && !below.is_marked)
         outcome = mark(&task->job, parent, 0, 0);
@@ -60,14 +60,14 @@ delete_file(struct task *task)
     enum outcome outcome = keep_parent(task);
 
     if (outcome == DONE)
-        outcome = past_note_removal(task);
+        outcome = past_record_removal(task);
     if (outcome != DONE)
         return outcome;
-    tag_demand_same(job->place, task->key, ask_next(job));
-    tag_note(job->place, task->key, NULL);
-    outcome = ask_send(job, HTTP_DELETE, task->key);
-    if (tag_was_other(job->place, &job->ask, outcome, &job->report))
-        return ask_delete(job, task->key);
+    tag_add_delete_condition(job->place, task->key, s3_next_request(job));
+    tag_remember(job->place, task->key, NULL);
+    outcome = s3_send(job, HTTP_DELETE, task->key);
+    if (tag_condition_failed(job->place, &job->request, outcome, &job->report))
+        return s3_send_delete(job, task->key);
     return is_missing(job, outcome) ? DONE : outcome;
 }
 
@@ -85,12 +85,12 @@ expect_directory(struct task *task)
 
 /* Copy the task's file. `source` is the file's HEAD response. */
 static enum outcome
-copy_file(struct task *task, const struct ask *source, const char *to)
+copy_file(struct task *task, const struct s3_request *source, const char *to)
 {
     const struct change *change = task->change;
     const bool relabels = change->succession.changed_ns > 0 || change->kind == CHMOD ||
         (change->kind == LINK && change->attributes.length > 0);
-    char *tag = tag_copy(ask_tag(source));
+    char *tag = tag_copy(s3_response_etag(source));
     struct entry entry;
     enum outcome outcome;
 
@@ -112,8 +112,8 @@ static enum outcome
 forget_if_done(struct task *task, enum outcome outcome)
 {
     if (outcome == DONE) {
-        folder_forget(task->job.place, task->key);
-        tag_note(task->job.place, task->key, NULL);
+        dircache_forget(task->job.place, task->key);
+        tag_remember(task->job.place, task->key, NULL);
     }
     return outcome;
 }
@@ -125,16 +125,16 @@ remove_one(struct task *task)
     struct below below = { false, false };
     enum outcome outcome = DONE;
 
-    if (folder_may_have(job->place, task->key))
+    if (dircache_may_be_directory(job->place, task->key))
         outcome = listed_below(job, task->key, &below);
     if (below.has_content)
         return refuse(task, CAUSE_DIRECTORY_NOT_EMPTY, "there is something in it");
     if (outcome == DONE)
         outcome = delete_file(task);
-    if (outcome == DONE && folder_may_have(job->place, task->key)) {
+    if (outcome == DONE && dircache_may_be_directory(job->place, task->key)) {
         char *marker = key_below(task->key);
 
-        outcome = ask_delete(job, marker);
+        outcome = s3_send_delete(job, marker);
         free(marker);
     }
     return forget_if_done(task, outcome);
@@ -146,7 +146,7 @@ remove_tree(struct task *task)
     enum outcome outcome = keep_parent(task);
 
     if (outcome == DONE)
-        outcome = ask_delete(&task->job, task->key);
+        outcome = s3_send_delete(&task->job, task->key);
     if (outcome == DONE)
         outcome = sweep_clear(&task->job, task->key);
     return forget_if_done(task, outcome);
@@ -166,9 +166,9 @@ set_directory_mode(struct task *task)
     if (job->place->bucket->marker == MARKER_NONE || !task->change->path[1])
         return DONE;
     marker = key_below(task->key);
-    outcome = ask_find(job, HTTP_HEAD, marker, &exists);
-    id = exists ? folder_id(&job->ask) : 0;
-    if (outcome == DONE && (!id || folder_mode(&job->ask) != task->change->mode))
+    outcome = s3_send_find(job, HTTP_HEAD, marker, &exists);
+    id = exists ? directory_id(&job->request) : 0;
+    if (outcome == DONE && (!id || directory_mode(&job->request) != task->change->mode))
         outcome = mark(job, marker, task->change->mode, id);
     free(marker);
     return outcome;
@@ -179,7 +179,7 @@ make_directory(struct task *task)
 {
     char *marker = key_below(task->key);
     bool is_new;
-    const enum outcome outcome = folder_make(&task->job, marker, &is_new);
+    const enum outcome outcome = dircache_make(&task->job, marker, &is_new);
 
     free(marker);
     if (outcome != DONE || (is_new && task->change->mode == DIRECTORY_MODE))
@@ -198,18 +198,18 @@ chmod_directory(struct task *task)
 /* ---- RENAME, LINK --------------------------------------------------------------------------- */
 
 static enum outcome
-transfer_file(struct task *task, const struct ask *source)
+transfer_file(struct task *task, const struct s3_request *source)
 {
     struct job *job = &task->job;
     enum outcome outcome;
 
     if (strcmp(task->key, task->to) == 0)
         return DONE;
-    outcome = folder_make_parent(job, task->to);
-    if (outcome == DONE && folder_may_have(job->place, task->to)) {
+    outcome = dircache_make_parent(job, task->to);
+    if (outcome == DONE && dircache_may_be_directory(job->place, task->to)) {
         outcome = sweep_clear(job, task->to);
         if (outcome == DONE)
-            folder_forget(job->place, task->to);
+            dircache_forget(job->place, task->to);
     }
     if (outcome == DONE)
         outcome = copy_file(task, source, task->to);
@@ -236,28 +236,28 @@ static enum outcome
 change_existing(struct task *task)
 {
     const bool is_chmod = task->change->kind == CHMOD;
-    struct ask source;
+    struct s3_request source;
     bool is_file;
-    enum outcome outcome = ask_find(&task->job, HTTP_HEAD, task->key, &is_file);
+    enum outcome outcome = s3_send_find(&task->job, HTTP_HEAD, task->key, &is_file);
 
     if (outcome != DONE)
         return outcome;
     if (!is_file)
         return is_chmod ? chmod_directory(task) : transfer_directory(task);
-    source = ask_take(&task->job);
+    source = s3_take_response(&task->job);
     outcome = is_chmod ? copy_file(task, &source, task->key) : transfer_file(task, &source);
-    ask_fini(&source);
+    s3_request_fini(&source);
     return outcome;
 }
 
 /* Delete the object under OpenViking's key for the same file. Lookups would find that object. */
 static enum outcome
-delete_theirs_if_done(struct task *task, enum outcome outcome)
+delete_openviking_key_if_done(struct task *task, enum outcome outcome)
 {
     char *theirs = memory_copy(task->key, strlen(task->key));
 
-    if (outcome == DONE && key_to_theirs(task->job.place, theirs))
-        outcome = ask_delete(&task->job, theirs);
+    if (outcome == DONE && key_to_openviking(task->job.place, theirs))
+        outcome = s3_send_delete(&task->job, theirs);
     free(theirs);
     return outcome;
 }
@@ -267,11 +267,11 @@ change_run(struct task *task)
 {
     const enum change_kind kind = task->change->kind;
 
-    if (kind != PUT && job_sleep(&task->job, doubt_of_task(task)) != DONE)
+    if (kind != PUT && job_sleep(&task->job, task_uncertain_until_ms(task)) != DONE)
         return RETRY;
     switch (kind) {
-    case PUT: return delete_theirs_if_done(task, object_write(task));
-    case REMOVE: return delete_theirs_if_done(task, remove_one(task));
+    case PUT: return delete_openviking_key_if_done(task, object_write(task));
+    case REMOVE: return delete_openviking_key_if_done(task, remove_one(task));
     case REMOVE_TREE: return remove_tree(task);
     case MKDIR: return make_directory(task);
     case CHMOD: return task->change->path[1] ? change_existing(task) : DONE;

@@ -1,5 +1,6 @@
 /*
- * Server-side copy of one object; a multipart copy if the object is too large for one request.
+ * s3_copy - server-side copy of one object; a multipart copy if the object is too large for one
+ * request.
  *
  * A copy inherits the source's metadata (the label), unless a change sets new metadata. A multipart
  * copy does not inherit metadata, so the source's label is fetched first.
@@ -22,10 +23,11 @@ enum { NUMBER_BYTES = 24 };
 struct copying {
     struct job *job;
     const struct copy *copy;
-    const struct ask *source; /* HEAD response with the metadata for the copy; NULL: inherit */
+    const struct s3_request
+        *source; /* HEAD response with the metadata for the copy; NULL: inherit */
     /* These values replace the source's values, unless "". */
     char mode[NUMBER_BYTES], time[OBJECT_TIME_BYTES], part_bytes[NUMBER_BYTES];
-    bool is_looked_at; /* a HEAD confirmed the ETag; the service need not compare */
+    bool is_tag_confirmed; /* a HEAD confirmed the ETag; the service need not compare */
 };
 
 /* ---- metadata ------------------------------------------------------------------------------- */
@@ -47,7 +49,7 @@ label_of(const struct copying *self, const char *name)
 }
 
 static void
-add_attributes(const struct copying *self, struct ask *ask)
+add_attributes(const struct copying *self, struct s3_request *request)
 {
     const struct change *change = self->copy->change;
     struct attributes attributes = { .length = 0 };
@@ -56,25 +58,25 @@ add_attributes(const struct copying *self, struct ask *ask)
         attributes_fill(&attributes, change->attributes);
     else
         object_attributes(self->source, &attributes);
-    object_add_attributes(ask->place, ask, self->copy->to, attributes_view(&attributes));
+    object_add_attributes(request->place, request, self->copy->to, attributes_view(&attributes));
 }
 
 static void
-add_labels(const struct copying *self, struct ask *ask)
+add_labels(const struct copying *self, struct s3_request *request)
 {
     if (self->source)
-        add_attributes(self, ask);
+        add_attributes(self, request);
     if (self->copy->change)
-        past_add_label(ask, self->copy->change);
+        past_add_label(request, self->copy->change);
     for (const char *const *name = label_names; self->source && *name; name++)
         if (label_of(self, *name))
-            ask_header(ask, *name, "%s", label_of(self, *name));
-    ask_header_own(ask->place, ask);
+            s3_request_header(request, *name, "%s", label_of(self, *name));
+    s3_request_configured_headers(request->place, request);
 }
 
 /* Return true if the object is the wanted copy. An attribute may have replaced the content-type. */
 static bool
-is_made(const struct copying *self, const struct ask *head)
+matches_copy(const struct copying *self, const struct s3_request *head)
 {
     struct entry entry;
 
@@ -91,59 +93,60 @@ is_made(const struct copying *self, const struct ask *head)
 /* ---- one request ---------------------------------------------------------------------------- */
 
 static void
-add_source(const struct copying *self, struct ask *ask)
+add_source(const struct copying *self, struct s3_request *request)
 {
     struct bytes source = { NULL, 0, 0 };
 
     bytes_add(&source, view_of("/"));
-    percent_encode(&source, view_of(ask->place->bucket->name), "");
+    percent_encode(&source, view_of(request->place->bucket->name), "");
     bytes_add(&source, view_of("/"));
     percent_encode(&source, view_of(self->copy->from), "/");
-    ask_header(ask, "x-amz-copy-source", "%.*s", (int) source.length, source.at);
-    if (version_of(self->copy->tag) && !self->is_looked_at)
-        ask_header(ask, "x-amz-copy-source-if-match", "%s", self->copy->tag);
+    s3_request_header(request, "x-amz-copy-source", "%.*s", (int) source.length, source.at);
+    if (version_of(self->copy->tag) && !self->is_tag_confirmed)
+        s3_request_header(request, "x-amz-copy-source-if-match", "%s", self->copy->tag);
     bytes_free(&source);
 }
 
 static void
-prepare_whole(const struct copying *self, struct ask *ask)
+prepare_whole(const struct copying *self, struct s3_request *request)
 {
     const bool is_in_place = strcmp(self->copy->from, self->copy->to) == 0;
 
     /* rclone reports no ETag if only the metadata changes. */
-    ask->proof = is_in_place ? "CopyObjectResult" : COPY_TAG;
-    ask_patiently(ask, self->copy->size);
+    request->success_element = is_in_place ? "CopyObjectResult" : COPY_TAG;
+    s3_allow_work_bytes(request, self->copy->size);
     if (self->source)
-        ask_header(ask, "x-amz-metadata-directive", "REPLACE");
-    add_labels(self, ask);
+        s3_request_header(request, "x-amz-metadata-directive", "REPLACE");
+    add_labels(self, request);
 }
 
 static void
-prepare_part(const struct copying *self, struct ask *ask, const char *id, unsigned number)
+prepare_part(const struct copying *self, struct s3_request *request, const char *id,
+    unsigned number)
 {
-    const uint64_t part_bytes = ask->place->bucket->copy_bytes, end = number * part_bytes;
+    const uint64_t part_bytes = request->place->bucket->copy_bytes, end = number * part_bytes;
     char text[NUMBER_BYTES];
 
     snprintf(text, sizeof text, "%u", number);
-    ask->query = query_of("partNumber", text, "uploadId", id, (char *) NULL);
-    ask->proof = "CopyPartResult/ETag";
-    ask_patiently(ask, part_bytes);
-    ask_header(ask, "x-amz-copy-source-range", "bytes=%" PRIu64 "-%" PRIu64, end - part_bytes,
-        (end < self->copy->size ? end : self->copy->size) - 1);
+    request->query = query_of("partNumber", text, "uploadId", id, (char *) NULL);
+    request->success_element = "CopyPartResult/ETag";
+    s3_allow_work_bytes(request, part_bytes);
+    s3_request_header(request, "x-amz-copy-source-range", "bytes=%" PRIu64 "-%" PRIu64,
+        end - part_bytes, (end < self->copy->size ? end : self->copy->size) - 1);
 }
 
 /* Copy a part of the upload `id`, or without `id` the whole object. */
 static enum outcome
 send_once(const struct copying *self, const char *id, unsigned number)
 {
-    struct ask *ask = ask_next(self->job);
+    struct s3_request *request = s3_next_request(self->job);
 
-    add_source(self, ask);
+    add_source(self, request);
     if (id)
-        prepare_part(self, ask, id, number);
+        prepare_part(self, request, id, number);
     else
-        prepare_whole(self, ask);
-    return ask_send(self->job, HTTP_PUT, self->copy->to);
+        prepare_whole(self, request);
+    return s3_send(self->job, HTTP_PUT, self->copy->to);
 }
 
 /*
@@ -156,32 +159,33 @@ send_copy(struct copying *self, const char *id, unsigned number)
     struct job *job = self->job;
     enum outcome outcome = send_once(self, id, number);
 
-    if (outcome == DONE || job->ask.http.status != 412 || !self->copy->tag || self->is_looked_at)
+    if (outcome == DONE || job->request.http.status != 412 || !self->copy->tag ||
+        self->is_tag_confirmed)
         return outcome;
-    outcome = ask_plain(job, HTTP_HEAD, self->copy->from, NULL);
+    outcome = s3_send_query(job, HTTP_HEAD, self->copy->from, NULL);
     if (outcome != DONE)
         return outcome;
-    if (version_of(ask_tag(&job->ask)) != version_of(self->copy->tag))
+    if (version_of(s3_response_etag(&job->request)) != version_of(self->copy->tag))
         return report_set(&job->report, RETRY, CAUSE_BUSY, "%s: %s was replaced meanwhile",
             job->place->name, self->copy->from);
-    self->is_looked_at = true;
+    self->is_tag_confirmed = true;
     return send_once(self, id, number);
 }
 
 /* Record the copy that the last response confirms. Ceph reports no ETag for a multipart copy. */
 static void
-record(const struct copying *self)
+remember_copy(const struct copying *self)
 {
     struct backend *place = self->job->place;
     const struct copy *copy = self->copy;
     const uint64_t part_bytes = place->bucket->part_bytes;
     char tag[S3_TAG_BYTES];
 
-    upload_tag(&self->job->ask, tag);
-    recent_note(place, copy->to, tag, copy->size);
+    upload_tag(&self->job->request, tag);
+    recent_remember(place, copy->to, tag, copy->size);
     if (copy->tag && *tag && !place->is_encrypted &&
         copy->size > (part_bytes < S3_LABEL_MAX ? part_bytes : S3_LABEL_MAX))
-        beside_copy(self->job, copy, tag);
+        sidecar_copy(self->job, copy, tag);
 }
 
 /* ---- multipart copy ------------------------------------------------------------------------- */
@@ -195,45 +199,45 @@ static enum outcome
 complete(const struct copying *self, const char *id, const struct parts *parts)
 {
     struct job *job = self->job;
-    const struct ask *ask = ask_next(job);
+    const struct s3_request *request = s3_next_request(job);
     enum outcome outcome =
         upload_join(job, self->copy->to, id, parts, parts->count, self->copy->size);
 
     if (outcome == DONE)
-        record(self);
-    if (outcome != RETRY || (ask->http.status != 404 && ask->http.status / 100 != 2))
+        remember_copy(self);
+    if (outcome != RETRY || (request->http.status != 404 && request->http.status / 100 != 2))
         return outcome;
-    outcome = ask_plain(job, HTTP_HEAD, self->copy->to, NULL);
-    if (outcome != DONE || is_made(self, ask))
+    outcome = s3_send_query(job, HTTP_HEAD, self->copy->to, NULL);
+    if (outcome != DONE || matches_copy(self, request))
         return outcome;
     return report_set(&job->report, RETRY, CAUSE_CONFLICT, "%s: the upload of %s is gone",
         job->place->name, self->copy->to);
 }
 
-/* Copy all parts. The record lets s3_tidy.c abort the upload if the upload is abandoned. */
+/* Copy all parts. The record lets s3_cleanup.c abort the upload if the upload is abandoned. */
 static enum outcome
 fill_upload(struct copying *self, const char *id)
 {
     struct job *job = self->job;
     const struct copy *copy = self->copy;
-    char *note = note_key(job->place, copy->to, "-copy"), tag[S3_TAG_BYTES];
+    char *record = record_key(job->place, copy->to, "-copy"), tag[S3_TAG_BYTES];
     struct parts parts = { NULL };
-    enum outcome outcome = note_write(job, note, "copy", id, copy->to);
+    enum outcome outcome = upload_record_write(job, record, "copy", id, copy->to);
 
     while (outcome == DONE && parts.count * job->place->bucket->copy_bytes < copy->size) {
         outcome = send_copy(self, id, parts.count + 1);
         if (outcome != DONE)
             break;
-        upload_tag(&job->ask, tag);
+        upload_tag(&job->request, tag);
         parts_set(&parts, parts.count + 1, tag);
     }
     if (outcome == DONE) /* no abort from now on: on Swift, an abort could destroy the object */
         outcome = complete(self, id, &parts);
     else
-        delete_aside(job->place, copy->to, query_of("uploadId", id, (char *) NULL));
-    delete_aside(job->place, note, NULL);
+        s3_delete_in_background(job->place, copy->to, query_of("uploadId", id, (char *) NULL));
+    s3_delete_in_background(job->place, record, NULL);
     free(parts.tags);
-    free(note);
+    free(record);
     return outcome;
 }
 
@@ -241,20 +245,21 @@ static enum outcome
 copy_parts(struct copying *self)
 {
     struct job *job = self->job;
-    enum outcome outcome = self->source ? DONE : ask_plain(job, HTTP_HEAD, self->copy->from, NULL);
-    struct ask head = ask_take(job);
+    enum outcome outcome =
+        self->source ? DONE : s3_send_query(job, HTTP_HEAD, self->copy->from, NULL);
+    struct s3_request head = s3_take_response(job);
     struct copying labelled = *self;
     char id[UPLOAD_ID_BYTES];
 
     labelled.source = self->source ? self->source : &head;
     snprintf(labelled.part_bytes, NUMBER_BYTES, "%" PRIu64, job->place->bucket->copy_bytes);
     if (outcome == DONE) {
-        add_labels(&labelled, ask_next(job));
+        add_labels(&labelled, s3_next_request(job));
         outcome = upload_create(job, self->copy->to, id);
     }
     if (outcome == DONE)
         outcome = fill_upload(&labelled, id);
-    ask_fini(&head);
+    s3_request_fini(&head);
     return outcome;
 }
 
@@ -272,8 +277,8 @@ object_copy(struct job *job, const struct copy *copy)
     if (copy->size > job->place->bucket->copy_bytes)
         return copy_parts(&self);
     outcome = send_copy(&self, NULL, 0);
-    job->ask.proof = COPY_TAG; /* for upload_tag() */
+    job->request.success_element = COPY_TAG; /* for upload_tag() */
     if (outcome == DONE)
-        record(&self);
+        remember_copy(&self);
     return outcome;
 }

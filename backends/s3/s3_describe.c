@@ -1,5 +1,5 @@
 /*
- * Writes, reads and compares the metadata of objects.
+ * s3_describe - writes, reads and compares the metadata of objects.
  *
  * A multipart upload sends all metadata at the start. So the hash in the metadata is the hash that
  * the caller announced. s3_put.c compares this hash with the received bytes before the object
@@ -33,12 +33,12 @@ object_hash(const struct change *change, char text[S3_HASH_TEXT_BYTES])
 }
 
 void
-ask_header_own(const struct backend *self, struct ask *ask)
+s3_request_configured_headers(const struct backend *self, struct s3_request *request)
 {
     char *const *header = self->bucket->headers;
 
     for (; header && *header; header += 2)
-        ask_header(ask, header[0], "%s", header[1]);
+        s3_request_header(request, header[0], "%s", header[1]);
 }
 
 void
@@ -52,41 +52,41 @@ object_print_time(char text[OBJECT_TIME_BYTES], uint64_t mtime_ns)
 
 /* Add time and mode as rclone and s3fs do, and hashes for comparisons by other programs. */
 void
-object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
+object_describe(const struct task *task, uint64_t part_bytes, struct s3_request *request)
 {
     const struct change *change = task->change;
     const uint64_t time_ns = change->mtime_ns ? change->mtime_ns : clock_wall_ns();
     char hash[S3_HASH_TEXT_BYTES], time[OBJECT_TIME_BYTES];
 
-    object_add_attributes(task->job.place, ask, task->key, change->attributes);
+    object_add_attributes(task->job.place, request, task->key, change->attributes);
     object_print_time(time, time_ns);
-    ask_header(ask, METADATA "mtime", "%s", time);
-    ask_header(ask, METADATA "mode", "%u", 0100000 | change->mode);
-    past_add_label(ask, change);
+    s3_request_header(request, METADATA "mtime", "%s", time);
+    s3_request_header(request, METADATA "mode", "%u", 0100000 | change->mode);
+    past_add_label(request, change);
     if (change->as_of)
-        ask_header(ask, METADATA "knarr-seq", "%" PRIu64, change->as_of);
+        s3_request_header(request, METADATA "knarr-seq", "%" PRIu64, change->as_of);
     if (part_bytes == 0) {
-        sigv4_hash(ask->body, ask->hash);
-        ask_header(ask, METADATA "sha256", "%s", ask->hash);
+        sigv4_hash(request->body, request->hash);
+        s3_request_header(request, METADATA "sha256", "%s", request->hash);
         if (!task->job.place->is_encrypted)
-            blocks_describe(ask);
+            blocks_describe(request);
     } else { /* the ETag is computed from the ETags of the parts */
-        ask_header(ask, METADATA "knarr-part-bytes", "%" PRIu64, part_bytes);
+        s3_request_header(request, METADATA "knarr-part-bytes", "%" PRIu64, part_bytes);
         object_hash(change, hash);
         if (*hash)
-            ask_header(ask, METADATA "knarr-sha256", "%s", hash);
+            s3_request_header(request, METADATA "knarr-sha256", "%s", hash);
         if (!task->job.place->is_encrypted)
-            ask_header(ask, S3_BLOCKS_LABEL, S3_BLOCKS_BESIDE);
+            s3_request_header(request, S3_BLOCKS_LABEL, S3_BLOCKS_IN_SIDECAR);
     }
-    ask_header_own(task->job.place, ask);
+    s3_request_configured_headers(task->job.place, request);
     if (task->job.place->bucket->guesses_type)
-        ask_header(ask, "content-type", "%s", name_type(task->key));
+        s3_request_header(request, "content-type", "%s", name_type(task->key));
 }
 
 bool
-object_is_made(const struct task *task, struct view body, const struct ask *head)
+object_matches(const struct task *task, struct view body, const struct s3_request *head)
 {
-    struct ask ours = { .place = task->job.place, .body = body };
+    struct s3_request ours = { .place = task->job.place, .body = body };
     bool is_same = true;
 
     object_describe(task, 0, &ours);
@@ -97,7 +97,7 @@ object_is_made(const struct task *task, struct view body, const struct ask *head
         is_same = strncmp(header->name, METADATA, sizeof METADATA - 1) != 0 ||
             (there && strcmp(there, header->value) == 0);
     }
-    ask_fini(&ours);
+    s3_request_fini(&ours);
     return is_same;
 }
 
@@ -107,7 +107,7 @@ object_is_made(const struct task *task, struct view body, const struct ask *head
  * the ETag identifies the stage.
  */
 bool
-object_in_parts_is_made(const struct task *task, const struct ask *head, bool has_tag)
+multipart_object_matches(const struct task *task, const struct s3_request *head, bool has_tag)
 {
     const struct change *change = task->change;
     const char *there = http_header(&head->http, METADATA "knarr-sha256");
@@ -122,7 +122,7 @@ object_in_parts_is_made(const struct task *task, const struct ask *head, bool ha
 }
 
 bool
-object_is_of_last_life(const struct ask *head)
+object_is_of_last_run(const struct s3_request *head)
 {
     const char *now = http_header(&head->http, "Date");
     const char *put = http_header(&head->http, "Last-Modified");
@@ -146,10 +146,10 @@ version_of(const char *etag)
 
 /* Read the time "1234567890.987654321" of rclone, s3fs and knarr; else the upload time. */
 static uint64_t
-time_of(const struct ask *ask)
+time_of(const struct s3_request *request)
 {
-    const char *ours = http_header(&ask->http, "x-amz-meta-mtime");
-    const char *theirs = http_header(&ask->http, "Last-Modified");
+    const char *ours = http_header(&request->http, "x-amz-meta-mtime");
+    const char *theirs = http_header(&request->http, "Last-Modified");
     uint64_t digit = 100000000, ns;
     char *end;
 
@@ -162,16 +162,16 @@ time_of(const struct ask *ask)
 }
 
 uint32_t
-object_mode(const struct ask *ask, uint32_t usual)
+object_mode(const struct s3_request *request, uint32_t usual)
 {
-    const char *mode = http_header(&ask->http, "x-amz-meta-mode");
+    const char *mode = http_header(&request->http, "x-amz-meta-mode");
     const uint32_t bits = mode ? (uint32_t) strtoul(mode, NULL, 10) & MODE_BITS : 0;
 
     return bits ? bits : usual;
 }
 
 bool
-object_has_mode_and_time(const struct change *change, const struct ask *head)
+object_has_mode_and_time(const struct change *change, const struct s3_request *head)
 {
     const bool has_times = change->mtime_ns > 0 && http_header(&head->http, METADATA "mtime");
 
@@ -180,38 +180,38 @@ object_has_mode_and_time(const struct change *change, const struct ask *head)
 }
 
 void
-object_entry(const struct ask *ask, struct entry *entry)
+object_entry(const struct s3_request *request, struct entry *entry)
 {
-    const char *range = http_header(&ask->http, "Content-Range");
-    const char *length = http_header(&ask->http, "Content-Length");
+    const char *range = http_header(&request->http, "Content-Range");
+    const char *length = http_header(&request->http, "Content-Length");
     const char *total = range ? strchr(range, '/') : NULL;
 
     *entry = (struct entry){
         .size = total ? strtoull(total + 1, NULL, 10)
             : length  ? strtoull(length, NULL, 10)
                       : 0,
-        .mtime_ns = time_of(ask),
-        .mode = object_mode(ask, FILE_MODE),
-        .version = version_of(http_header(&ask->http, "ETag")),
+        .mtime_ns = time_of(request),
+        .mode = object_mode(request, FILE_MODE),
+        .version = version_of(http_header(&request->http, "ETag")),
     };
 }
 
 bool
-object_is_encrypted(const struct ask *ask)
+object_is_encrypted(const struct s3_request *request)
 {
-    const char *encryption = http_header(&ask->http, "x-amz-server-side-encryption");
+    const char *encryption = http_header(&request->http, "x-amz-server-side-encryption");
 
     return (encryption && strcmp(encryption, "AES256") != 0) ||
-        http_header(&ask->http, "x-amz-server-side-encryption-customer-algorithm");
+        http_header(&request->http, "x-amz-server-side-encryption-customer-algorithm");
 }
 
 /* Return true if the ETag is the content's MD5: not for a multipart or an encrypted object. */
 bool
-object_tag_is_md5(const struct ask *ask)
+object_tag_is_md5(const struct s3_request *request)
 {
-    const char *tag = http_header(&ask->http, "ETag");
+    const char *tag = http_header(&request->http, "ETag");
     const char *digits = tag ? tag + strspn(tag, "\"") : "";
 
     return strspn(digits, "0123456789abcdef") == 32 && (!digits[32] || digits[32] == '"') &&
-        !object_is_encrypted(ask);
+        !object_is_encrypted(request);
 }

@@ -1,5 +1,5 @@
 /*
- * Computes the ETag of bytes. An ETag is
+ * s3_etag - computes the ETag of bytes. An ETag is
  *
  *     the MD5 of all bytes                       for an object from a single PUT
  *     the MD5 of the MD5s of the parts, "-N"     for N parts; the metadata has the part size
@@ -16,7 +16,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
-enum { MIB = 1 << 20, PARTS_EXPECTED = 9000, TRAILS_MAX = 64 };
+enum { MIB = 1 << 20, PARTS_EXPECTED = 9000, CHECKS_MAX = 64 };
 
 struct s3_etag {
     uint64_t part_bytes;
@@ -37,9 +37,9 @@ s3_part_bytes(const struct bucket *bucket, uint64_t size)
 }
 
 uint64_t
-object_part_bytes(const struct ask *ask)
+object_part_bytes(const struct s3_request *request)
 {
-    const char *bytes = http_header(&ask->http, "x-amz-meta-knarr-part-bytes");
+    const char *bytes = http_header(&request->http, "x-amz-meta-knarr-part-bytes");
 
     return bytes ? strtoull(bytes, NULL, 10) : 0;
 }
@@ -161,8 +161,8 @@ etag_digits(struct s3_etag *self, char text[S3_MD5_BYTES])
  * check. After a mismatch, the last piece fails as if the file had been replaced, and the reader
  * starts again. Concurrent reads of pieces end in order (s3_read.c).
  */
-struct trail {
-    struct trail *prev, *next; /* the most recently used entry is last */
+struct etag_check {
+    struct etag_check *prev, *next; /* the most recently used entry is last */
     uint64_t version, size;
     uint64_t at; /* offset of the next piece */
     struct s3_etag *etag;
@@ -171,79 +171,80 @@ struct trail {
 };
 
 static void
-trail_free(struct backend *self, struct trail *trail)
+etag_check_free(struct backend *self, struct etag_check *check)
 {
-    DL_DELETE(self->trails, trail);
-    etag_free(&trail->etag);
-    free(trail);
+    DL_DELETE(self->etag_checks, check);
+    etag_free(&check->etag);
+    free(check);
 }
 
 void
-trails_free(struct backend *self)
+etag_checks_free(struct backend *self)
 {
-    while (self->trails)
-        trail_free(self, self->trails);
+    while (self->etag_checks)
+        etag_check_free(self, self->etag_checks);
 }
 
 /* Start the check of an object, unless its ETag cannot be computed. */
 void
-trail_begin(struct backend *self, const char *key, const struct ask *ask, const struct entry *entry)
+etag_check_begin(struct backend *self, const char *key, const struct s3_request *request,
+    const struct entry *entry)
 {
-    const char *tag = http_header(&ask->http, "ETag");
+    const char *tag = http_header(&request->http, "ETag");
     const char *parts = tag ? strchr(tag, '-') : NULL;
-    const uint64_t part_bytes = parts ? object_part_bytes(ask) : entry->size;
-    struct trail *trail;
+    const uint64_t part_bytes = parts ? object_part_bytes(request) : entry->size;
+    struct etag_check *check;
     size_t count;
 
-    if (entry->size == 0 || part_bytes == 0 || object_is_encrypted(ask) ||
+    if (entry->size == 0 || part_bytes == 0 || object_is_encrypted(request) ||
         (parts ? strtoull(parts + 1, NULL, 10) != (entry->size - 1) / part_bytes + 1
-               : !object_tag_is_md5(ask)))
+               : !object_tag_is_md5(request)))
         return;
-    DL_COUNT(self->trails, trail, count);
-    if (count == TRAILS_MAX)
-        trail_free(self, self->trails);
-    trail = memory_new(sizeof *trail + strlen(key) + 1);
-    memcpy(trail->key, key, strlen(key));
-    snprintf(trail->tag, sizeof trail->tag, "%s", tag + strspn(tag, "\""));
-    trail->version = entry->version;
-    trail->size = entry->size;
-    trail->etag = etag_new(part_bytes, parts != NULL);
-    DL_APPEND(self->trails, trail);
+    DL_COUNT(self->etag_checks, check, count);
+    if (count == CHECKS_MAX)
+        etag_check_free(self, self->etag_checks);
+    check = memory_new(sizeof *check + strlen(key) + 1);
+    memcpy(check->key, key, strlen(key));
+    snprintf(check->tag, sizeof check->tag, "%s", tag + strspn(tag, "\""));
+    check->version = entry->version;
+    check->size = entry->size;
+    check->etag = etag_new(part_bytes, parts != NULL);
+    DL_APPEND(self->etag_checks, check);
 }
 
-static struct trail *
+static struct etag_check *
 find(const struct backend *self, const char *key, const struct reading *reading)
 {
-    struct trail *trail;
+    struct etag_check *check;
 
-    DL_FOREACH(self->trails, trail)
+    DL_FOREACH(self->etag_checks, check)
     {
-        if (trail->at == reading->offset && trail->version == reading->entry.version &&
-            strcmp(trail->key, key) == 0)
+        if (check->at == reading->offset && check->version == reading->entry.version &&
+            strcmp(check->key, key) == 0)
             break;
     }
-    return trail;
+    return check;
 }
 
 enum outcome
-trail_follow(struct backend *self, const char *key, const struct reading *reading,
+etag_check_add(struct backend *self, const char *key, const struct reading *reading,
     struct report *report)
 {
-    struct trail *trail = find(self, key, reading);
+    struct etag_check *check = find(self, key, reading);
     char digits[S3_MD5_BYTES];
     bool is_damaged;
 
-    if (!trail)
+    if (!check)
         return DONE;
-    DL_DELETE(self->trails, trail);
-    DL_APPEND(self->trails, trail);
-    etag_add(trail->etag, reading->into, reading->got);
-    trail->at += reading->got;
-    if (trail->at < trail->size)
+    DL_DELETE(self->etag_checks, check);
+    DL_APPEND(self->etag_checks, check);
+    etag_add(check->etag, reading->into, reading->got);
+    check->at += reading->got;
+    if (check->at < check->size)
         return DONE;
-    etag_digits(trail->etag, digits);
-    is_damaged = strncmp(trail->tag, digits, strlen(digits)) != 0;
-    trail_free(self, trail);
+    etag_digits(check->etag, digits);
+    is_damaged = strncmp(check->tag, digits, strlen(digits)) != 0;
+    etag_check_free(self, check);
     if (!is_damaged)
         return DONE;
     return report_set(report, RETRY, CAUSE_CONFLICT,

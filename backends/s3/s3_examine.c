@@ -1,3 +1,5 @@
+/* s3_examine - tests the features of a service, and reads the settings of a bucket (s3.h). */
+
 #include "backends/s3/s3.h"
 
 #include "backends/s3/directory/s3_listed.h"
@@ -34,23 +36,23 @@ struct examination {
 
 /* Return true if the service refuses a PUT whose condition the existing probe does not meet. */
 static bool
-heeds(struct job *job, const char *probe, const char *condition, const char *value)
+honours_condition(struct job *job, const char *probe, const char *condition, const char *value)
 {
-    struct ask *ask = ask_next(job);
+    struct s3_request *request = s3_next_request(job);
 
-    ask->body = view_of("another");
-    ask_header(ask, condition, "%s", value);
-    return ask_send(job, HTTP_PUT, probe) != DONE && ask->http.status == 412;
+    request->body = view_of("another");
+    s3_request_header(request, condition, "%s", value);
+    return s3_send(job, HTTP_PUT, probe) != DONE && request->http.status == 412;
 }
 
 static bool
 refuses_damage(struct job *job, const char *probe)
 {
-    struct ask *ask = ask_next(job);
+    struct s3_request *request = s3_next_request(job);
 
-    ask->body = view_of("damaged");
-    sigv4_hash(view_of("not so"), ask->hash);
-    return ask_send(job, HTTP_PUT, probe) != DONE;
+    request->body = view_of("damaged");
+    sigv4_hash(view_of("not so"), request->hash);
+    return s3_send(job, HTTP_PUT, probe) != DONE;
 }
 
 /* Upload a part, list the parts, and abort the upload. */
@@ -61,17 +63,17 @@ try_upload(struct job *job, const char *probe)
     struct report first;
     enum outcome outcome, ended;
 
-    ask_next(job);
+    s3_next_request(job);
     outcome = upload_create(job, probe, id);
     if (outcome != DONE)
         return outcome;
-    ask_next(job)->body = view_of("a part");
-    job->ask.query = query_of("partNumber", "1", "uploadId", id, (char *) NULL);
-    outcome = ask_send(job, HTTP_PUT, probe);
+    s3_next_request(job)->body = view_of("a part");
+    job->request.query = query_of("partNumber", "1", "uploadId", id, (char *) NULL);
+    outcome = s3_send(job, HTTP_PUT, probe);
     if (outcome == DONE)
-        outcome = ask_plain(job, HTTP_GET, probe, query_of("uploadId", id, (char *) NULL));
+        outcome = s3_send_query(job, HTTP_GET, probe, query_of("uploadId", id, (char *) NULL));
     first = job->report;
-    ended = ask_plain(job, HTTP_DELETE, probe, query_of("uploadId", id, (char *) NULL));
+    ended = s3_send_query(job, HTTP_DELETE, probe, query_of("uploadId", id, (char *) NULL));
     if (outcome == DONE)
         return ended;
     job->report = first;
@@ -82,18 +84,18 @@ static enum outcome
 examine(struct job *job)
 {
     const struct examination *self = (struct examination *) job;
-    enum outcome outcome = ask_put(job, self->probe, view_of("a probe"));
+    enum outcome outcome = s3_send_put(job, self->probe, view_of("a probe"));
     const char *date;
 
     if (outcome != DONE)
         return outcome;
-    self->traits->has_conditions = heeds(job, self->probe, "if-none-match", "*") &&
-        heeds(job, self->probe, "if-match", ANOTHER_TAG);
+    self->traits->has_conditions = honours_condition(job, self->probe, "if-none-match", "*") &&
+        honours_condition(job, self->probe, "if-match", ANOTHER_TAG);
     self->traits->checks_content = refuses_damage(job, self->probe);
     outcome = try_upload(job, self->probe);
     if (outcome == DONE)
-        outcome = ask_plain(job, HTTP_DELETE, self->probe, NULL);
-    date = outcome == DONE ? http_header(&job->ask.http, "Date") : NULL;
+        outcome = s3_send_query(job, HTTP_DELETE, self->probe, NULL);
+    date = outcome == DONE ? http_header(&job->request.http, "Date") : NULL;
     if (date && http_date(date) >= 0)
         self->traits->skew_s = http_date(date) - (int64_t) (clock_wall_ns() / 1000000000);
     return outcome;
@@ -118,7 +120,7 @@ s3_examine(const struct backend_args *args, struct s3_traits *traits, struct rep
 struct settings {
     const char *prefix; /* of the place */
     bool is_versioned;
-    struct s3_keeping keeping;
+    struct s3_retention retention;
     /* of the lifecycle rule that is being read */
     uint64_t rule_days;
     bool is_rule_off;
@@ -141,7 +143,7 @@ overlaps(const char *rule, const char *place)
 static void
 end_rule(struct settings *settings)
 {
-    uint64_t *days = &settings->keeping.expiry_days;
+    uint64_t *days = &settings->retention.expiry_days;
 
     if (!settings->is_rule_off && settings->rule_days > 0 &&
         (*days == 0 || settings->rule_days < *days))
@@ -159,9 +161,9 @@ on_setting(void *context, const char *path, char *text)
     if (strcmp(path, "VersioningConfiguration/Status") == 0)
         settings->is_versioned = strcmp(text, "Enabled") == 0;
     else if (strcmp(path, RETENTION "Days") == 0)
-        settings->keeping.lock_days = strtoull(text, NULL, 10);
+        settings->retention.lock_days = strtoull(text, NULL, 10);
     else if (strcmp(path, RETENTION "Years") == 0)
-        settings->keeping.lock_days = 365 * strtoull(text, NULL, 10);
+        settings->retention.lock_days = 365 * strtoull(text, NULL, 10);
     else if (strcmp(path, RULE "/NoncurrentVersionExpiration/NoncurrentDays") == 0)
         settings->rule_days = strtoull(text, NULL, 10);
     else if (strcmp(path, RULE "/Status") == 0)
@@ -175,16 +177,16 @@ on_setting(void *context, const char *path, char *text)
 static enum outcome
 read_settings(struct job *job, char *take_query, struct settings *settings)
 {
-    const enum outcome outcome = ask_plain(job, HTTP_GET, NULL, take_query);
+    const enum outcome outcome = s3_send_query(job, HTTP_GET, NULL, take_query);
 
     settings->prefix = job->place->bucket->prefix;
     if (outcome == DONE)
-        xml_read(ask_answer(&job->ask), on_setting, settings);
+        xml_read(s3_response_body(&job->request), on_setting, settings);
     return outcome;
 }
 
 enum outcome
-versioning_demand(struct job *job)
+versioning_require(struct job *job)
 {
     struct settings settings = { .is_versioned = false };
 
@@ -199,37 +201,37 @@ versioning_demand(struct job *job)
         job->place->name, job->place->bucket->name);
 }
 
-struct keeping_job {
+struct retention_job {
     struct job job; /* must be first */
     struct settings settings;
 };
 
 static enum outcome
-examine_keeping(struct job *job)
+examine_retention(struct job *job)
 {
-    struct settings *settings = &((struct keeping_job *) job)->settings;
+    struct settings *settings = &((struct retention_job *) job)->settings;
     const char *prefix = job->place->bucket->prefix;
-    enum outcome outcome = versioning_demand(job);
+    enum outcome outcome = versioning_require(job);
 
     if (outcome == DONE)
-        outcome = ask_plain(job, HTTP_GET, NULL,
+        outcome = s3_send_query(job, HTTP_GET, NULL,
             query_of("max-keys", "1", "prefix", prefix, "versions", "", (char *) NULL));
     if (outcome != DONE)
         return outcome;
     read_settings(job, query_of("object-lock", "", (char *) NULL), settings);
     outcome = read_settings(job, query_of("lifecycle", "", (char *) NULL), settings);
-    settings->keeping.is_expiry_known = outcome == DONE || is_missing(job, outcome);
+    settings->retention.is_expiry_known = outcome == DONE || is_missing(job, outcome);
     return DONE;
 }
 
 enum outcome
-s3_examine_keeping(const struct backend_args *args, struct s3_keeping *keeping,
+s3_examine_retention(const struct backend_args *args, struct s3_retention *retention,
     struct report *report)
 {
-    struct keeping_job self = { .settings.is_versioned = false };
-    const enum outcome outcome = run_alone(args, &self.job, examine_keeping, report);
+    struct retention_job self = { .settings.is_versioned = false };
+    const enum outcome outcome = run_alone(args, &self.job, examine_retention, report);
 
-    *keeping = self.settings.keeping;
+    *retention = self.settings.retention;
     return outcome;
 }
 
@@ -238,25 +240,26 @@ s3_examine_keeping(const struct backend_args *args, struct s3_keeping *keeping,
 struct count {
     struct job job; /* must be first */
     struct s3_uploads *uploads;
-    struct bytes notes; /* the keys, each with a NUL */
+    struct bytes records; /* the keys, each with a NUL */
 };
 
 static void
-on_note(struct job *job, const struct listed *note)
+on_record(struct job *job, const struct listed *record)
 {
-    bytes_add(&((struct count *) job)->notes, (struct view){ note->key, strlen(note->key) + 1 });
+    bytes_add(&((struct count *) job)->records,
+        (struct view){ record->key, strlen(record->key) + 1 });
 }
 
 /* Return true if the upload has knarr's record (s3_upload.c). The service names no uploader. */
 static bool
-has_note(const struct count *count, const char *key, const char *what)
+has_record(const struct count *count, const char *key, const char *what)
 {
-    char *note = note_key(count->job.place, key, what);
-    const bool is_there =
-        count->notes.at && memmem(count->notes.at, count->notes.length, note, strlen(note) + 1);
+    char *record = record_key(count->job.place, key, what);
+    const bool exists = count->records.at &&
+        memmem(count->records.at, count->records.length, record, strlen(record) + 1);
 
-    free(note);
-    return is_there;
+    free(record);
+    return exists;
 }
 
 static void
@@ -264,7 +267,7 @@ on_upload(struct job *job, const struct unfinished *upload)
 {
     struct count *count = (struct count *) job;
 
-    if (has_note(count, upload->key, "") || has_note(count, upload->key, "-copy"))
+    if (has_record(count, upload->key, "") || has_record(count, upload->key, "-copy"))
         count->uploads->noted++;
     else
         count->uploads->unnoted++;
@@ -273,7 +276,7 @@ on_upload(struct job *job, const struct unfinished *upload)
 static enum outcome
 count_uploads(struct job *job)
 {
-    const enum outcome outcome = notes_each(job, on_note);
+    const enum outcome outcome = upload_records_each(job, on_record);
 
     return outcome == DONE ? uploads_each(job, on_upload) : outcome;
 }
@@ -286,6 +289,6 @@ s3_count_uploads(const struct backend_args *args, struct s3_uploads *uploads, st
 
     *uploads = (struct s3_uploads){ 0, 0 };
     outcome = run_alone(args, &count.job, count_uploads, report);
-    bytes_free(&count.notes);
+    bytes_free(&count.records);
     return outcome;
 }

@@ -16,16 +16,16 @@
  *                   s3_copy.c     copies one object
  *                   s3_read.c     lookup and read
  *                   s3_examine.c  tests the features of the service
- *                   s3_tidy.c     removes garbage
+ *                   s3_cleanup.c     removes garbage
  *                   directory/    markers, listings, old versions, and changes of whole trees
  *                   request/      one request: credentials, signature, retries, HTTP
  *     objects       s3_key.c      maps paths to object keys
  *                   s3_describe.c object metadata
  *                   s3_attributes.c the attributes of a file, as headers
  *                   s3_tag.c      the expected ETag of each key, for conditional requests
- *                   s3_doubt.c    keys that a request without a response may still change
+ *                   s3_uncertain.c    keys that a request without a response may still change
  *                   s3_blocks.c   verifies a piece of an object with block hashes
- *                   s3_beside.c   stores the block hashes of a large object
+ *                   s3_sidecar.c   stores the block hashes of a large object
  *                   s3_etag.c     computes ETags; verifies a sequence of pieces with the ETag
  *
  * Names in the code:
@@ -74,7 +74,7 @@ struct backend {
     uint64_t identity_next_ms; /* earliest time of the next search */
     struct job renewal;
 
-    /* s3_ask.c */
+    /* s3_request.c */
     int64_t skew_s;     /* how far the server's clock is ahead */
     struct http **idle; /* connections without a request */
     size_t idle_count;
@@ -88,15 +88,15 @@ struct backend {
 
     struct path_locks *locks; /* locks on the paths of changes */
     struct task *tasks;
-    struct folder *folders;
+    struct cached_directory *directories;
     struct tag *tags; /* s3_tag.c */
     bool is_unconditional, deletes_unconditionally;
     struct recent *recents;
-    struct above *aboves; /* s3_recent.c */
-    struct trail *trails; /* s3_etag.c */
-    struct beside *besides;
-    struct job tidy;
-    uint64_t tidied_ns;   /* start of the last cleanup; since the epoch */
+    struct prefix_count *prefix_counts; /* s3_recent.c */
+    struct etag_check *etag_checks;     /* s3_etag.c */
+    struct sidecar *sidecars;
+    struct job cleanup;
+    uint64_t cleaned_ns;  /* start of the last cleanup; since the epoch */
     struct piece *pieces; /* s3_read.c: running reads */
     unsigned ranges_due;  /* s3_read.c */
 };
@@ -121,13 +121,13 @@ bool key_name(const struct backend *, struct view part, char name[NAME_BYTES_MAX
 struct view key_parent(const char *key);
 char *key_below(const char *key); /* the prefix of a directory's content; also the marker */
 /* Unescape control characters in place, as in OpenViking's keys. False if the key has none. */
-bool key_to_theirs(const struct backend *, char *key);
+bool key_to_openviking(const struct backend *, char *key);
 bool key_fits_xml(const char *key); /* true for knarr's keys */
 void key_decode(char *key);         /* from a listing */
 /* Encode "NAME=VALUE" pairs in the given order. A NULL name ends the list. Free the result. */
 char *query_of(const char *name, ...);
 
-/* ---- s3_folder.c ---- */
+/* ---- s3_dircache.c ---- */
 
 /* An object that stays in a moved directory until the rest is deleted: see s3_move.c. */
 #define MOVED ".knarr-moved"
@@ -136,19 +136,19 @@ char *query_of(const char *name, ...);
  * Create a directory and all parents, and remove a file in the way. The key ends with a slash.
  * `is_new`: the marker was just created, with the default mode.
  */
-enum outcome folder_make(struct job *, const char *key, bool *is_new);
-enum outcome folder_make_parent(struct job *, const char *key); /* of any key */
-bool folder_is_known(const struct backend *, const char *key);
+enum outcome dircache_make(struct job *, const char *key, bool *is_new);
+enum outcome dircache_make_parent(struct job *, const char *key); /* of any key */
+bool dircache_has(const struct backend *, const char *key);
 /* May objects exist below this file key? False only if the parent directory is known. */
-bool folder_may_have(const struct backend *, const char *key);
+bool dircache_may_be_directory(const struct backend *, const char *key);
 /* Forget a directory and all directories below. The key has no final slash. */
-void folder_forget(struct backend *, const char *key);
-void folder_note(struct backend *, const char *key); /* a directory now exists */
+void dircache_forget(struct backend *, const char *key);
+void dircache_add(struct backend *, const char *key); /* a directory now exists */
 /* Another process may have created the directory or, with `is_gone`, changed the whole tree. */
-void folder_doubt(struct backend *, const char *key, bool is_gone);
-void folder_forget_below(struct backend *, const char *key); /* keeps the directory */
-void folder_forget_above(struct backend *, const char *key); /* the ancestors */
-void folders_free(struct backend *);
+void dircache_suspect(struct backend *, const char *key, bool is_gone);
+void dircache_forget_below(struct backend *, const char *key); /* keeps the directory */
+void dircache_forget_above(struct backend *, const char *key); /* the ancestors */
+void dircache_free(struct backend *);
 
 /* Markers. */
 
@@ -158,10 +158,11 @@ enum { DIRECTORY_MODE = 0755 };
  * Prepare the PUT of a marker. `mode` 0: the default mode. `id` identifies the directory, also
  * after a RENAME; 0: a new directory.
  */
-void folder_describe(const struct backend *, struct ask *, uint32_t mode, uint64_t id);
-uint64_t folder_id(const struct ask *);             /* from a HEAD of the marker; 0: no id */
-uint32_t folder_mode(const struct ask *);           /* from a HEAD of the marker */
-void folder_entry(const char *key, struct entry *); /* for a directory without a marker */
+void directory_describe(const struct backend *, struct s3_request *, uint32_t mode, uint64_t id);
+uint64_t directory_id(const struct s3_request *);   /* from a HEAD of the marker; 0: no id */
+uint32_t directory_mode(const struct s3_request *); /* from a HEAD of the marker */
+void directory_default_entry(const char *key,
+    struct entry *); /* for a directory without a marker */
 
 /* ---- s3_sweep.c ---- */
 
@@ -187,26 +188,29 @@ struct copy {
     const char *from, *to;
     const char *tag; /* unquoted ETag of the source, to avoid copying a newer version; or NULL */
     uint64_t size;
-    /* For new metadata: a CHMOD or a LINK, and the source's HEAD from ask_take(). Else NULL. */
+    /*
+     * For new metadata: a CHMOD or a LINK, and the source's HEAD from s3_take_response(). Else
+     * NULL.
+     */
     const struct change *change;
-    const struct ask *source;
+    const struct s3_request *source;
 };
 
 enum outcome object_copy(struct job *, const struct copy *);
 
-/* ---- s3_doubt.c ---- */
+/* ---- s3_uncertain.c ---- */
 
-enum { DOUBT_MS = 5000 }; /* longest time to execute a received request, plus work_ms */
+enum { UNCERTAIN_MS = 5000 }; /* longest time to execute a received request, plus work_ms */
 
 /*
  * Record how an attempt ended. Without a response, the service may still execute the attempt later.
- * doubt_given_up: no further attempt follows.
+ * uncertain_after_failure: no further attempt follows.
  */
-void doubt_lost(struct backend *, struct ask *, enum outcome);
-void doubt_given_up(struct backend *, const struct ask *);
-void doubt_begin(struct backend *, const char *key); /* a late request may still hit the key */
+void uncertain_after_attempt(struct backend *, struct s3_request *, enum outcome);
+void uncertain_after_failure(struct backend *, const struct s3_request *);
+void uncertain_add(struct backend *, const char *key); /* a late request may still hit the key */
 /* Return the time until which the key, a key above or a key below is uncertain; or 0. */
-uint64_t doubt_of(struct backend *, const char *key);
+uint64_t uncertain_until_ms(struct backend *, const char *key);
 
 /* ---- changes ---- */
 
@@ -230,7 +234,7 @@ enum outcome change_run(struct task *);
 enum outcome object_write(struct task *); /* s3_write.c */
 enum outcome tree_move(struct task *);    /* s3_move.c */
 /* Return the time until which a key of the task is uncertain; or 0. */
-uint64_t doubt_of_task(const struct task *);
+uint64_t task_uncertain_until_ms(const struct task *);
 
 /* s3_task.c. After DONE from task_init(), call task_fini(). */
 enum outcome task_init(struct task *, struct backend *, struct fiber *, const struct change *,
@@ -246,9 +250,9 @@ enum outcome s3_finish(struct backend *, struct upload *, struct report *);
 void s3_drop(struct backend *, struct draft *);
 
 /* s3_examine.c: RETRY unless the bucket keeps versions. */
-enum outcome versioning_demand(struct job *);
+enum outcome versioning_require(struct job *);
 
-/* ---- s3_read.c, s3_list.c, s3_tidy.c ---- */
+/* ---- s3_read.c, s3_list.c, s3_cleanup.c ---- */
 
 /* A lookup is a reading of length 0 that also accepts a directory. */
 enum outcome object_lookup(struct job *, struct reading *);
@@ -256,8 +260,8 @@ enum outcome object_read(struct job *, struct reading *);
 
 enum outcome directory_list(struct job *, const struct listing *, struct names *);
 
-void tidy_now_and_then(struct backend *);
+void cleanup_if_due(struct backend *);
 /* Abort an upload in the background, unless the upload is complete. */
-void tidy_upload(struct backend *, const char *key, const char *id);
+void cleanup_upload(struct backend *, const char *key, const char *id);
 
 #endif

@@ -21,7 +21,7 @@ job_fini(struct job *job, enum outcome outcome, struct report *report)
 {
     DL_DELETE(job->place->jobs, job);
     job->is_running = false;
-    ask_next(job); /* frees the last response */
+    s3_next_request(job); /* frees the last response */
     if (outcome != DONE)
         *report = job->report;
     return outcome;

@@ -8,14 +8,14 @@
  * threads (base/system/pool.h). So the handle changes under a job only during a request or a wait.
  */
 
-#include "backends/s3/request/s3_ask.h"
+#include "backends/s3/request/s3_request.h"
 #include "base/system/pool.h"
 
 /* Start with zeros. A job may run again after its end. */
 struct job {
     struct backend *place;
-    struct ask ask;       /* the current request */
-    struct report report; /* of the last failure */
+    struct s3_request request; /* the current request */
+    struct report report;      /* of the last failure */
     struct waiter waiter;
     struct job *prev, *next;
     bool is_running;

@@ -1,5 +1,5 @@
 /*
- * Maps paths to object keys, compatible with OpenViking's buckets:
+ * s3_key - maps paths to object keys, compatible with OpenViking's buckets:
  *
  *     /default/a?b   ──▶  PREFIX/default/a!3Fb      escapes characters that a service may reject
  *
@@ -133,7 +133,7 @@ key_parent(const char *key)
 }
 
 bool
-key_to_theirs(const struct backend *self, char *key)
+key_to_openviking(const struct backend *self, char *key)
 {
     char *to = key;
     bool is_other = false;

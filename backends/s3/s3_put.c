@@ -1,5 +1,5 @@
 /*
- * Gathers the content of a PUT.
+ * s3_put - gathers the content of a PUT.
  *
  *     up to part_bytes:   all bytes ──▶ task_commit
  *     more:               begin the upload ──▶ a job for each part ──▶ task_commit
@@ -102,19 +102,19 @@ share_of_memory(const struct backend *self)
 
 /* Allocate the buffer once, for the whole file or for one part. */
 static void
-make_room(struct draft *draft)
+allocate_buffer(struct draft *draft)
 {
     const uint64_t size = size_of(draft->task.change), part_bytes = draft->multipart.part_bytes;
-    const size_t room = (size_t) (size > 0 && size < part_bytes ? size : part_bytes);
+    const size_t capacity = (size_t) (size > 0 && size < part_bytes ? size : part_bytes);
 
     draft->buffer = (struct bytes){ draft->spare.at, 0, draft->spare.capacity };
     draft->spare = (struct bytes){ NULL, 0, 0 };
     if (draft->buffer.at)
         return;
     if (size > 0 || draft->task.upload)
-        draft->buffer = (struct bytes){ memory_large(room), 0, room };
+        draft->buffer = (struct bytes){ memory_large(capacity), 0, capacity };
     else /* the file may be small */
-        bytes_more(&draft->buffer, room);
+        bytes_more(&draft->buffer, capacity);
 }
 
 /* ---- the calls ------------------------------------------------------------------------------ */
@@ -155,16 +155,16 @@ s3_write(struct backend *self, struct upload *upload, struct view bytes, struct 
     if (draft->hash)
         content_hash_add(draft->hash, bytes.at, bytes.length);
     while (bytes.length > 0 && draft->outcome == DONE) {
-        const size_t room = (size_t) draft->multipart.part_bytes - draft->buffer.length;
-        const size_t length = bytes.length < room ? bytes.length : room;
+        const size_t capacity = (size_t) draft->multipart.part_bytes - draft->buffer.length;
+        const size_t length = bytes.length < capacity ? bytes.length : capacity;
 
-        if (room == 0) {
+        if (capacity == 0) {
             send_part(draft);
             await_parts(draft, share_of_memory(self) - 1);
             continue;
         }
         if (!draft->buffer.at)
-            make_room(draft);
+            allocate_buffer(draft);
         bytes_add(&draft->buffer, (struct view){ bytes.at, length });
         bytes = view_after(bytes, length);
     }

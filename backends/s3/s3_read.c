@@ -1,5 +1,5 @@
 /*
- * lookup and read.
+ * s3_read - lookup and read.
  *
  *     HEAD, or GET of a range ──▶ a file
  *                  └──404──▶ LIST a few keys below ──▶ a directory, or not found
@@ -30,7 +30,7 @@ struct piece {
     const char *version_id; /* NULL: the current version */
     /* The requested range: the wanted bytes, or more. */
     uint64_t from;
-    size_t room;
+    size_t capacity;
     char *into;    /* the caller's buffer, unless the range is extended */
     bool is_early; /* waits for the previous piece */
 };
@@ -42,7 +42,7 @@ struct piece {
  * attributes may be right.
  */
 static void
-describe(const struct ask *response, struct reading *reading)
+describe(const struct s3_request *response, struct reading *reading)
 {
     object_entry(response, &reading->entry);
     object_attributes(response, reading->attributes);
@@ -68,11 +68,11 @@ version_query(const char *version_id)
 static enum outcome
 head(struct job *job, const char *key, const char *version_id, struct reading *reading)
 {
-    const enum outcome outcome = ask_plain(job, HTTP_HEAD, key, version_query(version_id));
+    const enum outcome outcome = s3_send_query(job, HTTP_HEAD, key, version_query(version_id));
 
     if (outcome != DONE)
         return outcome;
-    describe(&job->ask, reading);
+    describe(&job->request, reading);
     return DONE;
 }
 
@@ -88,15 +88,15 @@ find_directory(struct job *job, const char *key, struct entry *entry)
     if (below.is_marked) {
         char *marker = key_below(key);
 
-        outcome = ask_find(job, HTTP_HEAD, marker, &has_marker);
+        outcome = s3_send_find(job, HTTP_HEAD, marker, &has_marker);
         free(marker);
     }
     if (outcome == DONE && (below.has_content || below.is_marked))
-        folder_entry(key, entry);
+        directory_default_entry(key, entry);
     if (has_marker)
-        entry->mode = folder_mode(&job->ask);
-    if (has_marker && folder_id(&job->ask))
-        entry->version = folder_id(&job->ask);
+        entry->mode = directory_mode(&job->request);
+    if (has_marker && directory_id(&job->request))
+        entry->version = directory_id(&job->request);
     return outcome;
 }
 
@@ -123,7 +123,7 @@ find_present(struct job *job, const char *path, char *key, struct reading *readi
         outcome = find_directory(job, key, &reading->entry);
         if (outcome != DONE || reading->entry.is_directory)
             return outcome;
-    } while (key_to_theirs(job->place, key));
+    } while (key_to_openviking(job->place, key));
     return refuse_missing(job, path);
 }
 
@@ -154,7 +154,7 @@ object_lookup(struct job *job, struct reading *reading)
     if (!key)
         return REFUSED;
     if (!path[1])
-        folder_entry(key, &reading->entry);
+        directory_default_entry(key, &reading->entry);
     else if (at_ns > 0)
         outcome = find_past(job, key, at_ns, reading);
     else
@@ -185,13 +185,13 @@ choose_range(struct piece *piece)
         (S3_BLOCK_BYTES - (before + reading->length) % S3_BLOCK_BYTES) % S3_BLOCK_BYTES;
 
     piece->from = reading->offset;
-    piece->room = reading->length;
+    piece->capacity = reading->length;
     piece->into = reading->into;
     if (before + behind == 0 || !is_for_blocks(piece->job->place, reading))
         return;
     piece->from -= before;
-    piece->room += (size_t) (before + behind);
-    piece->into = memory_large(piece->room);
+    piece->capacity += (size_t) (before + behind);
+    piece->into = memory_large(piece->capacity);
 }
 
 /*
@@ -214,16 +214,16 @@ needs_range(struct backend *self, const struct reading *reading)
 static enum outcome
 fetch(const struct piece *piece)
 {
-    struct ask *ask = ask_next(piece->job);
+    struct s3_request *request = s3_next_request(piece->job);
 
-    ask->query = version_query(piece->version_id);
-    ask->http.into = piece->into;
-    ask->http.room = piece->room;
-    ask->http.takes_start = piece->from == 0;
-    if (needs_range(ask->place, piece->reading))
-        ask_header(ask, "range", "bytes=%" PRIu64 "-%" PRIu64, piece->from,
-            piece->from + piece->room - 1);
-    return ask_send(piece->job, HTTP_GET, piece->key);
+    request->query = version_query(piece->version_id);
+    request->http.into = piece->into;
+    request->http.capacity = piece->capacity;
+    request->http.takes_start = piece->from == 0;
+    if (needs_range(request->place, piece->reading))
+        s3_request_header(request, "range", "bytes=%" PRIu64 "-%" PRIu64, piece->from,
+            piece->from + piece->capacity - 1);
+    return s3_send(piece->job, HTTP_GET, piece->key);
 }
 
 /* ---- verifying a piece ---------------------------------------------------------------------- */
@@ -241,17 +241,17 @@ has_predecessor(const struct piece *piece)
 
 /* Add a piece without block hashes to the running ETag, in the order of the pieces (s3_etag.c). */
 static enum outcome
-follow(struct piece *piece, const struct ask *response)
+add_to_etag_check(struct piece *piece, const struct s3_request *response)
 {
     struct job *job = piece->job;
 
     if (piece->reading->offset == 0)
-        trail_begin(job->place, piece->key, response, &piece->reading->entry);
+        etag_check_begin(job->place, piece->key, response, &piece->reading->entry);
     piece->is_early = true;
     while (has_predecessor(piece))
         if (job_wait(job, NO_DEADLINE) != DONE)
             return RETRY;
-    return trail_follow(job->place, piece->key, piece->reading, &job->report);
+    return etag_check_add(job->place, piece->key, piece->reading, &job->report);
 }
 
 /* Give the caller the wanted part of the received bytes. */
@@ -275,28 +275,28 @@ reject(const struct piece *piece, enum cause cause, const char *before, const ch
 }
 
 static enum outcome
-verify(struct piece *piece, const struct ask *response)
+verify(struct piece *piece, const struct s3_request *response)
 {
     struct reading *reading = piece->reading;
-    const struct view came = { piece->into, response->http.got };
+    const struct view received = { piece->into, response->http.got };
     uint64_t size, left;
-    enum proof proof;
+    enum piece_check check;
 
     describe(response, reading);
     size = reading->entry.size;
     left = size > piece->from ? size - piece->from : 0;
-    if (piece->from == 0 && came.length != size)
+    if (piece->from == 0 && received.length != size)
         piece->job->place->ranges_due = RANGES_AFTER_MORE;
-    if (came.length != (left < piece->room ? left : piece->room))
+    if (received.length != (left < piece->capacity ? left : piece->capacity))
         return reject(piece, CAUSE_DAMAGED, "other bytes came of ",
             "than the service says there are");
     if (reading->if_version && reading->if_version != reading->entry.version)
         return reject(piece, CAUSE_CONFLICT, "", "was replaced while it was read");
-    hand_over(piece, came.length);
-    proof = object_prove(piece->job, response, size, piece->from, came);
-    if (proof == PROOF_AGAINST)
+    hand_over(piece, received.length);
+    check = object_verify(piece->job, response, size, piece->from, received);
+    if (check == PIECE_DAMAGED)
         return reject(piece, CAUSE_DAMAGED, "what came of ", "is not what is there");
-    return proof == PROOF_FOR ? DONE : follow(piece, response);
+    return check == PIECE_INTACT ? DONE : add_to_etag_check(piece, response);
 }
 
 /* ---- read ----------------------------------------------------------------------------------- */
@@ -306,13 +306,13 @@ read_piece(struct piece *piece)
 {
     struct job *job = piece->job;
     enum outcome outcome = fetch(piece);
-    struct ask response = ask_take(job);
+    struct s3_request response = s3_take_response(job);
 
     if (outcome == DONE)
         outcome = verify(piece, &response);
     else if (response.http.status == 416) /* the offset is past the end */
         outcome = head(job, piece->key, piece->version_id, piece->reading);
-    ask_fini(&response);
+    s3_request_fini(&response);
     return outcome;
 }
 

@@ -1,5 +1,6 @@
 /*
- * The expected ETag of each key. Every PUT, and every DELETE of a file, names the expected object:
+ * s3_tag - the expected ETag of each key. Every PUT, and every DELETE of a file, names the expected
+ * object:
  *
  *     If-None-Match: *        no object; a DELETE has no condition in this case
  *     If-Match: TAG           the last object that this handle uploaded
@@ -9,7 +10,7 @@
  * again.
  *
  * The table never grows: an evicted key is assumed to have no object. A service without conditional
- * requests either refuses or ignores the conditions. The protection of s3_doubt.c against late
+ * requests either refuses or ignores the conditions. The protection of s3_uncertain.c against late
  * requests also works with such a service.
  */
 #include "backends/s3/s3_internal.h"
@@ -20,10 +21,10 @@
 enum { TAGS = 1 << 16 };
 
 struct tag {
-    uint64_t key;     /* hash of the key */
-    char text[40];    /* the usual form: an MD5 and the number of parts */
-    bool was_refused; /* the service refused a condition with this ETag */
-    bool is_doubtful; /* an unknown object may exist */
+    uint64_t key;      /* hash of the key */
+    char text[40];     /* the usual form: an MD5 and the number of parts */
+    bool was_refused;  /* the service refused a condition with this ETag */
+    bool is_uncertain; /* an unknown object may exist */
 };
 
 static struct tag *
@@ -42,7 +43,7 @@ tag_copy(const char *etag)
 }
 
 void
-tag_note(struct backend *self, const char *key, const char *etag)
+tag_remember(struct backend *self, const char *key, const char *etag)
 {
     const char *begin = etag ? etag + strspn(etag, "\"") : "";
     const size_t length = strcspn(begin, "\"");
@@ -61,34 +62,34 @@ tag_note(struct backend *self, const char *key, const char *etag)
         strncmp(tag->text, begin, length) == 0)
         self->is_unconditional = true;
     tag->key = hash;
-    tag->was_refused = tag->is_doubtful = false;
+    tag->was_refused = tag->is_uncertain = false;
     snprintf(tag->text, sizeof tag->text, "%.*s", (int) length, begin);
     if (length >= sizeof tag->text)
         self->is_unconditional = true;
 }
 
 void
-tag_doubt(struct backend *self, const char *key)
+tag_suspect(struct backend *self, const char *key)
 {
     struct tag *tag;
     uint64_t hash;
 
-    tag_note(self, key, NULL);
+    tag_remember(self, key, NULL);
     tag = slot_of(self, key, &hash);
-    *tag = (struct tag){ .key = hash, .is_doubtful = true };
+    *tag = (struct tag){ .key = hash, .is_uncertain = true };
 }
 
 bool
-tag_may_be(const struct backend *self, const char *key)
+tag_may_exist(const struct backend *self, const char *key)
 {
     uint64_t hash;
     const struct tag *tag = self->tags ? slot_of(self, key, &hash) : NULL;
 
-    return tag && tag->key == hash && (*tag->text || tag->is_doubtful);
+    return tag && tag->key == hash && (*tag->text || tag->is_uncertain);
 }
 
 void
-tag_demand(const struct backend *self, const char *key, struct ask *ask)
+tag_add_condition(const struct backend *self, const char *key, struct s3_request *request)
 {
     const struct tag *tag;
     uint64_t hash;
@@ -97,32 +98,32 @@ tag_demand(const struct backend *self, const char *key, struct ask *ask)
         return;
     tag = self->tags ? slot_of(self, key, &hash) : NULL;
     if (tag && tag->key == hash && *tag->text)
-        ask_header(ask, "if-match", "%s", tag->text);
+        s3_request_header(request, "if-match", "%s", tag->text);
     else
-        ask_header(ask, "if-none-match", "*");
+        s3_request_header(request, "if-none-match", "*");
 }
 
 static bool
-has_demand(const struct ask *ask)
+has_condition(const struct s3_request *request)
 {
-    for (size_t i = 0; i < ask->header_count; i++)
-        if (strncmp(ask->headers[i].name, "if-", 3) == 0)
+    for (size_t i = 0; i < request->header_count; i++)
+        if (strncmp(request->headers[i].name, "if-", 3) == 0)
             return true;
     return false;
 }
 
 void
-tag_demand_same(const struct backend *self, const char *key, struct ask *ask)
+tag_add_delete_condition(const struct backend *self, const char *key, struct s3_request *request)
 {
     uint64_t hash;
     const struct tag *tag = self->tags ? slot_of(self, key, &hash) : NULL;
 
     if (!self->deletes_unconditionally && tag && tag->key == hash && *tag->text)
-        ask_header(ask, "if-match", "%s", tag->text);
+        s3_request_header(request, "if-match", "%s", tag->text);
 }
 
 static void
-note_refused(const struct backend *self, const char *key)
+remember_refusal(const struct backend *self, const char *key)
 {
     uint64_t hash;
     struct tag *tag = self->tags ? slot_of(self, key, &hash) : NULL;
@@ -132,19 +133,19 @@ note_refused(const struct backend *self, const char *key)
 }
 
 bool
-tag_was_other(struct backend *self, const struct ask *ask, enum outcome outcome,
+tag_condition_failed(struct backend *self, const struct s3_request *request, enum outcome outcome,
     const struct report *report)
 {
-    const int status = ask->http.status;
+    const int status = request->http.status;
     bool *is_unconditional =
-        ask->method == HTTP_DELETE ? &self->deletes_unconditionally : &self->is_unconditional;
+        request->method == HTTP_DELETE ? &self->deletes_unconditionally : &self->is_unconditional;
 
-    if (outcome == DONE || !has_demand(ask) ||
+    if (outcome == DONE || !has_condition(request) ||
         (status != 412 && status != 501 && report->cause != CAUSE_NOT_FOUND))
         return false;
     *is_unconditional = *is_unconditional || status == 501;
-    if (status == 412 && ask->method != HTTP_DELETE)
-        note_refused(self, ask->key);
+    if (status == 412 && request->method != HTTP_DELETE)
+        remember_refusal(self, request->key);
     return true;
 }
 

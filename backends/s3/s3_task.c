@@ -1,5 +1,5 @@
 /*
- * A task is a change in progress.
+ * s3_task - a change in progress.
  *
  *     task_init ──▶ the content of a PUT ──▶ task_commit ──lock──▶ change_run ──▶ task_fini
  *
@@ -34,7 +34,7 @@ task_init(struct task *task, struct backend *self, struct fiber *fiber, const st
     *task = (struct task){ .change = change, .key = key, .to = to, .losses = self->losses };
     job_init(&task->job, self, waiting_fiber(self, fiber));
     DL_APPEND(self->tasks, task);
-    tidy_now_and_then(self);
+    cleanup_if_due(self);
     return DONE;
 }
 
@@ -48,16 +48,16 @@ task_fini(struct task *task)
 }
 
 static void
-record_doubts(const struct task *task)
+mark_uncertain(const struct task *task)
 {
     struct backend *self = task->job.place;
 
-    doubt_begin(self, task->key);
+    uncertain_add(self, task->key);
     if (task->to)
-        doubt_begin(self, task->to);
+        uncertain_add(self, task->to);
     if (task->change->kind == PUT && !task->is_stored) {
-        tag_doubt(self, task->key);
-        folder_doubt(self, task->key, true); /* the file may hide a directory */
+        tag_suspect(self, task->key);
+        dircache_suspect(self, task->key, true); /* the file may hide a directory */
     }
 }
 
@@ -70,10 +70,10 @@ await_certainty(struct task *task)
 {
     const char *const keys[] = { task->key, task->to, NULL };
 
-    job_sleep(&task->job, doubt_of_task(task));
+    job_sleep(&task->job, task_uncertain_until_ms(task));
     for (const char *const *key = keys; *key; key++) {
-        folder_doubt(task->job.place, *key, true);
-        folder_forget_above(task->job.place, *key);
+        dircache_suspect(task->job.place, *key, true);
+        dircache_forget_above(task->job.place, *key);
     }
 }
 
@@ -98,7 +98,7 @@ task_commit(struct task *task)
     if (outcome == DONE)
         outcome = change_run(task);
     if (self->losses > task->losses)
-        record_doubts(task);
+        mark_uncertain(task);
     path_lock_release(self->locks, &task->lock);
     if (outcome != DONE && self->is_primary && self->losses > task->losses &&
         !path_is_internal(view_of(change->to ? change->to : change->path))) /* not on backups */

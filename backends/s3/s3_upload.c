@@ -41,7 +41,7 @@ parts_set(struct parts *parts, unsigned number, const char *tag)
 }
 
 bool
-parts_make(const struct parts *parts, unsigned count, const char *tag)
+parts_match_tag(const struct parts *parts, unsigned count, const char *tag)
 {
     char whole[S3_TAG_BYTES];
 
@@ -89,13 +89,13 @@ parts_list(struct job *job, const char *key, const char *id, struct parts *parts
 
         before = parts->count;
         snprintf(last, sizeof last, "%u", before);
-        outcome = ask_plain(job, HTTP_GET, key,
+        outcome = s3_send_query(job, HTTP_GET, key,
             query_of("part-number-marker", before > 0 ? last : NULL, "uploadId", id,
                 (char *) NULL));
         if (outcome != DONE)
             return outcome;
         page = (struct parts_page){ .parts = parts };
-        if (!xml_read(ask_answer(&job->ask), on_part_element, &page) || !page.is_list)
+        if (!xml_read(s3_response_body(&job->request), on_part_element, &page) || !page.is_list)
             parts->is_uncertain = true;
     } while (page.has_more && parts->count > before);
     return DONE;
@@ -104,32 +104,33 @@ parts_list(struct job *job, const char *key, const char *id, struct parts *parts
 /* ---- single requests ------------------------------------------------------------------------ */
 
 /* The text of the element that confirms the success of a request. */
-struct proven {
+struct confirmation {
     const char *path;
     char *text;
-    size_t room;
+    size_t capacity;
 };
 
 static void
-on_proof_element(void *context, const char *path, char *text)
+on_success_element(void *context, const char *path, char *text)
 {
-    const struct proven *proven = context;
+    const struct confirmation *confirmation = context;
 
-    if (fnmatch(proven->path, path, FNM_PATHNAME) == 0)
-        snprintf(proven->text, proven->room, "%s", text);
+    if (fnmatch(confirmation->path, path, FNM_PATHNAME) == 0)
+        snprintf(confirmation->text, confirmation->capacity, "%s", text);
 }
 
 static void
-read_proof(const struct ask *ask, char *text, size_t room)
+read_success_element(const struct s3_request *request, char *text, size_t capacity)
 {
     *text = '\0';
-    xml_read(ask_answer(ask), on_proof_element, &(struct proven){ ask->proof, text, room });
+    xml_read(s3_response_body(request), on_success_element,
+        &(struct confirmation){ request->success_element, text, capacity });
 }
 
 void
-upload_tag(const struct ask *ask, char tag[S3_TAG_BYTES])
+upload_tag(const struct s3_request *request, char tag[S3_TAG_BYTES])
 {
-    read_proof(ask, tag, S3_TAG_BYTES);
+    read_success_element(request, tag, S3_TAG_BYTES);
 }
 
 enum outcome
@@ -137,11 +138,11 @@ upload_create(struct job *job, const char *key, char id[UPLOAD_ID_BYTES])
 {
     enum outcome outcome;
 
-    job->ask.query = query_of("uploads", "", (char *) NULL);
-    job->ask.proof = "InitiateMultipartUpload*/UploadId"; /* rclone omits "Result" */
-    outcome = ask_send(job, HTTP_POST, key);
+    job->request.query = query_of("uploads", "", (char *) NULL);
+    job->request.success_element = "InitiateMultipartUpload*/UploadId"; /* rclone omits "Result" */
+    outcome = s3_send(job, HTTP_POST, key);
     if (outcome == DONE)
-        read_proof(&job->ask, id, UPLOAD_ID_BYTES);
+        read_success_element(&job->request, id, UPLOAD_ID_BYTES);
     return outcome;
 }
 
@@ -160,11 +161,11 @@ upload_join(struct job *job, const char *key, const char *id, const struct parts
         bytes_add(&body, view_of(part));
     }
     bytes_add(&body, view_of("</CompleteMultipartUpload>"));
-    job->ask.body = (struct view){ body.at, body.length };
-    job->ask.query = query_of("uploadId", id, (char *) NULL);
-    job->ask.proof = "CompleteMultipartUploadResult/ETag";
-    ask_patiently(&job->ask, size);
-    outcome = ask_send(job, HTTP_POST, key);
+    job->request.body = (struct view){ body.at, body.length };
+    job->request.query = query_of("uploadId", id, (char *) NULL);
+    job->request.success_element = "CompleteMultipartUploadResult/ETag";
+    s3_allow_work_bytes(&job->request, size);
+    outcome = s3_send(job, HTTP_POST, key);
     bytes_free(&body);
     return outcome;
 }
@@ -172,20 +173,21 @@ upload_join(struct job *job, const char *key, const char *id, const struct parts
 /* ---- records -------------------------------------------------------------------------------- */
 
 char *
-note_key(const struct backend *self, const char *key, const char *what)
+record_key(const struct backend *self, const char *key, const char *what)
 {
     const char *prefix = self->bucket->prefix;
     char hash[SIGV4_HEX_BYTES];
 
     sigv4_hash(view_of(key), hash);
-    return memory_print("%s%s" NOTES "/%.32s%s", prefix, *prefix ? "/" : "", hash, what);
+    return memory_print("%s%s" UPLOAD_RECORDS "/%.32s%s", prefix, *prefix ? "/" : "", hash, what);
 }
 
 enum outcome
-note_write(struct job *job, const char *note, const char *version, const char *id, const char *key)
+upload_record_write(struct job *job, const char *record, const char *version, const char *id,
+    const char *key)
 {
     char *text = memory_print("%s\n%s\n%s\n", version, id, key);
-    const enum outcome outcome = ask_put(job, note, view_of(text));
+    const enum outcome outcome = s3_send_put(job, record, view_of(text));
 
     free(text);
     return outcome;
@@ -193,12 +195,12 @@ note_write(struct job *job, const char *note, const char *version, const char *i
 
 /* Parse the record's lines: the version, the upload, the key. */
 char *
-note_read(struct view note, char **key)
+upload_record_parse(struct view record, char **key)
 {
     struct bytes text = { NULL, 0, 0 };
     char *id, *end, *name;
 
-    bytes_add(&text, note);
+    bytes_add(&text, record);
     *bytes_more(&text, 1) = '\0';
     id = strchr(text.at, '\n');
     end = id ? strchr(id + 1, '\n') : NULL;
@@ -240,26 +242,27 @@ print_version(const struct multipart *upload, char version[VERSION_BYTES])
  * may lack. The parts are compared anyway.
  */
 static bool
-is_of_version(struct view note, const char *version)
+is_of_version(struct view record, const char *version)
 {
     const size_t length = strlen(version);
 
-    return note.length > length && memcmp(note.at, version, length) == 0 &&
-        (note.at[length] == '\n' || version[length - 1] == ' ');
+    return record.length > length && memcmp(record.at, version, length) == 0 &&
+        (record.at[length] == '\n' || version[length - 1] == ' ');
 }
 
 /* Take the upload id from a record for this version. An upload for another version is garbage. */
 static enum outcome
 find_upload(struct job *job, struct multipart *upload, const char *version)
 {
-    bool has_note;
-    const enum outcome outcome = ask_find(job, HTTP_GET, upload->note_key, &has_note);
-    char *key = NULL, *id = has_note ? note_read(ask_answer(&job->ask), &key) : NULL;
+    bool has_record;
+    const enum outcome outcome = s3_send_find(job, HTTP_GET, upload->record_key, &has_record);
+    char *key = NULL,
+         *id = has_record ? upload_record_parse(s3_response_body(&job->request), &key) : NULL;
 
-    if (id && is_of_version(ask_answer(&job->ask), version))
+    if (id && is_of_version(s3_response_body(&job->request), version))
         snprintf(upload->id, sizeof upload->id, "%s", id);
     else if (id)
-        tidy_upload(job->place, upload->task->key, id);
+        cleanup_upload(job->place, upload->task->key, id);
     free(key);
     free(id);
     return outcome;
@@ -267,28 +270,28 @@ find_upload(struct job *job, struct multipart *upload, const char *version)
 
 /* HEAD of the object. Afterwards `tag` is the object's ETag, or "". */
 static enum outcome
-look(struct job *job, struct multipart *upload)
+head_object(struct job *job, struct multipart *upload)
 {
     bool exists;
-    const enum outcome outcome = ask_find(job, HTTP_HEAD, upload->task->key, &exists);
-    const char *tag = ask_tag(&job->ask);
+    const enum outcome outcome = s3_send_find(job, HTTP_HEAD, upload->task->key, &exists);
+    const char *tag = s3_response_etag(&job->request);
 
     if (outcome != DONE)
         return outcome;
-    tag_note(job->place, upload->task->key, tag);
+    tag_remember(job->place, upload->task->key, tag);
     snprintf(upload->tag, sizeof upload->tag, "%s", tag ? tag : "");
     return DONE;
 }
 
 /* Find out if an earlier process completed the upload. The metadata shows no change of root key. */
 static enum outcome
-look_for_earlier(struct job *job, struct multipart *upload, bool has_note)
+check_earlier_upload(struct job *job, struct multipart *upload, bool has_record)
 {
-    const enum outcome outcome = look(job, upload);
+    const enum outcome outcome = head_object(job, upload);
 
-    upload->is_there = outcome == DONE && *upload->tag && !upload->is_encrypted &&
-        (has_note || object_is_of_last_life(&job->ask)) &&
-        object_in_parts_is_made(upload->task, &job->ask, false);
+    upload->exists = outcome == DONE && *upload->tag && !upload->is_encrypted &&
+        (has_record || object_is_of_last_run(&job->request)) &&
+        multipart_object_matches(upload->task, &job->request, false);
     return outcome;
 }
 
@@ -298,13 +301,13 @@ multipart_begin(struct job *job, struct multipart *upload)
     const struct task *task = upload->task;
     char version[VERSION_BYTES];
     enum outcome outcome;
-    bool has_note;
+    bool has_record;
 
     print_version(upload, version);
-    upload->note_key = note_key(job->place, task->key, "");
+    upload->record_key = record_key(job->place, task->key, "");
     outcome = find_upload(job, upload, version);
-    has_note = *upload->id;
-    if (has_note) {
+    has_record = *upload->id;
+    if (has_record) {
         outcome = parts_list(job, task->key, upload->id, &upload->parts);
         if (outcome == DONE || (job->report.cause != CAUSE_CONFLICT && !is_missing(job, outcome)))
             return outcome;
@@ -313,14 +316,15 @@ multipart_begin(struct job *job, struct multipart *upload)
         outcome = DONE;
     }
     if (outcome == DONE &&
-        (has_note || mtime_is_before(task->change->mtime_ns, job->place->opened_ns)))
-        outcome = look_for_earlier(job, upload, has_note);
-    if (outcome != DONE || upload->is_there)
+        (has_record || mtime_is_before(task->change->mtime_ns, job->place->opened_ns)))
+        outcome = check_earlier_upload(job, upload, has_record);
+    if (outcome != DONE || upload->exists)
         return outcome;
-    object_describe(task, upload->part_bytes, ask_next(job));
+    object_describe(task, upload->part_bytes, s3_next_request(job));
     outcome = upload_create(job, task->key, upload->id);
-    return outcome == DONE ? note_write(job, upload->note_key, version, upload->id, task->key)
-                           : outcome;
+    return outcome == DONE
+        ? upload_record_write(job, upload->record_key, version, upload->id, task->key)
+        : outcome;
 }
 
 /* ---- sending -------------------------------------------------------------------------------- */
@@ -362,18 +366,18 @@ has_part(struct job *job, const struct parts *parts, unsigned number, struct vie
 enum outcome
 multipart_send(struct job *job, struct multipart *upload, unsigned number, struct view bytes)
 {
-    struct ask *ask = ask_next(job);
+    struct s3_request *request = s3_next_request(job);
     enum outcome outcome;
     char text[16];
 
-    if (upload->is_there || has_part(job, &upload->parts, number, bytes))
+    if (upload->exists || has_part(job, &upload->parts, number, bytes))
         return DONE;
     snprintf(text, sizeof text, "%u", number);
-    ask->query = query_of("partNumber", text, "uploadId", upload->id, (char *) NULL);
-    ask->body = bytes;
-    outcome = ask_send(job, HTTP_PUT, upload->task->key);
+    request->query = query_of("partNumber", text, "uploadId", upload->id, (char *) NULL);
+    request->body = bytes;
+    outcome = s3_send(job, HTTP_PUT, upload->task->key);
     if (outcome == DONE)
-        parts_set(&upload->parts, number, ask_tag(ask));
+        parts_set(&upload->parts, number, s3_response_etag(request));
     return outcome;
 }
 
@@ -385,15 +389,15 @@ multipart_send(struct job *job, struct multipart *upload, unsigned number, struc
  * be another encryption of the same file, so the ETag must match, too.
  */
 static enum outcome
-look_for_result(struct job *job, struct multipart *upload, bool has_upload)
+check_completion(struct job *job, struct multipart *upload, bool has_upload)
 {
-    const enum outcome outcome = look(job, upload);
+    const enum outcome outcome = head_object(job, upload);
     char whole[S3_TAG_BYTES];
     const bool is_known = s3_whole_tag(upload->parts.tags, upload->part_count, whole),
                is_same = is_known && version_of(upload->tag) == version_of(whole);
 
-    upload->is_there = outcome == DONE && *upload->tag && (!has_upload || !is_known || is_same) &&
-        object_in_parts_is_made(upload->task, &job->ask, is_same);
+    upload->exists = outcome == DONE && *upload->tag && (!has_upload || !is_known || is_same) &&
+        multipart_object_matches(upload->task, &job->request, is_same);
     return outcome;
 }
 
@@ -408,22 +412,22 @@ join(struct job *job, struct multipart *upload)
         enum outcome outcome;
         int status;
 
-        tag_demand(job->place, key, ask_next(job));
+        tag_add_condition(job->place, key, s3_next_request(job));
         outcome =
             upload_join(job, key, upload->id, &upload->parts, upload->part_count, upload->size);
         if (outcome == DONE) {
-            upload_tag(&job->ask, upload->tag);
+            upload_tag(&job->request, upload->tag);
             if (!*upload->tag) /* Ceph sends an empty ETag element */
                 s3_whole_tag(upload->parts.tags, upload->part_count, upload->tag);
             return DONE;
         }
-        status = job->ask.http.status;
+        status = job->request.http.status;
         if (status != 404 && status / 100 != 2 &&
-            !tag_was_other(job->place, &job->ask, outcome, &job->report))
+            !tag_condition_failed(job->place, &job->request, outcome, &job->report))
             return outcome;
         is_gone = status == 404 && job->report.cause == CAUSE_CONFLICT;
-        outcome = look_for_result(job, upload, status != 404);
-        if (outcome != DONE || upload->is_there)
+        outcome = check_completion(job, upload, status != 404);
+        if (outcome != DONE || upload->exists)
             return outcome;
     }
     return report_set(&job->report, RETRY, CAUSE_CONFLICT,
@@ -433,14 +437,14 @@ join(struct job *job, struct multipart *upload)
 enum outcome
 multipart_complete(struct job *job, struct multipart *upload)
 {
-    const enum outcome outcome = upload->is_there ? DONE : join(job, upload);
+    const enum outcome outcome = upload->exists ? DONE : join(job, upload);
 
     if (outcome != DONE)
         return outcome;
-    tag_note(job->place, upload->task->key, upload->tag);
-    if (!upload->is_there) /* else the object may differ: the same file, encrypted again */
-        beside_write(job->place, upload->task->key, upload->tag, &upload->blocks);
-    delete_aside(job->place, upload->note_key, NULL);
+    tag_remember(job->place, upload->task->key, upload->tag);
+    if (!upload->exists) /* else the object may differ: the same file, encrypted again */
+        sidecar_write(job->place, upload->task->key, upload->tag, &upload->blocks);
+    s3_delete_in_background(job->place, upload->record_key, NULL);
     return DONE;
 }
 
@@ -452,8 +456,9 @@ multipart_abort(struct multipart *upload)
 
     if (!*upload->id || upload->may_be_complete)
         return;
-    delete_aside(self, upload->task->key, query_of("uploadId", upload->id, (char *) NULL));
-    delete_aside(self, upload->note_key, NULL);
+    s3_delete_in_background(self, upload->task->key,
+        query_of("uploadId", upload->id, (char *) NULL));
+    s3_delete_in_background(self, upload->record_key, NULL);
 }
 
 void
@@ -461,5 +466,5 @@ multipart_release(struct multipart *upload)
 {
     blocks_free(&upload->blocks);
     free(upload->parts.tags);
-    free(upload->note_key);
+    free(upload->record_key);
 }

@@ -22,32 +22,32 @@ struct parts {
 void parts_set(struct parts *, unsigned number, const char *tag);
 enum outcome parts_list(struct job *, const char *key, const char *id, struct parts *);
 /* Is `tag` the ETag of an object that consists of the first `count` parts? */
-bool parts_make(const struct parts *, unsigned count, const char *tag);
+bool parts_match_tag(const struct parts *, unsigned count, const char *tag);
 
-/* ---- single requests; the caller calls ask_next() first, and may add headers ---- */
+/* ---- single requests; the caller calls s3_next_request() first, and may add headers ---- */
 
 enum outcome upload_create(struct job *, const char *key, char id[UPLOAD_ID_BYTES]);
 /* Join the first `count` parts, which have `size` bytes. */
 enum outcome upload_join(struct job *, const char *key, const char *id, const struct parts *,
     unsigned count, uint64_t size);
 /* The ETag in the response to a copy or to upload_join(); "" if absent. */
-void upload_tag(const struct ask *, char tag[S3_TAG_BYTES]);
+void upload_tag(const struct s3_request *, char tag[S3_TAG_BYTES]);
 
 /* ---- records, and uploads of all writers ---- */
 
-#define NOTES ".knarr-uploads"
+#define UPLOAD_RECORDS ".knarr-uploads"
 /*
  * The key of the record for an object's upload. The suffix `what` distinguishes the records of one
  * object.
  */
-char *note_key(const struct backend *, const char *key, const char *what);
-enum outcome note_write(struct job *, const char *note, const char *version, const char *id,
-    const char *key);
+char *record_key(const struct backend *, const char *key, const char *what);
+enum outcome upload_record_write(struct job *, const char *record, const char *version,
+    const char *id, const char *key);
 /* Parse a record: returns the upload id and the object's key, or NULL if invalid. Free both. */
-char *note_read(struct view note, char **key);
+char *upload_record_parse(struct view record, char **key);
 
 /*
- * s3_tidy.c: call `found` for each record, or for each unfinished upload. `found` may send
+ * s3_cleanup.c: call `found` for each record, or for each unfinished upload. `found` may send
  * requests.
  */
 struct listed;
@@ -55,7 +55,7 @@ struct unfinished {
     char key[KEY_MAX + 1], id[UPLOAD_ID_BYTES];
     uint64_t begun_ns;
 };
-enum outcome notes_each(struct job *, void (*found)(struct job *, const struct listed *));
+enum outcome upload_records_each(struct job *, void (*found)(struct job *, const struct listed *));
 enum outcome uploads_each(struct job *, void (*found)(struct job *, const struct unfinished *));
 
 /* ---- the upload of a PUT ---- */
@@ -67,12 +67,12 @@ struct multipart {
     bool is_encrypted; /* the content is encrypted, even if the place has no keys */
 
     char id[UPLOAD_ID_BYTES]; /* "": none */
-    char *note_key;
+    char *record_key;
     struct parts parts;
     unsigned part_count; /* of multipart_add() */
     uint64_t size;       /* of these parts */
     struct blocks *blocks;
-    bool is_there;          /* the whole object exists: send no parts */
+    bool exists;            /* the whole object exists: send no parts */
     bool may_be_complete;   /* a completion was sent */
     char tag[S3_TAG_BYTES]; /* of the object */
 };

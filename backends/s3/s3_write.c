@@ -1,9 +1,9 @@
 /*
- * Creates the object of a PUT, which appears complete or not at all:
+ * s3_write - creates the object of a PUT, which appears complete or not at all:
  *
  *     parent directory ──▶ PUT, or complete the upload ──▶ delete a directory at the path
  *
- * A PUT does not wait if the key is uncertain (s3_doubt.c). Instead, the PUT checks the object
+ * A PUT does not wait if the key is uncertain (s3_uncertain.c). Instead, the PUT checks the object
  * again afterwards, and must be repeated if the object differs.
  */
 #include "backends/request.h"
@@ -18,19 +18,19 @@ describe(void *arg)
 {
     struct task *task = arg;
 
-    object_describe(task, 0, &task->job.ask);
+    object_describe(task, 0, &task->job.request);
 }
 
 static enum outcome
 send_object(struct task *task)
 {
     struct backend *self = task->job.place;
-    struct ask *ask = ask_next(&task->job);
+    struct s3_request *request = s3_next_request(&task->job);
 
-    ask->body = task->body;
+    request->body = task->body;
     job_compute(&task->job, task->body.length, describe, task);
-    tag_demand(self, task->key, ask);
-    return ask_send(&task->job, HTTP_PUT, task->key);
+    tag_add_condition(self, task->key, request);
+    return s3_send(&task->job, HTTP_PUT, task->key);
 }
 
 /* Send a small object. After DONE, the job's last response has the ETag of the object. */
@@ -44,14 +44,14 @@ put_object(struct task *task)
         bool exists;
 
         if (outcome == DONE)
-            tag_note(job->place, task->key, ask_tag(&job->ask));
-        if (!tag_was_other(job->place, &job->ask, outcome, &job->report))
+            tag_remember(job->place, task->key, s3_response_etag(&job->request));
+        if (!tag_condition_failed(job->place, &job->request, outcome, &job->report))
             return outcome;
-        outcome = ask_find(job, HTTP_HEAD, task->key, &exists);
+        outcome = s3_send_find(job, HTTP_HEAD, task->key, &exists);
         if (outcome != DONE)
             return outcome;
-        tag_note(job->place, task->key, ask_tag(&job->ask));
-        if (ask_tag(&job->ask) && object_is_made(task, task->body, &job->ask))
+        tag_remember(job->place, task->key, s3_response_etag(&job->request));
+        if (s3_response_etag(&job->request) && object_matches(task, task->body, &job->request))
             return DONE;
     }
     return report_set(&job->report, RETRY, CAUSE_CONFLICT, "%s: somebody else writes to %s",
@@ -60,14 +60,14 @@ put_object(struct task *task)
 
 /* Store block hashes that do not fit into the metadata. */
 static void
-write_beside(const struct task *task, const char *tag)
+write_sidecar(const struct task *task, const char *tag)
 {
     struct blocks *blocks = NULL;
 
     if (task->body.length <= S3_LABEL_MAX || task->job.place->is_encrypted)
         return;
     blocks_add(&blocks, task->body);
-    beside_write(task->job.place, task->key, tag, &blocks);
+    sidecar_write(task->job.place, task->key, tag, &blocks);
 }
 
 /*
@@ -76,10 +76,10 @@ write_beside(const struct task *task, const char *tag)
  * the marker, and would then disappear with the last object.
  */
 static enum outcome
-outlast_doubt(struct task *task, uint64_t version)
+check_after_late_requests(struct task *task, uint64_t version)
 {
     struct job *job = &task->job;
-    const uint64_t until_ms = doubt_of(job->place, task->key);
+    const uint64_t until_ms = uncertain_until_ms(job->place, task->key);
     enum outcome outcome;
     uint64_t found;
     bool exists;
@@ -88,14 +88,15 @@ outlast_doubt(struct task *task, uint64_t version)
         return DONE;
     outcome = job_sleep(job, until_ms);
     if (outcome == DONE)
-        outcome = ask_find(job, HTTP_HEAD, task->key, &exists);
+        outcome = s3_send_find(job, HTTP_HEAD, task->key, &exists);
     if (outcome != DONE)
         return outcome;
-    tag_note(job->place, task->key, ask_tag(&job->ask));
-    folder_forget_above(job->place, task->key);
-    found = version_of(ask_tag(&job->ask)); /* rclone has no ETag if its cloud has no MD5 */
+    tag_remember(job->place, task->key, s3_response_etag(&job->request));
+    dircache_forget_above(job->place, task->key);
+    found = version_of(
+        s3_response_etag(&job->request)); /* rclone has no ETag if its cloud has no MD5 */
     if (exists && (found == version || found == 0) &&
-        object_has_mode_and_time(task->change, &job->ask))
+        object_has_mode_and_time(task->change, &job->request))
         return DONE;
     return report_set(&job->report, RETRY, CAUSE_CONFLICT,
         "%s: an older change of %s came behind a newer one", job->place->name,
@@ -112,10 +113,10 @@ prepare_parent(struct task *task)
     char *parent;
 
     if (!task->change->is_path_ready)
-        return folder_make_parent(&task->job, task->key);
+        return dircache_make_parent(&task->job, task->key);
     parent = view_dup(key_parent(task->key));
-    if (!folder_is_known(task->job.place, parent))
-        folder_doubt(task->job.place, parent, false);
+    if (!dircache_has(task->job.place, parent))
+        dircache_suspect(task->job.place, parent, false);
     free(parent);
     return DONE;
 }
@@ -134,15 +135,15 @@ object_write(struct task *task)
     if (outcome != DONE)
         return outcome;
     task->is_stored = true;
-    tag = upload ? upload->tag : ask_tag(&job->ask);
+    tag = upload ? upload->tag : s3_response_etag(&job->request);
     version = version_of(tag);
-    write_beside(task, tag);
-    recent_note(job->place, task->key, tag, upload ? upload->size : task->body.length);
-    if (!task->change->is_path_ready && folder_may_have(job->place, task->key)) {
+    write_sidecar(task, tag);
+    recent_remember(job->place, task->key, tag, upload ? upload->size : task->body.length);
+    if (!task->change->is_path_ready && dircache_may_be_directory(job->place, task->key)) {
         outcome = sweep_clear(job, task->key);
         if (outcome != DONE)
             return outcome;
-        folder_forget(job->place, task->key);
+        dircache_forget(job->place, task->key);
     }
-    return outlast_doubt(task, version);
+    return check_after_late_requests(task, version);
 }

@@ -35,7 +35,7 @@ struct bucket {
     uint64_t connections; /* most at a time */
     uint64_t connect_ms;  /* time limit for a connection */
     uint64_t stall_ms;    /* time limit for a request without progress */
-    /* budget for repeated requests, shared by all holders; see s3_ask.c */
+    /* budget for repeated requests, shared by all holders; see s3_request.c */
     atomic_uint retry_budget_spent;
     atomic_bool limits_metadata; /* the service has answered MetadataTooLarge */
     atomic_uint holders;

@@ -398,7 +398,7 @@ fault_count(const char *name)
 
 /* Reset the counts, and install the rules. The caller has the lock. */
 static void
-lay_plan(const char *text)
+install_rules(const char *text)
 {
     memset(rules, 0, sizeof rules);
     memset(kind_counts, 0, sizeof kind_counts);
@@ -418,7 +418,7 @@ void
 fault_plan(const char *text)
 {
     pthread_mutex_lock(&lock);
-    lay_plan(text);
+    install_rules(text);
     pthread_mutex_unlock(&lock);
 }
 

@@ -227,7 +227,7 @@ assess_backup(const struct health_facts *facts, const struct backup_facts *backu
 
 /* ---- all backups together ------------------------------------------------------------------ */
 
-/* Add the problem, and says why the configured entries do not count. */
+/* Add the problem, and say why the configured entries do not count. */
 static void
 add_no_backup(const struct health_facts *facts, struct health *health)
 {
@@ -304,21 +304,21 @@ static const char *const finding_phrases[HEALTH_CODES] = {
 };
 
 static void
-assess_location(const struct place_facts *location, struct health *health)
+assess_place(const struct place_facts *place, struct health *health)
 {
-    const char *name = location->name;
+    const char *name = place->name;
 
     for (enum health_code code = 0; code < HEALTH_CODES; code++) {
-        const uint64_t count = location->findings[code];
+        const uint64_t count = place->findings[code];
         const bool has_directories = code == HEALTH_FILES_MISSING && count > 1;
 
         if (count > 0 && finding_phrases[code])
             add(health, code, name, NULL, "%s: %" PRIu64 " file%s%s %s", name, count, plural(count),
                 has_directories ? " or directories" : "", finding_phrases[code]);
     }
-    if (location->findings[HEALTH_NO_WHOLE_POINT] > 0)
+    if (place->findings[HEALTH_NO_WHOLE_POINT] > 0)
         add(health, HEALTH_NO_WHOLE_POINT, name, NULL, "%s: no room for a whole point", name);
-    if (location->is_scan_overdue)
+    if (place->is_scan_overdue)
         add(health, HEALTH_SCAN_OVERDUE, name, NULL, "%s: the scan is overdue", name);
 }
 
@@ -347,7 +347,7 @@ health_assess(const struct health_facts *facts)
     assess_primary(facts, &health);
     assess_backups(facts, &health);
     for (size_t i = 0; i < facts->place_count; i++)
-        assess_location(&facts->places[i], &health);
+        assess_place(&facts->places[i], &health);
     for (size_t i = 0; i < facts->folder_count; i++)
         assess_folder(&facts->folders[i], &health);
     return health;

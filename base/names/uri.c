@@ -16,7 +16,7 @@
 #define SCOPES "resources, user, agent, session"
 
 enum {
-    TOLD_BYTES = 160,
+    PRINTED_BYTES = 160,
     DIGEST_BYTES = 4,
     SHORTENED_BYTES = NAME_BYTES_MAX - 1 - 2 * DIGEST_BYTES
 };
@@ -39,9 +39,9 @@ is_one_of(struct view word, const char *const *words)
 
 /* The URI for a message: printable and shortened. */
 static const char *
-told(struct view uri, char into[TOLD_BYTES + 4])
+printable(struct view uri, char into[PRINTED_BYTES + 4])
 {
-    size_t length = uri.length < TOLD_BYTES ? uri.length : TOLD_BYTES;
+    size_t length = uri.length < PRINTED_BYTES ? uri.length : PRINTED_BYTES;
 
     for (size_t i = 0; i < length; i++)
         into[i] = uri.at[i];
@@ -57,28 +57,28 @@ told(struct view uri, char into[TOLD_BYTES + 4])
 static enum outcome
 invalid(struct view uri, const char *reason, struct report *report)
 {
-    char text[TOLD_BYTES + 4];
+    char text[PRINTED_BYTES + 4];
 
-    return report_set(report, REFUSED, CAUSE_INVALID_PATH, "Invalid URI: %s (%s)", told(uri, text),
-        reason);
+    return report_set(report, REFUSED, CAUSE_INVALID_PATH, "Invalid URI: %s (%s)",
+        printable(uri, text), reason);
 }
 
 static enum outcome
 denied(struct view uri, const char *reason, struct report *report)
 {
-    char text[TOLD_BYTES + 4];
+    char text[PRINTED_BYTES + 4];
 
     return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED, "Access denied for %s (%s)",
-        told(uri, text), reason);
+        printable(uri, text), reason);
 }
 
 static enum outcome
 unsafe(struct view uri, const char *what, struct report *report)
 {
-    char text[TOLD_BYTES + 4];
+    char text[PRINTED_BYTES + 4];
 
     return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED, "Unsafe URI traversal: %s (%s)",
-        told(uri, text), what);
+        printable(uri, text), what);
 }
 
 /* ---- escapes ---------------------------------------------------------------- */
@@ -187,9 +187,9 @@ shorten(struct view part, char into[NAME_BYTES_MAX + 1])
 static enum outcome
 add_name(struct building *self, struct view part, struct report *report)
 {
-    char capacity[NAME_BYTES_MAX + 1];
+    char shortened[NAME_BYTES_MAX + 1];
 
-    part = shorten(part, capacity);
+    part = shorten(part, shortened);
     if (self->length + 1 + part.length > PATH_BYTES_MAX)
         return invalid(self->uri, "longer than 4000 bytes", report);
     self->path[self->length++] = '/';
@@ -218,7 +218,7 @@ add_part(struct building *self, struct view part, struct report *report)
 static enum outcome
 add_account(struct building *self, struct view account, struct report *report)
 {
-    char text[TOLD_BYTES + 4];
+    char text[PRINTED_BYTES + 4];
     size_t signs = 0;
     bool is_legal = account.length > 0 && account.length <= NAME_BYTES_MAX &&
         account.at[0] != '_' && !view_is(account, ".") && !view_is(account, "..");
@@ -233,7 +233,7 @@ add_account(struct building *self, struct view account, struct report *report)
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "'%s' is not an account: letters, digits, '_', '.', '-' and at most one '@', "
             "not beginning with '_'",
-            told(account, text));
+            printable(account, text));
     return add_part(self, account, report);
 }
 
@@ -257,7 +257,7 @@ add_user(struct building *self, struct view user, struct report *report)
 static enum outcome
 add_scope(struct building *self, struct view scope, struct view user, struct report *report)
 {
-    char text[TOLD_BYTES + 4], reason[TOLD_BYTES + 80];
+    char text[PRINTED_BYTES + 4], reason[PRINTED_BYTES + 80];
     enum outcome outcome = check_part(self->uri, scope, report);
 
     if (outcome != DONE)
@@ -269,7 +269,7 @@ add_scope(struct building *self, struct view scope, struct view user, struct rep
     if (is_one_of(scope, scopes))
         return add_part(self, scope, report);
     snprintf(reason, sizeof reason, "Invalid scope '%s'. Must be one of: " SCOPES,
-        told(scope, text));
+        printable(scope, text));
     return invalid(self->uri, reason, report);
 }
 

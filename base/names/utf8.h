@@ -1,6 +1,8 @@
 #ifndef BASE_NAMES_UTF8_H
 #define BASE_NAMES_UTF8_H
 
+/* utf8 - checks that bytes are well-formed UTF-8. */
+
 #include "base/view.h"
 
 /* The length of the well-formed UTF-8 character at `text`, or 0 (RFC 3629). */

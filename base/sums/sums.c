@@ -221,7 +221,7 @@ slot_of(const struct part *part)
 }
 
 static void
-remember(const struct part *part, const uint32_t *hashes, bool is_right)
+cache_scan(const struct part *part, const uint32_t *hashes, bool is_right)
 {
     struct scan *scan = memory_new(sizeof *scan + hashes_bytes(part));
 
@@ -235,24 +235,24 @@ remember(const struct part *part, const uint32_t *hashes, bool is_right)
     pthread_mutex_unlock(&mutex);
 }
 
-enum memory { NOT_SCANNED, WAS_RIGHT, WAS_WRONG };
+enum scan_result { NOT_SCANNED, WAS_RIGHT, WAS_WRONG };
 
-static enum memory
-recall(const struct part *part, uint32_t *hashes)
+static enum scan_result
+find_scan(const struct part *part, uint32_t *hashes)
 {
-    enum memory memory = NOT_SCANNED;
+    enum scan_result cached = NOT_SCANNED;
     const struct scan *scan;
 
     pthread_mutex_lock(&mutex);
     scan = *slot_of(part);
     if (scan && scan->key == key_of(part) && scan->wrong_until_ms == 0) {
         memcpy(hashes, scan->hashes, hashes_bytes(part));
-        memory = WAS_RIGHT;
+        cached = WAS_RIGHT;
     } else if (scan && scan->key == key_of(part) && clock_ms() < scan->wrong_until_ms) {
-        memory = WAS_WRONG;
+        cached = WAS_WRONG;
     }
     pthread_mutex_unlock(&mutex);
-    return memory;
+    return cached;
 }
 
 /* ---- reading ----------------------------------------------------------------------------- */
@@ -289,20 +289,20 @@ static int
 read_part(struct part *part)
 {
     uint32_t hashes[BLOCKS_MAX];
-    enum memory memory;
+    enum scan_result cached;
     int error;
 
     if (part->from - part->begin < BLOCK_BYTES &&
         (part->to - 1) / BLOCK_BYTES == (part->end - 1) / BLOCK_BYTES) /* touches every block */
         return scan_range(part, hashes);
-    memory = recall(part, hashes);
-    if (memory == WAS_RIGHT)
+    cached = find_scan(part, hashes);
+    if (cached == WAS_RIGHT)
         return compare_blocks(part, hashes);
-    if (memory == WAS_WRONG || part->source->is_bounded)
-        return fail(memory == WAS_WRONG ? EBADMSG : EAGAIN);
+    if (cached == WAS_WRONG || part->source->is_bounded)
+        return fail(cached == WAS_WRONG ? EBADMSG : EAGAIN);
     error = scan_range(part, hashes) == 0 ? 0 : errno;
     if (error == 0 || error == EBADMSG)
-        remember(part, hashes, error == 0);
+        cache_scan(part, hashes, error == 0);
     return error == 0 ? 0 : fail(error);
 }
 
@@ -351,7 +351,7 @@ summing_init(struct summing *self)
 
 /* Merge ranges until the byte at `offset` has a range. False: there is no record. */
 static bool
-make_room(struct summing *self, uint64_t offset)
+cover_offset(struct summing *self, uint64_t offset)
 {
     struct sums *sums = &self->sums;
 
@@ -371,7 +371,7 @@ make_room(struct summing *self, uint64_t offset)
 static void
 add_hash(struct summing *self, uint64_t offset, uint32_t hash)
 {
-    if (make_room(self, offset))
+    if (cover_offset(self, offset))
         self->sums.of[offset >> self->sums.shift] += hash;
 }
 
@@ -450,7 +450,7 @@ summing_init_after(struct summing *self, int fd, const struct stat *found, uint6
     summing_init(self);
     if (!read_record(sums, fd, disk_ns(&found->st_mtim)) || sums->size < head)
         summing_init(self);
-    if (head > 0 && !make_room(self, head - 1))
+    if (head > 0 && !cover_offset(self, head - 1))
         return;
     for (uint64_t i = 0; i < SUMS_MAX; i++) {
         const bool is_in_head = i << sums->shift < head;

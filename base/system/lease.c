@@ -6,7 +6,7 @@
 #include <poll.h>
 #include <stdatomic.h>
 
-enum { GRACE_MS = 2000, LOOK_MS = 5 }; /* an election among the members of etcd takes this long */
+enum { GRACE_MS = 2000, POLL_MS = 5 }; /* an election among the members of etcd takes this long */
 
 static _Atomic uint64_t until_ms = UINT64_MAX;
 static struct mutex guard = { PTHREAD_MUTEX_INITIALIZER };
@@ -37,7 +37,7 @@ lease_check(struct report *report)
             mutex_unlock(&guard);
             return RETRY;
         }
-        poll(NULL, 0, LOOK_MS);
+        poll(NULL, 0, POLL_MS);
     }
     return DONE;
 }

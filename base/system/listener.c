@@ -91,10 +91,10 @@ unsigned
 listener_free_port(unsigned usual)
 {
     enum { STEP = 10, ATTEMPTS = 10 }; /* the ports after 1933 are for ZeroMQ */
-    struct report untold;
+    struct report ignored;
 
     for (unsigned port = usual; port < usual + ATTEMPTS * STEP; port += STEP) {
-        const int listener = listener_open("127.0.0.1", port, &untold);
+        const int listener = listener_open("127.0.0.1", port, &ignored);
 
         if (listener >= 0) {
             close(listener);

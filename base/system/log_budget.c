@@ -15,19 +15,19 @@ log_budget_take(struct log_budget *self, const char *address, unsigned lines_per
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     const uint64_t hash = XXH3_64bits(address, strlen(address));
     size_t i = 0;
-    bool has_room;
+    bool is_allowed;
 
     pthread_mutex_lock(&mutex);
     if (clock_ms() >= self->until_ms)
         *self = (struct log_budget){ .until_ms = clock_ms() + MINUTE_MS };
     while (i < LOG_ADDRESSES_MAX && self->lines[i] > 0 && self->addresses[i] != hash)
         i++;
-    has_room = i < LOG_ADDRESSES_MAX && self->lines[i] < lines_per_minute;
-    if (has_room) {
+    is_allowed = i < LOG_ADDRESSES_MAX && self->lines[i] < lines_per_minute;
+    if (is_allowed) {
         self->addresses[i] = hash;
         if (self->lines[i]++ == 0 && i == LOG_ADDRESSES_MAX - 1)
             LOG(WARN, "refusals_omitted", "after_addresses=%d", LOG_ADDRESSES_MAX);
     }
     pthread_mutex_unlock(&mutex);
-    return has_room;
+    return is_allowed;
 }

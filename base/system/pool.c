@@ -9,7 +9,7 @@
 #include <sys/prctl.h>
 #include <utlist.h>
 
-enum { THREADS_MAX = 256, DESCRIPTORS_MAX = 16, NAP_MAX_MS = 3600000 };
+enum { THREADS_MAX = 256, DESCRIPTORS_MAX = 16, SLEEP_MAX_MS = 3600000 };
 
 /* The threads for one kind of call, and the calls that wait for such a thread. */
 struct queue {
@@ -123,7 +123,7 @@ execute(struct pool *self, struct call *call)
 }
 
 static void
-help(void *arg)
+helper_main(void *arg)
 {
     struct helper *helper = arg;
     struct pool *self = helper->pool;
@@ -154,7 +154,7 @@ add_helper(struct pool *self, const struct call *call)
     helper->queue = call->queue;
     helper->name = call->thread_name;
     helper->woken = condition_new();
-    helper->thread = self->wakeup ? thread_start(help, helper) : NULL;
+    helper->thread = self->wakeup ? thread_start(helper_main, helper) : NULL;
     if (!helper->thread) {
         condition_free(&helper->woken);
         free(helper);
@@ -254,7 +254,7 @@ struct loop {
 };
 
 static enum outcome
-take_part(struct fiber *fiber, void *owner, void *context, struct report *unused)
+run_loop_job(struct fiber *fiber, void *owner, void *context, struct report *unused)
 {
     struct loop *loop = owner;
 
@@ -273,7 +273,7 @@ pool_for_each(struct pool *self, struct fiber *fiber, size_t count, size_t width
     struct fibers jobs = { .owner = &loop, .limit = width };
 
     while (loop.next < count && jobs.running_count < width && !fiber_is_cancelled(fiber))
-        fiber_start(&jobs, take_part, NULL, context);
+        fiber_start(&jobs, run_loop_job, NULL, context);
     while (jobs.running && pool_wait(&loop.waiter, NO_DEADLINE))
         continue;
     fibers_cancel(&jobs);
@@ -358,7 +358,7 @@ pool_serve(struct pool *self)
         first[count] = waiter;
         fds[count++] = (struct pollfd){ *waiter->fd, POLLIN, 0 };
     }
-    poll(fds, count, left_ms < NAP_MAX_MS ? (int) left_ms : NAP_MAX_MS);
+    poll(fds, count, left_ms < SLEEP_MAX_MS ? (int) left_ms : SLEEP_MAX_MS);
     for (nfds_t i = 1; i < count; i++)
         if (fds[i].revents)
             pool_wake(first[i]);

@@ -85,7 +85,7 @@ new_salt(const struct wal *wal)
 
 /* Abandon a segment that never began. No header page names the file; wal_release removes it. */
 static enum outcome
-give_up(struct wal *wal, const char *act, struct report *report)
+abandon_unbegun(struct wal *wal, const char *act, struct report *report)
 {
     const struct wal_file file = { wal->number, wal->args.segment_bytes };
 
@@ -99,7 +99,7 @@ begin_segment(struct wal *wal, struct report *report)
     char bytes[WAL_PAGE_BYTES];
     const struct wal_page page = {
         .version = WAL_VERSION,
-        .flags = wal->args.skips_syncs ? WAL_IS_CARELESS : 0,
+        .flags = wal->args.skips_syncs ? WAL_IS_UNSYNCED : 0,
         .epoch = wal->args.epoch,
         .salt = new_salt(wal),
         .segment = wal->number,
@@ -116,9 +116,9 @@ begin_segment(struct wal *wal, struct report *report)
     wal->offset = WAL_PAGE_BYTES;
     wal_page_put(bytes, &page);
     if (disk_write_all(wal->fd, bytes, sizeof bytes, 0) < 0)
-        return give_up(wal, "write the header of", report);
+        return abandon_unbegun(wal, "write the header of", report);
     if (disk->datasync(wal->fd) < 0)
-        return give_up(wal, "sync the header of", report);
+        return abandon_unbegun(wal, "sync the header of", report);
     wal_files_add(&wal->chain, (struct wal_file){ wal->number, wal->args.segment_bytes });
     wal->good_segment = wal->number;
     wal->good_end = wal->offset;
@@ -126,7 +126,7 @@ begin_segment(struct wal *wal, struct report *report)
 }
 
 static enum outcome
-break_down(struct wal *wal, struct report *report)
+mark_broken(struct wal *wal, struct report *report)
 {
     wal->is_broken = true;
     wal->broken = *report;
@@ -144,7 +144,7 @@ end_segment(struct wal *wal, struct report *report)
 {
     if (wal->args.skips_syncs && disk->datasync(wal->fd) < 0) {
         wal_abandon(wal, errno, "sync", report);
-        return break_down(wal, report);
+        return mark_broken(wal, report);
     }
     disk->close(wal->fd);
     wal->fd = -1;
@@ -176,25 +176,25 @@ count_fitting(const struct wal *wal, size_t from)
 }
 
 static enum outcome
-place_all(struct wal *wal, struct report *report)
+write_pending(struct wal *wal, struct report *report)
 {
     enum outcome outcome = DONE;
 
-    while (outcome == DONE && wal->placed < wal->pending_count) {
+    while (outcome == DONE && wal->written_count < wal->pending_count) {
         size_t count;
 
         if (wal->fd < 0)
             outcome = begin_segment(wal, report);
         if (outcome != DONE)
             break;
-        count = count_fitting(wal, wal->placed);
+        count = count_fitting(wal, wal->written_count);
         if (count == 0) {
             outcome = end_segment(wal, report);
             continue;
         }
-        outcome = wal_write_group(wal, wal->placed, count, !wal->args.skips_syncs, report);
+        outcome = wal_write_group(wal, wal->written_count, count, !wal->args.skips_syncs, report);
         if (outcome == DONE)
-            wal->placed += count;
+            wal->written_count += count;
     }
     return outcome;
 }
@@ -206,7 +206,7 @@ place_all(struct wal *wal, struct report *report)
 enum outcome
 wal_commit(struct wal *wal, struct report *report)
 {
-    const unsigned refusals = wal->refusals;
+    const unsigned failures = wal->failures;
     enum outcome outcome;
 
     if (wal->is_broken) {
@@ -216,14 +216,14 @@ wal_commit(struct wal *wal, struct report *report)
     }
     if (wal->pending_count == 0)
         return DONE;
-    outcome = place_all(wal, report);
-    if (outcome != DONE && wal->refusals > refusals && !wal->is_broken) {
-        outcome = place_all(wal, report);
+    outcome = write_pending(wal, report);
+    if (outcome != DONE && wal->failures > failures && !wal->is_broken) {
+        outcome = write_pending(wal, report);
         if (outcome != DONE)
-            break_down(wal, report);
+            mark_broken(wal, report);
     }
-    if (outcome != DONE && wal->placed > 0 && !wal->is_broken)
-        break_down(wal, report); /* the log has the first records of a failed group */
+    if (outcome != DONE && wal->written_count > 0 && !wal->is_broken)
+        mark_broken(wal, report); /* the log has the first records of a failed group */
     wal_forget_pending(wal);
     if (outcome != DONE)
         return RETRY;

@@ -1,3 +1,5 @@
+/* wal_format - converts header pages and record headers between bytes and structs. */
+
 #include "base/crc32c.h"
 #include "base/wal/wal_internal.h"
 

@@ -1,5 +1,5 @@
 /*
- * A group: layout and writing of the records since the last commit.
+ * wal_group - lays out and writes the records since the last commit.
  *
  * The arena contains the copied bytes, record after record: record headers, the caller's headers
  * and small bodies. Large bodies stay in the caller's memory. The checksum of a record includes its
@@ -20,7 +20,7 @@
 
 enum {
     BODY_COPIED_MAX = 1024, /* copying up to this size costs less than another part for pwritev */
-    ARENA_KEPT_MAX = 4 << 20,
+    ARENA_CACHED_MAX = 4 << 20,
 };
 
 static const char zeros[8];
@@ -37,14 +37,14 @@ grown(void *at, size_t *capacity, size_t wanted, size_t each_bytes)
 static void
 arena_add(struct wal *wal, const void *bytes, size_t length)
 {
-    wal->arena = grown(wal->arena, &wal->arena_room, wal->arena_length + length, 1);
+    wal->arena = grown(wal->arena, &wal->arena_capacity, wal->arena_length + length, 1);
     if (length > 0)
         memcpy(wal->arena + wal->arena_length, bytes, length);
     wal->arena_length += length;
 }
 
 static uint64_t
-room_of_segment(const struct wal *wal)
+segment_capacity(const struct wal *wal)
 {
     return wal->args.segment_bytes - WAL_PAGE_BYTES;
 }
@@ -61,7 +61,7 @@ check_length(const struct wal *wal, uint64_t length, struct report *report)
     if (length > WAL_RECORD_MAX)
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
             "a journal record of %" PRIu64 " bytes is longer than %d", length, WAL_RECORD_MAX);
-    if (wal_group_bytes(wal_record_bytes((size_t) length)) > room_of_segment(wal))
+    if (wal_group_bytes(wal_record_bytes((size_t) length)) > segment_capacity(wal))
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
             "a journal record of %" PRIu64 " bytes does not fit into a segment of %" PRIu64, length,
             wal->args.segment_bytes);
@@ -91,7 +91,7 @@ wal_append(struct wal *wal, uint8_t type, uint64_t seq, struct view header, stru
     pending.arena_length = wal->arena_length - pending.arena_at;
     pending.length = (uint32_t) length;
     wal->pending =
-        grown(wal->pending, &wal->pending_room, wal->pending_count + 1, sizeof *wal->pending);
+        grown(wal->pending, &wal->pending_capacity, wal->pending_count + 1, sizeof *wal->pending);
     wal->pending[wal->pending_count++] = pending;
     wal->pending_bytes += wal_record_bytes(length);
     return DONE;
@@ -108,12 +108,12 @@ wal_forget_pending(struct wal *wal)
 {
     wal->pending_count = 0;
     wal->pending_bytes = 0;
-    wal->placed = 0;
+    wal->written_count = 0;
     wal->arena_length = 0;
-    if (wal->arena_room > ARENA_KEPT_MAX) {
+    if (wal->arena_capacity > ARENA_CACHED_MAX) {
         free(wal->arena);
         wal->arena = NULL;
-        wal->arena_room = 0;
+        wal->arena_capacity = 0;
     }
 }
 
@@ -132,7 +132,8 @@ add_piece(struct wal *wal, const void *at, size_t bytes)
             return;
         }
     }
-    wal->pieces = grown(wal->pieces, &wal->piece_room, wal->piece_count + 1, sizeof *wal->pieces);
+    wal->pieces =
+        grown(wal->pieces, &wal->piece_capacity, wal->piece_count + 1, sizeof *wal->pieces);
     wal->pieces[wal->piece_count++] = (struct iovec){ (void *) (uintptr_t) at, bytes };
 }
 
@@ -149,7 +150,7 @@ seal(const struct wal *wal, char *record, size_t arena_length, struct view body,
 
 /* Write the header and the checksum, which include the position. */
 static void
-place_record(struct wal *wal, const struct wal_pending *pending)
+lay_out_record(struct wal *wal, const struct wal_pending *pending)
 {
     const struct wal_record record = {
         .type = pending->type,
@@ -169,7 +170,7 @@ place_record(struct wal *wal, const struct wal_pending *pending)
 }
 
 static void
-place_filler(struct wal *wal, size_t bytes)
+lay_out_filler(struct wal *wal, size_t bytes)
 {
     const struct wal_record record = {
         .type = WAL_FILLER,
@@ -196,7 +197,7 @@ wal_abandon(struct wal *wal, int error, const char *act, struct report *report)
     wal->fd = -1;
     wal->number++;
     wal->offset = WAL_PAGE_BYTES;
-    wal->refusals++;
+    wal->failures++;
     return RETRY;
 }
 
@@ -208,12 +209,12 @@ wal_write_group(struct wal *wal, size_t from, size_t count, bool is_synced, stru
 
     wal->piece_count = 0;
     for (size_t i = from; i < from + count; i++) {
-        place_record(wal, &wal->pending[i]);
+        lay_out_record(wal, &wal->pending[i]);
         bytes += wal_record_bytes(wal->pending[i].length);
     }
     filler = count > 0 ? wal_filler_bytes(bytes) : WAL_BLOCK_BYTES;
     if (filler > 0)
-        place_filler(wal, filler);
+        lay_out_filler(wal, filler);
     if (disk_writev_all(wal->fd, wal->pieces, (int) wal->piece_count, (off_t) wal->offset) < 0)
         return wal_abandon(wal, errno, "write", report);
     if (is_synced && disk->datasync(wal->fd) < 0)

@@ -20,7 +20,7 @@ enum {
     WAL_FILLER_BYTES_MAX = WAL_BLOCK_BYTES + WAL_RECORD_HEADER_BYTES,
     WAL_SPARES_MAX = 2,
     WAL_NAME_BYTES = 24,
-    WAL_IS_CARELESS = 1, /* a segment flag: commits were not synced */
+    WAL_IS_UNSYNCED = 1, /* a segment flag: commits were not synced */
 };
 
 /* The fields of a header page. */
@@ -82,16 +82,16 @@ struct wal {
     uint64_t last_seq;
 
     char *arena;
-    size_t arena_length, arena_room;
+    size_t arena_length, arena_capacity;
     struct wal_pending *pending;
-    size_t pending_count, pending_room;
+    size_t pending_count, pending_capacity;
     uint64_t pending_bytes;
-    size_t placed; /* pending records that are already durable */
+    size_t written_count; /* pending records that are already durable */
     struct iovec *pieces;
-    size_t piece_count, piece_room;
+    size_t piece_count, piece_capacity;
     char filler[WAL_FILLER_BYTES_MAX];
 
-    unsigned refusals; /* failed writes and syncs */
+    unsigned failures; /* failed writes and syncs */
     bool is_broken;
     struct report broken;
 };

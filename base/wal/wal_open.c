@@ -1,5 +1,5 @@
 /*
- * Opening: find the segments of the log, their order, and the end of each segment.
+ * wal_open - finds the segments of the log, their order, and the end of each segment.
  *
  *     file                        header page           result
  *     highest begun segment       of this segment       the last segment of the chain
@@ -88,7 +88,7 @@ read_page(struct seen *seen, int fd, struct report *report)
 }
 
 static enum outcome
-look_at(struct opening *opening, uint64_t number, struct report *report)
+add_file(struct opening *opening, uint64_t number, struct report *report)
 {
     const int fd = wal_file_open(opening->wal, number);
     struct seen *seen;
@@ -119,7 +119,7 @@ by_number(const void *a, const void *b)
 }
 
 static enum outcome
-look_around(struct opening *opening, struct report *report)
+list_files(struct opening *opening, struct report *report)
 {
     const int directory = opening->wal->args.directory;
     enum outcome outcome = DONE;
@@ -133,7 +133,7 @@ look_around(struct opening *opening, struct report *report)
         return report_errno(report, errno, "cannot remove a half-made journal segment");
     while (outcome == DONE && (more = disk->list(directory, &stream, &name, &type)) > 0)
         if (wal_name_read(name, &number))
-            outcome = look_at(opening, number, report);
+            outcome = add_file(opening, number, report);
     if (outcome == DONE && more < 0)
         outcome = report_errno(report, errno, "cannot list the journal segments");
     disk->list_end(&stream);
@@ -286,7 +286,7 @@ rewrite(const struct wal_scan *scan, uint64_t from, uint64_t to, struct report *
 
 /* Write the header page and the last commit again, then sync: see the top of this file. */
 static enum outcome
-settle(const struct wal_scan *scan, struct report *report)
+rewrite_last_commit(const struct wal_scan *scan, struct report *report)
 {
     enum outcome outcome = rewrite(scan, 0, WAL_PAGE_BYTES, report);
 
@@ -332,7 +332,7 @@ read_segment(struct opening *opening, const struct seen *seen, uint64_t until,
             seen->file.number);
     outcome = wal_scan_run(&scan, opening->each, opening->context, report);
     if (outcome == DONE && until == 0 && !opening->is_check)
-        outcome = settle(&scan, report);
+        outcome = rewrite_last_commit(&scan, report);
     disk->close(scan.fd);
     if (outcome == DONE)
         add_up(opening, &scan);
@@ -367,7 +367,7 @@ read_chain(struct opening *opening, struct report *report)
  * reused: their part of the disk may be bad.
  */
 static enum outcome
-sort_out_rest(struct opening *opening, struct report *report)
+reuse_or_remove_others(struct opening *opening, struct report *report)
 {
     struct wal *const wal = opening->wal;
     enum outcome outcome = DONE;
@@ -391,7 +391,7 @@ sort_out_rest(struct opening *opening, struct report *report)
 static enum outcome
 open_all(struct opening *opening, struct report *report)
 {
-    enum outcome outcome = look_around(opening, report);
+    enum outcome outcome = list_files(opening, report);
 
     if (outcome == DONE)
         outcome = find_last(opening, report);
@@ -402,14 +402,14 @@ open_all(struct opening *opening, struct report *report)
     if (outcome == DONE)
         outcome = read_chain(opening, report);
     if (outcome == DONE)
-        outcome = sort_out_rest(opening, report);
+        outcome = reuse_or_remove_others(opening, report);
     return outcome;
 }
 
 static enum outcome
 check_all(struct opening *opening, struct report *report)
 {
-    enum outcome outcome = look_around(opening, report);
+    enum outcome outcome = list_files(opening, report);
 
     if (outcome == DONE)
         outcome = find_last(opening, report);

@@ -1,5 +1,6 @@
 /*
- * Read a segment up to the last whole record, and classify the bytes after that record.
+ * wal_scan - reads a segment up to the last whole record, and classifies the bytes after that
+ * record.
  *
  * Each commit is synced before the next commit. So a sector that did not reach the disk can only
  * belong to the last commit. Whole records after a hole are no sign of damage if they belong to the
@@ -36,13 +37,14 @@ window_fill(struct window *window, uint64_t offset, size_t bytes)
 {
     const size_t wanted = bytes > PIECE_BYTES ? bytes : PIECE_BYTES;
     const uint64_t end = window->start + window->have;
-    const size_t kept = offset < end ? (size_t) (end - offset) : 0;
+    const size_t overlap = offset < end ? (size_t) (end - offset) : 0;
     ssize_t got;
 
-    memmove(window->bytes, window->bytes + (window->have - kept), kept);
-    got = disk_read_all(window->fd, window->bytes + kept, wanted - kept, (off_t) (offset + kept));
+    memmove(window->bytes, window->bytes + (window->have - overlap), overlap);
+    got = disk_read_all(window->fd, window->bytes + overlap, wanted - overlap,
+        (off_t) (offset + overlap));
     window->start = offset;
-    window->have = kept + (size_t) (got > 0 ? got : 0);
+    window->have = overlap + (size_t) (got > 0 ? got : 0);
     if (got < 0)
         window->error = errno;
     return got < 0 ? -1 : 0;
@@ -146,9 +148,9 @@ skip_zeros(struct window *window, uint64_t at)
 
 /* Decide whether the bytes after the last whole record are a torn commit or damage. */
 static enum outcome
-judge_tail(struct wal_scan *scan, struct window *window, struct report *report)
+check_tail(struct wal_scan *scan, struct window *window, struct report *report)
 {
-    const bool may_have_holes = scan->page.flags & WAL_IS_CARELESS;
+    const bool may_have_holes = scan->page.flags & WAL_IS_UNSYNCED;
     const uint64_t hole = scan->end;
     uint64_t torn_end = hole;
     struct found found;
@@ -174,10 +176,10 @@ judge_tail(struct wal_scan *scan, struct window *window, struct report *report)
 }
 
 static enum outcome
-judge_end(struct wal_scan *scan, struct window *window, struct report *report)
+check_end(struct wal_scan *scan, struct window *window, struct report *report)
 {
     if (scan->until == 0)
-        return judge_tail(scan, window, report);
+        return check_tail(scan, window, report);
     if (scan->end != scan->until)
         return wal_damaged(report, scan->number, scan->end,
             "what is here is not a record, and the next segment says that more were committed");
@@ -193,7 +195,7 @@ wal_scan_run(struct wal_scan *scan, wal_each *each, void *context, struct report
     window.bytes = memory_resize(NULL, WINDOW_BYTES);
     outcome = scan_whole(scan, &window, each, context, report);
     if (outcome == DONE && !window.error)
-        outcome = judge_end(scan, &window, report);
+        outcome = check_end(scan, &window, report);
     if (outcome == DONE && window.error)
         outcome = report_errno(report, window.error,
             "cannot read journal segment %016" PRIx64 ".wal at byte %" PRIu64, scan->number,

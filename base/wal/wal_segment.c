@@ -1,5 +1,5 @@
 /*
- * Segment files and their directory.
+ * wal_segment - segment files and their directory.
  *
  * A new segment first gets its blocks, its final size and its name, all durable. Then a commit
  * changes only data, and fdatasync need not write metadata (188 instead of 534 microseconds on ext4

@@ -234,7 +234,7 @@ static const struct {
     { "rename_durably", false, "a group is acknowledged in a file that has no name yet" },
     { "wal_file_remove", false, "a later segment must not go before an earlier one" },
     { "look_around", false, "what is reported lies in a file whose name may still be lost" },
-    { "settle", false, "what is reported may be in the page cache only" },
+    { "rewrite_last_commit", false, "what is reported may be in the page cache only" },
     { "end_segment", true, "the next header page vouches for all that is in this one" },
 };
 

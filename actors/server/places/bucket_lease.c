@@ -22,7 +22,7 @@
 
 enum {
     RENEW_MS = 5000,
-    AGAIN_MS = 1000, /* after a failed renewal */
+    RETRY_MS = 1000, /* after a failed renewal */
     VALID_MS = 12000,
     SILENT_MS = 15000,
     TRIES = 3,
@@ -85,7 +85,7 @@ remove_lease(struct bucket_lease *self, struct report *report)
 }
 
 static enum outcome
-report_to_user(const struct bucket_lease *self, const char *text, enum outcome outcome,
+report_other_server(const struct bucket_lease *self, const char *text, enum outcome outcome,
     const char *more, struct report *report)
 {
     return report_set(report, outcome, CAUSE_CONFLICT, "another server (%.*s) uses %.200s%s",
@@ -123,7 +123,7 @@ lease_new(struct bucket_lease **lease, const struct conf *conf, struct report *r
 
 /* Check another server's lease for renewals. DONE: that server is dead. REFUSED: it runs. */
 static enum outcome
-watch_other(struct bucket_lease *self, const char *text, struct report *report)
+watch_other_server(struct bucket_lease *self, const char *text, struct report *report)
 {
     const bool is_first = !self->seen[0];
 
@@ -131,11 +131,11 @@ watch_other(struct bucket_lease *self, const char *text, struct report *report)
         snprintf(self->seen, sizeof self->seen, "%s", text);
         self->seen_ms = clock_ms();
         if (!is_first)
-            return report_to_user(self, text, REFUSED, "", report);
+            return report_other_server(self, text, REFUSED, "", report);
     }
     if (clock_ms() < self->seen_ms + SILENT_MS)
-        return report_to_user(self, text, RETRY, ", or ended without a stop; it has 15 s to answer",
-            report);
+        return report_other_server(self, text, RETRY,
+            ", or ended without a stop; it has 15 s to answer", report);
     return DONE;
 }
 
@@ -158,7 +158,7 @@ check_last_user(struct bucket_lease *self, const struct conf *conf, struct works
         return REFUSED;
     if (last->until == 0 && (last->id == known.run_id || last->id == known.next_run_id))
         return DONE;
-    return report_to_user(self, marker.used_by, REFUSED,
+    return report_other_server(self, marker.used_by, REFUSED,
         ". To take over, make sure that the other server has ended, and run: knarr accept primary",
         report);
 }
@@ -197,7 +197,7 @@ bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct w
     if (outcome == DONE)
         outcome = read_lease(self, text, report);
     if (outcome == DONE && text[0] && !begins(text, self->workspace))
-        outcome = watch_other(self, text, report);
+        outcome = watch_other_server(self, text, report);
     if (outcome == DONE && text[0])
         outcome = remove_lease(self, report);
     if (outcome == DONE)
@@ -220,12 +220,12 @@ bucket_lease_force(struct bucket_lease **lease, const struct conf *conf, struct 
 }
 
 static void
-give_up(struct bucket_lease *self)
+release(struct bucket_lease *self)
 {
-    struct report untold;
+    struct report ignored;
 
     if (self->is_held && clock_boot_ms() < self->valid_until_ms)
-        remove_lease(self, &untold);
+        remove_lease(self, &ignored);
     self->is_held = false;
 }
 
@@ -237,7 +237,7 @@ bucket_lease_free(struct bucket_lease **lease)
     *lease = NULL;
     if (!self)
         return;
-    give_up(self);
+    release(self);
     self->kind->close(&self->backend);
     free(self->place);
     free(self);
@@ -258,7 +258,7 @@ renew_once(struct bucket_lease *self, struct report *report)
     if (read_lease(self, text, report) != DONE)
         return RETRY;
     if (text[0] && !begins(text, self->run))
-        return report_to_user(self, text, REFUSED, "", report);
+        return report_other_server(self, text, REFUSED, "", report);
     if (!text[0] && clock_boot_ms() >= self->valid_until_ms) {
         const enum outcome outcome = check_last_user(self, NULL, NULL, report);
 
@@ -327,7 +327,7 @@ renewer_woken(void *arg)
     }
     if (outcome != DONE)
         LOG(WARN, "lease_not_renewed", "reason=%s", log_quote(report.text));
-    host_wake_at(self->host, now_ms + (outcome == DONE ? RENEW_MS : AGAIN_MS));
+    host_wake_at(self->host, now_ms + (outcome == DONE ? RENEW_MS : RETRY_MS));
 }
 
 static void
@@ -336,7 +336,7 @@ renewer_close(void *arg)
     const struct renewer *self = arg;
 
     if (self->lease)
-        give_up(self->lease);
+        release(self->lease);
 }
 
 const struct actor_kind bucket_lease_actor = {

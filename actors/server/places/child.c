@@ -23,7 +23,7 @@ enum { PIECE_BYTES = 4096 };
  * workspace, nor a pipe of the shell that reads the output of this command.
  */
 static void
-keep_only(int output)
+isolate(int output)
 {
     const int nothing = open("/dev/null", O_RDWR);
 
@@ -39,7 +39,7 @@ child_main(int output, bool (*work)(void *), void *context)
     static char buffer[BUFSIZ]; /* with its old buffer, a used stream may hold whole lines back */
 
     prctl(PR_SET_PDEATHSIG, SIGKILL);
-    keep_only(output);
+    isolate(output);
     setvbuf(stdout, buffer, _IOLBF, sizeof buffer);
     printf("%c\n", work(context) ? CHILD_SUCCEEDED : CHILD_FAILED);
     fflush(stdout);
@@ -100,7 +100,7 @@ read_lines(struct child *self, void (*on_line)(void *, const char *), void *cont
 }
 
 static void
-stop_hearing(struct child *self)
+close_output(struct child *self)
 {
     close(self->output);
     self->output = -1;
@@ -119,22 +119,22 @@ child_receive(struct child *self, void (*on_line)(void *, const char *), void *c
         self->length += (size_t) got;
         read_lines(self, on_line, context);
     } else if (got == 0) {
-        stop_hearing(self);
+        close_output(self);
     }
 }
 
 /* Kill the child, without waitpid(): a process that hangs in the kernel does not end. */
 static void
-leave(struct child *self)
+abandon(struct child *self)
 {
     kill(self->pid, SIGKILL);
-    stop_hearing(self);
+    close_output(self);
     self->end = CHILD_TIMED_OUT;
 }
 
 /* Return the time until the next timeout of a child; -1: all children have ended. */
 static int
-patience_left(const struct child *at, size_t count)
+next_timeout_ms(const struct child *at, size_t count)
 {
     const uint64_t now_ms = clock_ms();
     int left_ms = -1;
@@ -155,7 +155,7 @@ children_receive(struct child *at, size_t count, void (*on_line)(void *, const c
     struct pollfd *outputs = memory_new((count + 1) * sizeof *outputs);
     int left_ms;
 
-    while ((left_ms = patience_left(at, count)) >= 0) {
+    while ((left_ms = next_timeout_ms(at, count)) >= 0) {
         for (size_t i = 0; i < count; i++)
             outputs[i] = (struct pollfd){ .fd = at[i].output, .events = POLLIN };
         if (poll(outputs, count, left_ms) < 0)
@@ -164,7 +164,7 @@ children_receive(struct child *at, size_t count, void (*on_line)(void *, const c
             if (outputs[i].revents)
                 child_receive(&at[i], on_line, context);
             else if (at[i].output >= 0 && clock_ms() >= at[i].until_ms)
-                leave(&at[i]);
+                abandon(&at[i]);
     }
     free(outputs);
 }

@@ -166,7 +166,7 @@ identity_rename(const struct conf *conf, const char *directory, const char *from
 }
 
 /* Redirected files that only one backup has. */
-struct sole {
+struct sole_copies {
     const struct conf *conf; /* NULL: all other holders count */
     uint64_t staying;        /* the backups of `conf` that count */
     uint32_t id, *others;
@@ -176,7 +176,7 @@ struct sole {
 };
 
 static bool
-stays(const struct sole *sole, const char *name)
+stays(const struct sole_copies *sole, const char *name)
 {
     const struct conf_backend *backup = conf_find_backup(sole->conf, name);
 
@@ -184,9 +184,9 @@ stays(const struct sole *sole, const char *name)
 }
 
 static void
-take_other(void *context, const struct catalog_backup *row)
+add_other_holder(void *context, const struct catalog_backup *row)
 {
-    struct sole *sole = context;
+    struct sole_copies *sole = context;
 
     if (row->retired || row->id == sole->id || (sole->conf && !stays(sole, row->name)))
         return;
@@ -197,24 +197,25 @@ take_other(void *context, const struct catalog_backup *row)
 static void
 count_sole(void *context, const struct catalog_redirected *redirected)
 {
-    struct sole *sole = context;
-    bool is_kept = false;
+    struct sole_copies *sole = context;
+    bool has_other_holder = false;
 
     sole->last = redirected->content_id;
     for (size_t i = 0; i < sole->other_count; i++)
-        is_kept |= catalog_is_holder(redirected->holders, sole->others[i]);
-    if (!redirected->is_released || is_kept || !catalog_is_holder(redirected->holders, sole->id))
+        has_other_holder |= catalog_is_holder(redirected->holders, sole->others[i]);
+    if (!redirected->is_released || has_other_holder ||
+        !catalog_is_holder(redirected->holders, sole->id))
         return;
     if (sole->count++ == 0)
         snprintf(sole->path, sizeof sole->path, "%s", redirected->path);
 }
 
-static struct sole
-find_sole(struct catalog *catalog, uint32_t id, const struct conf *conf, uint64_t staying)
+static struct sole_copies
+find_sole_copies(struct catalog *catalog, uint32_t id, const struct conf *conf, uint64_t staying)
 {
-    struct sole sole = { .conf = conf, .staying = staying, .id = id };
+    struct sole_copies sole = { .conf = conf, .staying = staying, .id = id };
 
-    catalog_backups(catalog, take_other, &sole);
+    catalog_backups(catalog, add_other_holder, &sole);
     while (catalog_redirected_files(catalog, false, sole.last, 1024, count_sole, &sole) == 1024)
         ;
     free(sole.others);
@@ -245,12 +246,12 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
     for (size_t b = 0; b < conf->backup_count; b++) {
         const char *name = conf->backups[b].name;
         struct catalog_backup row;
-        struct sole sole;
+        struct sole_copies sole;
 
         if ((continuing >> b & 1) || !place_is_persistent(&conf->backups[b]) ||
             strcmp(name, lost) == 0 || !catalog_backup_find(catalog, name, &row))
             continue;
-        sole = find_sole(catalog, row.id, conf, continuing & ~absent);
+        sole = find_sole_copies(catalog, row.id, conf, continuing & ~absent);
         if (sole.count > 0)
             return report_set(report, REFUSED, CAUSE_CONFLICT,
                 "removing '%s' would lose %" PRIu64
@@ -348,9 +349,9 @@ places_check_coverage(const struct conf *conf, const struct conf *next, struct c
 }
 
 static enum outcome
-check_sole(struct catalog *catalog, const struct catalog_backup *row, struct report *report)
+check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, struct report *report)
 {
-    const struct sole sole = find_sole(catalog, row->id, NULL, 0);
+    const struct sole_copies sole = find_sole_copies(catalog, row->id, NULL, 0);
 
     if (sole.count == 0)
         return DONE;
@@ -452,7 +453,7 @@ acceptance_commit(const struct acceptance *self, struct catalog *catalog, struct
         return catalog_backup_update(catalog, &row, report);
     }
     if (is_known && !self->is_forced)
-        outcome = check_sole(catalog, &row, report);
+        outcome = check_sole_copies(catalog, &row, report);
     if (outcome == DONE && is_known)
         outcome = journal_retire_disk(catalog, &row, report);
     memcpy(accepted.name, self->name, sizeof accepted.name);

@@ -22,12 +22,12 @@
 
 /* Numbers in the catalog.  The name of the first number includes the id of the primary's place. */
 #define PRIMARY "primary/"
-#define LIFE "life"
-#define NEXT_LIFE "life/next"
+#define RUN_ID "life"
+#define NEXT_RUN_ID "life/next"
 
-enum { ASK_MS = 2000, HOST_BYTES = 65, OLDER_NAME_BYTES = MARKER_NAME_BYTES + 16 };
+enum { INSPECT_MS = 2000, HOST_BYTES = 65, OLDER_NAME_BYTES = MARKER_NAME_BYTES + 16 };
 
-struct beginning {
+struct startup {
     const struct conf *conf;
     struct workspace *workspace;
     struct known_primary known;
@@ -44,16 +44,16 @@ take_id(void *context, const char *id)
 }
 
 static bool
-was_cut_short(const struct known_primary *known)
+was_interrupted(const struct known_primary *known)
 {
     return known->run_id != 0 && known->next_run_id != known->run_id;
 }
 
 static void
-read_lives(struct catalog *catalog, struct known_primary *known)
+read_run_ids(struct catalog *catalog, struct known_primary *known)
 {
-    known->run_id = catalog_number(catalog, LIFE);
-    known->next_run_id = catalog_number(catalog, NEXT_LIFE);
+    known->run_id = catalog_number(catalog, RUN_ID);
+    known->next_run_id = catalog_number(catalog, NEXT_RUN_ID);
 }
 
 void
@@ -62,13 +62,13 @@ primary_drop_unused_run(struct catalog *catalog, struct marker *marker)
     const struct server_run *last = marker_last_run(marker);
     struct known_primary known;
 
-    read_lives(catalog, &known);
-    if (was_cut_short(&known) && last && last->id == known.next_run_id)
+    read_run_ids(catalog, &known);
+    if (was_interrupted(&known) && last && last->id == known.next_run_id)
         marker->run_count--;
 }
 
 static enum outcome
-read_catalog(struct beginning *self, struct report *report)
+read_catalog(struct startup *self, struct report *report)
 {
     struct known_primary *known = &self->known;
     struct catalog *catalog;
@@ -80,7 +80,7 @@ read_catalog(struct beginning *self, struct report *report)
         return outcome;
     known->is_known = catalog_number(catalog, "epoch") > 0 || journal_passed_seq(catalog) > 0;
     catalog_numbers(catalog, PRIMARY, take_id, known->id);
-    read_lives(catalog, known);
+    read_run_ids(catalog, known);
     primary_drop_unused_run(catalog, &self->place.marker);
     known->last_seq = catalog_checkpoint_seq(catalog);
     known->least_seq = catalog_number(catalog, PRIMARY_SEQ);
@@ -90,7 +90,7 @@ read_catalog(struct beginning *self, struct report *report)
 }
 
 static enum outcome
-read_journal(struct beginning *self, int workspace, struct report *report)
+read_journal(struct startup *self, int workspace, struct report *report)
 {
     const int directory = disk->openat(workspace, "journal", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     struct wal_found found = { 0 };
@@ -112,7 +112,7 @@ read_journal(struct beginning *self, int workspace, struct report *report)
  * Unreadable state is a failure: if it counted as missing, the start could set the journal aside.
  */
 static enum outcome
-know(struct beginning *self, struct report *report)
+load_known(struct startup *self, struct report *report)
 {
     const int workspace =
         disk->openat(AT_FDCWD, self->workspace->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
@@ -139,8 +139,8 @@ enum outcome
 primary_load_known(const struct conf *conf, struct workspace *workspace,
     struct known_primary *known, struct report *report)
 {
-    struct beginning self = { .conf = conf, .workspace = workspace };
-    const enum outcome outcome = know(&self, report);
+    struct startup self = { .conf = conf, .workspace = workspace };
+    const enum outcome outcome = load_known(&self, report);
 
     *known = self.known;
     return outcome;
@@ -153,7 +153,7 @@ primary_load_known(const struct conf *conf, struct workspace *workspace,
  * connect later, and are not asked.
  */
 static enum outcome
-ask_backups(const struct conf *conf, struct report *report)
+check_backups_are_empty(const struct conf *conf, struct report *report)
 {
     struct timed_inspection *all = memory_new((conf->backup_count + 1) * sizeof *all), *end = all;
     enum outcome outcome = DONE;
@@ -163,7 +163,7 @@ ask_backups(const struct conf *conf, struct report *report)
         if (end->kind)
             backend_args_of(conf, &conf->backups[b], &end++->args);
     }
-    timed_place_inspect_all(all, (size_t) (end - all), ASK_MS);
+    timed_place_inspect_all(all, (size_t) (end - all), INSPECT_MS);
     for (const struct timed_inspection *one = all; one < end && outcome == DONE; one++)
         if (one->place.marker.id[0] && !one->place.is_empty)
             outcome = ownership_refuse_empty_start(conf->primary.place, one->args.name,
@@ -174,13 +174,13 @@ ask_backups(const struct conf *conf, struct report *report)
 
 /* Report which server uses the primary. The marker names its workspace, which has the pid. */
 static enum outcome
-report_to_user(const struct conf *conf, struct report *report)
+report_other_server(const struct conf *conf, struct report *report)
 {
     char host[MARKER_USER_BYTES] = "", pid[16] = "";
     struct place place;
     char *colon;
 
-    if (place_inspect_timed(conf, &conf->primary, ASK_MS, &place, report) == DONE)
+    if (place_inspect_timed(conf, &conf->primary, INSPECT_MS, &place, report) == DONE)
         memcpy(host, place.marker.used_by, sizeof host);
     colon = strchr(host, ':');
     if (colon) {
@@ -202,7 +202,7 @@ primary_lock(const struct conf *conf, struct workspace *workspace, struct report
     if (workspace->primary < 0 || disk->lock(workspace->primary, LOCK_EX) == 0 ||
         errno != EWOULDBLOCK)
         return DONE;
-    return report_to_user(conf, report);
+    return report_other_server(conf, report);
 }
 
 /* ---- the record of this run ----------------------------------------------------------------- */
@@ -221,7 +221,7 @@ primary_print_user(const struct conf *conf, char used_by[MARKER_USER_BYTES])
 
 /* Return the last seq before this run. If that seq is lost, choose a range that was never used. */
 static uint64_t
-last_change(const struct beginning *self)
+last_change(const struct startup *self)
 {
     const struct server_run *last = marker_last_run(&self->place.marker);
     const uint64_t since = last ? last->since : 0;
@@ -232,7 +232,7 @@ last_change(const struct beginning *self)
 }
 
 static enum outcome
-new_marker(const struct beginning *self, struct marker *marker, struct report *report)
+new_marker(const struct startup *self, struct marker *marker, struct report *report)
 {
     struct server_run run = { .since = MAX(last_change(self), self->least_since) };
     enum outcome outcome = DONE;
@@ -251,7 +251,7 @@ new_marker(const struct beginning *self, struct marker *marker, struct report *r
 }
 
 static enum outcome
-note(struct catalog *catalog, const char *name, uint64_t number, struct report *report)
+commit_number(struct catalog *catalog, const char *name, uint64_t number, struct report *report)
 {
     const enum outcome outcome = catalog_set_number(catalog, name, number, report);
 
@@ -260,19 +260,19 @@ note(struct catalog *catalog, const char *name, uint64_t number, struct report *
 }
 
 static enum outcome
-note_primary(struct catalog *catalog, const struct marker *marker, struct report *report)
+commit_primary(struct catalog *catalog, const struct marker *marker, struct report *report)
 {
     char name[sizeof PRIMARY + PLACE_ID_BYTES];
     const enum outcome outcome =
-        catalog_set_number(catalog, LIFE, marker_last_run(marker)->id, report);
+        catalog_set_number(catalog, RUN_ID, marker_last_run(marker)->id, report);
 
     snprintf(name, sizeof name, PRIMARY "%s", marker->id);
     catalog_note_bytes(catalog, LEADER_MARKER, view_of(""));
-    return outcome == DONE ? note(catalog, name, 1, report) : outcome;
+    return outcome == DONE ? commit_number(catalog, name, 1, report) : outcome;
 }
 
 static enum outcome
-write_marker(struct beginning *self, const struct marker *marker, struct report *report)
+write_marker(struct startup *self, const struct marker *marker, struct report *report)
 {
     struct place place;
     const enum outcome outcome =
@@ -289,15 +289,15 @@ write_marker(struct beginning *self, const struct marker *marker, struct report 
  * run.
  */
 static enum outcome
-add_life(struct beginning *self, struct catalog *catalog, const struct marker *marker,
+add_run(struct startup *self, struct catalog *catalog, const struct marker *marker,
     struct report *report)
 {
     enum outcome outcome = DONE;
 
-    if (was_cut_short(&self->known))
+    if (was_interrupted(&self->known))
         outcome = write_marker(self, &self->place.marker, report);
     if (outcome == DONE)
-        outcome = note(catalog, NEXT_LIFE, marker_last_run(marker)->id, report);
+        outcome = commit_number(catalog, NEXT_RUN_ID, marker_last_run(marker)->id, report);
     return outcome == DONE ? write_marker(self, marker, report) : outcome;
 }
 
@@ -306,11 +306,11 @@ add_life(struct beginning *self, struct catalog *catalog, const struct marker *m
  * marker cannot be written, for example on a full disk, the server keeps the id of the last run.
  */
 static enum outcome
-write_life(struct beginning *self, struct catalog *catalog, struct marker *marker,
+write_run(struct startup *self, struct catalog *catalog, struct marker *marker,
     struct report *report)
 {
     const bool is_durable = marker_find_run(&self->place.marker, self->known.run_id) != NULL;
-    const enum outcome outcome = add_life(self, catalog, marker, report);
+    const enum outcome outcome = add_run(self, catalog, marker, report);
 
     if (outcome != DONE && is_durable) {
         LOG(WARN, "marker_not_written", "reason=%s", log_quote(report->text));
@@ -320,7 +320,7 @@ write_life(struct beginning *self, struct catalog *catalog, struct marker *marke
     if (outcome != DONE)
         return outcome;
     *marker = self->place.marker; /* with the id of a new place */
-    return note_primary(catalog, marker, report);
+    return commit_primary(catalog, marker, report);
 }
 
 static void
@@ -344,7 +344,7 @@ primary_has_older_backup(struct catalog *catalog, const char *backup)
  * after a restore.
  */
 static enum outcome
-note_older_backups(const struct beginning *self, struct catalog *catalog, struct report *report)
+record_older_backups(const struct startup *self, struct catalog *catalog, struct report *report)
 {
     const bool is_lost = !self->known.is_known && self->known.next_run_id == 0 &&
         self->place.marker.id[0] && !self->place.is_empty;
@@ -362,10 +362,10 @@ note_older_backups(const struct beginning *self, struct catalog *catalog, struct
 
 /*
  * Continue the runs of the last leader, so that the backups know this node. The node's own last run
- * stays the last, as add_life() needs. Any seq of the last leader may be in use.
+ * stays the last, as add_run() needs. Any seq of the last leader may be in use.
  */
 static void
-inherit_lives(struct beginning *self, struct catalog *catalog)
+inherit_runs(struct startup *self, struct catalog *catalog)
 {
     struct marker *own = &self->place.marker, leader;
     char *text = catalog_text(catalog, LEADER_MARKER);
@@ -385,20 +385,20 @@ inherit_lives(struct beginning *self, struct catalog *catalog)
 }
 
 static enum outcome
-begin_life(struct beginning *self, struct marker *marker, struct report *report)
+begin_run(struct startup *self, struct marker *marker, struct report *report)
 {
     struct catalog *catalog;
     struct backend_args args;
     enum outcome outcome = catalog_open(&catalog, self->workspace->directory, report);
 
     if (outcome == DONE) {
-        inherit_lives(self, catalog);
-        outcome = note_older_backups(self, catalog, report);
+        inherit_runs(self, catalog);
+        outcome = record_older_backups(self, catalog, report);
     }
     if (outcome == DONE)
         outcome = new_marker(self, marker, report);
     if (outcome == DONE)
-        outcome = write_life(self, catalog, marker, report);
+        outcome = write_run(self, catalog, marker, report);
     catalog_close(&catalog);
     backend_args_of(self->conf, &self->conf->primary, &args);
     return outcome == DONE ? place_check_shape(&self->place, &args, report) : outcome;
@@ -407,7 +407,7 @@ begin_life(struct beginning *self, struct marker *marker, struct report *report)
 /* ---- the whole start --------------------------------------------------------------------- */
 
 static enum outcome
-set_aside(struct beginning *self, struct report *report)
+set_aside(struct startup *self, struct report *report)
 {
     char name[32];
     const enum outcome outcome =
@@ -416,13 +416,13 @@ set_aside(struct beginning *self, struct report *report)
     if (outcome == DONE)
         LOG(WARN, "set_aside", "reason=%s as=%s",
             log_quote(".knarr is older than the files and was set aside"), name);
-    return outcome == DONE ? know(self, report) : outcome;
+    return outcome == DONE ? load_known(self, report) : outcome;
 }
 
 static enum outcome
-follow(struct beginning *self, enum start_action verdict, struct report *report)
+apply_action(struct startup *self, enum start_action action, struct report *report)
 {
-    switch (verdict) {
+    switch (action) {
     case START_REFUSE: return REFUSED;
     case START_CONTINUE: break;
     case START_SET_ASIDE: return set_aside(self, report);
@@ -438,28 +438,28 @@ follow(struct beginning *self, enum start_action verdict, struct report *report)
 
 /* Inspect the primary and the workspace, and decide how to start. Change nothing. */
 static enum outcome
-judge(struct beginning *self, enum start_action *verdict, struct report *report)
+decide_start(struct startup *self, enum start_action *action, struct report *report)
 {
     const struct conf *conf = self->conf;
     const enum outcome outcome =
         place_inspect_timed(conf, &conf->primary, PRIMARY_TIMEOUT_MS, &self->place, report);
 
-    *verdict = START_REFUSE;
+    *action = START_REFUSE;
     if (outcome != DONE)
         return outcome;
-    if (primary_lock(conf, self->workspace, report) != DONE || know(self, report) != DONE)
+    if (primary_lock(conf, self->workspace, report) != DONE || load_known(self, report) != DONE)
         return REFUSED;
-    *verdict = ownership_decide_start(&self->known, conf->primary.place, &self->place, report);
-    if (*verdict == START_EMPTY)
-        return ask_backups(conf, report);
-    return *verdict == START_REFUSE ? REFUSED : DONE;
+    *action = ownership_decide_start(&self->known, conf->primary.place, &self->place, report);
+    if (*action == START_EMPTY)
+        return check_backups_are_empty(conf, report);
+    return *action == START_REFUSE ? REFUSED : DONE;
 }
 
 /*
- * Compare the encryption of the files with the configuration. A start does that in begin_life().
+ * Compare the encryption of the files with the configuration. A start does that in begin_run().
  */
 static enum outcome
-check_encryption(struct beginning *self, struct report *report)
+check_encryption(struct startup *self, struct report *report)
 {
     const struct conf *conf = self->conf;
     const bool is_unguarded = self->place.shape == SHAPE_UNKNOWN && !self->place.is_empty;
@@ -481,13 +481,13 @@ check_encryption(struct beginning *self, struct report *report)
 enum outcome
 primary_check(const struct conf *conf, struct workspace *workspace, struct report *report)
 {
-    struct beginning self = { .conf = conf, .workspace = workspace };
-    enum start_action verdict;
+    struct startup self = { .conf = conf, .workspace = workspace };
+    enum start_action action;
     enum outcome outcome;
 
     if (!place_is_persistent(&conf->primary))
         return DONE;
-    outcome = judge(&self, &verdict, report);
+    outcome = decide_start(&self, &action, report);
     return outcome == DONE ? check_encryption(&self, report) : outcome;
 }
 
@@ -495,19 +495,19 @@ enum outcome
 primary_begin(const struct conf *conf, struct workspace *workspace, struct marker *primary,
     uint64_t *since, struct report *report)
 {
-    struct beginning self = { .conf = conf, .workspace = workspace };
+    struct startup self = { .conf = conf, .workspace = workspace };
     enum outcome outcome = DONE;
 
     *primary = (struct marker){ .id = "" };
     if (place_is_persistent(&conf->primary)) {
-        enum start_action verdict;
+        enum start_action action;
 
-        outcome = judge(&self, &verdict, report);
+        outcome = decide_start(&self, &action, report);
         if (outcome != DONE)
             return outcome;
-        outcome = follow(&self, verdict, report);
+        outcome = apply_action(&self, action, report);
         if (outcome == DONE)
-            outcome = begin_life(&self, primary, report);
+            outcome = begin_run(&self, primary, report);
         if (outcome == DONE)
             outcome = primary_lock(conf, workspace, report); /* a new directory exists only now */
     }
@@ -519,7 +519,7 @@ primary_begin(const struct conf *conf, struct workspace *workspace, struct marke
 enum outcome
 primary_accept(const struct conf *conf, struct workspace *workspace, struct report *report)
 {
-    struct beginning self = { .conf = conf, .workspace = workspace };
+    struct startup self = { .conf = conf, .workspace = workspace };
     struct marker wanted;
     char name[32];
     enum outcome outcome = primary_lock(conf, workspace, report);
@@ -533,7 +533,7 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
             ? REFUSED
             : DONE;
     if (outcome == DONE)
-        outcome = know(&self, report);
+        outcome = load_known(&self, report);
     if (outcome == DONE && self.known.is_known)
         outcome = workspace_set_aside(workspace, conf, name, sizeof name, report);
     if (outcome == DONE)
@@ -553,19 +553,17 @@ primary_commit_restore(const struct conf *conf, struct restore_destination *targ
 {
     const uint64_t highest =
         MAX(MAX(target->highest_seq, target->known.last_seq), target->place.seq);
-    struct beginning self = { .conf = conf,
-        .known = target->known,
-        .place.marker = target->marker };
+    struct startup self = { .conf = conf, .known = target->known, .place.marker = target->marker };
     struct marker *marker = &target->marker;
-    enum outcome outcome = note_older_backups(&self, target->catalog, report);
+    enum outcome outcome = record_older_backups(&self, target->catalog, report);
     char name[sizeof PRIMARY + PLACE_ID_BYTES];
     const struct server_run *last = marker_last_run(marker);
 
     snprintf(name, sizeof name, PRIMARY "%s", marker->id);
     primary_print_user(conf, marker->used_by);
     catalog_note_number(target->catalog, name, 1);
-    catalog_note_number(target->catalog, LIFE, last ? last->id : 0);
-    catalog_note_number(target->catalog, NEXT_LIFE, last ? last->id : 0);
+    catalog_note_number(target->catalog, RUN_ID, last ? last->id : 0);
+    catalog_note_number(target->catalog, NEXT_RUN_ID, last ? last->id : 0);
     if (outcome == DONE)
         outcome = catalog_checkpoint(target->catalog, ((highest >> 32) + 1) << 32, report);
     return outcome == DONE ? write_marker(&self, marker, report) : outcome;

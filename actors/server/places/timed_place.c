@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 /* Shared by two threads; the last thread frees the memory. */
-struct look {
+struct call {
     atomic_int users;
     int ended[2]; /* a pipe: a byte means that the results are ready */
 
@@ -28,122 +28,122 @@ struct look {
 };
 
 static void
-leave(struct look *look)
+release(struct call *call)
 {
-    if (atomic_fetch_sub(&look->users, 1) > 1)
+    if (atomic_fetch_sub(&call->users, 1) > 1)
         return;
-    close(look->ended[0]);
-    close(look->ended[1]);
-    backend_args_fini(&look->args);
-    free(look->wanted);
-    free(look);
+    close(call->ended[0]);
+    close(call->ended[1]);
+    backend_args_fini(&call->args);
+    free(call->wanted);
+    free(call);
 }
 
 static void *
 thread_main(void *arg)
 {
-    struct look *look = arg;
+    struct call *call = arg;
     ssize_t written;
 
-    look->outcome = look->wanted
-        ? place_mark(look->kind, &look->args, look->wanted, &look->place, &look->report)
-        : place_inspect(look->kind, &look->args, &look->place, &look->report);
-    written = write(look->ended[1], "", 1);
+    call->outcome = call->wanted
+        ? place_mark(call->kind, &call->args, call->wanted, &call->place, &call->report)
+        : place_inspect(call->kind, &call->args, &call->place, &call->report);
+    written = write(call->ended[1], "", 1);
     assert(written == 1);
     (void) written;
-    leave(look);
+    release(call);
     return NULL;
 }
 
 /* Allocate a call for two threads. NULL: no pipe could be created. */
-static struct look *
-look_new(const struct backend_kind *kind, const struct backend_args *args,
+static struct call *
+call_new(const struct backend_kind *kind, const struct backend_args *args,
     const struct marker *wanted)
 {
-    struct look *look = memory_new(sizeof *look);
+    struct call *call = memory_new(sizeof *call);
 
-    if (pipe2(look->ended, O_CLOEXEC) != 0) {
-        free(look);
+    if (pipe2(call->ended, O_CLOEXEC) != 0) {
+        free(call);
         return NULL;
     }
-    look->users = 2;
-    look->kind = kind;
+    call->users = 2;
+    call->kind = kind;
     if (wanted)
-        look->wanted = memory_copy(wanted, sizeof *wanted);
-    backend_args_copy(&look->args, args);
-    return look;
+        call->wanted = memory_copy(wanted, sizeof *wanted);
+    backend_args_copy(&call->args, args);
+    return call;
 }
 
 /* Wait for the result. The timeout is that of poll(), because a clock may be set. */
 static bool
-has_ended(const struct look *look, int timeout_ms)
+has_ended(const struct call *call, int timeout_ms)
 {
-    struct pollfd ended = { .fd = look->ended[0], .events = POLLIN };
+    struct pollfd ended = { .fd = call->ended[0], .events = POLLIN };
     char byte;
     int count;
 
     do
         count = poll(&ended, 1, timeout_ms);
     while (count < 0 && errno == EINTR);
-    return count == 1 && read(look->ended[0], &byte, 1) == 1;
+    return count == 1 && read(call->ended[0], &byte, 1) == 1;
 }
 
 /* Start a call in a new thread. NULL: no pipe could be created. */
-static struct look *
+static struct call *
 begin(const struct backend_kind *kind, const struct backend_args *args, const struct marker *wanted)
 {
-    struct look *look = look_new(kind, args, wanted);
+    struct call *call = call_new(kind, args, wanted);
     pthread_t thread;
     int failed;
 
-    if (!look)
+    if (!call)
         return NULL;
-    failed = pthread_create(&thread, NULL, thread_main, look);
+    failed = pthread_create(&thread, NULL, thread_main, call);
     assert(!failed);
     pthread_detach(thread);
-    return look;
+    return call;
 }
 
 enum outcome
 timed_place_call(const struct backend_kind *kind, const struct backend_args *args,
     const struct marker *wanted, int timeout_ms, struct place *place, struct report *report)
 {
-    struct look *look = begin(kind, args, wanted);
+    struct call *call = begin(kind, args, wanted);
     enum outcome outcome;
 
-    if (!look)
+    if (!call)
         return report_errno(report, errno, "%s: cannot look at it", args->name);
-    if (has_ended(look, timeout_ms)) {
-        *place = look->place;
-        *report = look->report;
-        outcome = look->outcome;
+    if (has_ended(call, timeout_ms)) {
+        *place = call->place;
+        *report = call->report;
+        outcome = call->outcome;
     } else {
         *place = (struct place){ .is_empty = false };
         outcome = report_set(report, RETRY, CAUSE_TIMEOUT, "%s: %.200s does not answer", args->name,
             args->place);
     }
-    leave(look);
+    release(call);
     return outcome;
 }
 
 void
-timed_place_inspect_all(struct timed_inspection *questions, size_t count, int timeout_ms)
+timed_place_inspect_all(struct timed_inspection *inspections, size_t count, int timeout_ms)
 {
     const uint64_t until_ms = clock_ms() + (uint64_t) timeout_ms;
-    struct look **looks = memory_new((count + 1) * sizeof(struct look *));
+    struct call **calls = memory_new((count + 1) * sizeof(struct call *));
 
     for (size_t i = 0; i < count; i++)
-        looks[i] = begin(questions[i].kind, &questions[i].args, NULL);
+        calls[i] = begin(inspections[i].kind, &inspections[i].args, NULL);
     for (size_t i = 0; i < count; i++) {
         const uint64_t now = clock_ms();
 
-        questions[i].place = (struct place){ .is_empty = false };
-        if (!looks[i])
+        inspections[i].place = (struct place){ .is_empty = false };
+        if (!calls[i])
             continue;
-        if (has_ended(looks[i], now < until_ms ? (int) (until_ms - now) : 0) &&
-            looks[i]->outcome == DONE)
-            questions[i].place = looks[i]->place;
-        leave(looks[i]);
+        if (has_ended(calls[i], now < until_ms ? (int) (until_ms - now) : 0) &&
+            calls[i]->outcome == DONE)
+            inspections[i].place = calls[i]->place;
+        release(calls[i]);
     }
-    free(looks);
+    free(calls);
 }

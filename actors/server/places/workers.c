@@ -8,7 +8,7 @@
 #include <poll.h>
 
 /* A worker needs time to notice the loss of its server, and to connect again from far away. */
-enum { COMING_MS = 12000, AGAIN_MS = 100 };
+enum { RECONNECT_MS = 12000, RETRY_MS = 100 };
 
 static void
 set_order(struct hub *hub, const struct conf *conf)
@@ -68,13 +68,13 @@ enum outcome
 workers_open_and_wait(struct workers *self, const struct conf *conf, bool is_served,
     struct report *report)
 {
-    const uint64_t until_ms = clock_ms() + COMING_MS;
+    const uint64_t until_ms = clock_ms() + RECONNECT_MS;
     const enum outcome outcome = workers_open(self, conf, is_served, report);
 
     for (size_t i = 0; self->hub && i < conf->backup_count; i++)
         while (place_kind(conf->backups[i].kind) == &proxy_kind && !answers(&conf->backups[i]) &&
             clock_ms() < until_ms)
-            poll(NULL, 0, AGAIN_MS);
+            poll(NULL, 0, RETRY_MS);
     return outcome;
 }
 

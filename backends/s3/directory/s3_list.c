@@ -1,7 +1,7 @@
 /*
- * list. S3 lists keys in byte order, which differs from the order of names: the directory "a/"
- * sorts after "a-b", and escapes change the order, too. So the whole directory is listed and sorted
- * for the first page. The caller holds the later pages.
+ * s3_list - lists a directory. S3 lists keys in byte order, which differs from the order of names:
+ * the directory "a/" sorts after "a-b", and escapes change the order, too. So the whole directory
+ * is listed and sorted for the first page. The caller holds the later pages.
  */
 #include "backends/s3/s3_internal.h"
 
@@ -70,9 +70,9 @@ on_element(void *context, const char *path, char *text)
 }
 
 static bool
-parse(const struct ask *ask, const char *prefix, struct listed_page *page)
+parse(const struct s3_request *request, const char *prefix, struct listed_page *page)
 {
-    bool is_good = xml_read(ask_answer(ask), on_element, page) && page->is_listing &&
+    bool is_good = xml_read(s3_response_body(request), on_element, page) && page->is_listing &&
         (!page->has_more || *page->token);
 
     for (size_t i = 0; i < page->count && page->is_encoded; i++)
@@ -87,7 +87,7 @@ listed_next(struct job *job, const struct list_query *query, struct listed_page 
 {
     for (unsigned i = 0; i <= PAGES_MAX; i++) {
         const char *token = page->has_more ? page->token : NULL;
-        const enum outcome outcome = ask_plain(job, HTTP_GET, NULL,
+        const enum outcome outcome = s3_send_query(job, HTTP_GET, NULL,
             query_of("continuation-token", token, "delimiter", query->is_shallow ? "/" : NULL,
                 "encoding-type", "url", "list-type", "2", "max-keys", query->max_keys, "prefix",
                 query->prefix, "start-after", token ? NULL : query->after, (char *) NULL));
@@ -95,7 +95,7 @@ listed_next(struct job *job, const struct list_query *query, struct listed_page 
         listed_free(page);
         if (outcome != DONE)
             return outcome;
-        if (!parse(&job->ask, query->prefix, page)) {
+        if (!parse(&job->request, query->prefix, page)) {
             listed_free(page);
             return report_set(&job->report, RETRY, CAUSE_DAMAGED,
                 "%s: what the service answers to a LIST is not a listing of %.200s",
@@ -123,7 +123,7 @@ listed_free(struct listed_page *page)
  * arrive late, and does not make a directory exist.
  */
 static bool
-is_about(const char *key, size_t above)
+is_internal_key(const char *key, size_t above)
 {
     const char *name = above > 0 ? strrchr(key + above - 1, '/') : NULL;
 
@@ -140,7 +140,7 @@ listed_below(struct job *job, const char *key, struct below *below)
 
     *below = (struct below){ .is_marked = page.count > 0 && strcmp(page.at[0].key, marker) == 0 };
     for (size_t i = below->is_marked; i < page.count; i++)
-        below->has_content |= !is_about(page.at[i].key, strlen(marker));
+        below->has_content |= !is_internal_key(page.at[i].key, strlen(marker));
     listed_free(&page);
     free(marker);
     return outcome;
@@ -153,7 +153,7 @@ struct directory {
     const char *path;
     char *key; /* with a slash */
     struct names all;
-    bool is_there;
+    bool exists;
 };
 
 static int
@@ -168,9 +168,10 @@ add_item(struct directory *directory, const struct listed *listed)
     const size_t above = strlen(directory->key), length = strlen(listed->key);
     char name[NAME_BYTES_MAX + 1];
 
-    if (strcmp(listed->key + above, MOVED) == 0 || strcmp(listed->key + above, NOTES "/") == 0)
+    if (strcmp(listed->key + above, MOVED) == 0 ||
+        strcmp(listed->key + above, UPLOAD_RECORDS "/") == 0)
         return; /* knarr's own objects */
-    directory->is_there = directory->is_there || !is_about(listed->key, above);
+    directory->exists = directory->exists || !is_internal_key(listed->key, above);
     if (length <= above || (listed->is_prefix && !key_fits_xml(listed->key)) ||
         !key_name(directory->place,
             (struct view){ listed->key + above, length - above - listed->is_prefix }, name) ||
@@ -187,7 +188,7 @@ add_item(struct directory *directory, const struct listed *listed)
 
 /* Pack the names after names->last, each after its entry. A file hides a directory of its name. */
 static void
-keep_sorted(struct names *all, struct names *names)
+pack_sorted(struct names *all, struct names *names)
 {
     if (all->count > 0)
         qsort(all->at, all->count, sizeof *all->at, by_name);
@@ -219,7 +220,7 @@ fill(struct job *job, struct directory *directory)
     enum outcome outcome;
 
     do {
-        outcome = job_sleep(job, doubt_of(job->place, directory->key));
+        outcome = job_sleep(job, uncertain_until_ms(job->place, directory->key));
         if (outcome == DONE)
             outcome = listed_next(job, &query, &page);
         if (outcome == DONE && directory->all.count > NAMES_MAX)
@@ -251,7 +252,7 @@ refuse_missing(struct job *job, const struct directory *directory)
 {
     char *key = memory_copy(directory->key, strlen(directory->key) - 1);
     bool is_file;
-    const enum outcome outcome = ask_find(job, HTTP_HEAD, key, &is_file);
+    const enum outcome outcome = s3_send_find(job, HTTP_HEAD, key, &is_file);
 
     free(key);
     if (outcome != DONE)
@@ -275,10 +276,10 @@ fetch_names(struct job *job, const char *path, struct names *names)
     if (!directory.key)
         return REFUSED;
     outcome = at_ns > 0 ? fill_from_past(job, &directory, at_ns) : fill(job, &directory);
-    if (outcome == DONE && at_ns == 0 && !directory.is_there && path[1])
+    if (outcome == DONE && at_ns == 0 && !directory.exists && path[1])
         outcome = refuse_missing(job, &directory);
     if (outcome == DONE)
-        keep_sorted(&directory.all, names);
+        pack_sorted(&directory.all, names);
     names_free(&directory.all);
     free(directory.key);
     return outcome;

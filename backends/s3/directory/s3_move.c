@@ -1,5 +1,5 @@
 /*
- * RENAME of a directory:
+ * s3_move - RENAME of a directory:
  *
  *     clear the target ──▶ copy all objects ──▶ PUT MOVED in the source ──▶ delete copied objects
  *
@@ -13,7 +13,7 @@
 #include "backends/request.h"
 #include "base/clock.h"
 
-enum { ONWARD_MS = 1000, ONWARD_MAX_MS = 600000 };
+enum { RETRY_MS = 1000, RETRY_TIMEOUT_MS = 600000 };
 
 struct move {
     struct task *task;
@@ -24,10 +24,10 @@ struct move {
 
 /* Wait for requests without a response, which could still interfere with the next step. */
 static enum outcome
-outlast_losses(struct task *task)
+await_late_requests(struct task *task)
 {
     return job_sleep(&task->job,
-        task->job.place->losses > task->losses ? clock_ms() + DOUBT_MS : 0);
+        task->job.place->losses > task->losses ? clock_ms() + UNCERTAIN_MS : 0);
 }
 
 /* Delete the old target, unless MOVED names it: then the target has the files deleted here. */
@@ -36,21 +36,21 @@ clear_target(const struct move *move)
 {
     struct task *task = move->task;
     struct job *job = &task->job;
-    enum outcome outcome = folder_make_parent(job, task->to);
+    enum outcome outcome = dircache_make_parent(job, task->to);
     bool has_moved;
 
     if (outcome == DONE)
-        outcome = ask_find(job, HTTP_GET, move->moved, &has_moved);
+        outcome = s3_send_find(job, HTTP_GET, move->moved, &has_moved);
     if (outcome != DONE)
         return outcome;
-    folder_forget(job->place, task->to);
-    if (has_moved && view_is(ask_answer(&job->ask), task->to))
+    dircache_forget(job->place, task->to);
+    if (has_moved && view_is(s3_response_body(&job->request), task->to))
         return DONE;
-    outcome = ask_delete(job, task->to);
+    outcome = s3_send_delete(job, task->to);
     if (outcome == DONE)
         outcome = sweep_clear(job, task->to);
     /* A late DELETE of the old target could delete the copies. */
-    return outcome == DONE ? outlast_losses(task) : outcome;
+    return outcome == DONE ? await_late_requests(task) : outcome;
 }
 
 static enum outcome
@@ -67,9 +67,9 @@ copy_tree(struct move *move)
     if (outcome != DONE)
         return outcome;
     /* Make the next user of the directory list the directory, and so find the MOVED object. */
-    folder_forget(job->place, task->key);
-    folder_note(job->place, task->key);
-    outcome = ask_put(job, move->moved, view_of(task->to));
+    dircache_forget(job->place, task->key);
+    dircache_add(job->place, task->key);
+    outcome = s3_send_put(job, move->moved, view_of(task->to));
     move->needs_copy = outcome != DONE;
     return outcome;
 }
@@ -91,19 +91,19 @@ clear_source(struct move *move)
         outcome = move->needs_copy ? copy_tree(move) : DONE;
         if (outcome != DONE)
             return outcome;
-        folder_note(job->place, task->to);
+        dircache_add(job->place, task->to);
         outcome = sweep_run(job, &sweep);
         if (outcome != DONE)
             return outcome;
         move->needs_copy = sweep.left > 0; /* some objects were listed late */
     } while (move->needs_copy);
-    outcome = ask_delete(job, move->marker);
+    outcome = s3_send_delete(job, move->marker);
     if (outcome == DONE) /* a late PUT could recreate MOVED, and so the directory */
-        outcome = outlast_losses(task);
+        outcome = await_late_requests(task);
     if (outcome == DONE)
-        outcome = ask_delete(job, move->moved);
+        outcome = s3_send_delete(job, move->moved);
     if (outcome == DONE)
-        folder_forget(job->place, task->key);
+        dircache_forget(job->place, task->key);
     return outcome;
 }
 
@@ -111,14 +111,14 @@ clear_source(struct move *move)
 static enum outcome
 clear_source_of_primary(struct move *move)
 {
-    const uint64_t until_ms = clock_ms() + ONWARD_MAX_MS;
+    const uint64_t until_ms = clock_ms() + RETRY_TIMEOUT_MS;
     const struct change *change = move->task->change;
     struct job *job = &move->task->job;
     enum outcome outcome = clear_source(move);
     struct report why;
 
     while (
-        outcome != DONE && clock_ms() < until_ms && job_sleep(job, clock_ms() + ONWARD_MS) == DONE)
+        outcome != DONE && clock_ms() < until_ms && job_sleep(job, clock_ms() + RETRY_MS) == DONE)
         outcome = clear_source(move);
     if (outcome == DONE)
         return DONE;

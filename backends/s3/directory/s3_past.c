@@ -163,14 +163,14 @@ static enum outcome
 next_page(struct job *job, const char *prefix, enum scope scope, struct page *page)
 {
     const size_t number = page->number + 1;
-    const enum outcome outcome = ask_plain(job, HTTP_GET, NULL,
+    const enum outcome outcome = s3_send_query(job, HTTP_GET, NULL,
         query_of("delimiter", scope == ALL_BELOW ? NULL : "/", "encoding-type", "url", "key-marker",
             *page->next_key ? page->next_key : NULL, "max-keys",
             scope == ONE_KEY ? VERSIONS_OF_ONE : NULL, "prefix", prefix, "version-id-marker",
             *page->next_id ? page->next_id : NULL, "versions", "", (char *) NULL));
 
     *page = (struct page){ .at = NULL };
-    if (outcome == DONE && !xml_read(ask_answer(&job->ask), on_element, page))
+    if (outcome == DONE && !xml_read(s3_response_body(&job->request), on_element, page))
         page->is_listing = false;
     decode_keys(page);
     page->number = number;
@@ -236,7 +236,7 @@ versions_find(struct job *job, const char *prefix, uint64_t at_ns, struct versio
 {
     const enum outcome outcome = list_versions(job, prefix, ONE_DIRECTORY, at_ns, versions);
     bool is_decided = false; /* for the present key */
-    size_t kept = 0;
+    size_t remaining = 0;
 
     for (size_t i = 0; i < versions->count; i++) {
         struct version *version = &versions->at[i];
@@ -246,11 +246,11 @@ versions_find(struct job *job, const char *prefix, uint64_t at_ns, struct versio
                          (at_ns != PAST_NEWEST && is_surely_older(version, at_ns))) &&
             i + 1 < versions->count && strcmp(version[1].listed.key, version->listed.key) == 0;
         if (is_wanted)
-            versions->at[kept++] = *version;
+            versions->at[remaining++] = *version;
         else
             version_free(version);
     }
-    versions->count = kept;
+    versions->count = remaining;
     return outcome == DONE ? past_check(job->place, at_ns, &job->report) : outcome;
 }
 
@@ -290,10 +290,10 @@ s3_versions(struct backend *self, struct fiber *fiber, struct old_versions *old,
 /* ---- the times of changes -------------------------------------------------------------------- */
 
 void
-past_add_label(struct ask *ask, const struct change *change)
+past_add_label(struct s3_request *request, const struct change *change)
 {
     if (change->succession.changed_ns > 0)
-        ask_header(ask, S3_CHANGED_LABEL, "%" PRIu64 "%s", change->succession.changed_ns,
+        s3_request_header(request, S3_CHANGED_LABEL, "%" PRIu64 "%s", change->succession.changed_ns,
             change->succession.has_gap ? GAP : "");
 }
 
@@ -309,20 +309,20 @@ removals_of(struct job *job, const char *key)
 }
 
 enum outcome
-past_note_removal(struct task *task)
+past_record_removal(struct task *task)
 {
     const struct succession *succession = &task->change->succession;
-    char *start = succession->changed_ns > 0 ? removals_of(&task->job, task->key) : NULL, *note;
+    char *start = succession->changed_ns > 0 ? removals_of(&task->job, task->key) : NULL, *record;
     enum outcome outcome;
 
     if (!start)
         return DONE;
-    note = memory_print("%s%" PRIu64 "%s", start, succession->changed_ns,
+    record = memory_print("%s%" PRIu64 "%s", start, succession->changed_ns,
         succession->has_gap ? GAP : "");
-    outcome = ask_plain(&task->job, HTTP_PUT, note, NULL);
+    outcome = s3_send_query(&task->job, HTTP_PUT, record, NULL);
     if (outcome == DONE)
-        outcome = ask_delete(&task->job, note);
-    free(note);
+        outcome = s3_send_delete(&task->job, record);
+    free(record);
     free(start);
     return outcome;
 }
@@ -342,16 +342,17 @@ date_removal(struct job *job, const struct versions *all, size_t index, struct s
 {
     const uint64_t after_ns = index + 1 < all->count ? all->at[index + 1].listed.mtime_ns : 0;
     char *start = removals_of(job, all->at[index].listed.key);
-    struct versions notes = { NULL, 0 };
-    const enum outcome outcome = start ? list_versions(job, start, ONE_DIRECTORY, 0, &notes) : DONE;
+    struct versions records = { NULL, 0 };
+    const enum outcome outcome =
+        start ? list_versions(job, start, ONE_DIRECTORY, 0, &records) : DONE;
 
-    for (size_t i = 0; i < notes.count; i++) {
-        const struct listed *note = &notes.at[i].listed;
+    for (size_t i = 0; i < records.count; i++) {
+        const struct listed *record = &records.at[i].listed;
 
-        if (note->mtime_ns >= after_ns && note->mtime_ns <= all->at[index].listed.mtime_ns)
-            read_label(note->key + strlen(start), change);
+        if (record->mtime_ns >= after_ns && record->mtime_ns <= all->at[index].listed.mtime_ns)
+            read_label(record->key + strlen(start), change);
     }
-    versions_fini(&notes);
+    versions_fini(&records);
     free(start);
     return outcome;
 }
@@ -365,10 +366,10 @@ date_version(struct job *job, const struct versions *all, size_t index, struct s
     *change = (struct succession){ .changed_ns = version->listed.mtime_ns };
     if (version->is_removal)
         return date_removal(job, all, index, change);
-    outcome = ask_plain(job, HTTP_HEAD, version->listed.key,
+    outcome = s3_send_query(job, HTTP_HEAD, version->listed.key,
         query_of("versionId", version->id, (char *) NULL));
-    if (outcome == DONE && http_header(&job->ask.http, S3_CHANGED_LABEL))
-        read_label(http_header(&job->ask.http, S3_CHANGED_LABEL), change);
+    if (outcome == DONE && http_header(&job->request.http, S3_CHANGED_LABEL))
+        read_label(http_header(&job->request.http, S3_CHANGED_LABEL), change);
     return outcome;
 }
 

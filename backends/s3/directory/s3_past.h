@@ -9,8 +9,9 @@
  * last version up to T, unless that version is a delete marker. 
  *
  * An object has the time of its change in the metadata. A delete marker has no metadata. So a
- * removal first writes and deletes the empty object /.knarr-removed/HASH-TIME, whose version expires
- * with the removed file. Without these, the time is the time of the request, by the service's clock.
+ * removal first writes and deletes the empty object /.knarr-removed/HASH-TIME, whose version
+ * expires with the removed file. Without these, the time is the time of the request, by the
+ * service's clock.
  *
  * Source: Amazon S3 API Reference, ListObjectVersions.
  */
@@ -36,7 +37,9 @@ struct versions {
  */
 char *past_key(struct job *, const char *path, bool is_directory, uint64_t *at_ns);
 
-/* The id of the key's version, which the caller frees; NULL: no object. Sets since_ns and has_gap. */
+/*
+ * The id of the key's version, which the caller frees; NULL: no object. Sets since_ns and has_gap.
+ */
 enum outcome past_find(struct job *, const char *key, uint64_t at_ns, char **id, struct entry *);
 
 /*
@@ -48,8 +51,8 @@ void versions_fini(struct versions *);
 
 #define S3_CHANGED_LABEL "x-amz-meta-knarr-changed"
 
-void past_add_label(struct ask *, const struct change *);
-enum outcome past_note_removal(struct task *);
+void past_add_label(struct s3_request *, const struct change *);
+enum outcome past_record_removal(struct task *);
 enum outcome s3_versions(struct backend *, struct fiber *, struct old_versions *, struct report *);
 
 #endif

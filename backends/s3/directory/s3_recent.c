@@ -1,7 +1,7 @@
 /*
- * Objects that this handle uploaded recently. A service may list an object only some time after the
- * upload, as Swift does when a part of the service was busy. So the removal or move of a tree looks
- * here for objects that the listing omits.
+ * s3_recent - objects that this handle uploaded recently. A service may list an object only some
+ * time after the upload, as Swift does when a part of the service was busy. So the removal or move
+ * of a tree looks here for objects that the listing omits.
  *
  * Every PUT into a large directory also looks here, because objects may exist below the file's key.
  * Such objects are very rare. So a count per directory avoids a useless scan of all recent objects.
@@ -22,18 +22,18 @@ struct recent {
     char key[];
 };
 
-struct above {
+struct prefix_count {
     UT_hash_handle hh; /* by prefix */
     size_t count;      /* recent objects with this prefix */
     char prefix[];     /* with the final slash */
 };
 
-static struct above *
+static struct prefix_count *
 find_above(const struct backend *self, const char *prefix, size_t length)
 {
-    struct above *above;
+    struct prefix_count *above;
 
-    HASH_FIND(hh, self->aboves, prefix, length, above);
+    HASH_FIND(hh, self->prefix_counts, prefix, length, above);
     return above;
 }
 
@@ -42,12 +42,12 @@ count_in(struct backend *self, const char *key)
 {
     for (const char *slash = strchr(key, '/'); slash; slash = strchr(slash + 1, '/')) {
         const size_t length = (size_t) (slash + 1 - key);
-        struct above *above = find_above(self, key, length);
+        struct prefix_count *above = find_above(self, key, length);
 
         if (!above) {
             above = memory_new(sizeof *above + length);
             memcpy(above->prefix, key, length);
-            HASH_ADD_KEYPTR(hh, self->aboves, above->prefix, length, above);
+            HASH_ADD_KEYPTR(hh, self->prefix_counts, above->prefix, length, above);
         }
         above->count++;
     }
@@ -57,11 +57,11 @@ static void
 count_out(struct backend *self, const char *key)
 {
     for (const char *slash = strchr(key, '/'); slash; slash = strchr(slash + 1, '/')) {
-        struct above *above = find_above(self, key, (size_t) (slash + 1 - key));
+        struct prefix_count *above = find_above(self, key, (size_t) (slash + 1 - key));
 
         if (--above->count > 0)
             continue;
-        HASH_DEL(self->aboves, above);
+        HASH_DEL(self->prefix_counts, above);
         free(above);
     }
 }
@@ -100,7 +100,7 @@ drop_old(struct backend *self)
 }
 
 void
-recent_note(struct backend *self, const char *key, const char *tag, uint64_t size)
+recent_remember(struct backend *self, const char *key, const char *tag, uint64_t size)
 {
     const size_t length = strlen(key);
     struct recent *recent = memory_new(sizeof *recent + length + 1);

@@ -1,5 +1,5 @@
 /*
- * A sweep deletes or copies the objects of a whole tree, page by page.
+ * s3_sweep - a sweep deletes or copies the objects of a whole tree, page by page.
  */
 #include "backends/s3/s3_internal.h"
 
@@ -49,7 +49,7 @@ by_number(const void *a, const void *b)
 }
 
 static void
-note_copied(struct sweep *sweep, const struct listed_page *keys)
+remember_copied(struct sweep *sweep, const struct listed_page *keys)
 {
     for (size_t i = 0; i < keys->count; i++) {
         const uint64_t hash = XXH3_64bits(keys->at[i].key, strlen(keys->at[i].key));
@@ -74,7 +74,7 @@ copy_page(struct job *job, struct sweeping *self)
     const enum outcome outcome = job_for_each(job, self->page.count, copy_one, self);
 
     if (outcome == DONE && self->sweep->copied)
-        note_copied(self->sweep, &self->page);
+        remember_copied(self->sweep, &self->page);
     return outcome;
 }
 
@@ -121,20 +121,20 @@ add_to_batch(struct bytes *body, const char *key)
 static enum outcome
 delete_batch(struct job *job, const char *prefix, struct bytes *body, size_t count)
 {
-    struct ask *ask = ask_next(job);
+    struct s3_request *request = s3_next_request(job);
     struct undeleted found = { "", "", "" };
     enum outcome outcome;
 
     bytes_add(body, view_of("</Delete>"));
-    ask->tree = prefix;
-    ask_allow_work(ask, count * DELETE_MS_PER_KEY);
-    ask->proof = "DeleteResult";
-    ask->query = query_of("delete", "", (char *) NULL);
-    ask->body = (struct view){ body->at, body->length };
-    outcome = ask_send(job, HTTP_POST, NULL);
+    request->tree = prefix;
+    s3_allow_work_ms(request, count * DELETE_MS_PER_KEY);
+    request->success_element = "DeleteResult";
+    request->query = query_of("delete", "", (char *) NULL);
+    request->body = (struct view){ body->at, body->length };
+    outcome = s3_send(job, HTTP_POST, NULL);
     if (outcome != DONE)
         return is_missing(job, outcome) ? DONE : outcome;
-    xml_read(ask_answer(ask), on_undeleted, &found);
+    xml_read(s3_response_body(request), on_undeleted, &found);
     if (!*found.first)
         return DONE;
     return report_set(&job->report, RETRY, CAUSE_IO, "%s: S3 did not delete %.300s",
@@ -144,7 +144,7 @@ delete_batch(struct job *job, const char *prefix, struct bytes *body, size_t cou
 static enum outcome
 delete_one(struct job *job, size_t index, void *keys)
 {
-    return ask_delete(job, ((char **) keys)[index]);
+    return s3_send_delete(job, ((char **) keys)[index]);
 }
 
 static enum outcome
@@ -178,7 +178,7 @@ forget_spared(struct sweeping *self)
 {
     struct sweep *sweep = self->sweep;
     struct listed_page *page = &self->page;
-    size_t kept = 0;
+    size_t remaining = 0;
 
     for (size_t i = 0; i < page->count; i++) {
         const char *below = page->at[i].key + strlen(self->prefix);
@@ -192,9 +192,9 @@ forget_spared(struct sweeping *self)
         if (is_spared)
             free(page->at[i].key);
         else
-            page->at[kept++] = page->at[i];
+            page->at[remaining++] = page->at[i];
     }
-    page->count = kept;
+    page->count = remaining;
 }
 
 /* List the page after the key `after`, and move `after` to the end of that page. */

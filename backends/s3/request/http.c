@@ -36,7 +36,7 @@ static size_t
 fill(struct transfer *transfer, const char *bytes, size_t count)
 {
     struct http_call *call = transfer->call;
-    const size_t room = call->room - call->got, taken = count < room ? count : room;
+    const size_t capacity = call->capacity - call->got, taken = count < capacity ? count : capacity;
 
     transfer->is_start = taken < count && call->takes_start;
     transfer->is_too_long = taken < count && !call->takes_start;
@@ -172,7 +172,7 @@ server_length(const char *url)
 }
 
 static enum outcome
-judge(const struct transfer *transfer, CURLcode code, struct report *report)
+outcome_of(const struct transfer *transfer, CURLcode code, struct report *report)
 {
     const char *url = transfer->call->url,
                *why = *transfer->error ? transfer->error : curl_easy_strerror(code);
@@ -235,7 +235,7 @@ http_do(struct http *http, struct http_call *call, struct report *report)
     set_all(http, &transfer);
     if (curl_multi_add_handle(http->multi, http->easy) != CURLM_OK)
         memory_exhausted();
-    outcome = judge(&transfer, perform(http, &transfer), report);
+    outcome = outcome_of(&transfer, perform(http, &transfer), report);
     if (call->sent > 0) /* else the handle may still have the previous response */
         take_head(http->easy, call);
     curl_multi_remove_handle(http->multi, http->easy);

@@ -35,11 +35,11 @@ struct http_call {
 
     /*
      * The buffer for the body of a 2xx response. If NULL, the body goes to `answer`, as for every
-     * other status. A body longer than `room` ends REFUSED. With `takes_start` the request ends
+     * other status. A body longer than `capacity` ends REFUSED. With `takes_start` the request ends
      * DONE instead, and the connection is closed.
      */
     void *into;
-    size_t room;
+    size_t capacity;
     bool takes_start;
     bool needs_lease; /* no byte leaves without a valid lease (base/system/lease.h) */
     size_t answer_max;
@@ -93,7 +93,9 @@ http_call_fini(struct http_call *call)
     bytes_free(&call->fields);
 }
 
-/* For implementations of http_do(): forget the last response; add a response header, unless NULL. */
+/*
+ * For implementations of http_do(): forget the last response; add a response header, unless NULL.
+ */
 static inline void
 http_call_reset(struct http_call *call)
 {

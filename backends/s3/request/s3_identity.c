@@ -1,6 +1,6 @@
 /*
- * Finds the credentials. The first source is the bucket's configuration. The second is a
- * credentials file, which is read every few seconds because other programs renew the keys. The
+ * s3_identity - finds the credentials. The first source is the bucket's configuration. The second
+ * is a credentials file, which is read every few seconds because other programs renew the keys. The
  * third is the role of this machine, whose keys are valid for some hours.
  *
  *     PUT  /latest/api/token                                     ──▶ a token for the next requests
@@ -24,7 +24,7 @@
 
 #define ROLES "/latest/meta-data/iam/security-credentials/"
 
-enum { PATIENCE_MS = 1000, ANSWER_MAX = 64 << 10, EARLY_S = 300, AGAIN_MS = 2000 };
+enum { METADATA_TIMEOUT_MS = 1000, ANSWER_MAX = 64 << 10, EARLY_S = 300, RETRY_MS = 2000 };
 
 static void
 forget(struct identity *identity)
@@ -112,10 +112,10 @@ fetch(struct job *job, struct http *http, enum http_method method, const char *p
 }
 
 static struct identity
-ask_machine(struct job *job)
+fetch_role_keys(struct job *job)
 {
-    struct http *http =
-        http_new(&(struct http_settings){ .connect_ms = PATIENCE_MS, .stall_ms = PATIENCE_MS });
+    struct http *http = http_new(&(struct http_settings){ .connect_ms = METADATA_TIMEOUT_MS,
+        .stall_ms = METADATA_TIMEOUT_MS });
     char *token = fetch(job, http, HTTP_PUT, "/latest/api/token",
         "X-aws-ec2-metadata-token-ttl-seconds: 300");
     char *header = token ? memory_print("X-aws-ec2-metadata-token: %s", token) : NULL;
@@ -177,10 +177,10 @@ search_if_due(struct job *job)
 
     if (!is_due(self))
         return DONE;
-    self->identity_next_ms = clock_ms() + AGAIN_MS;
+    self->identity_next_ms = clock_ms() + RETRY_MS;
     self->is_identity_sought = true;
     if (!read_file(self))
-        end_search(self, ask_machine(job));
+        end_search(self, fetch_role_keys(job));
     self->is_identity_sought = false;
     if (job_is_cancelled(job))
         self->identity_next_ms = 0;
@@ -237,11 +237,11 @@ identity_await(struct job *job)
 }
 
 static bool
-is_about_keys(const struct ask *ask, const struct refusal *refusal)
+is_about_keys(const struct s3_request *request, const struct refusal *refusal)
 {
     static const char *const codes[] = { "InvalidAccessKeyId", "SignatureDoesNotMatch",
         "InvalidToken" };
-    const int status = ask->http.status;
+    const int status = request->http.status;
 
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
         if (strcmp(refusal->code, codes[i]) == 0)
@@ -251,11 +251,12 @@ is_about_keys(const struct ask *ask, const struct refusal *refusal)
 }
 
 bool
-identity_refused(struct backend *self, const struct ask *ask, const struct refusal *refusal)
+identity_refused(struct backend *self, const struct s3_request *request,
+    const struct refusal *refusal)
 {
-    if (self->bucket->access_key || !is_about_keys(ask, refusal))
+    if (self->bucket->access_key || !is_about_keys(request, refusal))
         return false;
-    if (ask->identity_number != self->identity_number || self->is_identity_refused)
+    if (request->identity_number != self->identity_number || self->is_identity_refused)
         return true;
     self->is_identity_refused = self->is_identity_sought || clock_ms() >= self->identity_next_ms;
     return self->is_identity_refused;

@@ -111,11 +111,11 @@ doctor_check_versions(struct doctor *doctor, const struct backend_args *args, ui
 {
     const char *remedy = "give the bucket a lifecycle rule NoncurrentVersionExpiration, with "
                          "NoncurrentDays as in keep_days";
-    struct s3_keeping keeping;
+    struct s3_retention keeping;
     struct report report;
     char lock[96] = "no Object Lock is seen";
 
-    if (s3_examine_keeping(args, &keeping, &report) != DONE) {
+    if (s3_examine_retention(args, &keeping, &report) != DONE) {
         checks_fail(doctor->checks, label, remedy_at_store(report.cause), "%s", report.text);
         return;
     }

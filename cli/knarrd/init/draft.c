@@ -137,11 +137,11 @@ static bool
 keeps_versions(const struct conf *conf, const struct conf_backend *backup)
 {
     struct backend_args args;
-    struct s3_keeping keeping;
+    struct s3_retention keeping;
     struct report ignored;
 
     backend_args_of(conf, backup, &args);
-    return s3_examine_keeping(&args, &keeping, &ignored) == DONE &&
+    return s3_examine_retention(&args, &keeping, &ignored) == DONE &&
         (keeping.expiry_days == 0 || keeping.expiry_days >= KEEP_DAYS);
 }
 

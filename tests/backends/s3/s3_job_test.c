@@ -118,7 +118,7 @@ sleeping_changes_delay_no_other_job(void)
     const uint64_t begun_ms = answers.now_ms;
     char paths[MANY][16];
 
-    doubt_begin(store, "e");
+    uncertain_add(store, "e");
     for (unsigned i = 0; i < MANY; i++) {
         snprintf(paths[i], sizeof paths[i], "/e/%u", i);
         begin(store, i, REMOVE, paths[i]);
@@ -139,7 +139,7 @@ a_put_at_a_ready_path_is_one_request(void)
     answers.asked = 0;
     check(answers_do(store, (struct change){ .kind = PUT, .path = "/x/y/f", .is_path_ready = true },
               "") == DONE);
-    check(answers.asked == 1 && folder_may_have(store, "x"));
+    check(answers.asked == 1 && dircache_may_be_directory(store, "x"));
     close_store(store);
 }
 

@@ -37,7 +37,7 @@ only_a_list_of_its_parts_ends_an_upload(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         list = rows[i].list;
         is_aborted = false;
-        tidy_upload(store, "a", "u");
+        cleanup_upload(store, "a", "u");
         answers_turns(1000);
         check(is_aborted == rows[i].is_aborted);
     }

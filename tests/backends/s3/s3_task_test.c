@@ -41,8 +41,8 @@ a_late_request_is_expected_where_it_was_sent(void)
     theirs_removed = 0;
     check(answers_do(store, change, "1") == DONE);
     check(!loses_next && theirs_removed == 1);
-    check(doubt_of(store, "x!09y") > 0);
-    check(doubt_of(store, "x\ty") == 0);
+    check(uncertain_until_ms(store, "x!09y") > 0);
+    check(uncertain_until_ms(store, "x\ty") == 0);
     answers_close(&store);
 }
 

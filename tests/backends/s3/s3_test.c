@@ -182,7 +182,7 @@ a_file_of_many_parts_is_put(void)
 }
 
 static enum outcome
-put_aside(struct scene *scene, const char *path)
+put_in_background(struct scene *scene, const char *path)
 {
     struct act act;
 
@@ -206,12 +206,12 @@ what_is_kept_about_a_directory_does_not_make_it_be_there(void)
     size_t count;
 
     scene_begin(&scene, &subject);
-    check(put_aside(&scene, "/d/.sync_log.json") == DONE);
+    check(put_in_background(&scene, "/d/.sync_log.json") == DONE);
     check(is_file(&scene, "/d/.sync_log.json", "x"));
     check(is_nothing(&scene, "/d"));
     check(list_page(&scene, "/d", "", 10, &count, &has_more, last) == REFUSED);
     check(scene.report.cause == CAUSE_NOT_FOUND);
-    check(put_aside(&scene, "/e/below/.sync_log.json") == DONE);
+    check(put_in_background(&scene, "/e/below/.sync_log.json") == DONE);
     check(is_nothing(&scene, "/e"));
     scene_end(&scene);
 }

@@ -27,7 +27,7 @@ take_body(struct http_call *call, struct view body)
         bytes_add(&call->answer, body);
         return;
     }
-    check(body.length <= call->room);
+    check(body.length <= call->capacity);
     memcpy(call->into, body.at, body.length);
     call->got = body.length;
 }

@@ -5,8 +5,8 @@
  *
  * Each request has its own timing, so requests overtake each other. After a failure, the sender
  * does not know whether the request was executed. The request may still be executed after newer
- * requests, but at most some seconds after the sender gave up. s3_doubt.c assumes this limit for
- * services without conditional requests.
+ * requests, but at most some seconds after the sender gave up. s3_uncertain.c assumes this limit
+ * for services without conditional requests.
  */
 #include "tests/sim/bucket/http.h"
 
@@ -371,7 +371,7 @@ take(const struct transfer *transfer, struct report *report)
         bytes_add(&call->answer, (struct view){ body->at, body->length });
         return DONE;
     }
-    call->got = body->length < call->room ? body->length : call->room;
+    call->got = body->length < call->capacity ? body->length : call->capacity;
     memcpy(call->into, body->at, call->got);
     if (call->got == body->length || call->takes_start)
         return DONE;

@@ -90,12 +90,12 @@ timed_place_call(const struct backend_kind *kind, const struct backend_args *arg
 
 /* Inspect the places in turn.  A world has one thread, so the places share the time. */
 void
-timed_place_inspect_all(struct timed_inspection *questions, size_t count, int timeout_ms)
+timed_place_inspect_all(struct timed_inspection *inspections, size_t count, int timeout_ms)
 {
     struct report ignored;
 
     for (size_t i = 0; i < count; i++)
-        if (timed_place_call(questions[i].kind, &questions[i].args, NULL, timeout_ms / (int) count,
-                &questions[i].place, &ignored) != DONE)
-            questions[i].place = (struct place){ .is_empty = false };
+        if (timed_place_call(inspections[i].kind, &inspections[i].args, NULL,
+                timeout_ms / (int) count, &inspections[i].place, &ignored) != DONE)
+            inspections[i].place = (struct place){ .is_empty = false };
 }

@@ -41,135 +41,137 @@ struct ticket {
     bool is_admitted;
 };
 
-enum { PATIENCE = 500, COST_OF_REPEAT = 5, COST_OF_SILENCE = 10 };
+enum { RETRY_BUDGET = 500, COST_OF_REPEAT = 5, COST_OF_NO_RESPONSE = 10 };
 
 /* ---- building the request ------------------------------------------------------------------- */
 
 void
-ask_header(struct ask *ask, const char *name, const char *format, ...)
+s3_request_header(struct s3_request *request, const char *name, const char *format, ...)
 {
-    size_t at = ask->header_count;
+    size_t at = request->header_count;
     char *value = NULL;
     va_list rest;
 
-    for (size_t i = 0; i < ask->header_count; i++)
-        if (strcasecmp(ask->headers[i].name, name) == 0)
+    for (size_t i = 0; i < request->header_count; i++)
+        if (strcasecmp(request->headers[i].name, name) == 0)
             return;
-    ask->header_count++;
+    request->header_count++;
     va_start(rest, format);
     if (vasprintf(&value, format, rest) < 0)
         memory_exhausted();
     va_end(rest);
-    ask->headers = memory_resize(ask->headers, ask->header_count * sizeof *ask->headers);
-    for (; at > 0 && strcmp(ask->headers[at - 1].name, name) > 0; at--)
-        ask->headers[at] = ask->headers[at - 1];
-    ask->headers[at] = (struct s3_header){ name, value };
+    request->headers =
+        memory_resize(request->headers, request->header_count * sizeof *request->headers);
+    for (; at > 0 && strcmp(request->headers[at - 1].name, name) > 0; at--)
+        request->headers[at] = request->headers[at - 1];
+    request->headers[at] = (struct s3_header){ name, value };
 }
 
 static void
-drop_header(struct ask *ask, const char *name)
+drop_header(struct s3_request *request, const char *name)
 {
-    for (size_t i = 0; i < ask->header_count; i++)
-        if (strcmp(ask->headers[i].name, name) == 0) {
-            free(ask->headers[i].value);
-            memmove(&ask->headers[i], &ask->headers[i + 1],
-                (--ask->header_count - i) * sizeof *ask->headers);
+    for (size_t i = 0; i < request->header_count; i++)
+        if (strcmp(request->headers[i].name, name) == 0) {
+            free(request->headers[i].value);
+            memmove(&request->headers[i], &request->headers[i + 1],
+                (--request->header_count - i) * sizeof *request->headers);
             return;
         }
 }
 
 static void
-forget_try(struct ask *ask)
+forget_try(struct s3_request *request)
 {
-    for (size_t i = 0; ask->lines && ask->lines[i]; i++)
-        free(ask->lines[i]);
-    free(ask->lines);
-    ask->lines = NULL;
-    free(ask->url);
-    ask->url = NULL;
-    drop_header(ask, "authorization");
-    drop_header(ask, "host");
-    drop_header(ask, "x-amz-content-sha256");
-    drop_header(ask, "x-amz-date");
-    drop_header(ask, "x-amz-security-token");
+    for (size_t i = 0; request->lines && request->lines[i]; i++)
+        free(request->lines[i]);
+    free(request->lines);
+    request->lines = NULL;
+    free(request->url);
+    request->url = NULL;
+    drop_header(request, "authorization");
+    drop_header(request, "host");
+    drop_header(request, "x-amz-content-sha256");
+    drop_header(request, "x-amz-date");
+    drop_header(request, "x-amz-security-token");
 }
 
 static char *
-path_of(const struct backend *self, const struct ask *ask)
+path_of(const struct backend *self, const struct s3_request *request)
 {
     struct bytes path = { NULL, 0, 0 };
 
     bytes_add(&path, view_of("/"));
     if (self->bucket->is_path_style) {
         percent_encode(&path, view_of(self->bucket->name), "/");
-        bytes_add(&path, view_of(ask->key ? "/" : ""));
+        bytes_add(&path, view_of(request->key ? "/" : ""));
     }
-    if (ask->key)
-        percent_encode(&path, view_of(ask->key), "/");
+    if (request->key)
+        percent_encode(&path, view_of(request->key), "/");
     return bytes_text(&path);
 }
 
 /* Add the signature, which is valid for some minutes. */
 static void
-sign_headers(const struct backend *self, struct ask *ask, struct s3_signing *signing,
+sign_headers(const struct backend *self, struct s3_request *request, struct s3_signing *signing,
     const char *session_token)
 {
     char time[SIGV4_TIME_BYTES], *authorization;
 
     signing->time_s = clock_wall_ns() / 1000000000 + (uint64_t) self->skew_s;
     sigv4_time(signing->time_s, time);
-    ask_header(ask, "x-amz-content-sha256", "%s", ask->hash);
-    ask_header(ask, "x-amz-date", "%s", time);
+    s3_request_header(request, "x-amz-content-sha256", "%s", request->hash);
+    s3_request_header(request, "x-amz-date", "%s", time);
     if (session_token)
-        ask_header(ask, "x-amz-security-token", "%s", session_token);
-    signing->headers = ask->headers;
-    signing->header_count = ask->header_count;
+        s3_request_header(request, "x-amz-security-token", "%s", session_token);
+    signing->headers = request->headers;
+    signing->header_count = request->header_count;
     authorization = s3_authorization(signing);
-    ask_header(ask, "authorization", "%s", authorization);
+    s3_request_header(request, "authorization", "%s", authorization);
     free(authorization);
 }
 
 /* Build and sign the HTTP request, again for every attempt. */
 static void
-write_request(struct backend *self, struct ask *ask)
+write_request(struct backend *self, struct s3_request *request)
 {
     const struct bucket *bucket = self->bucket;
     const struct identity own = { bucket->access_key, bucket->secret_key, bucket->session_token,
         0 };
     const struct identity *identity = bucket->access_key ? &own : &self->identity;
     const char *scheme = strncmp(bucket->server, "https", 5) == 0 ? "https" : "http";
-    char *path = path_of(self, ask);
-    struct s3_signing signing = { .method = http_methods[ask->method],
+    char *path = path_of(self, request);
+    struct s3_signing signing = { .method = http_methods[request->method],
         .path = path,
-        .query = ask->query ? ask->query : "",
+        .query = request->query ? request->query : "",
         .region = bucket->region,
         .access_key = identity->access_key,
         .secret_key = identity->secret_key };
 
-    ask->identity_number = self->identity_number;
-    ask->skew_s = self->skew_s;
-    ask_header(ask, "host", "%s", self->host);
-    sign_headers(self, ask, &signing, identity->session_token);
-    ask->lines = memory_new((ask->header_count + 1) * sizeof *ask->lines);
-    for (size_t i = 0; i < ask->header_count; i++)
-        ask->lines[i] = memory_print("%s: %s", ask->headers[i].name, ask->headers[i].value);
-    ask->url = memory_print("%s://%s%s%s%s", scheme, self->host, path, *signing.query ? "?" : "",
-        signing.query);
-    ask->http.method = ask->method;
-    ask->http.url = ask->url;
-    ask->http.headers = (const char *const *) ask->lines;
-    ask->http.body = ask->body;
-    ask->http.answer_max = ANSWER_MAX;
-    ask->http.needs_lease = self->renews_lease
-        ? ask->method == HTTP_DELETE
-        : self->is_primary || (ask->method != HTTP_GET && ask->method != HTTP_HEAD);
+    request->identity_number = self->identity_number;
+    request->skew_s = self->skew_s;
+    s3_request_header(request, "host", "%s", self->host);
+    sign_headers(self, request, &signing, identity->session_token);
+    request->lines = memory_new((request->header_count + 1) * sizeof *request->lines);
+    for (size_t i = 0; i < request->header_count; i++)
+        request->lines[i] =
+            memory_print("%s: %s", request->headers[i].name, request->headers[i].value);
+    request->url = memory_print("%s://%s%s%s%s", scheme, self->host, path,
+        *signing.query ? "?" : "", signing.query);
+    request->http.method = request->method;
+    request->http.url = request->url;
+    request->http.headers = (const char *const *) request->lines;
+    request->http.body = request->body;
+    request->http.answer_max = ANSWER_MAX;
+    request->http.needs_lease = self->renews_lease
+        ? request->method == HTTP_DELETE
+        : self->is_primary || (request->method != HTTP_GET && request->method != HTTP_HEAD);
     free(path);
 }
 
 /* ---- retries -------------------------------------------------------------------------------- */
 
 static double
-random_part(struct backend *self)
+jitter(struct backend *self)
 {
     self->random ^= self->random << 13;
     self->random ^= self->random >> 7;
@@ -179,9 +181,9 @@ random_part(struct backend *self)
 
 /* The Retry-After header: seconds, or a date by the service's clock. */
 static uint64_t
-asked_ms(const struct backend *self, const struct ask *ask)
+retry_after_ms(const struct backend *self, const struct s3_request *request)
 {
-    const char *later = ask->http.status ? http_header(&ask->http, "Retry-After") : NULL;
+    const char *later = request->http.status ? http_header(&request->http, "Retry-After") : NULL;
     const int64_t now_s = (int64_t) (clock_wall_ns() / 1000000000) + self->skew_s;
     int64_t wait_s;
 
@@ -194,38 +196,38 @@ asked_ms(const struct backend *self, const struct ask *ask)
 }
 
 static uint64_t
-wait_ms(struct backend *self, const struct ask *ask)
+backoff_ms(struct backend *self, const struct s3_request *request)
 {
-    const uint64_t asked = asked_ms(self, ask);
-    const uint64_t wait = (uint64_t) ((double) (BACKOFF_MS << ask->tries) * random_part(self));
+    const uint64_t asked = retry_after_ms(self, request);
+    const uint64_t wait = (uint64_t) ((double) (BACKOFF_MS << request->tries) * jitter(self));
 
     return asked > wait ? asked : wait;
 }
 
 /* Halve the window, but only once for all requests that started before the last halving. */
 static void
-narrow(struct backend *self, const struct ask *ask)
+narrow(struct backend *self, const struct s3_request *request)
 {
-    if (ask->number <= self->narrowed_at)
+    if (request->number <= self->narrowed_at)
         return;
     self->narrowed_at = self->last_number;
     self->window = self->window > 2 ? self->window / 2 : 1;
 }
 
 static bool
-spend(struct bucket *bucket, unsigned cost)
+spend_budget(struct bucket *bucket, unsigned cost)
 {
     unsigned spent = atomic_load(&bucket->retry_budget_spent);
 
     do
-        if (spent + cost > PATIENCE)
+        if (spent + cost > RETRY_BUDGET)
             return false;
     while (!atomic_compare_exchange_weak(&bucket->retry_budget_spent, &spent, spent + cost));
     return true;
 }
 
 static void
-give_back(struct bucket *bucket)
+refill_budget(struct bucket *bucket)
 {
     unsigned spent = atomic_load(&bucket->retry_budget_spent);
 
@@ -240,21 +242,21 @@ widen(struct backend *self)
     self->window += self->narrowed_at > 0 ? 1 / self->window : 1;
     if (self->window > (double) self->bucket->connections)
         self->window = (double) self->bucket->connections;
-    give_back(self->bucket);
+    refill_budget(self->bucket);
 }
 
 static bool
-may_repeat(struct backend *self, const struct ask *ask, unsigned cost)
+may_repeat(struct backend *self, const struct s3_request *request, unsigned cost)
 {
-    return ask->tries < TRIES_MAX && spend(self->bucket, cost);
+    return request->tries < TRIES_MAX && spend_budget(self->bucket, cost);
 }
 
 /* Interpret an attempt. Returns the time before the next attempt, or NO_DEADLINE for none. */
 static uint64_t
-judge(struct job *job, enum outcome *outcome)
+classify_attempt(struct job *job, enum outcome *outcome)
 {
     struct backend *self = job->place;
-    struct ask *ask = &job->ask;
+    struct s3_request *request = &job->request;
     struct refusal refusal;
 
     if (*outcome != DONE) { /* a transport error is never the fault of a file */
@@ -262,23 +264,24 @@ judge(struct job *job, enum outcome *outcome)
         const bool may_pass = *outcome == RETRY && !job_is_cancelled(job);
 
         *outcome = report_set(&job->report, RETRY, why.cause, "%s: %.400s", self->name, why.text);
-        return may_pass && may_repeat(self, ask, COST_OF_SILENCE) ? wait_ms(self, ask)
-                                                                  : NO_DEADLINE;
+        return may_pass && may_repeat(self, request, COST_OF_NO_RESPONSE)
+            ? backoff_ms(self, request)
+            : NO_DEADLINE;
     }
-    if (!refusal_read(ask, &refusal)) {
+    if (!refusal_read(request, &refusal)) {
         widen(self);
         return NO_DEADLINE;
     }
-    *outcome = refusal_report(self, ask, &refusal, &job->report);
-    right_report(ask, &refusal, &job->report);
-    if (refusal.how & TOO_MUCH)
-        narrow(self, ask);
-    if (identity_refused(self, ask, &refusal) && may_repeat(self, ask, 0))
+    *outcome = refusal_report(self, request, &refusal, &job->report);
+    refusal_add_permission(request, &refusal, &job->report);
+    if (refusal.how & THROTTLED)
+        narrow(self, request);
+    if (identity_refused(self, request, &refusal) && may_repeat(self, request, 0))
         return 0;
-    if ((refusal.how & SKEWED) && refusal_sets_clock(self, ask) && may_repeat(self, ask, 0))
+    if ((refusal.how & SKEWED) && refusal_sets_clock(self, request) && may_repeat(self, request, 0))
         return 0;
-    if ((refusal.how & AGAIN) && may_repeat(self, ask, COST_OF_REPEAT))
-        return wait_ms(self, ask);
+    if ((refusal.how & RETRIABLE) && may_repeat(self, request, COST_OF_REPEAT))
+        return backoff_ms(self, request);
     return NO_DEADLINE;
 }
 
@@ -306,7 +309,7 @@ window_enter(struct job *job)
     bool is_admitted;
 
     ticket->job = job;
-    if (job->ask.tries > 0)
+    if (job->request.tries > 0)
         DL_PREPEND(self->tickets, ticket);
     else
         DL_APPEND(self->tickets, ticket);
@@ -338,16 +341,16 @@ attempt(struct job *job)
         .connect_ms = self->bucket->connect_ms,
         .stall_ms = self->bucket->stall_ms };
     struct http *http = self->idle_count > 0 ? self->idle[--self->idle_count] : http_new(&settings);
-    struct ask *ask = &job->ask;
+    struct s3_request *request = &job->request;
     enum outcome outcome;
 
-    forget_try(ask);
-    write_request(self, ask);
-    ask->number = ++self->last_number;
-    outcome = job_call(job, http, &ask->http);
+    forget_try(request);
+    write_request(self, request);
+    request->number = ++self->last_number;
+    outcome = job_call(job, http, &request->http);
     self->idle[self->idle_count++] = http;
-    ask->tries++;
-    doubt_lost(self, ask, outcome);
+    request->tries++;
+    uncertain_after_attempt(self, request, outcome);
     return outcome;
 }
 
@@ -361,7 +364,7 @@ try_until_final(struct job *job)
 
         if (outcome == DONE) {
             outcome = attempt(job);
-            pause_ms = judge(job, &outcome);
+            pause_ms = classify_attempt(job, &outcome);
         }
         window_leave(job->place);
         if (pause_ms == NO_DEADLINE)
@@ -379,113 +382,113 @@ try_until_final(struct job *job)
 static void
 hash_body(void *arg)
 {
-    struct ask *ask = arg;
+    struct s3_request *request = arg;
     char md5[S3_MD5_BASE64_BYTES];
 
-    if (!*ask->hash)
-        sigv4_hash(ask->body, ask->hash);
-    if (ask->tree || (ask->method == HTTP_PUT && ask->place->keep_days > 0)) {
-        s3_md5_base64(ask->body, md5);
-        ask_header(ask, "content-md5", "%s", md5);
+    if (!*request->hash)
+        sigv4_hash(request->body, request->hash);
+    if (request->tree || (request->method == HTTP_PUT && request->place->keep_days > 0)) {
+        s3_md5_base64(request->body, md5);
+        s3_request_header(request, "content-md5", "%s", md5);
     }
 }
 
 enum outcome
-ask_send(struct job *job, enum http_method method, const char *key)
+s3_send(struct job *job, enum http_method method, const char *key)
 {
-    struct ask *ask = &job->ask;
+    struct s3_request *request = &job->request;
     enum outcome outcome;
 
-    ask->method = method;
-    ask->key = key ? memory_copy(key, strlen(key)) : NULL;
-    job_compute(job, *ask->hash && job->place->keep_days == 0 ? 0 : ask->body.length, hash_body,
-        ask);
+    request->method = method;
+    request->key = key ? memory_copy(key, strlen(key)) : NULL;
+    job_compute(job, *request->hash && job->place->keep_days == 0 ? 0 : request->body.length,
+        hash_body, request);
     outcome = try_until_final(job);
     if (outcome != DONE)
-        doubt_given_up(job->place, ask);
+        uncertain_after_failure(job->place, request);
     return outcome;
 }
 
-struct ask *
-ask_next(struct job *job)
+struct s3_request *
+s3_next_request(struct job *job)
 {
-    ask_fini(&job->ask);
-    job->ask = (struct ask){ .place = job->place };
-    return &job->ask;
+    s3_request_fini(&job->request);
+    job->request = (struct s3_request){ .place = job->place };
+    return &job->request;
 }
 
-struct ask
-ask_take(struct job *job)
+struct s3_request
+s3_take_response(struct job *job)
 {
-    const struct ask ask = job->ask;
+    const struct s3_request request = job->request;
 
-    job->ask = (struct ask){ .place = job->place };
-    return ask;
-}
-
-void
-ask_fini(struct ask *ask)
-{
-    forget_try(ask);
-    while (ask->header_count > 0)
-        free(ask->headers[--ask->header_count].value);
-    free(ask->headers);
-    http_call_fini(&ask->http);
-    free(ask->key);
-    free(ask->query);
+    job->request = (struct s3_request){ .place = job->place };
+    return request;
 }
 
 void
-ask_allow_work(struct ask *ask, uint64_t work_ms)
+s3_request_fini(struct s3_request *request)
 {
-    ask->work_ms = work_ms;
-    ask->http.stall_ms = ask->place->bucket->stall_ms + work_ms;
+    forget_try(request);
+    while (request->header_count > 0)
+        free(request->headers[--request->header_count].value);
+    free(request->headers);
+    http_call_fini(&request->http);
+    free(request->key);
+    free(request->query);
 }
 
 void
-ask_patiently(struct ask *ask, uint64_t bytes)
+s3_allow_work_ms(struct s3_request *request, uint64_t work_ms)
 {
-    ask_allow_work(ask, bytes / WORK_BYTES_PER_MS);
+    request->work_ms = work_ms;
+    request->http.stall_ms = request->place->bucket->stall_ms + work_ms;
+}
+
+void
+s3_allow_work_bytes(struct s3_request *request, uint64_t bytes)
+{
+    s3_allow_work_ms(request, bytes / WORK_BYTES_PER_MS);
 }
 
 /* ---- common requests ------------------------------------------------------------------------ */
 
 enum outcome
-ask_plain(struct job *job, enum http_method method, const char *key, char *take_query)
+s3_send_query(struct job *job, enum http_method method, const char *key, char *take_query)
 {
-    ask_next(job)->query = take_query;
-    return ask_send(job, method, key);
+    s3_next_request(job)->query = take_query;
+    return s3_send(job, method, key);
 }
 
 enum outcome
-ask_find(struct job *job, enum http_method method, const char *key, bool *is_there)
+s3_send_find(struct job *job, enum http_method method, const char *key, bool *exists)
 {
-    const enum outcome outcome = ask_plain(job, method, key, NULL);
+    const enum outcome outcome = s3_send_query(job, method, key, NULL);
 
-    *is_there = outcome == DONE;
+    *exists = outcome == DONE;
     return is_missing(job, outcome) ? DONE : outcome;
 }
 
 enum outcome
-ask_delete(struct job *job, const char *key)
+s3_send_delete(struct job *job, const char *key)
 {
-    bool was_there;
+    bool existed;
 
-    return ask_find(job, HTTP_DELETE, key, &was_there);
+    return s3_send_find(job, HTTP_DELETE, key, &existed);
 }
 
 enum outcome
-ask_put(struct job *job, const char *key, struct view body)
+s3_send_put(struct job *job, const char *key, struct view body)
 {
-    ask_next(job)->body = body;
-    return ask_send(job, HTTP_PUT, key);
+    s3_next_request(job)->body = body;
+    return s3_send(job, HTTP_PUT, key);
 }
 
 /* ---- in the background ----------------------------------------------------------------------- */
 
 /* Background requests: useful but not required, so no caller waits for the result. */
 
-struct aside {
+struct background_request {
     struct job job; /* must be first */
     char *query;    /* of a DELETE; or NULL */
     char *text;     /* the body of a PUT; NULL: a DELETE */
@@ -495,43 +498,43 @@ struct aside {
 static enum outcome
 run(struct job *job)
 {
-    struct aside *aside = (struct aside *) job;
-    char *query = aside->query;
+    struct background_request *background = (struct background_request *) job;
+    char *query = background->query;
 
-    aside->query = NULL;
-    return aside->text ? ask_put(job, aside->key, view_of(aside->text))
-                       : ask_plain(job, HTTP_DELETE, aside->key, query);
+    background->query = NULL;
+    return background->text ? s3_send_put(job, background->key, view_of(background->text))
+                            : s3_send_query(job, HTTP_DELETE, background->key, query);
 }
 
 static void
-aside_free(struct job *job)
+background_free(struct job *job)
 {
-    struct aside *aside = (struct aside *) job;
+    struct background_request *background = (struct background_request *) job;
 
-    free(aside->query);
-    free(aside->text);
-    free(aside);
+    free(background->query);
+    free(background->text);
+    free(background);
 }
 
 static void
 start(struct backend *self, const char *key, char *take_query, char *take_text)
 {
-    struct aside *aside = memory_new(sizeof *aside + strlen(key) + 1);
+    struct background_request *background = memory_new(sizeof *background + strlen(key) + 1);
 
-    memcpy(aside->key, key, strlen(key));
-    aside->query = take_query;
-    aside->text = take_text;
-    job_start(self, &aside->job, run, aside_free);
+    memcpy(background->key, key, strlen(key));
+    background->query = take_query;
+    background->text = take_text;
+    job_start(self, &background->job, run, background_free);
 }
 
 void
-delete_aside(struct backend *self, const char *key, char *take_query)
+s3_delete_in_background(struct backend *self, const char *key, char *take_query)
 {
     start(self, key, take_query, NULL);
 }
 
 void
-put_aside(struct backend *self, const char *key, char *take_text)
+s3_put_in_background(struct backend *self, const char *key, char *take_text)
 {
     start(self, key, NULL, take_text);
 }

@@ -12,27 +12,27 @@
 #include <uthash.h>
 #include <utlist.h>
 
-struct doubt {
+struct uncertain_key {
     UT_hash_handle hh; /* by key */
     uint64_t until_ms;
     char key[];
 };
 
 /* The uncertain keys of a bucket, shared by all handles, including future handles. */
-struct place {
-    struct place *next;
+struct uncertain_place {
+    struct uncertain_place *next;
     struct bucket *bucket;
-    struct doubt *doubts;
+    struct uncertain_key *keys;
 };
 
-static struct place *places;
+static struct uncertain_place *places;
 static struct mutex places_guard = { PTHREAD_MUTEX_INITIALIZER };
 
 /* Find the entry of a bucket. The caller holds places_guard. */
-static struct place *
+static struct uncertain_place *
 find(const struct bucket *bucket)
 {
-    struct place *place;
+    struct uncertain_place *place;
 
     LL_FOREACH(places, place)
     {
@@ -44,10 +44,10 @@ find(const struct bucket *bucket)
     return place;
 }
 
-static struct place *
+static struct uncertain_place *
 place_of(struct backend *self)
 {
-    struct place *place = find(self->bucket);
+    struct uncertain_place *place = find(self->bucket);
 
     if (!place) {
         place = memory_new(sizeof *place);
@@ -58,39 +58,40 @@ place_of(struct backend *self)
 }
 
 static void
-add_doubt(struct backend *self, const char *key, uint64_t until_ms)
+add_key(struct backend *self, const char *key, uint64_t until_ms)
 {
     const size_t length = strlen(key);
-    struct doubt *doubt;
-    struct place *place;
+    struct uncertain_key *uncertain;
+    struct uncertain_place *place;
 
     mutex_lock(&places_guard);
     place = place_of(self);
-    HASH_FIND(hh, place->doubts, key, length, doubt);
-    if (!doubt) {
-        doubt = memory_new(sizeof *doubt + length + 1);
-        memcpy(doubt->key, key, length);
-        HASH_ADD_KEYPTR(hh, place->doubts, doubt->key, length, doubt);
+    HASH_FIND(hh, place->keys, key, length, uncertain);
+    if (!uncertain) {
+        uncertain = memory_new(sizeof *uncertain + length + 1);
+        memcpy(uncertain->key, key, length);
+        HASH_ADD_KEYPTR(hh, place->keys, uncertain->key, length, uncertain);
     }
-    if (until_ms > doubt->until_ms)
-        doubt->until_ms = until_ms;
+    if (until_ms > uncertain->until_ms)
+        uncertain->until_ms = until_ms;
     mutex_unlock(&places_guard);
 }
 
 void
-doubt_begin(struct backend *self, const char *key)
+uncertain_add(struct backend *self, const char *key)
 {
-    add_doubt(self, key, clock_ms() + DOUBT_MS);
+    add_key(self, key, clock_ms() + UNCERTAIN_MS);
 }
 
 /* Return true if the result of a change is unknown: the service, a proxy or this client gave up. */
 static bool
-is_lost(const struct ask *ask, enum outcome outcome)
+is_lost(const struct s3_request *request, enum outcome outcome)
 {
-    const int status = ask->http.status;
+    const int status = request->http.status;
 
-    return ask->method != HTTP_GET && ask->method != HTTP_HEAD &&
-        (outcome == RETRY || ask->http.sent > 1 || status == 500 || status == 502 || status == 504);
+    return request->method != HTTP_GET && request->method != HTTP_HEAD &&
+        (outcome == RETRY || request->http.sent > 1 || status == 500 || status == 502 ||
+            status == 504);
 }
 
 /*
@@ -99,14 +100,14 @@ is_lost(const struct ask *ask, enum outcome outcome)
  * the directory's path may hit a new file.
  */
 static void
-doubt_folder(struct backend *self, const struct ask *ask)
+add_directory(struct backend *self, const struct s3_request *request)
 {
     char *nameless;
 
-    if (!ask->is_of_folder)
+    if (!request->makes_directory)
         return;
-    nameless = memory_print("%s//", ask->key); /* inside, but overlaps no sibling */
-    add_doubt(self, nameless, clock_ms() + DOUBT_MS);
+    nameless = memory_print("%s//", request->key); /* inside, but overlaps no sibling */
+    add_key(self, nameless, clock_ms() + UNCERTAIN_MS);
     free(nameless);
 }
 
@@ -114,15 +115,16 @@ doubt_folder(struct backend *self, const struct ask *ask)
  * Count a lost attempt. A lost copy or batch delete may continue, and finish long after the retry.
  */
 void
-doubt_lost(struct backend *self, struct ask *ask, enum outcome outcome)
+uncertain_after_attempt(struct backend *self, struct s3_request *request, enum outcome outcome)
 {
-    if (!is_lost(ask, outcome))
+    if (!is_lost(request, outcome))
         return;
     self->losses++;
-    ask->lost_tries++;
-    doubt_folder(self, ask);
-    if (ask->work_ms > 0 && (ask->tree || !ask->query))
-        add_doubt(self, ask->tree ? ask->tree : ask->key, clock_ms() + DOUBT_MS + ask->work_ms);
+    request->lost_tries++;
+    add_directory(self, request);
+    if (request->work_ms > 0 && (request->tree || !request->query))
+        add_key(self, request->tree ? request->tree : request->key,
+            clock_ms() + UNCERTAIN_MS + request->work_ms);
 }
 
 /*
@@ -130,16 +132,16 @@ doubt_lost(struct backend *self, struct ask *ask, enum outcome outcome)
  * completion can be late only if no attempt was confirmed.
  */
 void
-doubt_given_up(struct backend *self, const struct ask *ask)
+uncertain_after_failure(struct backend *self, const struct s3_request *request)
 {
-    if (ask->lost_tries > 0 && ask->work_ms > 0 && ask->method == HTTP_POST && !ask->tree &&
-        ask->http.status != 404)
-        add_doubt(self, ask->key, clock_ms() + DOUBT_MS + ask->work_ms);
+    if (request->lost_tries > 0 && request->work_ms > 0 && request->method == HTTP_POST &&
+        !request->tree && request->http.status != 404)
+        add_key(self, request->key, clock_ms() + UNCERTAIN_MS + request->work_ms);
 }
 
 /* Return true if the keys are equal, or one key is below the other. */
 static bool
-keys_meet(const char *a, const char *b)
+keys_overlap(const char *a, const char *b)
 {
     const size_t length = strlen(a) < strlen(b) ? strlen(a) : strlen(b);
     const char next = a[length] ? a[length] : b[length];
@@ -150,19 +152,19 @@ keys_meet(const char *a, const char *b)
 
 /* Drop expired keys. False: no keys remain, and `place` is freed. */
 static bool
-forget_old(struct place *place)
+forget_old(struct uncertain_place *place)
 {
     const uint64_t now = clock_ms();
-    struct doubt *doubt, *next;
+    struct uncertain_key *uncertain, *next;
 
-    HASH_ITER(hh, place->doubts, doubt, next)
+    HASH_ITER(hh, place->keys, uncertain, next)
     {
-        if (doubt->until_ms > now)
+        if (uncertain->until_ms > now)
             continue;
-        HASH_DEL(place->doubts, doubt);
-        free(doubt);
+        HASH_DEL(place->keys, uncertain);
+        free(uncertain);
     }
-    if (place->doubts)
+    if (place->keys)
         return true;
     LL_DELETE(places, place);
     bucket_free(&place->bucket);
@@ -171,28 +173,28 @@ forget_old(struct place *place)
 }
 
 uint64_t
-doubt_of(struct backend *self, const char *key)
+uncertain_until_ms(struct backend *self, const char *key)
 {
     uint64_t until_ms = 0;
-    const struct doubt *doubt;
-    struct place *place;
+    const struct uncertain_key *uncertain;
+    struct uncertain_place *place;
 
     mutex_lock(&places_guard);
     place = find(self->bucket);
     if (place && !forget_old(place))
         place = NULL;
-    for (doubt = place ? place->doubts : NULL; doubt; doubt = doubt->hh.next)
-        if (keys_meet(doubt->key, key) && doubt->until_ms > until_ms)
-            until_ms = doubt->until_ms;
+    for (uncertain = place ? place->keys : NULL; uncertain; uncertain = uncertain->hh.next)
+        if (keys_overlap(uncertain->key, key) && uncertain->until_ms > until_ms)
+            until_ms = uncertain->until_ms;
     mutex_unlock(&places_guard);
     return until_ms;
 }
 
 uint64_t
-doubt_of_task(const struct task *task)
+task_uncertain_until_ms(const struct task *task)
 {
-    const uint64_t until_ms = doubt_of(task->job.place, task->key),
-                   to_until_ms = task->to ? doubt_of(task->job.place, task->to) : 0;
+    const uint64_t until_ms = uncertain_until_ms(task->job.place, task->key),
+                   to_until_ms = task->to ? uncertain_until_ms(task->job.place, task->to) : 0;
 
     return until_ms > to_until_ms ? until_ms : to_until_ms;
 }

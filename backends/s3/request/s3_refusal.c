@@ -1,5 +1,5 @@
 /*
- * Interprets error responses.
+ * s3_refusal - interprets error responses.
  */
 #include "backends/s3/s3_internal.h"
 
@@ -23,33 +23,33 @@ static const struct meaning {
     { "NoSuchUpload", 0, RETRY, CAUSE_CONFLICT, 0 },
     { "NoSuchBucket", 0, RETRY, CAUSE_CONFIG, 0 },
     { "InvalidBucketName", 0, RETRY, CAUSE_CONFIG, 0 },
-    { "SlowDown", 0, RETRY, CAUSE_BUSY, AGAIN | TOO_MUCH },
+    { "SlowDown", 0, RETRY, CAUSE_BUSY, RETRIABLE | THROTTLED },
     { "ExpiredToken", 0, RETRY, CAUSE_PERMISSION_DENIED, EXPIRED },
     { "TokenRefreshRequired", 0, RETRY, CAUSE_PERMISSION_DENIED, EXPIRED },
     { "RequestTimeTooSkewed", 0, RETRY, CAUSE_CONFIG, SKEWED },
-    { "AuthorizationHeaderMalformed", 0, RETRY, CAUSE_CONFIG, SAYS_REGION },
-    { "PermanentRedirect", 0, RETRY, CAUSE_CONFIG, SAYS_REGION },
-    { "TemporaryRedirect", 0, RETRY, CAUSE_CONFIG, AGAIN },
+    { "AuthorizationHeaderMalformed", 0, RETRY, CAUSE_CONFIG, NAMES_REGION },
+    { "PermanentRedirect", 0, RETRY, CAUSE_CONFIG, NAMES_REGION },
+    { "TemporaryRedirect", 0, RETRY, CAUSE_CONFIG, RETRIABLE },
     { "QuotaExceeded", 0, RETRY, CAUSE_NO_SPACE, 0 },
     { "EntityTooLarge", 0, REFUSED, CAUSE_TOO_LARGE, 0 },
     { "KeyTooLongError", 0, REFUSED, CAUSE_INVALID_PATH, 0 },
-    { "BadDigest", 0, RETRY, CAUSE_DAMAGED, AGAIN },
-    { "XAmzContentSHA256Mismatch", 0, RETRY, CAUSE_DAMAGED, AGAIN },
-    { "RequestTimeout", 0, RETRY, CAUSE_TIMEOUT, AGAIN },
-    { "OperationAborted", 0, RETRY, CAUSE_CONFLICT, AGAIN },
-    { "ConditionalRequestConflict", 0, RETRY, CAUSE_CONFLICT, AGAIN },
+    { "BadDigest", 0, RETRY, CAUSE_DAMAGED, RETRIABLE },
+    { "XAmzContentSHA256Mismatch", 0, RETRY, CAUSE_DAMAGED, RETRIABLE },
+    { "RequestTimeout", 0, RETRY, CAUSE_TIMEOUT, RETRIABLE },
+    { "OperationAborted", 0, RETRY, CAUSE_CONFLICT, RETRIABLE },
+    { "ConditionalRequestConflict", 0, RETRY, CAUSE_CONFLICT, RETRIABLE },
     { NULL, 404, REFUSED, CAUSE_NOT_FOUND, 0 },
-    { NULL, 409, RETRY, CAUSE_CONFLICT, AGAIN },
+    { NULL, 409, RETRY, CAUSE_CONFLICT, RETRIABLE },
     { NULL, 412, REFUSED, CAUSE_CONFLICT, 0 },
     { NULL, 416, REFUSED, CAUSE_INVALID_ARGUMENT, 0 },
-    { NULL, 429, RETRY, CAUSE_BUSY, AGAIN | TOO_MUCH },
-    { NULL, 503, RETRY, CAUSE_BUSY, AGAIN | TOO_MUCH },
+    { NULL, 429, RETRY, CAUSE_BUSY, RETRIABLE | THROTTLED },
+    { NULL, 503, RETRY, CAUSE_BUSY, RETRIABLE | THROTTLED },
     { NULL, 501, REFUSED, CAUSE_UNSUPPORTED, 0 },
-    { NULL, 301, RETRY, CAUSE_CONFIG, SAYS_REGION },
-    { NULL, 400, REFUSED, CAUSE_INVALID_ARGUMENT, SAYS_REGION },
+    { NULL, 301, RETRY, CAUSE_CONFIG, NAMES_REGION },
+    { NULL, 400, REFUSED, CAUSE_INVALID_ARGUMENT, NAMES_REGION },
     { NULL, 401, RETRY, CAUSE_PERMISSION_DENIED, 0 },
-    { NULL, 403, RETRY, CAUSE_PERMISSION_DENIED, SKEWED | SAYS_REGION },
-    { NULL, 0, RETRY, CAUSE_IO, AGAIN },
+    { NULL, 403, RETRY, CAUSE_PERMISSION_DENIED, SKEWED | NAMES_REGION },
+    { NULL, 0, RETRY, CAUSE_IO, RETRIABLE },
 };
 
 /*
@@ -58,21 +58,21 @@ static const struct meaning {
  * HEAD means that one of these is wrong.
  */
 static int
-status_of(const struct ask *ask, const char *code)
+status_of(const struct s3_request *request, const char *code)
 {
-    const int status = ask->http.status;
+    const int status = request->http.status;
 
     if (*code)
         return status;
-    if (ask->method == HTTP_HEAD)
+    if (request->method == HTTP_HEAD)
         return status == 400 ? 403 : status;
     return status == 404 ? 502 : status;
 }
 
 static const struct meaning *
-meaning_of(const struct ask *ask, const char *code)
+meaning_of(const struct s3_request *request, const char *code)
 {
-    const int status = status_of(ask, code);
+    const int status = status_of(request, code);
     const struct meaning *row = meanings;
 
     while (row->code ? strcmp(row->code, code) != 0 : row->status != 0 && row->status != status)
@@ -82,8 +82,8 @@ meaning_of(const struct ask *ask, const char *code)
 
 struct answer {
     struct refusal *refusal;
-    const char *proof;
-    bool is_proven;
+    const char *success_element;
+    bool is_confirmed;
 };
 
 static void
@@ -92,8 +92,8 @@ on_element(void *context, const char *path, char *text)
     struct answer *answer = context;
     struct refusal *refusal = answer->refusal;
 
-    if (answer->proof && fnmatch(answer->proof, path, FNM_PATHNAME) == 0)
-        answer->is_proven = true;
+    if (answer->success_element && fnmatch(answer->success_element, path, FNM_PATHNAME) == 0)
+        answer->is_confirmed = true;
     else if (strcmp(path, "Error/Code") == 0)
         snprintf(refusal->code, sizeof refusal->code, "%s", text);
     else if (strcmp(path, "Error/Message") == 0)
@@ -108,50 +108,52 @@ on_element(void *context, const char *path, char *text)
  * for a copied object.
  */
 static bool
-is_no_object(const struct ask *ask)
+is_no_object(const struct s3_request *request)
 {
-    return (ask->method == HTTP_GET || ask->method == HTTP_HEAD) && ask->key && !ask->query &&
-        !http_header(&ask->http, "ETag") && !http_header(&ask->http, "x-amz-request-id");
+    return (request->method == HTTP_GET || request->method == HTTP_HEAD) && request->key &&
+        !request->query && !http_header(&request->http, "ETag") &&
+        !http_header(&request->http, "x-amz-request-id");
 }
 
 bool
-refusal_read(const struct ask *ask, struct refusal *refusal)
+refusal_read(const struct s3_request *request, struct refusal *refusal)
 {
-    struct answer answer = { .refusal = refusal, .proof = ask->proof };
-    const bool is_success = ask->http.status / 100 == 2;
-    const char *region = http_header(&ask->http, "x-amz-bucket-region");
+    struct answer answer = { .refusal = refusal, .success_element = request->success_element };
+    const bool is_success = request->http.status / 100 == 2;
+    const char *region = http_header(&request->http, "x-amz-bucket-region");
     bool is_whole;
 
     memset(refusal, 0, sizeof *refusal);
-    if (is_success && is_no_object(ask)) {
+    if (is_success && is_no_object(request)) {
         snprintf(refusal->message, sizeof refusal->message, "it does not say which object that is");
-        refusal->how = meaning_of(ask, "")->how;
+        refusal->how = meaning_of(request, "")->how;
         return true;
     }
-    if (is_success && (ask->http.into || ask->method == HTTP_GET))
+    if (is_success && (request->http.into || request->method == HTTP_GET))
         return false;
-    is_whole = xml_read(ask_answer(ask), on_element, &answer);
+    is_whole = xml_read(s3_response_body(request), on_element, &answer);
     if (region && !*refusal->region)
         snprintf(refusal->region, sizeof refusal->region, "%s", region);
     if (is_success && !*refusal->code) {
-        if (ask->proof ? is_whole && answer.is_proven
-                       : ask->method != HTTP_PUT || http_header(&ask->http, "ETag"))
+        if (request->success_element
+                ? is_whole && answer.is_confirmed
+                : request->method != HTTP_PUT || http_header(&request->http, "ETag"))
             return false;
         snprintf(refusal->message, sizeof refusal->message, "it does not say that this was done");
     }
-    refusal->how = meaning_of(ask, refusal->code)->how;
+    refusal->how = meaning_of(request, refusal->code)->how;
     return true;
 }
 
 bool
-refusal_sets_clock(struct backend *self, const struct ask *ask)
+refusal_sets_clock(struct backend *self, const struct s3_request *request)
 {
-    const char *date = http_header(&ask->http, "Date");
+    const char *date = http_header(&request->http, "Date");
     const int64_t there = date ? http_date(date) : -1;
     const int64_t here = (int64_t) (clock_wall_ns() / 1000000000) + self->skew_s;
     const int64_t skew = there - here;
 
-    if (ask->skew_s != self->skew_s)
+    if (request->skew_s != self->skew_s)
         return true; /* another response has corrected the clock since the signing */
     if (there < 0 || (skew < SKEW_MAX_S && skew > -SKEW_MAX_S))
         return false;
@@ -160,27 +162,28 @@ refusal_sets_clock(struct backend *self, const struct ask *ask)
 }
 
 enum outcome
-refusal_report(const struct backend *self, const struct ask *ask, const struct refusal *refusal,
-    struct report *report)
+refusal_report(const struct backend *self, const struct s3_request *request,
+    const struct refusal *refusal, struct report *report)
 {
-    const struct meaning *meaning = meaning_of(ask, refusal->code);
+    const struct meaning *meaning = meaning_of(request, refusal->code);
 
     /* The next attempt of a backup has fewer attributes: see s3_attributes.c. */
     if (strcmp(refusal->code, "MetadataTooLarge") == 0 && !self->is_primary) {
         self->bucket->limits_metadata = true;
         return report_set(report, RETRY, CAUSE_BUSY,
             "%s: %.80s has no room for the attributes of %.200s", self->name, self->bucket->server,
-            ask->key);
+            request->key);
     }
-    if ((meaning->how & SAYS_REGION) && *refusal->region &&
+    if ((meaning->how & NAMES_REGION) && *refusal->region &&
         strcmp(refusal->region, self->bucket->region) != 0)
         return report_set(report, RETRY, CAUSE_CONFIG,
             "%s: the bucket %s is in the region \"%s\", and the configuration says \"%s\"",
             self->name, self->bucket->name, refusal->region, self->bucket->region);
     return report_set(report, meaning->outcome, meaning->cause,
         "%s: %.80s answers %d%s%s to %s %.80s%s%.120s", self->name, self->bucket->server,
-        ask->http.status, *refusal->code ? " " : "", refusal->code, http_methods[ask->method],
-        ask->key ? ask->key : self->bucket->name, *refusal->message ? ": " : "", refusal->message);
+        request->http.status, *refusal->code ? " " : "", refusal->code,
+        http_methods[request->method], request->key ? request->key : self->bucket->name,
+        *refusal->message ? ": " : "", refusal->message);
 }
 
 /* ---- permissions ----------------------------------------------------------------------------- */
@@ -216,15 +219,18 @@ static const struct right {
 };
 
 void
-right_report(const struct ask *ask, const struct refusal *refusal, struct report *report)
+refusal_add_permission(const struct s3_request *request, const struct refusal *refusal,
+    struct report *report)
 {
     const size_t length = strlen(report->text);
     const struct right *row = rights;
 
     /* A refused HEAD has no error code. */
-    if (ask->http.status != 403 || (*refusal->code && strcmp(refusal->code, "AccessDenied") != 0))
+    if (request->http.status != 403 ||
+        (*refusal->code && strcmp(refusal->code, "AccessDenied") != 0))
         return;
-    while (row->method != ask->method || !strstr(ask->query ? ask->query : "", row->part))
+    while (
+        row->method != request->method || !strstr(request->query ? request->query : "", row->part))
         row++;
     snprintf(report->text + length, sizeof report->text - length, "; the keys need the right %s",
         row->name);

@@ -1,11 +1,11 @@
 /*
- * Cleans up abandoned multipart uploads, because most services charge for the parts until the
- * upload ends. A writer's handle starts a cleanup with the first change, and then with a change
- * every few hours. The cleanup first handles uploads whose record (s3_upload.c) is older than a
- * day, and then uploads that a crash left without a record.
+ * s3_cleanup - cleans up abandoned multipart uploads, because most services charge for the parts
+ * until the upload ends. A writer's handle starts a cleanup with the first change, and then with a
+ * change every few hours. The cleanup first handles uploads whose record (s3_upload.c) is older
+ * than a day, and then uploads that a crash left without a record.
  *
  *     LIST the records ──▶ GET an old record ──▶ end the upload
- *             │         └──▶ block hashes (s3_beside.c): HEAD the object ──▶ delete if obsolete
+ *             │         └──▶ block hashes (s3_sidecar.c): HEAD the object ──▶ delete if obsolete
  *             └──▶ LIST the uploads ──▶ end the old uploads
  *
  * An upload is ended only after two checks:
@@ -39,10 +39,10 @@ enum {
 /* ---- the two lists -------------------------------------------------------------------------- */
 
 enum outcome
-notes_each(struct job *job, void (*found)(struct job *, const struct listed *))
+upload_records_each(struct job *job, void (*found)(struct job *, const struct listed *))
 {
     const char *root = job->place->bucket->prefix;
-    char *prefix = memory_print("%s%s" NOTES "/", root, *root ? "/" : "");
+    char *prefix = memory_print("%s%s" UPLOAD_RECORDS "/", root, *root ? "/" : "");
     struct listed_page page = { 0 };
     enum outcome outcome;
     unsigned pages = 0;
@@ -94,17 +94,17 @@ uploads_each(struct job *job, void (*found)(struct job *, const struct unfinishe
     unsigned pages = 0;
 
     do {
-        struct ask response;
+        struct s3_request response;
 
-        outcome = ask_plain(job, HTTP_GET, NULL,
+        outcome = s3_send_query(job, HTTP_GET, NULL,
             query_of("key-marker", page.has_more ? page.next.key : NULL, "prefix", prefix,
                 "upload-id-marker", page.has_more ? page.next.id : NULL, "uploads", "",
                 (char *) NULL));
-        response = ask_take(job);
+        response = s3_take_response(job);
         page.has_more = false;
         if (outcome == DONE)
-            xml_read(ask_answer(&response), on_element, &page);
-        ask_fini(&response);
+            xml_read(s3_response_body(&response), on_element, &page);
+        s3_request_fini(&response);
     } while (page.has_more && *page.next.key && ++pages < PAGES_MAX);
     free(prefix);
     return outcome;
@@ -131,11 +131,11 @@ end_upload(struct job *job, const char *key, const char *id, bool is_given_up)
     const bool is_listed = parts_list(job, key, id, &parts) == DONE;
     const bool is_unused = is_listed && !parts.is_uncertain &&
         (is_given_up || parts.newest_ns == 0 || is_old(job->place, parts.newest_ns));
-    bool is_over = !is_listed && job->ask.http.status == 404, exists;
+    bool is_over = !is_listed && job->request.http.status == 404, exists;
 
-    if (is_unused && ask_find(job, HTTP_HEAD, key, &exists) == DONE) {
-        if (!parts_make(&parts, parts.count, ask_tag(&job->ask)))
-            ask_plain(job, HTTP_DELETE, key, query_of("uploadId", id, (char *) NULL));
+    if (is_unused && s3_send_find(job, HTTP_HEAD, key, &exists) == DONE) {
+        if (!parts_match_tag(&parts, parts.count, s3_response_etag(&job->request)))
+            s3_send_query(job, HTTP_DELETE, key, query_of("uploadId", id, (char *) NULL));
         is_over = true;
     }
     free(parts.tags);
@@ -163,7 +163,7 @@ given_up_free(struct job *job)
 }
 
 void
-tidy_upload(struct backend *self, const char *key, const char *id)
+cleanup_upload(struct backend *self, const char *key, const char *id)
 {
     struct given_up *given_up = memory_new(sizeof *given_up);
 
@@ -187,13 +187,13 @@ ends_with(const char *key, const char *what)
  * which spread the checks over the week.
  */
 static bool
-is_due(const struct backend *self, const struct listed *note)
+is_due(const struct backend *self, const struct listed *record)
 {
-    const uint64_t turn = self->tidied_ns / (AGAIN_HOURS * hour_ns);
-    const char *name = strrchr(note->key, '/') + 1;
+    const uint64_t turn = self->cleaned_ns / (AGAIN_HOURS * hour_ns);
+    const char *name = strrchr(record->key, '/') + 1;
 
-    return is_old(self, note->mtime_ns) &&
-        (!ends_with(name, BESIDE) ||
+    return is_old(self, record->mtime_ns) &&
+        (!ends_with(name, SIDECAR_SUFFIX) ||
             (turn + (uint64_t) name[0] * 16 + (uint64_t) name[1]) % WEEK == 0);
 }
 
@@ -202,29 +202,29 @@ is_due(const struct backend *self, const struct listed *note)
  * record, with the object's ETag instead of the upload id.
  */
 static bool
-is_obsolete(struct job *job, const char *note)
+is_obsolete(struct job *job, const char *record)
 {
     char *key = NULL, *id = NULL;
-    bool is_so = false, exists;
+    bool may_delete = false, exists;
 
-    ask_header(ask_next(job), "range", "bytes=0-%d", START_BYTES - 1);
-    if (ask_send(job, HTTP_GET, note) == DONE)
-        id = note_read(ask_answer(&job->ask), &key);
-    if (id && ends_with(note, BESIDE))
-        is_so = ask_find(job, HTTP_HEAD, key, &exists) == DONE &&
-            (!exists || version_of(ask_tag(&job->ask)) != version_of(id));
+    s3_request_header(s3_next_request(job), "range", "bytes=0-%d", START_BYTES - 1);
+    if (s3_send(job, HTTP_GET, record) == DONE)
+        id = upload_record_parse(s3_response_body(&job->request), &key);
+    if (id && ends_with(record, SIDECAR_SUFFIX))
+        may_delete = s3_send_find(job, HTTP_HEAD, key, &exists) == DONE &&
+            (!exists || version_of(s3_response_etag(&job->request)) != version_of(id));
     else if (id)
-        is_so = end_upload(job, key, id, false);
+        may_delete = end_upload(job, key, id, false);
     free(key);
     free(id);
-    return is_so;
+    return may_delete;
 }
 
 static void
-on_note(struct job *job, const struct listed *note)
+on_record(struct job *job, const struct listed *record)
 {
-    if (is_due(job->place, note) && is_obsolete(job, note->key))
-        ask_delete(job, note->key);
+    if (is_due(job->place, record) && is_obsolete(job, record->key))
+        s3_send_delete(job, record->key);
 }
 
 static void
@@ -235,20 +235,20 @@ on_upload(struct job *job, const struct unfinished *upload)
 }
 
 static enum outcome
-tidy(struct job *job)
+cleanup(struct job *job)
 {
-    const enum outcome outcome = notes_each(job, on_note);
+    const enum outcome outcome = upload_records_each(job, on_record);
 
     return outcome == DONE ? uploads_each(job, on_upload) : outcome;
 }
 
 void
-tidy_now_and_then(struct backend *self)
+cleanup_if_due(struct backend *self)
 {
     const uint64_t now_ns = clock_wall_ns();
 
-    if (self->tidy.is_running || now_ns < self->tidied_ns + AGAIN_HOURS * hour_ns)
+    if (self->cleanup.is_running || now_ns < self->cleaned_ns + AGAIN_HOURS * hour_ns)
         return;
-    self->tidied_ns = now_ns;
-    job_start(self, &self->tidy, tidy, NULL);
+    self->cleaned_ns = now_ns;
+    job_start(self, &self->cleanup, cleanup, NULL);
 }

@@ -1,0 +1,112 @@
+#ifndef BACKENDS_S3_REQUEST_S3_REQUEST_H
+#define BACKENDS_S3_REQUEST_S3_REQUEST_H
+
+/*
+ * s3_request - one signed request to the service, with retries. A job has one request at a time:
+ *
+ *     s3_request_header(s3_next_request(job), "range", "bytes=0-9");
+ *     outcome = s3_send(job, HTTP_GET, key);      DONE for a 2xx response; else see job->report
+ *     s3_response_etag(&job->ask);                          valid until the job's next request
+ */
+
+#include "backends/s3/request/http.h"
+#include "backends/s3/request/s3_sign.h"
+
+struct backend;
+struct job;
+
+enum { CODE_BYTES = 64 };
+
+struct s3_request {
+    struct backend *place;
+    struct http_call http; /* the caller may set into, room and takes_start */
+
+    /* Optional, from the caller. */
+    char *query; /* owned by the request */
+    struct view body;
+    char hash[SIGV4_HEX_BYTES]; /* of the body; "": not computed yet */
+    /* The XML element that confirms success in a 2xx response. NULL: a PUT needs an ETag header. */
+    const char *success_element; /* may have a wildcard */
+    const char *tree;            /* of a batch delete: the prefix of all keys */
+    bool makes_directory;        /* creates a directory, which concerns other changes, too */
+
+    enum http_method method;
+    char *key;                 /* NULL: a request for the bucket */
+    uint64_t work_ms;          /* the service's work time, see s3_allow_work_bytes() */
+    struct s3_header *headers; /* the caller's headers, plus the headers of this attempt */
+    size_t header_count;
+    char **lines; /* header lines of this attempt, NULL-terminated */
+    char *url;
+    unsigned identity_number; /* used to sign this attempt */
+    int64_t skew_s;           /* used to sign this attempt */
+    uint64_t number;          /* of this attempt */
+    unsigned tries, lost_tries;
+};
+
+/* Discard the job's last response, and return the empty next request. */
+struct s3_request *s3_next_request(struct job *);
+/* Add a header, unless its name exists: the service would refuse a signature over duplicates. */
+void s3_request_header(struct s3_request *, const char *name, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Extend the timeout by the time that the service needs to copy or join `bytes` bytes. */
+void s3_allow_work_bytes(struct s3_request *, uint64_t bytes);
+void s3_allow_work_ms(struct s3_request *, uint64_t work_ms); /* the same for other work */
+/* Send the request, again while a retry may help. `key` NULL: a request for the bucket. */
+enum outcome s3_send(struct job *, enum http_method, const char *key);
+/* Keep the response during further requests of the job. The caller must call s3_request_fini(). */
+struct s3_request s3_take_response(struct job *);
+void s3_request_fini(struct s3_request *);
+
+/*
+ * s3_next_request() and s3_send() in one call. For s3_send_find and s3_send_delete, a missing
+ * object is DONE.
+ */
+enum outcome s3_send_query(struct job *, enum http_method, const char *key, char *take_query);
+enum outcome s3_send_find(struct job *, enum http_method, const char *key, bool *exists);
+enum outcome s3_send_delete(struct job *, const char *key);
+enum outcome s3_send_put(struct job *, const char *key, struct view body);
+
+/* The response body, unless `into` is set. */
+static inline struct view
+s3_response_body(const struct s3_request *request)
+{
+    return (struct view){ request->http.answer.at, request->http.answer.length };
+}
+
+/* The ETag of a successful response; else NULL. */
+static inline const char *
+s3_response_etag(const struct s3_request *request)
+{
+    return request->http.status / 100 == 2 ? http_header(&request->http, "ETag") : NULL;
+}
+
+/* s3_refusal.c: the meaning of an error response. */
+enum { RETRIABLE = 1, THROTTLED = 2, SKEWED = 4, NAMES_REGION = 8, EXPIRED = 16 };
+struct refusal {
+    char code[CODE_BYTES], message[160], region[CODE_BYTES]; /* from the service, or "" */
+    unsigned how;                                            /* flags: possible remedies */
+};
+/*
+ * Parse the error in a response. False if the response is a success. A long response may start as a
+ * success and then end with an error, or be cut off. A response may also come from a proxy in front
+ * of the service.
+ */
+bool refusal_read(const struct s3_request *, struct refusal *);
+enum outcome refusal_report(const struct backend *, const struct s3_request *,
+    const struct refusal *, struct report *);
+/* Append the missing permission, if any, to the report. */
+void refusal_add_permission(const struct s3_request *, const struct refusal *, struct report *);
+/* Adopt the service's clock, whichever clock is wrong. False if the clocks already agree. */
+bool refusal_sets_clock(struct backend *, const struct s3_request *);
+
+/* s3_identity.c: DONE when credentials are known. The job may have to search for credentials. */
+enum outcome identity_await(struct job *);
+/* Handle a refusal of the credentials. True: the next attempt may have new credentials. */
+bool identity_refused(struct backend *, const struct s3_request *, const struct refusal *);
+void identity_free(struct backend *);
+
+/* Background requests, whose result is ignored. */
+void s3_delete_in_background(struct backend *, const char *key, char *take_query);
+void s3_put_in_background(struct backend *, const char *key, char *take_text);
+
+#endif
