@@ -58,6 +58,24 @@ check_tls(const struct conf_listener *listener, struct report *report)
     return outcome;
 }
 
+/* Check what the next configuration needs, open its hub, and mark an accepted place. */
+static enum outcome
+prepare(struct server *s, const struct conf *next, struct report *report)
+{
+    const bool accepts_place = s->accepted.name[0] && !s->accepted.is_removal;
+    enum outcome outcome = server_check_descriptors(next, report);
+
+    if (outcome == DONE && next->http.is_on)
+        outcome = check_tls(&next->http.listener, report);
+    if (outcome == DONE)
+        outcome = check_tls(&next->s3.listener, report);
+    if (outcome == DONE)
+        outcome = workers_open(&s->workers, next, false, report);
+    if (outcome == DONE && accepts_place)
+        outcome = acceptance_mark(&s->accepted, next, &s->places, report);
+    return outcome;
+}
+
 static void
 begin(struct server *s)
 {
@@ -69,12 +87,7 @@ begin(struct server *s)
         conf_find_backup(s->conf, s->accepted.name) && !conf_find_backup(next, s->accepted.name);
     if (!next) {
         end(s, NULL);
-    } else if (server_check_descriptors(next, &report) != DONE ||
-        (next->http.is_on && check_tls(&next->http.listener, &report) != DONE) ||
-        check_tls(&next->s3.listener, &report) != DONE ||
-        workers_open(&s->workers, next, false, &report) != DONE ||
-        (s->accepted.name[0] && !s->accepted.is_removal &&
-            acceptance_mark(&s->accepted, next, &s->places, &report) != DONE)) {
+    } else if (prepare(s, next, &report) != DONE) {
         refuse(s, &report);
     } else {
         s->router_args.connections_max = server_connections_max(next);

@@ -5,7 +5,7 @@
  * local_internal - declarations shared by the files of the local backend.
  *
  *     local.c            open, close, space, and the table
- *     local_sync.c        flush, and durable changes
+ *     local_sync.c       flush, and durable changes
  *     local_parent.c     opens the parent directory of a path, part by part
  *     local_temporary.c  writes a file atomically: create, fill, publish
  *     local_put.c        PUT
@@ -198,6 +198,9 @@ enum outcome trash_move(struct backend *, struct trash *, int dir, const char *n
 void trash_put_back(const struct backend *, struct trash *, int dir, const char *name);
 void trash_discard(struct backend *, struct trash *);
 void trash_sweep(struct backend *);
+
+/* Return true if a name in the root is trash from before this time. A sweep deletes only those. */
+bool trash_is_older(const char *name, uint64_t before_ns);
 
 /*
  * Remove the file or tree at `name`. After a failure the tree is still complete, unless another

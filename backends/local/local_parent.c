@@ -195,12 +195,6 @@ walk(struct backend *self, const char *path, bool make, struct parent **found,
     return DONE;
 }
 
-static bool
-is_disturbed(const struct report *report)
-{
-    return cause_is_absent(report->cause);
-}
-
 enum outcome
 parent_open(struct backend *self, const char *path, bool make, struct parent **found,
     struct report *report)
@@ -208,7 +202,7 @@ parent_open(struct backend *self, const char *path, bool make, struct parent **f
     enum outcome outcome = walk(self, path, make, found, report);
 
     /* A new or cached directory has disappeared: another process is changing the place. */
-    for (int tries = 1; make && outcome == REFUSED && is_disturbed(report); tries++) {
+    for (int tries = 1; make && outcome == REFUSED && cause_is_absent(report->cause); tries++) {
         if (tries == TRIES_MAX) {
             outcome = local_explain(self, path, report);
             return outcome != DONE

@@ -63,12 +63,33 @@ sync_replacement(const struct backend *self, const struct temporary *temporary,
     return disk->sync(temporary->fd);
 }
 
+/* Give the written file its metadata, and sync it if necessary. Returns 0, or -1 with errno. */
+static int
+finish_temporary(const struct backend *self, const struct upload *upload)
+{
+    const struct change *change = &upload->change;
+    const struct temporary *temporary = &upload->draft->temporary;
+    const bool has_attributes = change->attributes.length > 0;
+
+    summing_fini(&upload->draft->summing);
+    if (has_attributes && attributes_write(self, temporary->fd, change->attributes) != 0)
+        return -1;
+    if (set_time(upload, change) != 0 ||
+        sums_store(&upload->draft->summing.sums, temporary->fd) != 0)
+        return -1;
+    if (sync_replacement(self, temporary, change) != 0)
+        return -1;
+    if (temporary->is_unnamed)
+        return 0;
+    return temporary_sync_if_replacing(self, temporary->fd, temporary->parent->fd,
+        name_of(change->path), has_attributes);
+}
+
 static enum outcome
 complete(struct backend *self, const struct upload *upload, struct report *report)
 {
     const struct change *change = &upload->change;
     struct temporary *temporary = &upload->draft->temporary;
-    const bool has_attributes = change->attributes.length > 0;
     enum outcome outcome = names_allow(self, change->path, NULL, report); /* check again */
 
     if (outcome == DONE && change->whole > 0)
@@ -77,14 +98,7 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
         return outcome;
     if (change->whole > 0)
         return local_extend(self, temporary->parent->fd, temporary->name, change, report);
-    summing_fini(&upload->draft->summing);
-    if ((has_attributes && attributes_write(self, temporary->fd, change->attributes) != 0) ||
-        set_time(upload, change) != 0 ||
-        sums_store(&upload->draft->summing.sums, temporary->fd) != 0 ||
-        sync_replacement(self, temporary, change) != 0 ||
-        (!temporary->is_unnamed &&
-            temporary_sync_if_replacing(self, temporary->fd, temporary->parent->fd,
-                name_of(change->path), has_attributes) != 0))
+    if (finish_temporary(self, upload) != 0)
         return local_failed(self, errno, "finish", change->path, report);
     outcome = versions_set_birth(self, change, temporary->fd, report);
     if (outcome == DONE)
@@ -126,6 +140,16 @@ needs_sums(const struct backend *self, const struct change *change)
         (!path_is_internal(path) || path_is_under(path, view_of(STAGE_DIRECTORY)));
 }
 
+/* Return true if the file of a PUT needs no temporary name. */
+static bool
+may_be_unnamed(const struct change *change)
+{
+    const bool is_tail = change->whole > 0;          /* is opened by its name */
+    const bool is_readable = change->mode & S_IRUSR; /* a copy must read the attributes */
+
+    return change->size <= UNNAMED_MAX && !change->is_durable && !is_tail && is_readable;
+}
+
 enum outcome
 local_begin(struct backend *self, struct upload *upload, struct report *report)
 {
@@ -138,9 +162,7 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     draft = upload->draft = memory_new(sizeof *draft);
     if (needs_sums(self, change))
         summing_init(&draft->summing);
-    /* A tail is opened by its name, and a copy must be able to read the attributes. */
-    draft->temporary.is_unnamed = self->has_unnamed && change->size <= UNNAMED_MAX &&
-        !change->is_durable && change->whole == 0 && (change->mode & S_IRUSR);
+    draft->temporary.is_unnamed = self->has_unnamed && may_be_unnamed(change);
     outcome =
         temporary_create(self, &draft->temporary, change->path, change->seq, change->mode, report);
     if (outcome == DONE && preallocate(draft->temporary.fd, change->size) != 0)

@@ -107,13 +107,14 @@ trash_discard(struct backend *self, struct trash *trash)
     trash->name[0] = '\0';
 }
 
-static bool
-is_old_trash(const struct backend *self, const char *name)
+bool
+trash_is_older(const char *name, uint64_t before_ns)
 {
-    const char *digits = name + sizeof BACKEND_TEMPORARY - 1;
+    const char *digits = name_is_temporary(name) ? name + strlen(BACKEND_TEMPORARY) : "";
+    const bool is_trash =
+        strspn(digits, "0123456789abcdef") == TRASH_DIGITS && digits[TRASH_DIGITS] == '\0';
 
-    return name_is_temporary(name) && strspn(digits, "0123456789abcdef") == TRASH_DIGITS &&
-        digits[TRASH_DIGITS] == '\0' && strtoull(digits, NULL, 16) < self->swept_ns;
+    return is_trash && strtoull(digits, NULL, 16) < before_ns;
 }
 
 /* Delete old trash. Skip this handle's own trash: after a failure, the next handle tries again. */
@@ -128,7 +129,7 @@ trash_sweep(struct backend *self)
 
     self->has_leftovers = false;
     while (disk->list(self->root, &stream, &name, &type) > 0)
-        if (is_old_trash(self, name) && disk->unlinkat(self->root, name, 0) != 0 &&
+        if (trash_is_older(name, self->swept_ns) && disk->unlinkat(self->root, name, 0) != 0 &&
             local_remove_tree(self, self->root, name, name, until_ns, &report) != DONE)
             log_leftover(self, name, report.text);
     disk->list_end(&stream);

@@ -38,13 +38,14 @@ static enum outcome
 open_text(const struct metafile *self, char **text, size_t *length, struct report *report)
 {
     const struct view stored = { *text, *length };
+    const bool allows_plain =
+        !is_encrypting(&self->home->encrypted) || self->home->encrypted.allows_other;
     struct bytes plain = { NULL, 0, 0 };
     enum outcome outcome = DONE;
     char *path;
 
     if (*length == 0 || !self->home->encrypted.keys ||
-        (!cipher_is_encrypted(stored) && !is_encrypting(&self->home->encrypted)) ||
-        (!cipher_is_encrypted(stored) && self->home->encrypted.allows_other))
+        (allows_plain && !cipher_is_encrypted(stored)))
         return DONE;
     path = metafile_path(self, "");
     outcome = cipher_decrypt(self->home->encrypted.keys, path, stored, &plain, report);

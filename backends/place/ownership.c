@@ -234,13 +234,16 @@ is_known_run(const struct known_primary *known, const struct server_run *last)
 static enum start_action
 decide_by_age(const struct known_primary *known, const struct place *place)
 {
+    const bool are_files_newer = place->has_seq && place->seq > known->last_seq;
+    const bool are_files_older = place->has_seq && place->seq < known->least_seq;
+
     if (known->run_id == 0)
         return START_CONTINUE;
     if (!is_known_run(known, marker_last_run(&place->marker)))
         return marker_find_run(&place->marker, known->run_id) ? START_SET_ASIDE : START_REFUSE;
-    if (place->has_seq && place->seq > known->last_seq)
+    if (are_files_newer)
         return START_SET_ASIDE;
-    return place->has_seq && place->seq < known->least_seq ? START_REFUSE : START_CONTINUE;
+    return are_files_older ? START_REFUSE : START_CONTINUE;
 }
 
 enum start_action
@@ -248,6 +251,7 @@ ownership_decide_start(const struct known_primary *known, const char *where,
     const struct place *place, struct report *report)
 {
     const struct marker *found = &place->marker;
+    const bool is_other_place = known->id[0] ? strcmp(known->id, found->id) != 0 : !found->id[0];
     enum start_action by_age;
 
     if (found->name[0])
@@ -261,7 +265,7 @@ ownership_decide_start(const struct known_primary *known, const char *where,
             "there is nothing at %.200s, where files were. Is the disk mounted? If they "
             "are lost: knarr restore",
             where);
-    if (known->id[0] ? strcmp(known->id, found->id) != 0 : !found->id[0])
+    if (is_other_place)
         return REFUSE_START(
             "at %.200s are other files than before. Correct the path, or take them: knarr "
             "accept primary",

@@ -371,14 +371,15 @@ enum outcome
 place_check_shape(const struct place *place, const struct backend_args *args, struct report *report)
 {
     const enum shape wanted = shape_wanted(args);
+    const bool reads_both =
+        (args->encrypted.keys || args->encrypted.holder) && args->encrypted.allows_other;
 
     if (place->shape == SHAPE_ENCRYPTED && wanted == SHAPE_ENCRYPTED && place->has_other_key)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s: what is stored at %.200s is encrypted with another root key than the one that "
             "the configuration names: bring that one back",
             args->name, args->place);
-    if (place->shape == SHAPE_UNKNOWN || place->shape == wanted ||
-        ((args->encrypted.keys || args->encrypted.holder) && args->encrypted.allows_other))
+    if (place->shape == SHAPE_UNKNOWN || place->shape == wanted || reads_both)
         return DONE;
     if (place->shape == SHAPE_MIXED)
         return report_set(report, REFUSED, CAUSE_CONFIG,

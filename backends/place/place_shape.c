@@ -45,10 +45,12 @@ add_file_shape(const struct backend_kind *kind, struct backend *backend,
 static bool
 shows_shape(const struct walk *walk)
 {
-    return !walk->entry.is_directory && walk->entry.size > 0 &&
-        !path_is_under(view_of(walk->path), view_of("/queue")) &&
-        !path_is_under(view_of(walk->path), view_of("/serverinfo")) &&
-        !path_is_under(view_of(walk->path), view_of("/_system"));
+    const struct view path = view_of(walk->path);
+    const bool has_content = !walk->entry.is_directory && walk->entry.size > 0;
+    const bool is_openviking_state = path_is_under(path, view_of("/queue")) ||
+        path_is_under(path, view_of("/serverinfo")) || path_is_under(path, view_of("/_system"));
+
+    return has_content && !is_openviking_state;
 }
 
 enum outcome

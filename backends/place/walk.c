@@ -114,6 +114,17 @@ list(struct walk *self)
 
 /* ---- stepping ----------------------------------------------------------------------- */
 
+static bool
+is_visible(const struct walk *self)
+{
+    const struct view path = view_of(self->path);
+    const bool is_at_top = !strchr(self->path + 1, '/');
+
+    if (path_flaw(path) || (is_at_top && place_is_own_name(self->path + 1)))
+        return false;
+    return self->shows_internal || !path_is_internal(path);
+}
+
 /* Set path and entry from the page's next item. false: the item is hidden. */
 static bool
 take_item(struct walk *self)
@@ -124,9 +135,7 @@ take_item(struct walk *self)
     self->path[level->path_bytes] = '/';
     strcpy(self->path + level->path_bytes + 1, item->name);
     self->entry = item->entry;
-    return !path_flaw(view_of(self->path)) &&
-        (self->shows_internal || !path_is_internal(view_of(self->path))) &&
-        (strchr(self->path + 1, '/') || !place_is_own_name(self->path + 1));
+    return is_visible(self);
 }
 
 enum walk_step

@@ -73,9 +73,11 @@ is_public_name(const struct backend *self, const char *name)
 static bool
 is_public_value(struct view value)
 {
-    if (value.length == 0 || value.length > VALUE_MAX || value.at[0] == ' ' ||
-        value.at[value.length - 1] == ' ' || memmem(value.at, value.length, "  ", 2) ||
-        memmem(value.at, value.length, "=?", 2))
+    if (value.length == 0 || value.length > VALUE_MAX)
+        return false;
+    if (value.at[0] == ' ' || value.at[value.length - 1] == ' ')
+        return false;
+    if (memmem(value.at, value.length, "  ", 2) || memmem(value.at, value.length, "=?", 2))
         return false;
     for (size_t i = 0; i < value.length; i++)
         if (value.at[i] < ' ' || value.at[i] > '~')
@@ -123,12 +125,13 @@ add_all(const struct backend *self, struct s3_request *request, struct view attr
 
     for (const char *at = text; attributes_next(&at, &found, &value);) {
         const bool fits = snprintf(name, sizeof name, "%.*s", VIEW(found)) < HEADER_NAME_BYTES;
+        const bool is_public = fits && request->header_count < HEADERS_MAX &&
+            is_public_name(self, name) && is_public_value(value);
 
         if (is_metadata(name) && !has_metadata)
             continue;
         bytes_add(&private, found);
-        if (fits && request->header_count < HEADERS_MAX && is_public_name(self, name) &&
-            is_public_value(value) && add_header(request, name, value) && is_metadata(name))
+        if (is_public && add_header(request, name, value) && is_metadata(name))
             bytes_add(&private, view_of("\n"));
         else
             bytes_add(&private, (struct view){ value.at - 2, value.length + 3 });

@@ -112,12 +112,24 @@ uploads_each(struct job *job, void (*found)(struct job *, const struct unfinishe
 
 /* ---- one upload ----------------------------------------------------------------------------- */
 
-static bool
-is_old(const struct backend *self, uint64_t time_ns)
+static int64_t
+service_time_s(const struct backend *self)
 {
-    const int64_t now_s = (int64_t) (clock_wall_ns() / 1000000000) + self->skew_s;
+    return (int64_t) (clock_wall_ns() / 1000000000) + self->skew_s;
+}
 
+static bool
+is_old(uint64_t time_ns, int64_t now_s)
+{
     return time_ns > 0 && (int64_t) (time_ns / 1000000000) + OLD_HOURS * 3600 <= now_s;
+}
+
+bool
+upload_is_abandoned(const struct parts *parts, bool is_given_up, int64_t now_s)
+{
+    const bool has_recent_part = parts->newest_ns > 0 && !is_old(parts->newest_ns, now_s);
+
+    return !parts->is_uncertain && (is_given_up || !has_recent_part);
 }
 
 /*
@@ -129,8 +141,8 @@ end_upload(struct job *job, const char *key, const char *id, bool is_given_up)
 {
     struct parts parts = { NULL };
     const bool is_listed = parts_list(job, key, id, &parts) == DONE;
-    const bool is_unused = is_listed && !parts.is_uncertain &&
-        (is_given_up || parts.newest_ns == 0 || is_old(job->place, parts.newest_ns));
+    const bool is_unused =
+        is_listed && upload_is_abandoned(&parts, is_given_up, service_time_s(job->place));
     bool is_over = !is_listed && job->request.http.status == 404, exists;
 
     if (is_unused && s3_send_find(job, HTTP_HEAD, key, &exists) == DONE) {
@@ -192,7 +204,7 @@ is_due(const struct backend *self, const struct listed *record)
     const uint64_t turn = self->cleaned_ns / (AGAIN_HOURS * hour_ns);
     const char *name = strrchr(record->key, '/') + 1;
 
-    return is_old(self, record->mtime_ns) &&
+    return is_old(record->mtime_ns, service_time_s(self)) &&
         (!ends_with(name, SIDECAR_SUFFIX) ||
             (turn + (uint64_t) name[0] * 16 + (uint64_t) name[1]) % WEEK == 0);
 }
@@ -230,7 +242,7 @@ on_record(struct job *job, const struct listed *record)
 static void
 on_upload(struct job *job, const struct unfinished *upload)
 {
-    if (is_old(job->place, upload->begun_ns))
+    if (is_old(upload->begun_ns, service_time_s(job->place)))
         end_upload(job, upload->key, upload->id, false);
 }
 

@@ -116,9 +116,11 @@ multipart_object_matches(const struct task *task, const struct s3_request *head,
 
     object_entry(head, &entry);
     object_hash(change, hash);
-    return (change->mtime_ns > 0 ? entry.mtime_ns == change->mtime_ns : has_tag) &&
-        (has_tag || entry.size == change->size) && entry.mode == change->mode &&
-        (!there || !*hash || strcmp(there, hash) == 0);
+    if (there && *hash && strcmp(there, hash) != 0)
+        return false;
+    if (entry.mode != change->mode || (!has_tag && entry.size != change->size))
+        return false;
+    return change->mtime_ns > 0 ? entry.mtime_ns == change->mtime_ns : has_tag;
 }
 
 bool

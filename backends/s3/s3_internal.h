@@ -6,27 +6,27 @@
  *
  * The backend is a library of blocking functions, whose first argument is a job or a task.
  *
- *     the calls     s3.c          the table
- *                   s3_job.c      waits, helper threads and background work
- *                   s3_task.c     the lock and the end of a change
- *                   s3_put.c      gathers the content of a PUT, and starts a job for each part
- *     operations    s3_change.c   all changes
- *                   s3_write.c    creates the object of a PUT
- *                   s3_upload.c   multipart uploads
- *                   s3_copy.c     copies one object
- *                   s3_read.c     lookup and read
- *                   s3_examine.c  tests the features of the service
+ *     the calls     s3.c             the table
+ *                   s3_job.c         waits, helper threads and background work
+ *                   s3_task.c        the lock and the end of a change
+ *                   s3_put.c         gathers the content of a PUT, and starts a job for each part
+ *     operations    s3_change.c      all changes
+ *                   s3_write.c       creates the object of a PUT
+ *                   s3_upload.c      multipart uploads
+ *                   s3_copy.c        copies one object
+ *                   s3_read.c        lookup and read
+ *                   s3_examine.c     tests the features of the service
  *                   s3_cleanup.c     removes garbage
- *                   directory/    markers, listings, old versions, and changes of whole trees
- *                   request/      one request: credentials, signature, retries, HTTP
- *     objects       s3_key.c      maps paths to object keys
- *                   s3_describe.c object metadata
- *                   s3_attributes.c the attributes of a file, as headers
- *                   s3_tag.c      the expected ETag of each key, for conditional requests
- *                   s3_uncertain.c    keys that a request without a response may still change
- *                   s3_blocks.c   verifies a piece of an object with block hashes
- *                   s3_sidecar.c   stores the block hashes of a large object
- *                   s3_etag.c     computes ETags; verifies a sequence of pieces with the ETag
+ *                   directory/       markers, listings, old versions, and changes of whole trees
+ *                   request/         one request: credentials, signature, retries, HTTP
+ *     objects       s3_key.c         maps paths to object keys
+ *                   s3_describe.c    object metadata
+ *                   s3_attributes.c  the attributes of a file, as headers
+ *                   s3_tag.c         the expected ETag of each key, for conditional requests
+ *                   s3_uncertain.c   keys that a request without a response may still change
+ *                   s3_blocks.c      verifies a piece of an object with block hashes
+ *                   s3_sidecar.c     stores the block hashes of a large object
+ *                   s3_etag.c        computes ETags; verifies a sequence of pieces with the ETag
  *
  * Names in the code:
  *
@@ -146,7 +146,6 @@ void dircache_forget(struct backend *, const char *key);
 void dircache_add(struct backend *, const char *key); /* a directory now exists */
 /* Another process may have created the directory or, with `is_gone`, changed the whole tree. */
 void dircache_suspect(struct backend *, const char *key, bool is_gone);
-void dircache_forget_below(struct backend *, const char *key); /* keeps the directory */
 void dircache_forget_above(struct backend *, const char *key); /* the ancestors */
 void dircache_free(struct backend *);
 
@@ -177,6 +176,15 @@ struct sweep {
     struct bytes *copied;
     size_t left; /* result: objects that were not copied, and so not deleted */
 };
+
+enum sweep_choice {
+    SWEEP_INCLUDE,  /* copy or delete the object */
+    SWEEP_SPARE,    /* the caller deletes the object later */
+    SWEEP_UNCOPIED, /* the object stays, because the target lacks it */
+};
+
+/* Decide about one object. `below` is its key below `from`. The function is pure. */
+enum sweep_choice sweep_choose(const struct sweep *, const char *key, const char *below);
 
 enum outcome sweep_run(struct job *, struct sweep *);
 enum outcome sweep_clear(struct job *, const char *key); /* delete all objects below the key */

@@ -29,9 +29,11 @@ static bool
 is_unfit(const char *at, size_t length)
 {
     const unsigned char first = (unsigned char) *at;
+    const bool is_control = first < ' ' || first == 0x7f;
+    const bool is_noncharacter =
+        length == 3 && memcmp(at, "\xef\xbf", 2) == 0 && (unsigned char) at[2] >= 0xbe;
 
-    return length == 0 || first < ' ' || first == 0x7f ||
-        (length == 3 && memcmp(at, "\xef\xbf", 2) == 0 && (unsigned char) at[2] >= 0xbe);
+    return length == 0 || is_control || is_noncharacter;
 }
 
 bool

@@ -140,8 +140,9 @@ tag_condition_failed(struct backend *self, const struct s3_request *request, enu
     bool *is_unconditional =
         request->method == HTTP_DELETE ? &self->deletes_unconditionally : &self->is_unconditional;
 
-    if (outcome == DONE || !has_condition(request) ||
-        (status != 412 && status != 501 && report->cause != CAUSE_NOT_FOUND))
+    if (outcome == DONE || !has_condition(request))
+        return false;
+    if (status != 412 && status != 501 && report->cause != CAUSE_NOT_FOUND)
         return false;
     *is_unconditional = *is_unconditional || status == 501;
     if (status == 412 && request->method != HTTP_DELETE)

@@ -88,10 +88,10 @@ static bool
 is_lost(const struct s3_request *request, enum outcome outcome)
 {
     const int status = request->http.status;
+    const bool lacks_response = outcome == RETRY || request->http.sent > 1;
+    const bool is_server_failure = status == 500 || status == 502 || status == 504;
 
-    return request->method != HTTP_GET && request->method != HTTP_HEAD &&
-        (outcome == RETRY || request->http.sent > 1 || status == 500 || status == 502 ||
-            status == 504);
+    return !s3_request_is_read(request) && (lacks_response || is_server_failure);
 }
 
 /*
@@ -134,8 +134,11 @@ uncertain_after_attempt(struct backend *self, struct s3_request *request, enum o
 void
 uncertain_after_failure(struct backend *self, const struct s3_request *request)
 {
-    if (request->lost_tries > 0 && request->work_ms > 0 && request->method == HTTP_POST &&
-        !request->tree && request->http.status != 404)
+    const bool is_completion =
+        request->method == HTTP_POST && request->work_ms > 0 && !request->tree;
+    const bool is_upload_gone = request->http.status == 404;
+
+    if (is_completion && request->lost_tries > 0 && !is_upload_gone)
         add_key(self, request->key, clock_ms() + UNCERTAIN_MS + request->work_ms);
 }
 
@@ -145,9 +148,9 @@ keys_overlap(const char *a, const char *b)
 {
     const size_t length = strlen(a) < strlen(b) ? strlen(a) : strlen(b);
     const char next = a[length] ? a[length] : b[length];
+    const bool ends_at_name = !next || next == '/' || (length > 0 && a[length - 1] == '/');
 
-    return strncmp(a, b, length) == 0 &&
-        (!next || next == '/' || (length > 0 && a[length - 1] == '/'));
+    return ends_at_name && strncmp(a, b, length) == 0;
 }
 
 /* Drop expired keys. False: no keys remain, and `place` is freed. */

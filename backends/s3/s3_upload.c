@@ -288,9 +288,10 @@ static enum outcome
 check_earlier_upload(struct job *job, struct multipart *upload, bool has_record)
 {
     const enum outcome outcome = head_object(job, upload);
+    const bool has_object = outcome == DONE && *upload->tag;
+    const bool may_be_ours = has_object && (has_record || object_is_of_last_run(&job->request));
 
-    upload->exists = outcome == DONE && *upload->tag && !upload->is_encrypted &&
-        (has_record || object_is_of_last_run(&job->request)) &&
+    upload->exists = may_be_ours && !upload->is_encrypted &&
         multipart_object_matches(upload->task, &job->request, false);
     return outcome;
 }
@@ -395,8 +396,10 @@ check_completion(struct job *job, struct multipart *upload, bool has_upload)
     char whole[S3_TAG_BYTES];
     const bool is_known = s3_whole_tag(upload->parts.tags, upload->part_count, whole),
                is_same = is_known && version_of(upload->tag) == version_of(whole);
+    const bool has_object = outcome == DONE && *upload->tag;
+    const bool has_other_parts = has_upload && is_known && !is_same;
 
-    upload->exists = outcome == DONE && *upload->tag && (!has_upload || !is_known || is_same) &&
+    upload->exists = has_object && !has_other_parts &&
         multipart_object_matches(upload->task, &job->request, is_same);
     return outcome;
 }

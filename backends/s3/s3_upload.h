@@ -58,6 +58,12 @@ struct unfinished {
 enum outcome upload_records_each(struct job *, void (*found)(struct job *, const struct listed *));
 enum outcome uploads_each(struct job *, void (*found)(struct job *, const struct unfinished *));
 
+/*
+ * Return true if no writer can need an upload with these parts. `is_given_up`: its writer has said
+ * so. `now_s` is the time of the service's clock. The function is pure.
+ */
+bool upload_is_abandoned(const struct parts *, bool is_given_up, int64_t now_s);
+
 /* ---- the upload of a PUT ---- */
 
 struct multipart {

@@ -65,15 +65,19 @@ is_same_list(char *const *a, char *const *b)
 bool
 bucket_equal(const struct bucket *a, const struct bucket *b)
 {
-    return is_same(a->name, b->name) && is_same(a->region, b->region) &&
+    const bool is_same_address = is_same(a->name, b->name) && is_same(a->region, b->region) &&
         is_same(a->server, b->server) && is_same(a->prefix, b->prefix) &&
-        is_same(a->access_key, b->access_key) && is_same(a->secret_key, b->secret_key) &&
-        is_same(a->session_token, b->session_token) && is_same(a->keys_file, b->keys_file) &&
-        is_same(a->keys_profile, b->keys_profile) && is_same(a->ca_file, b->ca_file) &&
-        is_same(a->escaped, b->escaped) && is_same_list(a->headers, b->headers) &&
-        a->marker == b->marker && a->is_path_style == b->is_path_style &&
-        a->deletes_singly == b->deletes_singly && a->guesses_type == b->guesses_type &&
-        a->part_bytes == b->part_bytes && a->copy_bytes == b->copy_bytes &&
+        a->is_path_style == b->is_path_style;
+    const bool has_same_keys = is_same(a->access_key, b->access_key) &&
+        is_same(a->secret_key, b->secret_key) && is_same(a->session_token, b->session_token) &&
+        is_same(a->keys_file, b->keys_file) && is_same(a->keys_profile, b->keys_profile) &&
+        is_same(a->ca_file, b->ca_file);
+    const bool has_same_layout = is_same(a->escaped, b->escaped) && a->marker == b->marker &&
+        a->guesses_type == b->guesses_type && a->loses_metadata == b->loses_metadata &&
+        is_same_list(a->headers, b->headers);
+    const bool has_same_limits = a->part_bytes == b->part_bytes && a->copy_bytes == b->copy_bytes &&
         a->connections == b->connections && a->connect_ms == b->connect_ms &&
-        a->stall_ms == b->stall_ms && a->loses_metadata == b->loses_metadata;
+        a->stall_ms == b->stall_ms && a->deletes_singly == b->deletes_singly;
+
+    return is_same_address && has_same_keys && has_same_layout && has_same_limits;
 }

@@ -112,7 +112,8 @@ bool
 path_is_in_uploads(struct view path)
 {
     struct view rest = path, part;
+    const bool is_in_buckets =
+        path_next(&rest, &part) && path_next(&rest, &part) && view_is(part, BUCKETS_SCOPE);
 
-    return path_next(&rest, &part) && path_next(&rest, &part) && view_is(part, BUCKETS_SCOPE) &&
-        path_next(&rest, &part) && view_is(part, UPLOADS_BUCKET);
+    return is_in_buckets && path_next(&rest, &part) && view_is(part, UPLOADS_BUCKET);
 }

@@ -3,8 +3,11 @@
 static bool
 is_unreserved(unsigned char c)
 {
-    return (c >= '0' && c <= '9') || ((c | 32) >= 'a' && (c | 32) <= 'z') || c == '-' || c == '.' ||
-        c == '_' || c == '~';
+    const bool is_digit = c >= '0' && c <= '9';
+    const bool is_letter = (c | 32) >= 'a' && (c | 32) <= 'z';
+    const bool is_mark = c == '-' || c == '.' || c == '_' || c == '~';
+
+    return is_digit || is_letter || is_mark;
 }
 
 void

@@ -150,6 +150,12 @@ uri_unescape(struct view text)
 
 /* ---- parts ------------------------------------------------------------------ */
 
+static bool
+is_dot_name(struct view name)
+{
+    return view_is(name, ".") || view_is(name, "..");
+}
+
 static enum outcome
 check_part(struct view uri, struct view part, struct report *report)
 {
@@ -157,7 +163,7 @@ check_part(struct view uri, struct view part, struct report *report)
         return invalid(uri, "a part between two slashes is empty", report);
     if (memchr(part.at, '\0', part.length))
         return invalid(uri, "NUL byte", report);
-    if (view_is(part, ".") || view_is(part, ".."))
+    if (is_dot_name(part))
         return unsafe(uri, "'.' and '..' are not followed", report);
     if (memchr(part.at, '\\', part.length))
         return unsafe(uri, "backslash; in a name, use %5C", report);
@@ -215,19 +221,25 @@ add_part(struct building *self, struct view part, struct report *report)
     return outcome;
 }
 
+static bool
+is_account_byte(unsigned char byte)
+{
+    return byte > 0 && byte < 0x80 && (isalnum(byte) || strchr("_.@-", byte));
+}
+
 static enum outcome
 add_account(struct building *self, struct view account, struct report *report)
 {
     char text[PRINTED_BYTES + 4];
     size_t signs = 0;
     bool is_legal = account.length > 0 && account.length <= NAME_BYTES_MAX &&
-        account.at[0] != '_' && !view_is(account, ".") && !view_is(account, "..");
+        account.at[0] != '_' && !is_dot_name(account);
 
     for (size_t i = 0; i < account.length && is_legal; i++) {
         unsigned char byte = (unsigned char) account.at[i];
 
         signs += byte == '@';
-        is_legal = byte < 0x80 && (isalnum(byte) || strchr("_.@-", byte)) && byte && signs <= 1;
+        is_legal = is_account_byte(byte) && signs <= 1;
     }
     if (!is_legal)
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
@@ -311,8 +323,7 @@ add_object_part(struct building *self, struct view part, struct report *report)
     enum outcome outcome;
     char *plain;
 
-    if (part.length == 0 || view_is(part, ".") || view_is(part, "..") ||
-        memchr(part.at, '\0', part.length))
+    if (part.length == 0 || is_dot_name(part) || memchr(part.at, '\0', part.length))
         return check_part(self->uri, part, report);
     plain = uri_unescape(part);
     if (object_is_escaped(view_of(plain)))
@@ -349,14 +360,20 @@ add_object(struct building *self, struct view rest, struct report *report)
     return outcome;
 }
 
-/* Show the part of the key, unless a URI would take the part for another name. */
+/* Return true if a URI would take this part of a key for another name. */
+static bool
+is_ambiguous(struct view part)
+{
+    return is_dot_name(part) || object_is_escaped(part) || shows_keyless(part);
+}
+
+/* Append the part of the key; or the escaped name, if that part is ambiguous. */
 static void
 show_name(struct bytes *shown, struct view name)
 {
     struct bytes part = { NULL, 0, 0 };
-    const bool is_plain = view_begins(name, "%%") && object_add_part(&part, name) &&
-        !view_is(bytes_view(&part), ".") && !view_is(bytes_view(&part), "..") &&
-        !object_is_escaped(bytes_view(&part)) && !shows_keyless(bytes_view(&part));
+    const bool is_plain =
+        view_begins(name, "%%") && object_add_part(&part, name) && !is_ambiguous(bytes_view(&part));
 
     bytes_add_text(shown, is_keyless(name) ? KEYLESS : "");
     bytes_add(shown, is_plain ? bytes_view(&part) : name);

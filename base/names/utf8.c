@@ -1,5 +1,15 @@
 #include "base/names/utf8.h"
 
+static bool
+is_forbidden(const unsigned char *at)
+{
+    const bool is_overlong = (at[0] == 0xe0 && at[1] < 0xa0) || (at[0] == 0xf0 && at[1] < 0x90);
+    const bool is_surrogate = at[0] == 0xed && at[1] > 0x9f;
+    const bool is_beyond_unicode = at[0] == 0xf4 && at[1] > 0x8f;
+
+    return is_overlong || is_surrogate || is_beyond_unicode;
+}
+
 size_t
 utf8_length(const char *text)
 {
@@ -14,10 +24,7 @@ utf8_length(const char *text)
     for (size_t i = 1; i < length; i++)
         if ((at[i] & 0xc0) != 0x80)
             return 0;
-    if ((at[0] == 0xe0 && at[1] < 0xa0) || (at[0] == 0xed && at[1] > 0x9f) ||
-        (at[0] == 0xf0 && at[1] < 0x90) || (at[0] == 0xf4 && at[1] > 0x8f))
-        return 0;
-    return length;
+    return is_forbidden(at) ? 0 : length;
 }
 
 bool

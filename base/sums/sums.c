@@ -70,10 +70,11 @@ read_record(struct sums *sums, int fd, uint64_t mtime_ns)
 {
     uint8_t record[RECORD_BYTES];
     const ssize_t length = disk->getxattr(fd, SUMS_XATTR, record, sizeof record);
+    const bool has_header = length >= HEADER_BYTES && record[0] == FORMAT &&
+        record[1] >= SHIFT_MIN && record[1] <= SHIFT_MAX;
     uint64_t size, count;
 
-    if (length < HEADER_BYTES || record[0] != FORMAT || record[1] < SHIFT_MIN ||
-        record[1] > SHIFT_MAX || get_number(record + 12, 8) != mtime_ns)
+    if (!has_header || get_number(record + 12, 8) != mtime_ns)
         return false;
     size = get_number(record + 4, 8);
     count = range_count(size, record[1]);

@@ -217,9 +217,10 @@ by_group(struct advice *advice, const struct denial *denial, const char *user)
     const gid_t gid = denial->stat.st_gid;
     const int granted = (int) (denial->stat.st_mode >> 3) & 7;
     const char *again = geteuid() < FIRST_PERSON ? "restart it" : "log in again";
+    const bool may_join = gid != 0 && (gid < FIRST_PERSON || geteuid() >= FIRST_PERSON);
+    const bool grants_all = denial->lacks != 0 && !(denial->lacks & ~granted);
 
-    if (gid == 0 || (gid >= FIRST_PERSON && geteuid() < FIRST_PERSON) || denial->lacks == 0 ||
-        (denial->lacks & ~granted) || is_member(gid))
+    if (!may_join || !grants_all || is_member(gid))
         return false;
     if (will_be_member(user, gid))
         return print_line(advice,
@@ -270,11 +271,12 @@ rights_advice(int error, const char *path)
     struct denial denial = { .lacks = 0 };
     struct view whole = view_of(path), missing = { NULL, 0 };
     const bool is_directory = whole.length > 1 && path[whole.length - 1] == '/';
+    const bool is_denied = (error == EACCES || error == EPERM) && geteuid() != 0;
     struct name user;
 
     whole.length -= is_directory;
-    if ((error != EACCES && error != EPERM) || *path != '/' || geteuid() == 0 ||
-        whole.length >= PATH_BYTES || !find_denial(&denial, whole, error))
+    if (!is_denied || *path != '/' || whole.length >= PATH_BYTES ||
+        !find_denial(&denial, whole, error))
         return advice;
     user = user_name(geteuid());
     if (is_directory && denial.is_missing)

@@ -397,9 +397,11 @@ static bool
 is_in_use(const struct acceptance *self, const struct marker *primary, const struct marker *found)
 {
     const struct server_run *ours = marker_last_run(primary), *last = marker_last_run(found);
+    const bool is_of_this_run = ours && last && ours->id == last->id;
+    const bool is_promoted = found->promoted_s > primary->promoted_s;
 
-    return self->is_served && ours && last && ours->id == last->id &&
-        found->promoted_s <= primary->promoted_s && strcmp(found->name, self->name) == 0;
+    return self->is_served && is_of_this_run && !is_promoted &&
+        strcmp(found->name, self->name) == 0;
 }
 
 /*

@@ -156,22 +156,17 @@ forget_name(struct cached_directory *directory, struct view text)
 }
 
 static void
-forget_tree(struct backend *self, const char *key, bool spares_itself)
+forget_tree(struct backend *self, const char *key)
 {
     const size_t length = strlen(key);
     struct cached_directory *directory, *next;
 
     HASH_ITER(hh, self->directories, directory, next)
     {
-        const bool is_itself = strlen(directory->key) == length + 1;
-
         if (!directory->is_ready || strncmp(directory->key, key, length) != 0 ||
             directory->key[length] != '/')
             continue;
-        if (is_itself && spares_itself)
-            forget_names(directory);
-        else
-            directory_free(directory);
+        directory_free(directory);
     }
 }
 
@@ -182,7 +177,7 @@ dircache_forget(struct backend *self, const char *key)
 
     if (above)
         forget_name(above, name_of(key));
-    forget_tree(self, key, false);
+    forget_tree(self, key);
 }
 
 void
@@ -192,12 +187,6 @@ dircache_add(struct backend *self, const char *key)
 
     if (above)
         add_name(above, name_of(key));
-}
-
-void
-dircache_forget_below(struct backend *self, const char *key)
-{
-    forget_tree(self, key, true);
 }
 
 void
@@ -217,7 +206,7 @@ void
 dircache_suspect(struct backend *self, const char *key, bool is_gone)
 {
     if (is_gone)
-        forget_tree(self, key, false);
+        forget_tree(self, key);
     for (char *above = view_dup(view_of(key)); above;) {
         char *parent = is_root(self, above) ? NULL : view_dup(key_parent(above));
 

@@ -172,11 +172,13 @@ add_item(struct directory *directory, const struct listed *listed)
         strcmp(listed->key + above, UPLOAD_RECORDS "/") == 0)
         return; /* knarr's own objects */
     directory->exists = directory->exists || !is_internal_key(listed->key, above);
-    if (length <= above || (listed->is_prefix && !key_fits_xml(listed->key)) ||
+    if (length <= above)
+        return; /* the marker */
+    if ((listed->is_prefix && !key_fits_xml(listed->key)) ||
         !key_name(directory->place,
             (struct view){ listed->key + above, length - above - listed->is_prefix }, name) ||
         name_is_temporary(name))
-        return; /* the marker, or a key without a legal path */
+        return; /* a key without a legal path */
     names_add(&directory->all, name,
         &(struct entry){ .is_directory = listed->is_prefix,
             .mode = listed->is_prefix ? 0755 : 0644,

@@ -158,6 +158,14 @@ by_key_then_newest(const void *one, const void *other)
     return a->number < b->number ? -1 : a->number > b->number;
 }
 
+static bool
+is_valid(const struct page *page)
+{
+    const bool lacks_next_key = page->has_more && !*page->next_key;
+
+    return page->is_listing && !lacks_next_key && page->number <= PAGES_MAX;
+}
+
 /* Replace the page by the next page; a zeroed page by the first page. */
 static enum outcome
 next_page(struct job *job, const char *prefix, enum scope scope, struct page *page)
@@ -174,8 +182,7 @@ next_page(struct job *job, const char *prefix, enum scope scope, struct page *pa
         page->is_listing = false;
     decode_keys(page);
     page->number = number;
-    if (outcome == DONE &&
-        (!page->is_listing || (page->has_more && !*page->next_key) || number > PAGES_MAX))
+    if (outcome == DONE && !is_valid(page))
         return report_set(&job->report, RETRY, CAUSE_DAMAGED,
             "%s: the service gives no complete list of the versions of %.200s", job->place->name,
             prefix);
@@ -241,10 +248,11 @@ versions_find(struct job *job, const char *prefix, uint64_t at_ns, struct versio
     for (size_t i = 0; i < versions->count; i++) {
         struct version *version = &versions->at[i];
         const bool is_wanted = !is_decided && !version->is_removal;
-
-        is_decided = (is_decided || is_wanted ||
-                         (at_ns != PAST_NEWEST && is_surely_older(version, at_ns))) &&
+        const bool hides_older = at_ns != PAST_NEWEST && is_surely_older(version, at_ns);
+        const bool has_older =
             i + 1 < versions->count && strcmp(version[1].listed.key, version->listed.key) == 0;
+
+        is_decided = has_older && (is_decided || is_wanted || hides_older);
         if (is_wanted)
             versions->at[remaining++] = *version;
         else

@@ -172,6 +172,18 @@ delete_page(struct job *job, const char *prefix, const struct listed_page *page)
 
 /* ---- page by page --------------------------------------------------------------------------- */
 
+enum sweep_choice
+sweep_choose(const struct sweep *sweep, const char *key, const char *below)
+{
+    const bool is_spared_marker = sweep->spares_marker && !*below;
+    const bool is_spared_moved = sweep->spares_moved && strcmp(below, MOVED) == 0;
+    const bool deletes_only_copied = !sweep->to && sweep->copied;
+
+    if (is_spared_marker || is_spared_moved)
+        return SWEEP_SPARE;
+    return deletes_only_copied && !was_copied(sweep, key) ? SWEEP_UNCOPIED : SWEEP_INCLUDE;
+}
+
 /* Remove the spared keys from the page. */
 static void
 forget_spared(struct sweeping *self)
@@ -181,15 +193,11 @@ forget_spared(struct sweeping *self)
     size_t remaining = 0;
 
     for (size_t i = 0; i < page->count; i++) {
-        const char *below = page->at[i].key + strlen(self->prefix);
-        bool is_spared =
-            (sweep->spares_marker && !*below) || (sweep->spares_moved && strcmp(below, MOVED) == 0);
+        const char *key = page->at[i].key;
+        const enum sweep_choice choice = sweep_choose(sweep, key, key + strlen(self->prefix));
 
-        if (!is_spared && sweep->copied && !sweep->to && !was_copied(sweep, page->at[i].key)) {
-            sweep->left++;
-            is_spared = true;
-        }
-        if (is_spared)
+        sweep->left += choice == SWEEP_UNCOPIED;
+        if (choice != SWEEP_INCLUDE)
             free(page->at[i].key);
         else
             page->at[remaining++] = page->at[i];

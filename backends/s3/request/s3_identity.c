@@ -154,20 +154,21 @@ static bool
 identity_is_known(const struct backend *self)
 {
     const struct identity *identity = &self->identity;
+    const bool has_expired = identity->until_s > 0 && wall_s() >= identity->until_s;
 
     return self->bucket->access_key ||
-        (identity->access_key && !self->is_identity_refused &&
-            (identity->until_s == 0 || wall_s() < identity->until_s));
+        (identity->access_key && !self->is_identity_refused && !has_expired);
 }
 
 static bool
 is_due(const struct backend *self)
 {
     const uint64_t until_s = self->identity.until_s;
+    const bool may_search = !self->bucket->access_key && !self->is_identity_sought &&
+        clock_ms() >= self->identity_next_ms;
+    const bool may_end_soon = until_s == 0 || wall_s() + EARLY_S >= until_s;
 
-    return !self->bucket->access_key && !self->is_identity_sought &&
-        clock_ms() >= self->identity_next_ms &&
-        (!identity_is_known(self) || until_s == 0 || wall_s() + EARLY_S >= until_s);
+    return may_search && (!identity_is_known(self) || may_end_soon);
 }
 
 static enum outcome

@@ -110,8 +110,9 @@ on_element(void *context, const char *path, char *text)
 static bool
 is_no_object(const struct s3_request *request)
 {
-    return (request->method == HTTP_GET || request->method == HTTP_HEAD) && request->key &&
-        !request->query && !http_header(&request->http, "ETag") &&
+    const bool reads_object = s3_request_is_read(request) && request->key && !request->query;
+
+    return reads_object && !http_header(&request->http, "ETag") &&
         !http_header(&request->http, "x-amz-request-id");
 }
 

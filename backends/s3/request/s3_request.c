@@ -164,7 +164,7 @@ write_request(struct backend *self, struct s3_request *request)
     request->http.answer_max = ANSWER_MAX;
     request->http.needs_lease = self->renews_lease
         ? request->method == HTTP_DELETE
-        : self->is_primary || (request->method != HTTP_GET && request->method != HTTP_HEAD);
+        : self->is_primary || !s3_request_is_read(request);
     free(path);
 }
 

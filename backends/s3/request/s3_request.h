@@ -6,7 +6,7 @@
  *
  *     s3_request_header(s3_next_request(job), "range", "bytes=0-9");
  *     outcome = s3_send(job, HTTP_GET, key);      DONE for a 2xx response; else see job->report
- *     s3_response_etag(&job->ask);                          valid until the job's next request
+ *     s3_response_etag(&job->request);            valid until the job's next request
  */
 
 #include "backends/s3/request/http.h"
@@ -65,6 +65,12 @@ enum outcome s3_send_query(struct job *, enum http_method, const char *key, char
 enum outcome s3_send_find(struct job *, enum http_method, const char *key, bool *exists);
 enum outcome s3_send_delete(struct job *, const char *key);
 enum outcome s3_send_put(struct job *, const char *key, struct view body);
+
+static inline bool
+s3_request_is_read(const struct s3_request *request)
+{
+    return request->method == HTTP_GET || request->method == HTTP_HEAD;
+}
 
 /* The response body, unless `into` is set. */
 static inline struct view
