@@ -12,7 +12,7 @@
 #define WORKSPACE "2b7e1516-28ae-4d2a-abf7-158809cf4f3c"
 
 static void
-what_is_printed_is_read_again(void)
+a_printed_marker_parses_to_the_same_marker(void)
 {
     struct marker marker = { .id = ID,
         .workspace = WORKSPACE,
@@ -42,7 +42,7 @@ a_marker_may_have_only_an_id(void)
 }
 
 static void
-any_bytes_are_read(void)
+any_bytes_can_be_parsed(void)
 {
     static const char *const texts[] = { "", "\n", "\n\n\n", "role backup",
         "x\nlife\nlife \nlife x",
@@ -63,9 +63,9 @@ any_bytes_are_read(void)
 }
 
 static const struct test tests[] = {
-    { "what is printed is read again", what_is_printed_is_read_again },
+    { "a printed marker parses to the same marker", a_printed_marker_parses_to_the_same_marker },
     { "a marker may have only an id", a_marker_may_have_only_an_id },
-    { "any bytes are read", any_bytes_are_read },
+    { "any bytes can be parsed", any_bytes_can_be_parsed },
 };
 
 TEST_MAIN(tests)

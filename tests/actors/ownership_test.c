@@ -72,7 +72,7 @@ static const struct {
 };
 
 static void
-a_backups_place_is_judged(void)
+the_marker_decides_whether_a_backup_may_use_a_place(void)
 {
     for (size_t i = 0; i < sizeof backups / sizeof *backups; i++) {
         struct known_places known = { .count = 2,
@@ -123,7 +123,7 @@ a_start_without_changes_does_not_count(void)
 /* ---- the primary ----------------------------------------------------------------------------- */
 
 static void
-the_primarys_place_is_judged(void)
+the_primarys_marker_decides_how_the_server_starts(void)
 {
     static const struct {
         bool is_known;
@@ -175,9 +175,11 @@ the_primarys_place_is_judged(void)
 }
 
 static const struct test tests[] = {
-    { "a backup's place is judged by its marker", a_backups_place_is_judged },
+    { "the marker decides whether a backup may use a place",
+        the_marker_decides_whether_a_backup_may_use_a_place },
     { "a start without changes does not count", a_start_without_changes_does_not_count },
-    { "the primary's place is judged by its marker", the_primarys_place_is_judged },
+    { "the primary's marker decides how the server starts",
+        the_primarys_marker_decides_how_the_server_starts },
 };
 
 TEST_MAIN(tests)

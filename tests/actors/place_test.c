@@ -47,7 +47,7 @@ mark(struct place *place)
 }
 
 static void
-a_mark_is_kept(void)
+a_marker_is_made_once_and_found_again(void)
 {
     struct place first, second;
 
@@ -59,7 +59,7 @@ a_mark_is_kept(void)
 }
 
 static void
-openvikings_guard_is_kept_and_put_back(void)
+the_guard_of_openviking_stays_and_a_lost_guard_is_written_again(void)
 {
     char guard[128], text[8] = "";
     struct place place;
@@ -80,7 +80,7 @@ openvikings_guard_is_kept_and_put_back(void)
 }
 
 static void
-what_cannot_be_marked_has_no_id(void)
+a_place_has_no_id_until_its_marker_is_written(void)
 {
     static const char *const failures[] = { "change down", "put fail retry no_space",
         "write fail retry io", "flush fail retry io", "put fail retry io path=backend_meta" };
@@ -101,7 +101,7 @@ what_cannot_be_marked_has_no_id(void)
  * lacks.
  */
 static void
-a_mark_is_durable_even_where_files_are_not(void)
+a_marker_is_durable_even_where_files_are_not(void)
 {
     const struct backend_args args = { .name = "b1", .place = directory, .skips_syncs = true };
     struct place place;
@@ -139,10 +139,13 @@ a_mount_point_does_not_get_the_marker_of_its_disk(void)
 static const struct test tests[] = {
     { "a mount point does not get the marker of its disk",
         a_mount_point_does_not_get_the_marker_of_its_disk },
-    { "a mark is made once and found again", a_mark_is_kept },
-    { "the guard of OpenViking is kept, and put back", openvikings_guard_is_kept_and_put_back },
-    { "a mark is durable even where files are not", a_mark_is_durable_even_where_files_are_not },
-    { "a place that cannot be marked has no id until it can", what_cannot_be_marked_has_no_id },
+    { "a marker is made once and found again", a_marker_is_made_once_and_found_again },
+    { "the guard of OpenViking stays, and a lost guard is written again",
+        the_guard_of_openviking_stays_and_a_lost_guard_is_written_again },
+    { "a marker is durable even where files are not",
+        a_marker_is_durable_even_where_files_are_not },
+    { "a place has no id until its marker is written",
+        a_place_has_no_id_until_its_marker_is_written },
 };
 
 TEST_MAIN(tests)

@@ -84,7 +84,7 @@ proof_job(struct fiber *fiber, void *owner, void *cause, struct report *unused)
 }
 
 static void
-a_file_that_is_replaced_in_a_pause_gets_no_verdict(void)
+a_file_that_is_replaced_in_a_pause_is_neither_right_nor_wrong(void)
 {
     struct fibers fibers = { .limit = 1 };
     enum cause cause = CAUSE_NONE;
@@ -120,8 +120,8 @@ a_larger_wrong_copy_loses_its_last_piece_and_then_all(void)
 
 static const struct test tests[] = {
     { "the hash decides", the_hash_decides },
-    { "a file that is replaced in a pause gets no verdict",
-        a_file_that_is_replaced_in_a_pause_gets_no_verdict },
+    { "a file that is replaced in a pause is neither right nor wrong",
+        a_file_that_is_replaced_in_a_pause_is_neither_right_nor_wrong },
     { "no part of a wrong copy is read", no_part_of_a_wrong_copy_is_read },
     { "a larger wrong copy loses its last piece, and then all",
         a_larger_wrong_copy_loses_its_last_piece_and_then_all },

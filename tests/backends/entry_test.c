@@ -29,22 +29,23 @@ static const struct {
 };
 
 static bool
-is_told(const char *difference, const char *expected)
+is_expected(const char *difference, const char *expected)
 {
     return expected ? difference && strcmp(difference, expected) == 0 : !difference;
 }
 
 static void
-what_a_place_cannot_keep_is_not_compared(void)
+entries_are_compared_within_the_limits_of_their_places(void)
 {
     for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
-        check(is_told(entry_difference(&pairs[i].one, &pairs[i].other), pairs[i].difference));
-        check(is_told(entry_difference(&pairs[i].other, &pairs[i].one), pairs[i].difference));
+        check(is_expected(entry_difference(&pairs[i].one, &pairs[i].other), pairs[i].difference));
+        check(is_expected(entry_difference(&pairs[i].other, &pairs[i].one), pairs[i].difference));
     }
 }
 
 static const struct test tests[] = {
-    { "what a place cannot keep is not compared", what_a_place_cannot_keep_is_not_compared },
+    { "entries are compared within the limits of their places",
+        entries_are_compared_within_the_limits_of_their_places },
 };
 
 TEST_MAIN(tests)

@@ -57,7 +57,7 @@ tell(const char *text)
 }
 
 static void
-fails_as_told(void)
+a_call_fails_with_the_planned_outcome_and_cause(void)
 {
     struct scene scene;
 
@@ -79,7 +79,7 @@ fails_as_told(void)
 }
 
 static void
-down_is_everything(void)
+a_backend_that_is_down_fails_everything_opening_too(void)
 {
     struct scene scene;
     struct backend *second = NULL;
@@ -96,7 +96,7 @@ down_is_everything(void)
 }
 
 static void
-a_lost_answer_was_done(void)
+a_change_whose_answer_is_lost_was_made(void)
 {
     struct scene scene;
 
@@ -109,7 +109,7 @@ a_lost_answer_was_done(void)
 }
 
 static void
-slow_takes_its_time(void)
+a_slow_call_takes_the_planned_time(void)
 {
     struct scene scene;
     uint64_t begun_ms;
@@ -142,10 +142,12 @@ places_are_checked(void)
 static const struct test tests[] = {
 #define SENTENCE(name, sentence) { sentence, name },
 #include "tests/backends/support/contract.def"
-    { "a call fails with the outcome and the cause it was told", fails_as_told },
-    { "a backend that is down fails everything, opening too", down_is_everything },
-    { "a change whose answer is lost was made", a_lost_answer_was_done },
-    { "a slow call takes the time it was told", slow_takes_its_time },
+    { "a call fails with the planned outcome and cause",
+        a_call_fails_with_the_planned_outcome_and_cause },
+    { "a backend that is down fails everything, opening too",
+        a_backend_that_is_down_fails_everything_opening_too },
+    { "a change whose answer is lost was made", a_change_whose_answer_is_lost_was_made },
+    { "a slow call takes the planned time", a_slow_call_takes_the_planned_time },
     { "a place that names no kind is refused", places_are_checked },
 };
 

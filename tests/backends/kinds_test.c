@@ -17,7 +17,7 @@ names_are_known(void)
 }
 
 static void
-others_are_not(void)
+an_unknown_name_finds_no_kind(void)
 {
     static const char *const unknown[] = { "", "Local", "loca", "locals", "s4" };
 
@@ -37,7 +37,7 @@ changes_have_names(void)
 
 static const struct test tests[] = {
     { "every kind is found by each of its names", names_are_known },
-    { "a name that is none of them finds nothing", others_are_not },
+    { "an unknown name finds no kind", an_unknown_name_finds_no_kind },
     { "every kind of change has a name of its own", changes_have_names },
 };
 

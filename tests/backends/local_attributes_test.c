@@ -179,7 +179,7 @@ stop_at(enum change_kind kind, const char *disk, int n)
 }
 
 static void
-a_change_may_stop_anywhere(void)
+a_stop_at_any_call_leaves_no_file_or_version_with_wrong_attributes(void)
 {
     static const enum change_kind kinds[] = { PUT, LINK, RENAME, REMOVE };
 
@@ -198,8 +198,8 @@ static const struct test tests[] = {
         attribute_files_are_hidden_and_go },
     { "a file that another program has changed has no attributes",
         other_content_has_no_attributes },
-    { "after a stop at any call, a file and its kept version have no wrong attributes",
-        a_change_may_stop_anywhere },
+    { "a stop at any call leaves no file or version with wrong attributes",
+        a_stop_at_any_call_leaves_no_file_or_version_with_wrong_attributes },
 };
 
 TEST_MAIN(tests)

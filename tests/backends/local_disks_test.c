@@ -32,7 +32,7 @@ run(const char *name, void (*sentence)(const struct subject *))
 
 /* exFAT treats the two names as equal. NTFS keeps two files, like most file systems. */
 static void
-a_name_that_is_taken_is_refused(void)
+a_colliding_name_is_refused_and_the_existing_file_stays(void)
 {
     struct scene scene;
 
@@ -56,7 +56,7 @@ a_name_that_is_taken_is_refused(void)
 }
 
 static void
-a_name_that_cannot_be_is_refused(void)
+an_impossible_name_is_refused_also_in_a_rename(void)
 {
     struct scene scene;
 
@@ -74,10 +74,10 @@ a_name_that_cannot_be_is_refused(void)
 }
 
 static const struct test tests[] = {
-    { "a file whose name is taken is refused, and the one that is there stays",
-        a_name_that_is_taken_is_refused },
-    { "a name that the disk cannot have is refused, and a rename to it changes nothing",
-        a_name_that_cannot_be_is_refused },
+    { "a colliding name is refused, and the existing file stays",
+        a_colliding_name_is_refused_and_the_existing_file_stays },
+    { "an impossible name is refused, also in a rename",
+        an_impossible_name_is_refused_also_in_a_rename },
 #define SENTENCE(name, sentence) { sentence, name },
 #include "tests/backends/support/contract.def"
 };

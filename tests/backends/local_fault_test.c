@@ -135,7 +135,7 @@ every_call_may_fail(void)
 }
 
 static void
-no_tree_is_ever_half(void)
+a_tree_whose_removal_fails_is_whole_or_gone(void)
 {
     struct scene scene;
     int removed = 0, kept = 0, n = 0;
@@ -164,7 +164,7 @@ no_tree_is_ever_half(void)
 }
 
 static void
-occupants_come_back(void)
+a_failed_change_puts_the_occupant_back(void)
 {
     struct scene scene;
 
@@ -191,7 +191,7 @@ open_and_close(struct scene *scene, bool is_reader)
 }
 
 static void
-leftovers_go_sooner_or_later(void)
+leftover_trash_is_deleted_when_the_place_is_opened(void)
 {
     struct scene scene;
 
@@ -279,7 +279,7 @@ flush_syncs_only_changes(void)
 }
 
 static void
-careless_never_syncs(void)
+a_place_that_skips_syncs_is_never_synced(void)
 {
     struct scene scene;
     const struct backend_args args = { .name = "c", .place = NULL, .skips_syncs = true };
@@ -297,7 +297,7 @@ careless_never_syncs(void)
 }
 
 static void
-what_was_flushed_is_replaced_by_what_is_on_the_disk(void)
+with_never_tears_only_synced_content_replaces_a_file(void)
 {
     struct scene scene;
     struct backend_args here = { .name = "c", .never_tears = true };
@@ -464,7 +464,7 @@ a_new_file_needs_no_temporary_name(void)
 }
 
 static void
-full_disk_is_survived(void)
+a_full_disk_is_reported_and_leaves_only_the_old_content(void)
 {
     enum { BYTES = 3 << 20 };
     struct scene scene;
@@ -499,7 +499,7 @@ full_disk_is_survived(void)
 
 /* On a network file system, the response to a rename may be lost. */
 static void
-what_was_renamed_counts_whatever_was_said(void)
+a_rename_that_took_effect_counts_despite_an_error(void)
 {
     struct scene scene;
 
@@ -516,7 +516,8 @@ what_was_renamed_counts_whatever_was_said(void)
 }
 
 static const struct test tests[] = {
-    { "what was renamed counts, whatever was said", what_was_renamed_counts_whatever_was_said },
+    { "a rename that took effect counts despite an error",
+        a_rename_that_took_effect_counts_despite_an_error },
     { "a large file goes to the disk as it comes", a_large_file_goes_to_the_disk_as_it_comes },
     { "only a backup drops a large file from the cache",
         only_a_backup_drops_a_large_file_from_the_cache },
@@ -528,14 +529,15 @@ static const struct test tests[] = {
     { "a put that outlives another change's flush is synced by its own",
         long_puts_outlive_a_flush },
     { "a failed flush stays failed until the place is opened anew", failed_flush_is_remembered },
-    { "a tree whose removal fails is whole or gone", no_tree_is_ever_half },
-    { "what stands in the way of a change that fails comes back", occupants_come_back },
-    { "a tree that was set aside and not deleted goes when the place is opened",
-        leftovers_go_sooner_or_later },
-    { "what was flushed is replaced by what is on the disk, where that is asked for",
-        what_was_flushed_is_replaced_by_what_is_on_the_disk },
-    { "a careless place is never synced", careless_never_syncs },
-    { "a full disk is told, leaves the old content and no temporary", full_disk_is_survived },
+    { "a tree whose removal fails is whole or gone", a_tree_whose_removal_fails_is_whole_or_gone },
+    { "a failed change puts the occupant back", a_failed_change_puts_the_occupant_back },
+    { "leftover trash is deleted when the place is opened",
+        leftover_trash_is_deleted_when_the_place_is_opened },
+    { "with never_tears, only synced content replaces a file",
+        with_never_tears_only_synced_content_replaces_a_file },
+    { "a place that skips syncs is never synced", a_place_that_skips_syncs_is_never_synced },
+    { "a full disk is reported, and leaves only the old content",
+        a_full_disk_is_reported_and_leaves_only_the_old_content },
     { "after any failed call nothing is half there and a repeat succeeds", every_call_may_fail },
 };
 

@@ -243,7 +243,7 @@ race(void *context)
 }
 
 static void
-swapped_links_lead_nowhere(void)
+a_directory_that_is_swapped_for_a_link_changes_nothing_outside(void)
 {
     const uint64_t end_ms = clock_ms() + number_of("KNARR_TEST_RACE_MS", 2000);
     struct yard yard;
@@ -359,8 +359,8 @@ static const struct test tests[] = {
     { "a put replaces a link, and a link among its parents", changes_replace_links },
     { "nothing below a link to the outside is changed", changes_below_links_stay_inside },
     { "a link is removed as a link", links_are_removed_as_links },
-    { "a directory swapped for a link under our hands changes nothing outside",
-        swapped_links_lead_nowhere },
+    { "a directory that is swapped for a link changes nothing outside",
+        a_directory_that_is_swapped_for_a_link_changes_nothing_outside },
     { "random paths change and read nothing outside", no_path_escapes },
 };
 

@@ -56,7 +56,7 @@ two_listings_of_a_changing_directory_read_it_once_each(void)
 }
 
 static void
-what_vanishes_is_skipped(void)
+a_name_that_vanishes_while_it_is_listed_is_skipped(void)
 {
     const struct listing listing = { .path = "/", .limit = 1 };
     struct names names = { 0 };
@@ -73,7 +73,7 @@ what_vanishes_is_skipped(void)
 }
 
 static void
-unfinished_listings_cost_nothing_later(void)
+an_unfinished_listing_leaves_nothing_open(void)
 {
     struct scene scene;
     char last[NAME_BYTES_MAX + 1];
@@ -93,8 +93,9 @@ unfinished_listings_cost_nothing_later(void)
 static const struct test tests[] = {
     { "two listings of a changing directory read it once each",
         two_listings_of_a_changing_directory_read_it_once_each },
-    { "a name that vanishes while it is listed is skipped", what_vanishes_is_skipped },
-    { "a listing that nobody ends leaves nothing open", unfinished_listings_cost_nothing_later },
+    { "a name that vanishes while it is listed is skipped",
+        a_name_that_vanishes_while_it_is_listed_is_skipped },
+    { "an unfinished listing leaves nothing open", an_unfinished_listing_leaves_nothing_open },
 };
 
 TEST_MAIN(tests)

@@ -55,7 +55,7 @@ begin_closed(struct scene *scene)
 }
 
 static void
-they_are_written_to(void)
+read_only_directories_take_writes_and_keep_their_mode(void)
 {
     struct scene scene;
 
@@ -71,7 +71,7 @@ they_are_written_to(void)
 }
 
 static void
-they_are_moved(void)
+read_only_directories_can_be_moved(void)
 {
     struct scene scene;
 
@@ -83,7 +83,7 @@ they_are_moved(void)
 }
 
 static void
-nothing_of_them_stays(void)
+read_only_directories_are_removed_completely(void)
 {
     struct scene scene;
 
@@ -99,7 +99,7 @@ nothing_of_them_stays(void)
 
 /* The state after a crash between lending the write permission and restoring the mode. */
 static void
-a_right_that_is_lent_is_not_told(void)
+a_lent_write_permission_is_not_reported(void)
 {
     struct scene scene;
     char *mod;
@@ -115,7 +115,7 @@ a_right_that_is_lent_is_not_told(void)
 }
 
 static void
-a_file_for_nobody_gets_a_mode_again(void)
+an_unreadable_file_can_get_a_new_mode(void)
 {
     struct scene scene;
 
@@ -126,11 +126,13 @@ a_file_for_nobody_gets_a_mode_again(void)
 }
 
 static const struct test tests[] = {
-    { "they are written to, and keep their mode", they_are_written_to },
-    { "they are moved elsewhere", they_are_moved },
-    { "nothing of them stays", nothing_of_them_stays },
-    { "a right that is lent is not told", a_right_that_is_lent_is_not_told },
-    { "a file that is readable for nobody gets a mode again", a_file_for_nobody_gets_a_mode_again },
+    { "read-only directories take writes, and keep their mode",
+        read_only_directories_take_writes_and_keep_their_mode },
+    { "read-only directories can be moved", read_only_directories_can_be_moved },
+    { "read-only directories are removed completely",
+        read_only_directories_are_removed_completely },
+    { "a lent write permission is not reported", a_lent_write_permission_is_not_reported },
+    { "an unreadable file can get a new mode", an_unreadable_file_can_get_a_new_mode },
 };
 
 TEST_MAIN(tests)

@@ -381,14 +381,14 @@ run_everything(void)
 }
 
 static void
-the_primary_is_whole_after_any_cut(void)
+a_start_repairs_the_primary_after_any_power_cut(void)
 {
     is_backup = false;
     run_everything();
 }
 
 static void
-so_is_a_backup_and_keeps_what_was_flushed(void)
+a_backup_recovers_from_any_power_cut_without_torn_flushed_files(void)
 {
     is_backup = true;
     run_everything();
@@ -396,10 +396,10 @@ so_is_a_backup_and_keeps_what_was_flushed(void)
 }
 
 static const struct test tests[] = {
-    { "after any cut a start makes the primary as if there had been none",
-        the_primary_is_whole_after_any_cut },
-    { "so it does with a backup, whose flushed files were never torn",
-        so_is_a_backup_and_keeps_what_was_flushed },
+    { "a start repairs the primary after any power cut",
+        a_start_repairs_the_primary_after_any_power_cut },
+    { "a backup recovers from any power cut without torn flushed files",
+        a_backup_recovers_from_any_power_cut_without_torn_flushed_files },
 };
 
 TEST_MAIN(tests)

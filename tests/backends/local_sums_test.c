@@ -142,7 +142,7 @@ a_read_only_file_is_checked(void)
 }
 
 static void
-a_write_needs_no_room_for_checksums(void)
+a_write_needs_no_space_for_checksums(void)
 {
     scene_begin(&scene, &subject);
     check(put(&scene, "/a", "head") == DONE);
@@ -183,7 +183,7 @@ static const struct test tests[] = {
     { "changes keep the check", changes_keep_the_check },
     { "changes keep damage", changes_keep_damage },
     { "a read-only file is checked", a_read_only_file_is_checked },
-    { "a write needs no room for checksums", a_write_needs_no_room_for_checksums },
+    { "a write needs no space for checksums", a_write_needs_no_space_for_checksums },
     { "a patch is no damage", a_patch_is_no_damage },
     { "a marker is not checked", a_marker_is_not_checked },
 };

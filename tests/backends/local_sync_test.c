@@ -95,7 +95,7 @@ a_durable_change_syncs_its_file_and_new_directories(void)
 }
 
 static void
-no_sync_is_believed_after_a_failed_sync(void)
+no_sync_is_trusted_after_a_failed_sync(void)
 {
     begin("call=sync when=2 do=EIO");
     check(run(&stage) == 0 && run(&stage) == 0 && run(NULL) == 0);
@@ -123,7 +123,7 @@ static const struct test tests[] = {
     { "a second flush fails with the first", a_second_flush_fails_with_the_first },
     { "a durable change syncs its file and new directories",
         a_durable_change_syncs_its_file_and_new_directories },
-    { "no sync is believed after a failed sync", no_sync_is_believed_after_a_failed_sync },
+    { "no sync is trusted after a failed sync", no_sync_is_trusted_after_a_failed_sync },
 };
 
 TEST_MAIN(tests)

@@ -54,7 +54,7 @@ missing_places_are_made(void)
 }
 
 static void
-impossible_places_are_refused(void)
+an_impossible_place_is_refused_with_its_name(void)
 {
     char *folder = folder_new(), *file = memory_print("%s/file", folder);
     char *below = memory_print("%s/below", file);
@@ -78,7 +78,7 @@ impossible_places_are_refused(void)
 }
 
 static void
-nothing_stays_open(void)
+no_descriptor_stays_open_after_a_change(void)
 {
     struct scene scene;
     struct act act;
@@ -101,7 +101,7 @@ nothing_stays_open(void)
 }
 
 static void
-left_temporaries_are_replaced(void)
+temporary_files_from_a_crash_are_replaced(void)
 {
     struct scene scene;
     char *file, *directory;
@@ -181,7 +181,7 @@ special_files_are_no_files(void)
 }
 
 static void
-other_mounts_are_not_entered(void)
+another_file_system_is_refused_and_not_touched(void)
 {
     struct scene scene;
     char *mounted;
@@ -293,14 +293,16 @@ large_versions_differ(void)
 
 static const struct test tests[] = {
     { "a place that is missing is made with its parents", missing_places_are_made },
-    { "a place that cannot be is refused by its name", impossible_places_are_refused },
-    { "no descriptor stays open behind a change", nothing_stays_open },
-    { "what a crash left under a temporary name is replaced", left_temporaries_are_replaced },
+    { "an impossible place is refused with its name",
+        an_impossible_place_is_refused_with_its_name },
+    { "no descriptor stays open after a change", no_descriptor_stays_open_after_a_change },
+    { "temporary files from a crash are replaced", temporary_files_from_a_crash_are_replaced },
     { "a directory with left temporaries only is empty", left_temporaries_are_no_content },
     { "modes are as asked whatever the umask, without set-id bits", modes_defy_the_umask },
     { "a pipe is neither file nor directory, and reading it does not wait",
         special_files_are_no_files },
-    { "what is on another file system is refused and not touched", other_mounts_are_not_entered },
+    { "another file system is refused and not touched",
+        another_file_system_is_refused_and_not_touched },
     { "a tree deeper than the open files allowed is removed", depth_costs_no_files },
     { "a directory renamed or removed by somebody else is noticed", renames_by_others_are_noticed },
     { "versions of one large size made in a row all differ", large_versions_differ },

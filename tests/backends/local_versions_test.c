@@ -169,7 +169,7 @@ every_earlier_state_can_be_read(void)
 }
 
 static void
-also_without_hard_links(void)
+earlier_states_can_be_read_on_a_disk_without_hard_links(void)
 {
     fault_plan(NO_LINKS);
     for (unsigned seed = 6; seed <= 10; seed++)
@@ -353,7 +353,8 @@ a_wrong_clock_removes_no_version(void)
 
 static const struct test tests[] = {
     { "every earlier state can be read", every_earlier_state_can_be_read },
-    { "also on a disk without hard links", also_without_hard_links },
+    { "earlier states can be read on a disk without hard links",
+        earlier_states_can_be_read_on_a_disk_without_hard_links },
     { "a change that stops anywhere loses no version",
         a_change_that_stops_anywhere_loses_no_version },
     { "a change that fails again adds no record", a_change_that_fails_again_adds_no_record },

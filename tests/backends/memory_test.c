@@ -90,7 +90,7 @@ least_recently_used_leave(void)
 }
 
 static void
-its_marker_stays(void)
+the_marker_is_never_evicted(void)
 {
     struct scene scene = limited(10000);
     char bytes[2000] = { 0 };
@@ -142,7 +142,7 @@ too_large_is_refused(void)
 }
 
 static void
-unfinished_puts_count(void)
+unfinished_puts_take_space_and_give_it_back(void)
 {
     struct scene scene = limited(3000);
     char bytes[2000] = { 0 };
@@ -207,11 +207,11 @@ static const struct test tests[] = {
 #include "tests/backends/support/contract.def"
     { "stores are found by their name and go with their last handle", stores_are_found_by_name },
     { "the least recently used files leave a full store", least_recently_used_leave },
-    { "what marks a place does not leave it", its_marker_stays },
+    { "the marker is never evicted", the_marker_is_never_evicted },
     { "empty files cannot fill a store without end", empty_files_count_too },
     { "a file larger than the store is refused and costs no other file", too_large_is_refused },
     { "threads with a handle each share one store", threads_share_a_store },
-    { "puts that are not finished take room and give it back", unfinished_puts_count },
+    { "unfinished puts take space and give it back", unfinished_puts_take_space_and_give_it_back },
 };
 
 TEST_MAIN(tests)

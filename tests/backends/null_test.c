@@ -42,7 +42,7 @@ changes_are_accepted(void)
 }
 
 static void
-nothing_is_kept(void)
+nothing_is_stored(void)
 {
     struct scene scene;
     char byte;
@@ -69,7 +69,7 @@ illegal_paths_are_refused(void)
 
 static const struct test tests[] = {
     { "every change is accepted", changes_are_accepted },
-    { "nothing is kept", nothing_is_kept },
+    { "nothing is stored", nothing_is_stored },
     { "an illegal path is refused all the same", illegal_paths_are_refused },
 };
 

@@ -230,7 +230,7 @@ a_listing_has_every_name_once(void)
 }
 
 static void
-a_lock_is_held_by_one(void)
+an_exclusive_lock_has_one_holder(void)
 {
     int one, other;
 
@@ -246,7 +246,7 @@ a_lock_is_held_by_one(void)
 }
 
 static void
-a_shared_lock_keeps_out_who_wants_to_be_alone(void)
+a_shared_lock_excludes_an_exclusive_lock(void)
 {
     int one, other;
 
@@ -264,7 +264,7 @@ a_shared_lock_keeps_out_who_wants_to_be_alone(void)
 }
 
 static void
-a_link_is_looked_at_not_through(void)
+a_stat_does_not_follow_a_link(void)
 {
     struct stat stat;
 
@@ -301,10 +301,9 @@ static const struct test tests[] = {
     { "an error ends a write", an_error_ends_a_write },
     { "copies are made by the kernel or by hand", copies_are_made_by_the_kernel_or_by_hand },
     { "a listing has every name once", a_listing_has_every_name_once },
-    { "a lock is held by one", a_lock_is_held_by_one },
-    { "a shared lock keeps out who wants to be alone",
-        a_shared_lock_keeps_out_who_wants_to_be_alone },
-    { "a link is looked at, not through", a_link_is_looked_at_not_through },
+    { "an exclusive lock has one holder", an_exclusive_lock_has_one_holder },
+    { "a shared lock excludes an exclusive lock", a_shared_lock_excludes_an_exclusive_lock },
+    { "a stat does not follow a link", a_stat_does_not_follow_a_link },
     { "an unnamed file gets a name without a capability",
         an_unnamed_file_gets_a_name_without_a_capability },
 };

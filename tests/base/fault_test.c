@@ -139,7 +139,7 @@ a_kill_comes_before_the_step_or_after_it(void)
 }
 
 static void
-an_error_comes_instead_of_the_step_or_behind_it(void)
+an_error_comes_instead_of_the_step_or_after_the_step(void)
 {
     int fd;
 
@@ -285,8 +285,8 @@ static const struct test tests[] = {
     { "without a rule steps are counted", without_a_rule_steps_are_counted },
     { "a sweep kills at every step once", a_sweep_kills_at_every_step_once },
     { "a kill comes before the step or after it", a_kill_comes_before_the_step_or_after_it },
-    { "an error comes instead of the step or behind it",
-        an_error_comes_instead_of_the_step_or_behind_it },
+    { "an error comes instead of the step or after the step",
+        an_error_comes_instead_of_the_step_or_after_the_step },
     { "a path narrows a rule", a_path_narrows_a_rule },
     { "a site narrows a rule to one function", a_site_narrows_a_rule_to_one_function },
     { "without memory the program ends with a sentence",

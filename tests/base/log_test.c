@@ -177,7 +177,7 @@ long_text_is_cut_and_still_a_line(void)
 }
 
 static void
-eight_quoted_values_live_together(void)
+eight_quoted_values_are_valid_at_once(void)
 {
     const char *first = log_quote("0");
 
@@ -244,7 +244,7 @@ static const struct test tests[] = {
     { "hostile text stays inside its quotes", hostile_text_stays_inside_its_quotes },
     { "a forgotten quote cannot break the line", a_forgotten_quote_cannot_break_the_line },
     { "long text is cut and still a line", long_text_is_cut_and_still_a_line },
-    { "eight quoted values live together", eight_quoted_values_live_together },
+    { "eight quoted values are valid at once", eight_quoted_values_are_valid_at_once },
     { "logging leaves errno alone", logging_leaves_errno_alone },
     { "lines of threads do not mix", lines_of_threads_do_not_mix },
 };

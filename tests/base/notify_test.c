@@ -24,7 +24,7 @@ listen_at(const char *path)
 }
 
 static void
-the_manager_hears_it_once(void)
+the_service_manager_is_notified_once(void)
 {
     char path[64], heard[32] = "";
 
@@ -52,7 +52,7 @@ without_a_manager_nothing_happens(void)
 }
 
 static const struct test tests[] = {
-    { "the manager hears it once", the_manager_hears_it_once },
+    { "the service manager is notified once", the_service_manager_is_notified_once },
     { "without a manager nothing happens", without_a_manager_nothing_happens },
 };
 

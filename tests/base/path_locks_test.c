@@ -50,7 +50,7 @@ end(void)
 }
 
 static void
-those_that_meet_wait_and_others_do_not(void)
+only_overlapping_locks_wait(void)
 {
     static const struct {
         const char *first, *first_other, *second, *second_other;
@@ -116,7 +116,7 @@ first_come_first_served(void)
 }
 
 static void
-who_drops_while_waiting_lets_the_next_go(void)
+releasing_a_waiting_lock_grants_the_next_lock(void)
 {
     struct asker file, tree, late_file, later_tree;
 
@@ -137,7 +137,7 @@ who_drops_while_waiting_lets_the_next_go(void)
 }
 
 static void
-a_million_that_end_at_once_need_no_deep_stack(void)
+a_million_locks_that_end_at_once_need_no_deep_stack(void)
 {
     enum { MANY = 1000000 };
     struct asker *askers = calloc(MANY, sizeof *askers), holder;
@@ -169,7 +169,7 @@ ask_another(struct path_lock *lock)
 }
 
 static void
-whoever_is_granted_may_ask_for_more(void)
+a_callback_may_request_more_locks(void)
 {
     struct asker holder, asker = { .lock.granted = ask_another };
 
@@ -193,7 +193,7 @@ drop_the_victim(struct path_lock *lock)
 }
 
 static void
-what_was_dropped_is_not_told_that_it_was_granted(void)
+a_released_lock_gets_no_callback(void)
 {
     struct asker holder, second;
     struct path_lock dropper = { .granted = drop_the_victim };
@@ -210,7 +210,7 @@ what_was_dropped_is_not_told_that_it_was_granted(void)
 }
 
 static void
-a_path_of_two_thousand_levels_is_claimed(void)
+a_path_of_two_thousand_levels_is_locked(void)
 {
     char path[PATH_BYTES_MAX + 1] = "";
     struct asker deep, upper;
@@ -330,7 +330,7 @@ cost_beside(struct asker *others, size_t count)
 }
 
 static void
-the_cost_does_not_depend_on_how_many_there_are(void)
+the_cost_does_not_depend_on_the_number_of_locks(void)
 {
     enum { MANY = 200000 };
     struct asker *others = calloc(MANY, sizeof *others);
@@ -346,18 +346,18 @@ the_cost_does_not_depend_on_how_many_there_are(void)
 }
 
 static const struct test tests[] = {
-    { "those that meet wait and others do not", those_that_meet_wait_and_others_do_not },
+    { "only overlapping locks wait", only_overlapping_locks_wait },
     { "first come, first served", first_come_first_served },
-    { "who drops while waiting lets the next go", who_drops_while_waiting_lets_the_next_go },
-    { "a million that end at once need no deep stack",
-        a_million_that_end_at_once_need_no_deep_stack },
-    { "whoever is granted may ask for more", whoever_is_granted_may_ask_for_more },
-    { "what was dropped is not told that it was granted",
-        what_was_dropped_is_not_told_that_it_was_granted },
-    { "a path of two thousand levels is locked", a_path_of_two_thousand_levels_is_claimed },
+    { "releasing a waiting lock grants the next lock",
+        releasing_a_waiting_lock_grants_the_next_lock },
+    { "a million locks that end at once need no deep stack",
+        a_million_locks_that_end_at_once_need_no_deep_stack },
+    { "a callback may request more locks", a_callback_may_request_more_locks },
+    { "a released lock gets no callback", a_released_lock_gets_no_callback },
+    { "a path of two thousand levels is locked", a_path_of_two_thousand_levels_is_locked },
     { "any sequence grants what the model grants", any_sequence_grants_what_the_model_grants },
-    { "the cost does not depend on how many there are",
-        the_cost_does_not_depend_on_how_many_there_are },
+    { "the cost does not depend on the number of locks",
+        the_cost_does_not_depend_on_the_number_of_locks },
 };
 
 TEST_MAIN(tests)

@@ -22,7 +22,7 @@ a_normalised_path_is_legal(void)
 }
 
 static void
-a_flaw_is_told(void)
+an_illegal_path_gets_a_reason(void)
 {
     static const struct {
         const char *path;
@@ -158,7 +158,7 @@ internal_names_are_known_at_every_depth(void)
 
 static const struct test tests[] = {
     { "a normalised path is legal", a_normalised_path_is_legal },
-    { "a flaw is told", a_flaw_is_told },
+    { "an illegal path gets a reason", an_illegal_path_gets_a_reason },
     { "the limits are exact", the_limits_are_exact },
     { "parent and name take a path apart", parent_and_name_take_a_path_apart },
     { "the parts come in order", the_parts_come_in_order },

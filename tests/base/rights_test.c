@@ -83,7 +83,7 @@ a_service_gets_its_directory(void)
 }
 
 static void
-a_change_that_only_the_owner_may_make(void)
+a_change_that_only_the_owner_may_make_gets_advice(void)
 {
     make("shared/", 0777, 0, 0);
     says(SERVICE, 0, EPERM, "shared", " for the user 949; run: sudo chown 949: /shared");
@@ -106,7 +106,7 @@ a_person_joins_the_group(void)
 }
 
 static void
-nothing_is_said_where_no_command_would_help(void)
+there_is_no_advice_where_no_command_would_help(void)
 {
     char *longer = memory_print("%0300d/", 0);
 
@@ -163,9 +163,11 @@ end(void)
 static const struct test tests[] = {
     { "", begin },
     { "a service gets its directory", a_service_gets_its_directory },
-    { "a change that only the owner may make", a_change_that_only_the_owner_may_make },
+    { "a change that only the owner may make gets advice",
+        a_change_that_only_the_owner_may_make_gets_advice },
     { "a person joins the group", a_person_joins_the_group },
-    { "nothing is said where no command would help", nothing_is_said_where_no_command_would_help },
+    { "there is no advice where no command would help",
+        there_is_no_advice_where_no_command_would_help },
     { "a report has all of the command or nothing", a_report_has_all_of_the_command_or_nothing },
     { "", end },
 };

@@ -64,7 +64,7 @@ a_uri_leads_to_its_path(void)
 }
 
 static void
-what_leads_nowhere_is_refused(void)
+a_uri_without_a_path_is_refused(void)
 {
     static const struct {
         const char *why, *uri;
@@ -192,7 +192,7 @@ accounts_and_users_are_checked(void)
 }
 
 static void
-some_places_are_not_for_clients_to_change(void)
+clients_may_not_change_some_paths(void)
 {
     enum { FILE_YES = 1, DIRECTORY_YES = 2, REMOVAL_YES = 4, ALL = 7 };
     static const struct {
@@ -311,13 +311,13 @@ static const struct test tests[] = {
     { "every name has a uri to write and a uri to read",
         every_name_has_a_uri_to_write_and_a_uri_to_read },
     { "a uri leads to its path", a_uri_leads_to_its_path },
-    { "what leads nowhere is refused", what_leads_nowhere_is_refused },
+    { "a uri without a path is refused", a_uri_without_a_path_is_refused },
     { "a nul or a control byte cannot hide", a_nul_or_a_control_byte_cannot_hide },
     { "a long part is shortened by its hash", a_long_part_is_shortened_by_its_hash },
     { "a long part is cut between characters", a_long_part_is_cut_between_characters },
     { "a path that grows too long is refused", a_path_that_grows_too_long_is_refused },
     { "accounts and users are checked", accounts_and_users_are_checked },
-    { "some places are not for clients to change", some_places_are_not_for_clients_to_change },
+    { "clients may not change some paths", clients_may_not_change_some_paths },
     { "a refusal to write says which kind", a_refusal_to_write_says_which_kind },
     { "a path has the uri that leads to it", a_path_has_the_uri_that_leads_to_it },
 };

@@ -121,7 +121,7 @@ write_torn_begin(uint64_t number, size_t has)
 }
 
 static void
-a_torn_begin_behind_a_whole_chain_is_a_torn_tail(void)
+a_torn_header_after_a_whole_chain_is_a_torn_tail(void)
 {
     for (size_t has = 0; has < WAL_BLOCK_BYTES; has += 64) {
         struct wal_found found;
@@ -144,7 +144,7 @@ a_torn_begin_behind_a_whole_chain_is_a_torn_tail(void)
 }
 
 static void
-the_first_of_all_may_be_torn(void)
+the_very_first_segment_may_be_torn(void)
 {
     struct wal_found found;
 
@@ -186,9 +186,9 @@ static const struct test tests[] = {
     { "a segment under another name is noticed", a_segment_under_another_name_is_noticed },
     { "an earlier segment must reach its end", an_earlier_segment_must_reach_its_end },
     { "a half-made spare is removed", a_half_made_spare_is_removed },
-    { "a torn begin behind a whole chain is a torn tail",
-        a_torn_begin_behind_a_whole_chain_is_a_torn_tail },
-    { "the first segment of all may be torn", the_first_of_all_may_be_torn },
+    { "a torn header after a whole chain is a torn tail",
+        a_torn_header_after_a_whole_chain_is_a_torn_tail },
+    { "the very first segment may be torn", the_very_first_segment_may_be_torn },
     { "a bad header in front of records is damage", a_bad_header_in_front_of_records_is_damage },
 };
 

@@ -76,7 +76,7 @@ check_leaves_half_made_segment(void)
 }
 
 static void
-check_tells_damage(void)
+a_check_reports_damage_before_whole_records(void)
 {
     char *image;
     size_t bytes;
@@ -103,7 +103,7 @@ static const struct test tests[] = {
     { "a check finds what opening finds", check_finds_what_opening_finds },
     { "a check changes no byte", check_changes_no_byte },
     { "a check leaves a half-made segment", check_leaves_half_made_segment },
-    { "a check tells damage in front of whole records", check_tells_damage },
+    { "a check reports damage before whole records", a_check_reports_damage_before_whole_records },
     { "a check of an empty directory finds nothing", check_finds_nothing_in_an_empty_directory },
 };
 

@@ -201,7 +201,7 @@ check_cuts_before(const char *behind)
 
 /* Stale records are from before the file was recycled, and have the same shape and position. */
 static void
-and_so_do_zeros_or_stale_records_from_any_byte_on(void)
+zeros_or_stale_records_from_any_byte_on_leave_the_longest_whole_prefix(void)
 {
     char *zeros, *stale;
 
@@ -219,7 +219,7 @@ and_so_do_zeros_or_stale_records_from_any_byte_on(void)
 }
 
 static void
-a_cut_log_goes_on_behind_the_cut(void)
+a_cut_log_continues_after_the_cut(void)
 {
     make_image(TINY);
     for (size_t length = WAL_PAGE_BYTES; length < image_end; length += 97) {
@@ -422,7 +422,7 @@ a_lost_block_before_the_last_commit_is_damage(void)
 
 /* A careless log gives no guarantee for power cuts, so the log ends at a hole. */
 static void
-a_careless_log_with_a_hole_ends_there(void)
+an_unsynced_log_ends_at_a_hole(void)
 {
     log_setup((enum log_level)(LEVEL_ERROR + 1), 0);
     log_dir_make(&dir, TINY);
@@ -444,7 +444,7 @@ a_careless_log_with_a_hole_ends_there(void)
  * User data may look like records of this segment, but lacks the protection by the segment's salt.
  */
 static void
-stored_bytes_that_look_like_records_are_not(void)
+stored_bytes_that_look_like_records_are_no_records(void)
 {
     char forged[8 * WAL_BLOCK_BYTES] = { 0 };
     const struct wal_record record = { .type = 1, .seq = 99, .epoch = 1, .segment = 1 };
@@ -471,7 +471,7 @@ stored_bytes_that_look_like_records_are_not(void)
 }
 
 static void
-a_newer_format_is_not_guessed_at(void)
+a_newer_format_is_refused(void)
 {
     make_image(TINY);
     page.version++;
@@ -484,9 +484,9 @@ a_newer_format_is_not_guessed_at(void)
 static const struct test tests[] = {
     { "a cut at any byte leaves the longest whole prefix",
         a_cut_at_any_byte_leaves_the_longest_whole_prefix },
-    { "and so do zeros or stale records from any byte on",
-        and_so_do_zeros_or_stale_records_from_any_byte_on },
-    { "a cut log goes on behind the cut", a_cut_log_goes_on_behind_the_cut },
+    { "zeros or stale records from any byte on leave the longest whole prefix",
+        zeros_or_stale_records_from_any_byte_on_leave_the_longest_whole_prefix },
+    { "a cut log continues after the cut", a_cut_log_continues_after_the_cut },
     { "no flipped bit makes a wrong record", no_flipped_bit_makes_a_wrong_record },
     { "a flipped bit in a header page is damage", a_flipped_bit_in_a_header_page_is_damage },
     { "a lost header page is damage", a_lost_header_page_is_damage },
@@ -494,9 +494,10 @@ static const struct test tests[] = {
     { "any blocks of the last commit may be lost", any_blocks_of_the_last_commit_may_be_lost },
     { "a lost block before the last commit is damage",
         a_lost_block_before_the_last_commit_is_damage },
-    { "a careless log with a hole ends there", a_careless_log_with_a_hole_ends_there },
-    { "stored bytes that look like records are not", stored_bytes_that_look_like_records_are_not },
-    { "a newer format is not guessed at", a_newer_format_is_not_guessed_at },
+    { "an unsynced log ends at a hole", an_unsynced_log_ends_at_a_hole },
+    { "stored bytes that look like records are no records",
+        stored_bytes_that_look_like_records_are_no_records },
+    { "a newer format is refused", a_newer_format_is_refused },
 };
 
 TEST_MAIN(tests)

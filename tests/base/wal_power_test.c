@@ -178,21 +178,21 @@ live_through_seeds(unsigned failing_one_in)
 }
 
 static void
-power_cuts_take_nothing_that_was_promised(void)
+power_cuts_lose_no_committed_record(void)
 {
     disk = &disk_power;
     live_through_seeds(0);
 }
 
 static void
-nor_do_they_when_syncs_fail_too(void)
+power_cuts_with_failing_syncs_lose_no_committed_record(void)
 {
     disk = &disk_power;
     live_through_seeds(25);
 }
 
 static void
-a_careless_log_opens_after_any_power_cut(void)
+an_unsynced_log_opens_after_any_power_cut(void)
 {
     dir.skips_syncs = true;
     disk = &disk_power;
@@ -239,7 +239,7 @@ static const struct {
 };
 
 static void
-each_sync_is_missed_when_it_is_left_out(void)
+each_sync_is_necessary(void)
 {
     for (size_t i = 0; i < sizeof sites / sizeof *sites; i++)
         if (!is_missed(sites[i].function, sites[i].skips_syncs)) {
@@ -249,10 +249,11 @@ each_sync_is_missed_when_it_is_left_out(void)
 }
 
 static const struct test tests[] = {
-    { "power cuts take nothing that was promised", power_cuts_take_nothing_that_was_promised },
-    { "nor do they when syncs fail too", nor_do_they_when_syncs_fail_too },
-    { "a careless log opens after any power cut", a_careless_log_opens_after_any_power_cut },
-    { "each sync is missed when it is left out", each_sync_is_missed_when_it_is_left_out },
+    { "power cuts lose no committed record", power_cuts_lose_no_committed_record },
+    { "power cuts with failing syncs lose no committed record",
+        power_cuts_with_failing_syncs_lose_no_committed_record },
+    { "an unsynced log opens after any power cut", an_unsynced_log_opens_after_any_power_cut },
+    { "each sync is necessary", each_sync_is_necessary },
 };
 
 TEST_MAIN(tests)

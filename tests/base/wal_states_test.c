@@ -230,7 +230,7 @@ run_all(unsigned *chosen, unsigned count, unsigned most)
 }
 
 static void
-no_cut_takes_what_was_acknowledged(void)
+no_state_after_a_power_cut_lacks_an_acknowledged_record(void)
 {
     const char *const told = getenv("KNARR_TEST_STEPS");
     const unsigned most = told ? (unsigned) strtoul(told, NULL, 10) : STEPS;
@@ -251,8 +251,8 @@ no_cut_takes_what_was_acknowledged(void)
 }
 
 static const struct test tests[] = {
-    { "no cut takes what was acknowledged, whatever subset of the rest it leaves",
-        no_cut_takes_what_was_acknowledged },
+    { "no state after a power cut lacks an acknowledged record",
+        no_state_after_a_power_cut_lacks_an_acknowledged_record },
 };
 
 TEST_MAIN(tests)

@@ -76,7 +76,7 @@ an_empty_log_has_nothing(void)
 }
 
 static void
-what_was_committed_is_read_back(void)
+committed_records_are_read_back(void)
 {
     static const size_t lengths[] = { 0, 1, 7, 8, 9, 471, 472, 473, 512, 1023, 1024, 1025, 1600,
         5000, 65536, 1 << 20, WAL_RECORD_MAX };
@@ -100,7 +100,7 @@ what_was_committed_is_read_back(void)
 }
 
 static void
-what_was_not_committed_is_not_there(void)
+uncommitted_records_are_not_read_back(void)
 {
     begin(SMALL);
     put(1, length_of(1));
@@ -405,7 +405,7 @@ a_full_disk_fails_the_group_and_nothing_more(void)
 }
 
 static void
-a_careless_log_does_not_sync(void)
+a_log_with_skips_syncs_does_not_sync_its_commits(void)
 {
     log_dir_make(&dir, SMALL);
     dir.skips_syncs = true;
@@ -477,8 +477,8 @@ segments_change_their_size(void)
 static const struct test tests[] = {
     { "segments change their size", segments_change_their_size },
     { "an empty log has nothing", an_empty_log_has_nothing },
-    { "what was committed is read back", what_was_committed_is_read_back },
-    { "what was not committed is not there", what_was_not_committed_is_not_there },
+    { "committed records are read back", committed_records_are_read_back },
+    { "uncommitted records are not read back", uncommitted_records_are_not_read_back },
     { "a record that is too long is refused", a_record_that_is_too_long_is_refused },
     { "a full segment is followed by the next", a_full_segment_is_followed_by_the_next },
     { "a group larger than a segment spans several", a_group_larger_than_a_segment_spans_several },
@@ -495,7 +495,8 @@ static const struct test tests[] = {
         a_failure_anywhere_loses_nothing_acknowledged },
     { "a full disk fails the group and nothing more",
         a_full_disk_fails_the_group_and_nothing_more },
-    { "a careless log does not sync", a_careless_log_does_not_sync },
+    { "a log with skips_syncs does not sync its commits",
+        a_log_with_skips_syncs_does_not_sync_its_commits },
     { "one commit is one write and one sync", one_commit_is_one_write_and_one_sync },
     { "both ways to a checksum agree", both_ways_to_a_checksum_agree },
 };

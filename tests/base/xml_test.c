@@ -20,7 +20,7 @@ note(void *context, const char *path, char *text)
 }
 
 static void
-elements_are_told_at_their_end(void)
+elements_are_reported_at_their_end_and_invalid_documents_are_refused(void)
 {
     static const struct {
         const char *document, *told;
@@ -46,8 +46,8 @@ elements_are_told_at_their_end(void)
 }
 
 static const struct test tests[] = {
-    { "elements are told at their end, and a document that is odd is refused",
-        elements_are_told_at_their_end },
+    { "elements are reported at their end, and invalid documents are refused",
+        elements_are_reported_at_their_end_and_invalid_documents_are_refused },
 };
 
 TEST_MAIN(tests)

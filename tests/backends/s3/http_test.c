@@ -5,7 +5,7 @@
 #include "tests/check.h"
 
 static void
-only_dates_are_dates(void)
+a_date_that_does_not_fit_a_signature_is_invalid(void)
 {
     static const struct {
         const char *text;
@@ -26,7 +26,8 @@ only_dates_are_dates(void)
 }
 
 static const struct test tests[] = {
-    { "a date that no signature has room for is none", only_dates_are_dates },
+    { "a date that does not fit a signature is invalid",
+        a_date_that_does_not_fit_a_signature_is_invalid },
 };
 
 TEST_MAIN(tests)

@@ -52,23 +52,23 @@ make(uint32_t mode)
 }
 
 static void
-nobody_asks_for_the_mode_of_what_was_just_made(void)
+the_mode_of_a_new_directory_is_not_looked_up(void)
 {
     make(0755);
     check(marker.looks == 0 && marker.puts == 1);
 }
 
 static void
-another_mode_is_told(void)
+a_new_directory_can_have_an_unusual_mode(void)
 {
     make(0700);
     check(marker.is_there && strcmp(marker.mode, "16832") == 0); /* 040700 */
 }
 
 static const struct test tests[] = {
-    { "nobody asks for the mode of a directory that was just made",
-        nobody_asks_for_the_mode_of_what_was_just_made },
-    { "but it may have another one than directories have", another_mode_is_told },
+    { "the mode of a new directory is not looked up",
+        the_mode_of_a_new_directory_is_not_looked_up },
+    { "a new directory can have an unusual mode", a_new_directory_can_have_an_unusual_mode },
 };
 
 TEST_MAIN(tests)

@@ -32,7 +32,7 @@ check_directory_again(uint64_t after_ms, bool is_new_handle)
 }
 
 static void
-no_file_hides_a_directory(void)
+no_file_from_an_unanswered_put_hides_a_directory(void)
 {
     check_directory_again(0, false);
     check_directory_again(LONG_MS, false);
@@ -45,7 +45,7 @@ no_file_hides_a_directory(void)
  * known.
  */
 static void
-a_late_removal_for_a_directory_removes_nothing(void)
+a_late_delete_for_a_directory_removes_no_newer_file(void)
 {
     struct backend *store = late_open(false);
     struct errand put;
@@ -67,7 +67,7 @@ a_late_removal_for_a_directory_removes_nothing(void)
 
 /* A leftover "moved" object would affect the next move of the directory. */
 static void
-a_directory_is_there_when_nothing_says_that_it_was_moved(void)
+a_moved_directory_is_used_again_only_without_its_moved_object(void)
 {
     struct backend *store = late_open(false);
 
@@ -82,7 +82,7 @@ a_directory_is_there_when_nothing_says_that_it_was_moved(void)
 
 /* A MKDIR on the primary fails, but the service executes the request later. */
 static void
-a_file_takes_the_place_of_a_directory_that_came_late(void)
+a_file_replaces_a_directory_whose_marker_came_late(void)
 {
     struct backend *store = late_open(true);
 
@@ -121,14 +121,14 @@ a_directory_gets_its_marker_again_after_a_change_in_it_that_failed(void)
 }
 
 static const struct test tests[] = {
-    { "no file hides a directory that came there when nobody heard of it",
-        no_file_hides_a_directory },
-    { "a file's removal for a directory that comes late removes nothing that was put after it",
-        a_late_removal_for_a_directory_removes_nothing },
-    { "a directory that was moved is there again when nothing says so any more",
-        a_directory_is_there_when_nothing_says_that_it_was_moved },
-    { "a file takes the place of a directory that came late, when nobody waited for it",
-        a_file_takes_the_place_of_a_directory_that_came_late },
+    { "no file from an unanswered PUT hides a directory",
+        no_file_from_an_unanswered_put_hides_a_directory },
+    { "a late DELETE for a directory removes no newer file",
+        a_late_delete_for_a_directory_removes_no_newer_file },
+    { "a moved directory is used again only without its MOVED object",
+        a_moved_directory_is_used_again_only_without_its_moved_object },
+    { "a file replaces a directory whose marker came late",
+        a_file_replaces_a_directory_whose_marker_came_late },
     { "a directory gets its marker again after a change in it that failed",
         a_directory_gets_its_marker_again_after_a_change_in_it_that_failed },
 };

@@ -6,7 +6,7 @@ enum { UPLOADS = 8, MEMORY_BYTES = 256 << 20 };
 
 /* The request is repeated, but the upload no longer exists. */
 static void
-a_copy_in_parts_is_done_without_an_answer(void)
+a_multipart_copy_succeeds_despite_a_lost_response(void)
 {
     struct backend *store = late_open(false);
 
@@ -21,7 +21,7 @@ a_copy_in_parts_is_done_without_an_answer(void)
  * identification.
  */
 static void
-an_upload_in_parts_is_done_without_an_answer(void)
+a_multipart_upload_succeeds_despite_a_lost_response(void)
 {
     struct backend *store;
 
@@ -39,7 +39,7 @@ an_upload_in_parts_is_done_without_an_answer(void)
  * bytes from the object.
  */
 static void
-what_may_be_complete_is_not_aborted(void)
+an_upload_that_may_be_complete_is_not_aborted(void)
 {
     struct change changes[] = { { .kind = CHMOD }, { .kind = PUT, .size = 2 } };
 
@@ -90,7 +90,7 @@ a_file_in_parts_is_sent_again_unless_it_was_just_put(void)
 
 /* Clients send faster than the service receives, so all written bytes are in memory. */
 static void
-uploads_have_so_much_memory_together(void)
+uploads_share_a_memory_limit_and_each_has_a_part(void)
 {
     static const char part[PART_BYTES],
         *const paths[UPLOADS] = { "/b", "/c", "/d", "/e", "/f", "/g", "/h", "/i" };
@@ -116,7 +116,7 @@ uploads_have_so_much_memory_together(void)
 
 /* The upload's parts use every request slot. Only the cancel can wake the waiting change. */
 static void
-what_waits_for_an_upload_goes_on_when_that_is_cancelled(void)
+a_job_that_waits_for_an_upload_continues_after_its_cancel(void)
 {
     static const char part[PART_BYTES];
     struct errand upload, removal;
@@ -145,7 +145,7 @@ what_waits_for_an_upload_goes_on_when_that_is_cancelled(void)
  * copy.
  */
 static void
-a_late_copy_replaces_nothing(void)
+a_late_copy_replaces_no_newer_file(void)
 {
     const struct change put = { .kind = PUT, .size = 1 };
     struct backend *store;
@@ -169,7 +169,7 @@ a_late_copy_replaces_nothing(void)
  * parts.
  */
 static void
-a_failed_copy_in_parts_replaces_nothing(void)
+a_failed_multipart_copy_replaces_no_newer_file(void)
 {
     struct backend *store;
 
@@ -189,20 +189,21 @@ a_failed_copy_in_parts_replaces_nothing(void)
 }
 
 static const struct test tests[] = {
-    { "a copy in parts is done if the answer that says so is lost",
-        a_copy_in_parts_is_done_without_an_answer },
-    { "an upload in parts is done if the answer that says so is lost",
-        an_upload_in_parts_is_done_without_an_answer },
-    { "an upload that may be complete is not aborted", what_may_be_complete_is_not_aborted },
+    { "a multipart copy succeeds despite a lost response",
+        a_multipart_copy_succeeds_despite_a_lost_response },
+    { "a multipart upload succeeds despite a lost response",
+        a_multipart_upload_succeeds_despite_a_lost_response },
+    { "an upload that may be complete is not aborted",
+        an_upload_that_may_be_complete_is_not_aborted },
     { "a file in parts is sent again, unless it was put right before the server began",
         a_file_in_parts_is_sent_again_unless_it_was_just_put },
-    { "uploads have so much memory together, and each has a part",
-        uploads_have_so_much_memory_together },
-    { "what waits for an upload goes on when that is cancelled",
-        what_waits_for_an_upload_goes_on_when_that_is_cancelled },
-    { "a large copy that comes late replaces nothing that was put after it",
-        a_late_copy_replaces_nothing },
-    { "nor does one in parts that failed", a_failed_copy_in_parts_replaces_nothing },
+    { "uploads share a memory limit, and each has a part",
+        uploads_share_a_memory_limit_and_each_has_a_part },
+    { "a job that waits for an upload continues after its cancel",
+        a_job_that_waits_for_an_upload_continues_after_its_cancel },
+    { "a late copy replaces no newer file", a_late_copy_replaces_no_newer_file },
+    { "a failed multipart copy replaces no newer file",
+        a_failed_multipart_copy_replaces_no_newer_file },
 };
 
 TEST_MAIN(tests)

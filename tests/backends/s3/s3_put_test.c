@@ -36,7 +36,7 @@ open_store(uint64_t part_bytes)
 }
 
 static void
-what_no_object_can_have_is_refused_before_it_comes(void)
+an_oversized_object_is_refused_before_its_content(void)
 {
     static const struct {
         uint64_t size, expected;
@@ -64,7 +64,7 @@ what_no_object_can_have_is_refused_before_it_comes(void)
 
 /* Each part has one byte. */
 static void
-what_comes_without_a_size_has_room_in_so_many_parts(void)
+content_of_unknown_size_is_refused_after_the_last_part(void)
 {
     const struct change change = { .kind = PUT, .path = "/a", .size = SIZE_UNKNOWN, .mode = 0644 };
     struct backend *store = open_store(1);
@@ -94,7 +94,7 @@ say_other(const struct http_call *call)
 }
 
 static void
-a_put_that_yields_replaces_nothing_of_others(void)
+a_conditional_put_replaces_no_object_of_another_writer(void)
 {
     struct change change = { .kind = PUT,
         .path = "/a",
@@ -115,12 +115,12 @@ a_put_that_yields_replaces_nothing_of_others(void)
 }
 
 static const struct test tests[] = {
-    { "what no object can have is refused before it comes",
-        what_no_object_can_have_is_refused_before_it_comes },
-    { "what comes without a size is refused when there is no part left for it",
-        what_comes_without_a_size_has_room_in_so_many_parts },
-    { "a PUT that yields replaces nothing that others put there",
-        a_put_that_yields_replaces_nothing_of_others },
+    { "an oversized object is refused before its content",
+        an_oversized_object_is_refused_before_its_content },
+    { "content of unknown size is refused after the last part",
+        content_of_unknown_size_is_refused_after_the_last_part },
+    { "a conditional PUT replaces no object of another writer",
+        a_conditional_put_replaces_no_object_of_another_writer },
 };
 
 TEST_MAIN(tests)

@@ -117,7 +117,7 @@ open_with_files(void)
 }
 
 static void
-a_tree_goes_with_what_is_listed_late(void)
+the_removal_of_a_tree_includes_objects_that_are_listed_late(void)
 {
     struct backend *store = open_with_files();
 
@@ -127,7 +127,7 @@ a_tree_goes_with_what_is_listed_late(void)
 }
 
 static void
-it_moves_along(void)
+objects_that_are_listed_late_follow_each_move(void)
 {
     struct backend *store = open_with_files();
 
@@ -139,7 +139,7 @@ it_moves_along(void)
 }
 
 static void
-what_is_gone_does_not_come_back(void)
+a_move_brings_no_deleted_object_back(void)
 {
     struct backend *store = open_with_files();
 
@@ -151,7 +151,7 @@ what_is_gone_does_not_come_back(void)
 
 /* One request per removal, and no request for an object that is old enough to be listed. */
 static void
-it_is_asked_for_once(void)
+removed_and_old_objects_are_not_removed_again(void)
 {
     struct backend *store = open_with_files();
 
@@ -166,11 +166,13 @@ it_is_asked_for_once(void)
 }
 
 static const struct test tests[] = {
-    { "a tree goes with what was put there and is not listed yet",
-        a_tree_goes_with_what_is_listed_late },
-    { "it moves along, also again", it_moves_along },
-    { "but nothing that is gone does", what_is_gone_does_not_come_back },
-    { "what was removed is not removed again, nor what is old", it_is_asked_for_once },
+    { "the removal of a tree includes objects that are listed late",
+        the_removal_of_a_tree_includes_objects_that_are_listed_late },
+    { "objects that are listed late follow each move",
+        objects_that_are_listed_late_follow_each_move },
+    { "a move brings no deleted object back", a_move_brings_no_deleted_object_back },
+    { "removed and old objects are not removed again",
+        removed_and_old_objects_are_not_removed_again },
 };
 
 TEST_MAIN(tests)

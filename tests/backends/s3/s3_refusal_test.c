@@ -21,7 +21,7 @@ say_page(const struct http_call *call)
 }
 
 static void
-a_page_in_front_of_the_service_is_no_object(void)
+the_page_of_a_proxy_is_no_object(void)
 {
     struct backend *store = open_store(say_page);
     char into[64];
@@ -56,7 +56,7 @@ say_page_for_moved(const struct http_call *call)
 }
 
 static void
-a_page_does_not_say_whether_a_directory_was_moved(void)
+the_page_of_a_proxy_is_no_moved_object(void)
 {
     struct backend *store = open_store(say_page_for_moved);
 
@@ -66,10 +66,8 @@ a_page_does_not_say_whether_a_directory_was_moved(void)
 }
 
 static const struct test tests[] = {
-    { "a page that something in front of the service shows is no object",
-        a_page_in_front_of_the_service_is_no_object },
-    { "nor does it say whether a directory was moved",
-        a_page_does_not_say_whether_a_directory_was_moved },
+    { "the page of a proxy is no object", the_page_of_a_proxy_is_no_object },
+    { "the page of a proxy is no MOVED object", the_page_of_a_proxy_is_no_moved_object },
 };
 
 TEST_MAIN(tests)

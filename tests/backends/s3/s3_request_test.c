@@ -42,7 +42,7 @@ say(const struct http_call *call)
 }
 
 static void
-a_header_is_said_once(void)
+a_configured_content_type_is_sent_once_instead_of_a_guessed_type(void)
 {
     struct bucket *bucket = bucket_at("http://store", "", "key", "secret");
     struct backend *store;
@@ -64,8 +64,8 @@ a_header_is_said_once(void)
 }
 
 static const struct test tests[] = {
-    { "a Content-Type of the configuration is said once, and before one that is guessed",
-        a_header_is_said_once },
+    { "a configured Content-Type is sent once, instead of a guessed type",
+        a_configured_content_type_is_sent_once_instead_of_a_guessed_type },
 };
 
 TEST_MAIN(tests)

@@ -116,7 +116,7 @@ one_request_is_repeated(void)
 }
 
 static void
-all_handles_of_a_bucket_have_one_patience(void)
+the_handles_of_one_bucket_share_one_retry_budget(void)
 {
     struct bucket *bucket = bucket_there(), *other = bucket_there();
 
@@ -129,7 +129,7 @@ all_handles_of_a_bucket_have_one_patience(void)
 
 /* The service accepts the connection, but never answers the TLS handshake. */
 static void
-who_does_not_greet_is_given_up(void)
+a_connection_without_a_handshake_times_out(void)
 {
     unsigned short port;
     const int silent = listen_somewhere(&port);
@@ -162,9 +162,9 @@ closing_does_not_wait_for_the_service(void)
 
 static const struct test tests[] = {
     { "a request without an answer is repeated", one_request_is_repeated },
-    { "all handles of a bucket have one patience, and other buckets their own",
-        all_handles_of_a_bucket_have_one_patience },
-    { "who takes a connection and does not greet is given up", who_does_not_greet_is_given_up },
+    { "the handles of one bucket share one retry budget",
+        the_handles_of_one_bucket_share_one_retry_budget },
+    { "a connection without a handshake times out", a_connection_without_a_handshake_times_out },
     { "closing does not wait for the service", closing_does_not_wait_for_the_service },
 };
 

@@ -75,7 +75,7 @@ check_waits(struct backend *store, uint64_t waits_ms[WAITS])
 
 /* Otherwise clients that lose their connections together also retry together. */
 static void
-waits_grow_and_differ(void)
+the_backoff_grows_and_has_jitter(void)
 {
     struct backend *store = answers_open(bucket_at("http://store", "", "key", "secret"));
     uint64_t one[WAITS], other[WAITS];
@@ -122,7 +122,7 @@ a_batch_gets_time_for_each_key(void)
 
 static const struct test tests[] = {
     { "a body goes with its hash, which is signed", a_body_goes_with_its_hash },
-    { "each time it waits longer, and not as long as others", waits_grow_and_differ },
+    { "the backoff grows and has jitter", the_backoff_grows_and_has_jitter },
     { "a batch delete gets time for each key, also after a lost response",
         a_batch_gets_time_for_each_key },
 };

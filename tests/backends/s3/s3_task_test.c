@@ -30,7 +30,7 @@ say(const struct http_call *call)
 
 /* The check for a possible late request uses the key that was changed. */
 static void
-a_late_request_is_expected_where_it_was_sent(void)
+a_request_without_a_response_makes_its_key_uncertain(void)
 {
     const struct change change = { .kind = PUT, .path = "/x\ty", .size = 1, .mode = 0644 };
     struct backend *store;
@@ -47,8 +47,8 @@ a_late_request_is_expected_where_it_was_sent(void)
 }
 
 static const struct test tests[] = {
-    { "a request without an answer is expected at the key that it was for",
-        a_late_request_is_expected_where_it_was_sent },
+    { "a request without a response makes its key uncertain",
+        a_request_without_a_response_makes_its_key_uncertain },
 };
 
 TEST_MAIN(tests)

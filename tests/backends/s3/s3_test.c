@@ -198,7 +198,7 @@ put_in_background(struct scene *scene, const char *path)
 
 /* The metadata file may have arrived after the removal of the directory. */
 static void
-what_is_kept_about_a_directory_does_not_make_it_be_there(void)
+metadata_files_do_not_make_a_directory_exist(void)
 {
     char last[NAME_BYTES_MAX + 1];
     struct scene scene;
@@ -217,8 +217,8 @@ what_is_kept_about_a_directory_does_not_make_it_be_there(void)
 }
 
 static const struct test tests[] = {
-    { "what is kept about a directory does not make it be there",
-        what_is_kept_about_a_directory_does_not_make_it_be_there },
+    { "metadata files do not make a directory exist",
+        metadata_files_do_not_make_a_directory_exist },
     { "a file in parts may have a path that is as long as can be",
         a_large_file_may_have_a_long_path },
     { "a piece is cut out of the blocks that it is in", pieces_are_cut_out_of_blocks },
