@@ -17,10 +17,10 @@
 /* ---- a backup ------------------------------------------------------------------------------ */
 
 /*
- * "5,6@64" means runs 5 and 6, with 64 as the highest change. Life N begins after change 10 * N.
+ * "5,6@64" means runs 5 and 6, with 64 as the highest change. Run N begins after change 10 * N.
  */
 static void
-add_lives(struct marker *marker, const char *runs)
+add_runs(struct marker *marker, const char *runs)
 {
     char *rest = (char *) (uintptr_t) runs;
 
@@ -83,13 +83,13 @@ the_marker_decides_whether_a_backup_may_use_a_place(void)
 
         strcpy(known.primary.id, PRIMARY);
         strcpy(known.primary.workspace, OURS);
-        add_lives(&known.primary, "1,2,3,4");
+        add_runs(&known.primary, "1,2,3,4");
         strcpy(known.backups[0].id, backups[i].known);
         strcpy(place.marker.id, backups[i].id);
         strcpy(place.marker.workspace, backups[i].workspace);
         strcpy(place.marker.name, backups[i].name);
         strcpy(place.marker.used_by, *backups[i].workspace ? "db1:/data" : "");
-        add_lives(&place.marker, backups[i].runs);
+        add_runs(&place.marker, backups[i].runs);
         verdict = ownership_of_backup(&known, 0, "/x", &place, backups[i].has_others, &report);
         if (verdict != backups[i].verdict || !strstr(report.text, backups[i].says))
             printf("row %zu: %d, %s\n", i, verdict, report.text);
@@ -109,8 +109,8 @@ a_start_without_changes_does_not_count(void)
     struct report report;
 
     strcpy(known.primary.workspace, OURS);
-    add_lives(&known.primary, "1,2");
-    add_lives(&place.marker, "1,2,3@64");
+    add_runs(&known.primary, "1,2");
+    add_runs(&place.marker, "1,2,3@64");
     marker_add_run(&known.primary, (struct server_run){ .id = 8, .since = 30 });
     marker_add_run(&known.primary, (struct server_run){ .id = 9, .since = 30 });
     check(ownership_of_backup(&known, 0, "/x", &place, false, &report) == PLACE_AHEAD);
@@ -166,7 +166,7 @@ the_primarys_marker_decides_how_the_server_starts(void)
         strcpy(known.id, rows[i].known);
         strcpy(place.marker.id, rows[i].id);
         strcpy(place.marker.name, rows[i].name);
-        add_lives(&place.marker, rows[i].runs);
+        add_runs(&place.marker, rows[i].runs);
         verdict = ownership_decide_start(&known, "/x", &place, &report);
         if (verdict != rows[i].verdict || !strstr(report.text, rows[i].says))
             printf("row %zu: %d, %s\n", i, verdict, report.text);

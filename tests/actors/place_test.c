@@ -97,7 +97,7 @@ a_place_has_no_id_until_its_marker_is_written(void)
 }
 
 /*
- * Otherwise, after a power cut, a backup's marker could have a life that the primary's marker
+ * Otherwise, after a power cut, a backup's marker could have a run that the primary's marker
  * lacks.
  */
 static void
@@ -121,17 +121,17 @@ a_mount_point_does_not_get_the_marker_of_its_disk(void)
     const struct backend_kind *kind = backend_kind_find("flaky");
     const struct backend_args args = { .name = "b1", .place = flaky_place, .must_exist = true };
     char mount_point[96], unmounted[96];
-    struct place judged, place;
+    struct place marked, place;
 
     set_up();
     snprintf(mount_point, sizeof mount_point, "%s/place", directory);
     snprintf(unmounted, sizeof unmounted, "%s/unmounted", directory);
-    check(mark(&judged) == DONE);
-    check(place_mark(kind, &args, &judged.marker, &place, &report) == DONE);
+    check(mark(&marked) == DONE);
+    check(place_mark(kind, &args, &marked.marker, &place, &report) == DONE);
     check(rename(mount_point, unmounted) == 0);
-    check(place_mark(kind, &args, &judged.marker, &place, &report) != DONE);
+    check(place_mark(kind, &args, &marked.marker, &place, &report) != DONE);
     check(mkdir(mount_point, 0700) == 0);
-    check(place_mark(kind, &args, &judged.marker, &place, &report) == RETRY);
+    check(place_mark(kind, &args, &marked.marker, &place, &report) == RETRY);
     check(place_inspect(kind, &args, &place, &report) == DONE && !place.marker.id[0]);
     clean_up();
 }

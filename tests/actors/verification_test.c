@@ -8,7 +8,7 @@ enum { PIECE_BYTES = 1 << 20, PIECES = 17, FILE_BYTES = PIECES * PIECE_BYTES };
 
 static struct blocking place;
 static struct fingerprint wanted = { .size = FILE_BYTES, .mtime_ns = 7 };
-static struct verified_copies proved;
+static struct verified_copies copies;
 static struct report report;
 
 /* The copy has the wanted size and time, and maybe one other byte. */
@@ -34,18 +34,18 @@ begin(bool is_right)
 static void
 end(void)
 {
-    verified_copies_fini(&proved);
+    verified_copies_fini(&copies);
     place.kind->close(&place.backend);
 }
 
 static enum cause
-prove(struct fiber *fiber, const char *path)
+verify(struct fiber *fiber, const char *path)
 {
-    struct verification proof = { .path = path };
+    struct verification verification = { .path = path };
     const enum outcome outcome = verify_copy((struct blocking){ place.kind, place.backend, fiber },
-        &proof, &wanted, &report);
+        &verification, &wanted, &report);
 
-    verification_fini(&proof);
+    verification_fini(&verification);
     return outcome == DONE ? CAUSE_NONE : report.cause;
 }
 
@@ -58,7 +58,7 @@ read_piece(uint64_t piece, uint64_t first_bytes)
         .into = bytes,
         .length = sizeof bytes };
 
-    return read_verified(&proved, place, &reading, &wanted, first_bytes, &report) == DONE
+    return read_verified(&copies, place, &reading, &wanted, first_bytes, &report) == DONE
         ? CAUSE_NONE
         : report.cause;
 }
@@ -67,19 +67,19 @@ static void
 the_hash_decides(void)
 {
     begin(true);
-    check(prove(NULL, "/f") == CAUSE_NONE);
-    check(prove(NULL, "/other") == CAUSE_NOT_FOUND);
+    check(verify(NULL, "/f") == CAUSE_NONE);
+    check(verify(NULL, "/other") == CAUSE_NOT_FOUND);
     end();
     begin(false);
-    check(prove(NULL, "/f") == CAUSE_DAMAGED);
+    check(verify(NULL, "/f") == CAUSE_DAMAGED);
     end();
 }
 
 static enum outcome
-proof_job(struct fiber *fiber, void *owner, void *cause, struct report *unused)
+verify_job(struct fiber *fiber, void *owner, void *cause, struct report *unused)
 {
     (void) owner, (void) unused;
-    *(enum cause *) cause = prove(fiber, "/f");
+    *(enum cause *) cause = verify(fiber, "/f");
     return DONE;
 }
 
@@ -90,7 +90,7 @@ a_file_that_is_replaced_in_a_pause_is_neither_right_nor_wrong(void)
     enum cause cause = CAUSE_NONE;
 
     begin(true);
-    fiber_start(&fibers, proof_job, NULL, &cause);
+    fiber_start(&fibers, verify_job, NULL, &cause);
     check(fibers_resume(&fibers));
     check(blocking_change(place, &(struct change){ .kind = PUT, .path = "/f", .size = 1 }, "x",
               &report) == DONE);

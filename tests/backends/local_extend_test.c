@@ -67,14 +67,14 @@ append(uint64_t whole)
 }
 
 static enum outcome
-append_watched(unsigned room_bytes)
+append_watched(unsigned free_bytes)
 {
     const struct disk *before = disk;
     struct disk watched = *disk;
     enum outcome outcome;
 
     copies = 0;
-    copies_max = room_bytes;
+    copies_max = free_bytes;
     watched.copy = copy_watched;
     disk = &watched;
     outcome = append(8);

@@ -12,12 +12,12 @@ static const struct subject subject = { .kind = "local",
     .place_remove = folder_remove };
 
 /* An operation that a disk may fail in the middle. */
-static const struct deed {
+static const struct operation {
     const char *name;
     struct change change;
     const char *afterwards; /* afterwards a file with the content "text"; or NULL */
     const char *gone;       /* a path that is absent afterwards; or NULL */
-} deeds[] = {
+} operations[] = {
     { "put", { .kind = PUT, .path = "/new/a/f", .size = 4, .mode = 0606 }, "/new/a/f", NULL },
     { "put over a file", { .kind = PUT, .path = "/file", .size = 4 }, "/file", NULL },
     { "put over a directory", { .kind = PUT, .path = "/tree", .size = 4 }, "/tree", "/tree/a/b" },
@@ -57,23 +57,23 @@ set_up(struct scene *scene)
 }
 
 static enum outcome
-perform(struct scene *scene, const struct deed *deed)
+perform(struct scene *scene, const struct operation *operation)
 {
     static char large[9 << 20];
-    struct change what = deed->change;
+    struct change what = operation->change;
     struct act act;
 
     if (what.mode == 0)
         what.mode = 0644;
     act_begin(&act, scene, what);
     if (act.endings == 0)
-        act_write(&act, deed->change.size == 4 ? "text" : large, deed->change.size);
+        act_write(&act, operation->change.size == 4 ? "text" : large, operation->change.size);
     return act_wait(&act);
 }
 
 /* Fail the n-th call. Returns false if the operation makes fewer calls. */
 static bool
-fail_once(const struct deed *deed, const char *error, int n)
+fail_once(const struct operation *operation, const char *error, int n)
 {
     struct scene scene;
     char rules[160];
@@ -88,13 +88,13 @@ fail_once(const struct deed *deed, const char *error, int n)
         "when=%d do=%s",
         n, error);
     fault_plan(rules);
-    outcome = perform(&scene, deed);
+    outcome = perform(&scene, operation);
     has_fired = fault_count("fired") > 0;
     fault_plan(NULL);
     if (outcome != DONE) {
         check(strstr(scene.report.text, scene.place));
-        check(strstr(scene.report.text, deed->change.path) ||
-            strstr(scene.report.text, deed->change.to));
+        check(strstr(scene.report.text, operation->change.path) ||
+            strstr(scene.report.text, operation->change.to));
         check(outcome == RETRY);
         check(folder_temporaries(scene.place) == 0);
     }
@@ -102,16 +102,17 @@ fail_once(const struct deed *deed, const char *error, int n)
     scene.kind->close(&scene.backend);
     scene.backend = scene_open(&scene, false); /* deletes the entries that were only set aside */
     check(folder_temporaries(scene.place) == 0);
-    if (outcome != DONE && deed->change.kind == PUT && strcmp(deed->change.path, "/file") == 0)
+    if (outcome != DONE && operation->change.kind == PUT &&
+        strcmp(operation->change.path, "/file") == 0)
         check(is_file(&scene, "/file", "old"));
-    outcome = perform(&scene, deed);
-    check(outcome == DONE || deed->change.kind == RENAME); /* RENAME may have happened */
-    if (deed->afterwards)
-        check(is_file(&scene, deed->afterwards, "text"));
-    if (deed->gone)
-        check(is_nothing(&scene, deed->gone));
-    if (deed->change.kind == CHMOD || deed->change.mode == 0606)
-        check(lookup(&scene, deed->change.path) == DONE && scene.entry.mode == 0606);
+    outcome = perform(&scene, operation);
+    check(outcome == DONE || operation->change.kind == RENAME); /* RENAME may have happened */
+    if (operation->afterwards)
+        check(is_file(&scene, operation->afterwards, "text"));
+    if (operation->gone)
+        check(is_nothing(&scene, operation->gone));
+    if (operation->change.kind == CHMOD || operation->change.mode == 0606)
+        check(lookup(&scene, operation->change.path) == DONE && scene.entry.mode == 0606);
     check(is_file(&scene, "/one", "text") && scene.entry.mode == 0644);
     scene.kind->close(&scene.backend);
     check(folder_open_files() <= open_files - 1);
@@ -122,11 +123,11 @@ fail_once(const struct deed *deed, const char *error, int n)
 static void
 every_call_may_fail(void)
 {
-    for (size_t i = 0; i < sizeof deeds / sizeof *deeds; i++)
+    for (size_t i = 0; i < sizeof operations / sizeof *operations; i++)
         for (size_t k = 0; k < sizeof errors / sizeof *errors; k++) {
             int n = 1;
 
-            while (fail_once(&deeds[i], errors[k], n))
+            while (fail_once(&operations[i], errors[k], n))
                 n++;
             check(n > 1);
             points += n - 1;
@@ -248,7 +249,7 @@ failed_flush_is_remembered(void)
     check(strstr(scene.report.text, scene.place));
     check(flush(&scene) == RETRY && scene.report.cause == CAUSE_IO);
     check(fault_count("syncfs") == 1);
-    check(put(&scene, "/g", "x") == DONE); /* no proof that /f is durable */
+    check(put(&scene, "/g", "x") == DONE); /* does not show that /f is durable */
     check(flush(&scene) == RETRY && scene.report.cause == CAUSE_IO);
     check(fault_count("syncfs") == 1);
     scene.kind->close(&scene.backend);

@@ -362,8 +362,8 @@ run_repeats(void)
 static void
 run_everything(void)
 {
-    const char *const told = getenv("KNARR_TEST_STEPS");
-    const unsigned most = told ? (unsigned) strtoul(told, NULL, 10) : STEPS;
+    const char *const setting = getenv("KNARR_TEST_STEPS");
+    const unsigned most = setting ? (unsigned) strtoul(setting, NULL, 10) : STEPS;
     unsigned chosen[STEPS_MAX];
 
     check(most <= STEPS_MAX);

@@ -202,13 +202,13 @@ a_site_narrows_a_rule_to_one_function(void)
     end();
 }
 
-/* Three allocations, one of each kind. The final message on stderr goes to the file "b". */
+/* Three alpositions, one of each kind. The final message on stderr goes to the file "b". */
 static void
 allocate(const char *rules)
 {
-    const int said = openat(dir, "b", O_RDWR | O_CREAT | O_TRUNC, 0600);
+    const int output = openat(dir, "b", O_RDWR | O_CREAT | O_TRUNC, 0600);
 
-    check(said >= 0 && dup2(said, STDERR_FILENO) >= 0);
+    check(output >= 0 && dup2(output, STDERR_FILENO) >= 0);
     setenv("KNARR_FAULT", rules, 1);
     fault_install();
     free(memory_resize(memory_new(8), 16));
@@ -223,7 +223,7 @@ without_memory_the_program_ends_with_a_sentence(void)
 
     begin();
     for (int when = 1; when <= 4; when++) {
-        char rules[64], said[512] = "";
+        char rules[64], output[512] = "";
         pid_t child;
         int fd;
 
@@ -233,10 +233,10 @@ without_memory_the_program_ends_with_a_sentence(void)
             allocate(rules);
         check(child > 0 && waitpid(child, &status, 0) == child);
         fd = openat(dir, "b", O_RDONLY);
-        check(fd >= 0 && read(fd, said, sizeof said - 1) >= 0);
+        check(fd >= 0 && read(fd, output, sizeof output - 1) >= 0);
         close(fd);
         check((when < 4) == (WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT));
-        check((when < 4) == (strstr(said, "out of memory") != NULL));
+        check((when < 4) == (strstr(output, "out of memory") != NULL));
     }
     check(WIFEXITED(status) && WEXITSTATUS(status) == 0);
     end();

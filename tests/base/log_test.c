@@ -9,11 +9,11 @@
 #include <stdbool.h>
 #include <unistd.h>
 
-enum { SAID_BYTES = 1 << 20 };
+enum { OUTPUT_BYTES = 1 << 20 };
 
-static char said[SAID_BYTES];
-static int kept_stderr;
-static FILE *heard;
+static char output[OUTPUT_BYTES];
+static int saved_stderr;
+static FILE *captured;
 
 static uint64_t
 noon(void)
@@ -29,24 +29,24 @@ listen_to(void)
 {
     clock_source = &still;
     fflush(stderr);
-    kept_stderr = dup(STDERR_FILENO);
-    heard = tmpfile();
-    check(heard && kept_stderr >= 0);
-    dup2(fileno(heard), STDERR_FILENO);
+    saved_stderr = dup(STDERR_FILENO);
+    captured = tmpfile();
+    check(captured && saved_stderr >= 0);
+    dup2(fileno(captured), STDERR_FILENO);
 }
 
 static const char *
-what_was_said(void)
+captured_output(void)
 {
     ssize_t got;
 
-    dup2(kept_stderr, STDERR_FILENO);
-    close(kept_stderr);
-    got = pread(fileno(heard), said, sizeof said - 1, 0);
+    dup2(saved_stderr, STDERR_FILENO);
+    close(saved_stderr);
+    got = pread(fileno(captured), output, sizeof output - 1, 0);
     check(got >= 0);
-    said[got] = '\0';
-    fclose(heard);
-    return said;
+    output[got] = '\0';
+    fclose(captured);
+    return output;
 }
 
 static bool
@@ -62,7 +62,7 @@ a_line_has_time_level_event_and_pairs(void)
     listen_to();
     LOG(INFO, "backup_down", "backup=%s reason=%s", "az2", log_quote("No space"));
     LOG(ERROR, "alone", "%s", "");
-    check(is(what_was_said(),
+    check(is(captured_output(),
         "2026-11-22T19:10:01.123Z info  backup_down backup=az2 reason=\"No space\"\n"
         "2026-11-22T19:10:01.123Z error alone\n"));
 }
@@ -75,7 +75,7 @@ the_same_line_as_json(void)
     LOG(WARN, "backup_down", "backup=%s n=%d rate=%.1f zip=%s reason=%s", "az2", -7, 1.5, "007",
         log_quote("a \"b\" \\ c\n"));
     LOG(INFO, "alone", "%s", "");
-    check(is(what_was_said(),
+    check(is(captured_output(),
         "{\"time\":\"2026-11-22T19:10:01.123Z\",\"level\":\"warn\",\"event\":\"backup_down\","
         "\"backup\":\"az2\",\"n\":-7,\"rate\":1.5,\"zip\":\"007\","
         "\"reason\":\"a \\\"b\\\" \\\\ c\\u000a\"}\n"
@@ -90,7 +90,7 @@ levels_below_the_least_are_silent(void)
     LOG(DEBUG, "a", "n=%d", 1);
     LOG(INFO, "b", "n=%d", 1);
     LOG(WARN, "c", "n=%d", 1);
-    check(is(what_was_said(), "2026-11-22T19:10:01.123Z warn  c n=1\n"));
+    check(is(captured_output(), "2026-11-22T19:10:01.123Z warn  c n=1\n"));
 }
 
 static void
@@ -125,7 +125,7 @@ hostile_text_stays_inside_its_quotes(void)
             "{\"time\":\"2026-11-22T19:10:01.123Z\",\"level\":\"info\",\"event\":\"e\",\"k\":%s,"
             "\"n\":1}\n",
             rows[i].json);
-        check(is(what_was_said(), wanted));
+        check(is(captured_output(), wanted));
     }
 }
 
@@ -135,7 +135,7 @@ a_forgotten_quote_cannot_break_the_line(void)
     log_setup(LEVEL_DEBUG, 0);
     listen_to();
     LOG(INFO, "e", "k=%s", "a\nb\x1b");
-    check(is(what_was_said(), "2026-11-22T19:10:01.123Z info  e k=a?b?\n"));
+    check(is(captured_output(), "2026-11-22T19:10:01.123Z info  e k=a?b?\n"));
 }
 
 /* The minimum for a JSON reader: a closed object on one line, with only printable bytes. */
@@ -168,11 +168,11 @@ long_text_is_cut_and_still_a_line(void)
         log_setup(LEVEL_DEBUG, 1);
         listen_to();
         LOG(INFO, "e", "%s", text);
-        check_json_shape(what_was_said());
+        check_json_shape(captured_output());
         listen_to();
         LOG(INFO, "e", "a=%s b=%s c=%s d=%s e=%s f=%s", log_quote(text), log_quote(text),
             log_quote(text), log_quote(text), log_quote(text), log_quote(text));
-        check_json_shape(what_was_said());
+        check_json_shape(captured_output());
     }
 }
 
@@ -198,7 +198,7 @@ logging_leaves_errno_alone(void)
     errno = ENOSPC;
     LOG(INFO, "e", "n=%d", 1);
     check(errno == ENOSPC);
-    check(is(what_was_said(), ""));
+    check(is(captured_output(), ""));
 }
 
 static void *
@@ -223,8 +223,8 @@ lines_of_threads_do_not_mix(void)
         check(pthread_create(&threads[i], NULL, say_much, names[i]) == 0);
     for (size_t i = 0; i < 4; i++)
         pthread_join(threads[i], NULL);
-    what_was_said();
-    rest = said;
+    captured_output();
+    rest = output;
     for (const char *line = strsep(&rest, "\n"); line && *line; line = strsep(&rest, "\n")) {
         char wanted[128];
         const char *const who = strstr(line, "who=");

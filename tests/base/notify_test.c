@@ -26,7 +26,7 @@ listen_at(const char *path)
 static void
 the_service_manager_is_notified_once(void)
 {
-    char path[64], heard[32] = "";
+    char path[64], captured[32] = "";
 
     for (int i = 0; i < 2; i++) {
         int fd;
@@ -35,8 +35,9 @@ the_service_manager_is_notified_once(void)
         fd = listen_at(path);
         notify_ready();
         notify_ready();
-        check(recv(fd, heard, sizeof heard, MSG_DONTWAIT) == 7 && memcmp(heard, "READY=1", 7) == 0);
-        check(recv(fd, heard, sizeof heard, MSG_DONTWAIT) < 0);
+        check(recv(fd, captured, sizeof captured, MSG_DONTWAIT) == 7 &&
+            memcmp(captured, "READY=1", 7) == 0);
+        check(recv(fd, captured, sizeof captured, MSG_DONTWAIT) < 0);
         close(fd);
     }
     check(unlink(path) == 0);

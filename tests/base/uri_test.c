@@ -69,7 +69,7 @@ a_uri_without_a_path_is_refused(void)
     static const struct {
         const char *why, *uri;
         enum cause cause;
-        const char *told;
+        const char *message;
     } rows[] = {
         { "nothing", "", CAUSE_INVALID_PATH, "must begin with viking://" },
         { "no scheme", "resources/a", CAUSE_INVALID_PATH, "must begin with viking://" },
@@ -104,7 +104,7 @@ a_uri_without_a_path_is_refused(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         check(resolve(view_of(rows[i].uri)) == REFUSED);
         check(report.cause == rows[i].cause);
-        check(strstr(report.text, rows[i].told));
+        check(strstr(report.text, rows[i].message));
     }
 }
 

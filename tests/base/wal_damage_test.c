@@ -132,7 +132,7 @@ static void
 check_prefix(void)
 {
     for (size_t i = 0; i < dir.count; i++)
-        check(log_dir_is(&dir.kept[i], i + 1, length_of(i + 1)));
+        check(log_dir_is(&dir.records[i], i + 1, length_of(i + 1)));
 }
 
 static void
@@ -145,9 +145,9 @@ done(void)
 static uint64_t
 cut_segment_bytes(void)
 {
-    const char *const told = getenv("KNARR_TEST_CUT_BYTES");
+    const char *const setting = getenv("KNARR_TEST_CUT_BYTES");
 
-    return told ? strtoull(told, NULL, 10) : TINY;
+    return setting ? strtoull(setting, NULL, 10) : TINY;
 }
 
 /* The log returns the records that end before the first different byte. */
@@ -245,13 +245,13 @@ struct counting {
     bool is_prefix;
 };
 
-static struct kept *wanted;
+static struct read_record *wanted;
 
 static enum outcome
 compare(void *context, const struct wal_record *record, struct report *unused)
 {
     struct counting *const counting = context;
-    const struct kept *const want = &wanted[counting->count];
+    const struct read_record *const want = &wanted[counting->count];
 
     (void) unused;
     if (counting->count++ >= record_count || record->type != want->type ||
@@ -297,7 +297,7 @@ keep_wanted(void)
     check(dir.count == record_count);
     check_prefix();
     wal_close(&wal);
-    wanted = memory_copy(dir.kept, record_count * sizeof *wanted);
+    wanted = memory_copy(dir.records, record_count * sizeof *wanted);
 }
 
 /*
@@ -420,7 +420,7 @@ a_lost_block_before_the_last_commit_is_damage(void)
     done();
 }
 
-/* A careless log gives no guarantee for power cuts, so the log ends at a hole. */
+/* An unsynced log gives no guarantee for power cuts, so the log ends at a hole. */
 static void
 an_unsynced_log_ends_at_a_hole(void)
 {

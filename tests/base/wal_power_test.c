@@ -22,12 +22,12 @@ enum { SEEDS = 1500 };
 #endif
 enum { RESTARTS = 12, SEQS = 4000 };
 
-enum fate { UNUSED, IN_DOUBT, THERE, GONE };
+enum record_state { UNUSED, UNCERTAIN, PRESENT, GONE };
 
 static struct log_dir dir; /* only the list is used; the directory is on disk_power */
 static struct wal *wal;
 static struct report report;
-static enum fate fates[SEQS];
+static enum record_state states[SEQS];
 static uint64_t segment_of[SEQS];
 static uint64_t next_seq, released_before;
 
@@ -46,13 +46,13 @@ commit_some(void)
 
     for (uint64_t i = 0; i < count; i++) {
         check(next_seq < SEQS);
-        fates[next_seq] = IN_DOUBT;
+        states[next_seq] = UNCERTAIN;
         check(log_dir_append(wal, next_seq, length_of(next_seq), &report) == DONE);
         next_seq++;
     }
     outcome = wal_commit(wal, &report);
     for (uint64_t seq = first; seq < next_seq && outcome == DONE; seq++) {
-        fates[seq] = THERE;
+        states[seq] = PRESENT;
         segment_of[seq] = wal_segment(wal);
     }
 }
@@ -79,25 +79,25 @@ check_what_is_there(void)
     bool is_there[SEQS] = { false };
 
     for (size_t i = 0; i < dir.count; i++) {
-        const uint64_t seq = dir.kept[i].seq;
+        const uint64_t seq = dir.records[i].seq;
 
-        check(seq > 0 && seq < next_seq && log_dir_is(&dir.kept[i], seq, length_of(seq)));
-        check(i == 0 || dir.kept[i - 1].seq < seq);
-        check(fates[seq] != GONE);
-        fates[seq] = THERE;
+        check(seq > 0 && seq < next_seq && log_dir_is(&dir.records[i], seq, length_of(seq)));
+        check(i == 0 || dir.records[i - 1].seq < seq);
+        check(states[seq] != GONE);
+        states[seq] = PRESENT;
         is_there[seq] = true;
-        segment_of[seq] = dir.kept[i].segment;
+        segment_of[seq] = dir.records[i].segment;
     }
     for (uint64_t seq = 1; seq < next_seq; seq++) {
         if (is_there[seq])
             continue;
-        check(fates[seq] != THERE || segment_of[seq] < released_before);
-        fates[seq] = GONE;
+        check(states[seq] != PRESENT || segment_of[seq] < released_before);
+        states[seq] = GONE;
     }
 }
 
 /*
- * A careless log may lose acknowledged records. The log must still open, and no lost record
+ * An unsynced log may lose acknowledged records. The log must still open, and no lost record
  * returns.
  */
 static void
@@ -105,8 +105,8 @@ cut_power(void)
 {
     power_restart_machine();
     for (uint64_t seq = 1; seq < next_seq && dir.skips_syncs; seq++)
-        if (fates[seq] == THERE)
-            fates[seq] = IN_DOUBT;
+        if (states[seq] == PRESENT)
+            states[seq] = UNCERTAIN;
 }
 
 /* Repeat a start that fails because of a power cut or a failed sync. */
@@ -135,7 +135,7 @@ live_through(uint64_t seed, unsigned failing_one_in)
 {
     power_new(seed);
     power_failing_syncs(failing_one_in);
-    memset(fates, 0, sizeof fates);
+    memset(states, 0, sizeof states);
     memset(segment_of, 0, sizeof segment_of);
     next_seq = 1;
     released_before = 0;
@@ -166,15 +166,15 @@ live_through_seeds(unsigned failing_one_in)
     log_setup((enum log_level)(LEVEL_ERROR + 1), 0);
     dir.fd = POWER_DIRECTORY;
     dir.segment_bytes = POWER_FILE_BYTES_MAX;
-    dir.kept = calloc(KEPT_MAX, sizeof *dir.kept);
-    check(dir.kept);
+    dir.records = calloc(READ_RECORDS_MAX, sizeof *dir.records);
+    check(dir.records);
     for (uint64_t i = seed ? strtoull(seed, NULL, 10) : 1; i <= SEEDS; i++) {
         live_through(i, failing_one_in);
         if (seed)
             break;
     }
     disk = &disk_real;
-    free(dir.kept);
+    free(dir.records);
 }
 
 static void

@@ -92,16 +92,16 @@ static void
 check_records(void)
 {
     for (size_t i = 0; i < after.count; i++) {
-        const uint64_t seq = after.kept[i].seq;
+        const uint64_t seq = after.records[i].seq;
 
-        check(log_dir_is(&after.kept[i], seq, length_of(seq)));
+        check(log_dir_is(&after.records[i], seq, length_of(seq)));
         check(seq <= appended);
-        check(i == 0 || seq == after.kept[i - 1].seq + 1);
+        check(i == 0 || seq == after.records[i - 1].seq + 1);
     }
     if (acknowledged < released)
         return;
-    check(after.count > 0 && after.kept[0].seq <= released);
-    check(after.kept[after.count - 1].seq >= acknowledged);
+    check(after.count > 0 && after.records[0].seq <= released);
+    check(after.records[after.count - 1].seq >= acknowledged);
 }
 
 static void
@@ -119,8 +119,8 @@ start_again(void)
     check(sim_cut(0));
     forget(&opened);
     check(open_log(&after, &opened) == DONE);
-    check(after.count == count + 1 && after.kept[count].seq == LATER_SEQ);
-    check(log_dir_is(&after.kept[count], LATER_SEQ, length_of(LATER_SEQ)));
+    check(after.count == count + 1 && after.records[count].seq == LATER_SEQ);
+    check(log_dir_is(&after.records[count], LATER_SEQ, length_of(LATER_SEQ)));
     forget(&opened);
 }
 
@@ -132,8 +132,8 @@ cut_here(void)
     check(sim_pending() <= PENDING_MAX);
     sim_before_sync(NULL);
     sim_forget();
-    for (uint64_t kept = 0; kept >> sim_pending() == 0; kept++) {
-        if (!sim_cut(kept))
+    for (uint64_t records = 0; records >> sim_pending() == 0; records++) {
+        if (!sim_cut(records))
             continue;
         states++;
         if (sim_is_new()) {
@@ -232,21 +232,21 @@ run_all(unsigned *chosen, unsigned count, unsigned most)
 static void
 no_state_after_a_power_cut_lacks_an_acknowledged_record(void)
 {
-    const char *const told = getenv("KNARR_TEST_STEPS");
-    const unsigned most = told ? (unsigned) strtoul(told, NULL, 10) : STEPS;
+    const char *const setting = getenv("KNARR_TEST_STEPS");
+    const unsigned most = setting ? (unsigned) strtoul(setting, NULL, 10) : STEPS;
     unsigned chosen[STEPS_MAX];
 
     check(most <= STEPS_MAX);
     log_setup((enum log_level)(LEVEL_ERROR + 1), 0);
     disk = &disk_sim;
     dir.segment_bytes = after.segment_bytes = SEGMENT_BYTES;
-    dir.kept = calloc(KEPT_MAX, sizeof *dir.kept);
-    after.kept = calloc(KEPT_MAX, sizeof *after.kept);
-    check(dir.kept && after.kept);
+    dir.records = calloc(READ_RECORDS_MAX, sizeof *dir.records);
+    after.records = calloc(READ_RECORDS_MAX, sizeof *after.records);
+    check(dir.records && after.records);
     run_all(chosen, 0, most);
     printf("   %llu states, %llu of them different\n", states, different);
-    free(dir.kept);
-    free(after.kept);
+    free(dir.records);
+    free(after.records);
     disk = &disk_real;
 }
 

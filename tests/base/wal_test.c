@@ -60,7 +60,7 @@ check_history(uint64_t first, uint64_t last)
     check(dir.count == last - first + 1);
     check(dir.found.records == dir.count);
     for (size_t i = 0; i < dir.count; i++)
-        check(log_dir_is(&dir.kept[i], first + i, length_of(first + i)));
+        check(log_dir_is(&dir.records[i], first + i, length_of(first + i)));
 }
 
 static void
@@ -93,7 +93,7 @@ committed_records_are_read_back(void)
     reopen();
     check(dir.count == 2 * count);
     for (size_t i = 0; i < 2 * count; i++)
-        check(log_dir_is(&dir.kept[i], i + 1, lengths[i % count]));
+        check(log_dir_is(&dir.records[i], i + 1, lengths[i % count]));
     check(dir.found.last_seq == 2 * count && dir.found.torn_bytes == 0);
     check(dir.found.last_epoch == 1);
     end();
@@ -169,7 +169,7 @@ every_open_begins_a_segment(void)
             reopen();
         }
         check_history(1, seq);
-        check(dir.kept[seq - 1].segment == seq && dir.kept[seq - 1].epoch == seq);
+        check(dir.records[seq - 1].segment == seq && dir.records[seq - 1].epoch == seq);
     }
     end();
 }
@@ -200,7 +200,7 @@ rotation_closes_the_segment(void)
     put(2, length_of(2));
     reopen();
     check_history(1, 2);
-    check(dir.kept[0].segment == 1 && dir.kept[1].segment == 2);
+    check(dir.records[0].segment == 1 && dir.records[1].segment == 2);
     end();
 }
 
@@ -241,7 +241,7 @@ a_filled_log_can_be_released_step_by_step(void)
         check(wal_release(wal, segment, &report) == DONE);
         reopen();
         check(dir.found.first_segment == segment);
-        check_history(dir.kept[0].seq, 1000);
+        check_history(dir.records[0].seq, 1000);
     }
     end();
 }
@@ -259,7 +259,7 @@ stale_bytes_of_a_recycled_segment_are_not_read(void)
         log_dir_kill(&wal);
         check(log_dir_open(&dir, &wal) == DONE);
         check(dir.count > 0 && dir.found.torn_bytes == 0);
-        check(dir.kept[0].seq == 401 && dir.kept[dir.count - 1].seq == seq);
+        check(dir.records[0].seq == 401 && dir.records[dir.count - 1].seq == seq);
     }
     end();
 }
@@ -278,7 +278,7 @@ a_sync_that_fails_once_moves_the_group(void)
     log_dir_kill(&wal);
     check(log_dir_open(&dir, &wal) == DONE);
     check_history(1, 3);
-    check(dir.kept[1].segment == 2);
+    check(dir.records[1].segment == 2);
     end();
 }
 
@@ -301,47 +301,48 @@ a_sync_that_keeps_failing_breaks_the_log(void)
     check(fault_count("write") == 0 && fault_count("datasync") == 0);
     fault_plan(NULL);
     reopen();
-    check(dir.count >= 1 && log_dir_is(&dir.kept[0], 1, length_of(1)));
+    check(dir.count >= 1 && log_dir_is(&dir.records[0], 1, length_of(1)));
     end();
 }
 
 enum { HISTORY = 300 };
 
 /* The results of a run: the segment of each seq, or 0 after a failure. */
-struct told {
+struct acknowledged {
     uint64_t segment_of[HISTORY + 1];
     uint64_t released_before;
 };
 
 static void
-write_history(struct told *told)
+write_history(struct acknowledged *acknowledged)
 {
-    memset(told, 0, sizeof *told);
+    memset(acknowledged, 0, sizeof *acknowledged);
     for (uint64_t seq = 1; seq <= HISTORY; seq++) {
         check(log_dir_append(wal, seq, length_of(seq), &report) == DONE);
         if (wal_commit(wal, &report) == DONE)
-            told->segment_of[seq] = wal_segment(wal);
+            acknowledged->segment_of[seq] = wal_segment(wal);
         if (seq % 100 == 0) {
-            told->released_before = wal_segment(wal) - 1;
-            wal_release(wal, told->released_before, &report);
+            acknowledged->released_before = wal_segment(wal) - 1;
+            wal_release(wal, acknowledged->released_before, &report);
         }
     }
 }
 
 static void
-check_told(const struct told *told)
+check_acknowledged(const struct acknowledged *acknowledged)
 {
     bool is_there[HISTORY + 1] = { false };
 
     for (size_t i = 0; i < dir.count; i++) {
-        const uint64_t seq = dir.kept[i].seq;
+        const uint64_t seq = dir.records[i].seq;
 
-        check(seq >= 1 && seq <= HISTORY && log_dir_is(&dir.kept[i], seq, length_of(seq)));
-        check(i == 0 || dir.kept[i - 1].seq < seq);
+        check(seq >= 1 && seq <= HISTORY && log_dir_is(&dir.records[i], seq, length_of(seq)));
+        check(i == 0 || dir.records[i - 1].seq < seq);
         is_there[seq] = true;
     }
     for (uint64_t seq = 1; seq <= HISTORY; seq++)
-        if (told->segment_of[seq] > 0 && told->segment_of[seq] >= told->released_before)
+        if (acknowledged->segment_of[seq] > 0 &&
+            acknowledged->segment_of[seq] >= acknowledged->released_before)
             check(is_there[seq]);
 }
 
@@ -349,7 +350,7 @@ check_told(const struct told *told)
 static void
 fail_at(const char *what, unsigned long when, bool *has_fired)
 {
-    struct told told;
+    struct acknowledged acknowledged;
     char plan[128];
 
     log_dir_make(&dir, SMALL);
@@ -359,12 +360,12 @@ fail_at(const char *what, unsigned long when, bool *has_fired)
         check(fault_count("fired") > 0);
         check(log_dir_open(&dir, &wal) == DONE);
     }
-    write_history(&told);
+    write_history(&acknowledged);
     *has_fired = fault_count("fired") > 0;
     fault_plan(NULL);
     log_dir_kill(&wal);
     check(log_dir_open(&dir, &wal) == DONE);
-    check_told(&told);
+    check_acknowledged(&acknowledged);
     end();
 }
 
@@ -400,7 +401,7 @@ a_full_disk_fails_the_group_and_nothing_more(void)
     reopen();
     check(dir.count == seq);
     for (uint64_t i = 0; i < seq; i++)
-        check(log_dir_is(&dir.kept[i], i + 1, 600));
+        check(log_dir_is(&dir.records[i], i + 1, 600));
     end();
 }
 

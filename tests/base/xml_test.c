@@ -11,19 +11,19 @@
 static void
 note(void *context, const char *path, char *text)
 {
-    struct bytes *told = context;
+    struct bytes *elements = context;
 
-    bytes_add(told, view_of(path));
-    bytes_add(told, view_of("="));
-    bytes_add(told, view_of(text));
-    bytes_add(told, view_of(" "));
+    bytes_add(elements, view_of(path));
+    bytes_add(elements, view_of("="));
+    bytes_add(elements, view_of(text));
+    bytes_add(elements, view_of(" "));
 }
 
 static void
 elements_are_reported_at_their_end_and_invalid_documents_are_refused(void)
 {
     static const struct {
-        const char *document, *told;
+        const char *document, *elements;
         bool is_right;
     } rows[] = {
         { "<a><b>1</b><b/>2</a>", "a/b=1 a/b= a=2 ", true },
@@ -37,11 +37,11 @@ elements_are_reported_at_their_end_and_invalid_documents_are_refused(void)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct bytes told = { NULL, 0, 0 };
+        struct bytes elements = { NULL, 0, 0 };
 
-        check(xml_read(view_of(rows[i].document), note, &told) == rows[i].is_right);
-        check(view_is((struct view){ told.at, told.length }, rows[i].told));
-        bytes_free(&told);
+        check(xml_read(view_of(rows[i].document), note, &elements) == rows[i].is_right);
+        check(view_is((struct view){ elements.at, elements.length }, rows[i].elements));
+        bytes_free(&elements);
     }
 }
 

@@ -1,9 +1,9 @@
 /*
  * A request is repeated until the result is final.
  *
- *     wait for a slot in window ────▶ sign, send ──▶ the result
- *        ▲                              │
- *        └──────── sleep ◀── a retry may help
+ *     wait for a slot in the window ──▶ sign, send ──▶ the result
+ *        ▲                                │
+ *        └────────── sleep ◀── a retry may help
  *
  * The window limits the number of running requests. Until the service first reports overload, the
  * window grows by one per success; afterwards by one per full window of successes. Every overload

@@ -19,7 +19,7 @@ enum { CODE_BYTES = 64 };
 
 struct s3_request {
     struct backend *place;
-    struct http_call http; /* the caller may set into, room and takes_start */
+    struct http_call http; /* the caller may set into, capacity and takes_start */
 
     /* Optional, from the caller. */
     char *query; /* owned by the request */

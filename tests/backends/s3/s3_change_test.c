@@ -13,17 +13,18 @@ static struct {
     char mode[16]; /* "" if the marker has no mode */
 } marker;
 
-static struct said
+static struct response
 say(const struct http_call *call)
 {
     const bool is_marker = strstr(call->url, "/d/");
 
     if (call->method == HTTP_GET)
-        return (struct said){ .status = 200,
+        return (struct response){ .status = 200,
             .body = "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>" };
     if (call->method == HTTP_HEAD) {
         marker.looks += is_marker;
-        return (struct said){ .status = is_marker && marker.is_there ? 200 : 404, .tag = "\"1\"" };
+        return (
+            struct response){ .status = is_marker && marker.is_there ? 200 : 404, .tag = "\"1\"" };
     }
     if (call->method == HTTP_PUT && is_marker) {
         marker.is_there = true;
@@ -33,7 +34,7 @@ say(const struct http_call *call)
             if (strncasecmp(*header, "x-amz-meta-mode: ", 17) == 0)
                 snprintf(marker.mode, sizeof marker.mode, "%s", *header + 17);
     }
-    return (struct said){ .status = 200, .tag = "\"1\"" };
+    return (struct response){ .status = 200, .tag = "\"1\"" };
 }
 
 static void

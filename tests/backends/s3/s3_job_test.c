@@ -13,18 +13,19 @@ static bool holds_markers, holds_heads;
 static unsigned markers;
 static struct errand errands[MANY];
 
-static struct said
+static struct response
 say(const struct http_call *call)
 {
     const bool is_marker = call->method == HTTP_PUT && call->url[strlen(call->url) - 1] == '/';
 
     markers += is_marker;
     if (call->method == HTTP_GET)
-        return (struct said){ .status = 200,
+        return (struct response){ .status = 200,
             .body = "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>" };
     if (call->method == HTTP_HEAD && !strstr(call->url, "/d/"))
-        return (struct said){ .status = 404, .is_held = holds_heads };
-    return (struct said){ .status = 200, .tag = "\"1\"", .is_held = is_marker && holds_markers };
+        return (struct response){ .status = 404, .is_held = holds_heads };
+    return (
+        struct response){ .status = 200, .tag = "\"1\"", .is_held = is_marker && holds_markers };
 }
 
 static struct backend *

@@ -6,7 +6,7 @@
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"
 
-static struct said
+static struct response
 say(const struct http_call *call)
 {
     const char *begun =
@@ -15,14 +15,14 @@ say(const struct http_call *call)
                            "</CompleteMultipartUploadResult>";
 
     if (call->method == HTTP_POST)
-        return (
-            struct said){ .status = 200, .body = strstr(call->url, "uploads") ? begun : complete };
+        return (struct response){ .status = 200,
+            .body = strstr(call->url, "uploads") ? begun : complete };
     if (call->method == HTTP_GET && strchr(call->url, '?'))
-        return (struct said){ .status = 200,
+        return (struct response){ .status = 200,
             .body = "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>" };
     if (call->method == HTTP_GET || call->method == HTTP_HEAD)
-        return (struct said){ .status = 404, .body = "<Error><Code>NoSuchKey</Code></Error>" };
-    return (struct said){ .status = 200, .tag = "\"1\"" };
+        return (struct response){ .status = 404, .body = "<Error><Code>NoSuchKey</Code></Error>" };
+    return (struct response){ .status = 200, .tag = "\"1\"" };
 }
 
 static struct backend *
@@ -82,14 +82,14 @@ content_of_unknown_size_is_refused_after_the_last_part(void)
 static unsigned put_count; /* of the file */
 
 /* A second server has put an object at the key in the meantime. */
-static struct said
+static struct response
 say_other(const struct http_call *call)
 {
     if (call->method == HTTP_HEAD && put_count > 0)
-        return (struct said){ .status = 200, .tag = "\"2\"" };
+        return (struct response){ .status = 200, .tag = "\"2\"" };
     if (call->method == HTTP_PUT && !strstr(call->url, "/a/") && put_count++ == 0)
-        return (
-            struct said){ .status = 412, .body = "<Error><Code>PreconditionFailed</Code></Error>" };
+        return (struct response){ .status = 412,
+            .body = "<Error><Code>PreconditionFailed</Code></Error>" };
     return say(call);
 }
 

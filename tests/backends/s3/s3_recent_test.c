@@ -26,7 +26,7 @@ find(const char *key)
     return NULL;
 }
 
-static struct said
+static struct response
 list(const char *url)
 {
     static char text[KEYS_MAX * 128];
@@ -39,7 +39,7 @@ list(const char *url)
             length += (size_t) snprintf(text + length, sizeof text - length,
                 "<Contents><Key>%s</Key><ETag>1</ETag></Contents>", objects[i].key);
     snprintf(text + length, sizeof text - length, "</ListBucketResult>");
-    return (struct said){ .status = 200, .body = text };
+    return (struct response){ .status = 200, .body = text };
 }
 
 /* The copy source of a PUT. NULL: the PUT has its own content. */
@@ -52,10 +52,10 @@ source_of(const struct http_call *call)
     return NULL;
 }
 
-static struct said
+static struct response
 say(const struct http_call *call)
 {
-    static const struct said missing = { .status = 404,
+    static const struct response missing = { .status = 404,
         .body = "<Error><Code>NoSuchKey</Code></Error>" };
     const char *key = strstr(call->url, "/knarr") + strlen("/knarr/");
     const char *source = source_of(call);
@@ -76,7 +76,7 @@ say(const struct http_call *call)
     } else if (call->method == HTTP_DELETE) {
         *there = (struct object){ "", false };
     }
-    return (struct said){ .status = 200,
+    return (struct response){ .status = 200,
         .tag = "\"1\"",
         .body = source ? "<CopyObjectResult><ETag>\"1\"</ETag></CopyObjectResult>" : NULL };
 }

@@ -5,7 +5,7 @@
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"
 
-static struct backend *open_store(struct said (*to)(const struct http_call *))
+static struct backend *open_store(struct response (*to)(const struct http_call *))
 {
     answers.to = to;
     return answers_open(bucket_at("http://store", "", "key", "secret"));
@@ -13,11 +13,11 @@ static struct backend *open_store(struct said (*to)(const struct http_call *))
 
 static const char *tag; /* of all objects */
 
-static struct said
+static struct response
 say_page(const struct http_call *call)
 {
     (void) call;
-    return (struct said){ .status = 200, .tag = tag, .body = "<html>Back soon</html>" };
+    return (struct response){ .status = 200, .tag = tag, .body = "<html>Back soon</html>" };
 }
 
 static void
@@ -40,19 +40,19 @@ the_page_of_a_proxy_is_no_object(void)
  * An HTML page replaces the object that marks the directory as moved. That object decides whether
  * the target's content is removed or kept.
  */
-static struct said
+static struct response
 say_page_for_moved(const struct http_call *call)
 {
     const bool is_listing = strstr(call->url, "list-type=");
 
     if (call->method == HTTP_GET && !is_listing)
-        return (struct said){ .status = 200, .body = "<html>Back soon</html>" };
+        return (struct response){ .status = 200, .body = "<html>Back soon</html>" };
     if (is_listing)
-        return (struct said){ .status = 200,
+        return (struct response){ .status = 200,
             .body = "<ListBucketResult><Contents><Key>a/x</Key><ETag>1</ETag></Contents>"
                     "<IsTruncated>false</IsTruncated></ListBucketResult>" };
     check(call->method != HTTP_DELETE && call->method != HTTP_POST);
-    return (struct said){ .status = call->method == HTTP_HEAD ? 404 : 200, .tag = "\"1\"" };
+    return (struct response){ .status = call->method == HTTP_HEAD ? 404 : 200, .tag = "\"1\"" };
 }
 
 static void

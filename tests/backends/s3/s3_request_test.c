@@ -21,7 +21,7 @@ check_once(const char *const *headers, const char *name)
     check(times == 1);
 }
 
-static struct said
+static struct response
 say(const struct http_call *call)
 {
     static char text[64];
@@ -29,12 +29,12 @@ say(const struct http_call *call)
     for (const char *const *header = call->headers; *header; header++)
         check_once(call->headers, *header);
     if (call->method == HTTP_GET)
-        return (struct said){ .status = 200,
+        return (struct response){ .status = 200,
             .body = "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>" };
     for (const char *const *header = call->headers; call->method == HTTP_PUT && *header; header++)
         if (strncasecmp(*header, "content-type: ", 14) == 0)
             type = strcpy(text, *header + 14);
-    return (struct said){ .status = 200,
+    return (struct response){ .status = 200,
         .tag = "\"1\"",
         .type = "text/x-own",
         .body = call->method == HTTP_PUT ? "<CopyObjectResult><ETag>\"1\"</ETag></CopyObjectResult>"

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 enum { LOOKUPS = 40, TRIES_MAX = 5, REPEATS_MAX = 50, TURN_MS = 10 };
-enum { CONNECT_MS = 100, CONNECT_PATIENCE_S = 20 }; /* the timeout for a stall is longer */
+enum { CONNECT_MS = 100, ALARM_S = 20 }; /* the timeout for a stall is longer */
 
 static int listener = -1;
 
@@ -136,7 +136,7 @@ a_connection_without_a_handshake_times_out(void)
     struct bucket *bucket = bucket_behind("https", port);
 
     bucket->connect_ms = CONNECT_MS;
-    alarm(CONNECT_PATIENCE_S); /* the alarm ends this program */
+    alarm(ALARM_S); /* the alarm ends this program */
     connections_for(bucket, 1);
     alarm(0);
     bucket_free(&bucket);
@@ -151,7 +151,7 @@ closing_does_not_wait_for_the_service(void)
     struct pollfd silent = { .fd = listen_somewhere(&port), .events = POLLIN };
     struct bucket *bucket = bucket_behind("http", port);
 
-    alarm(CONNECT_PATIENCE_S);
+    alarm(ALARM_S);
     begin(bucket, 1);
     check(poll(&silent, 1, -1) == 1);
     end();

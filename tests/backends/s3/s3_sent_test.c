@@ -23,17 +23,17 @@ has_line(const struct http_call *call, const char *part)
     return call->headers[i];
 }
 
-static struct said
+static struct response
 check_hash(const struct http_call *call)
 {
     if (call->method == HTTP_GET)
-        return (struct said){ .status = 200,
+        return (struct response){ .status = 200,
             .body = "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>" };
     check(has_line(call,
         "x-amz-content-sha256: 2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"));
     check(has_line(call, "SignedHeaders=host;if-none-match;x-amz-content-sha256;"));
     count++;
-    return (struct said){ .status = 200, .tag = "\"1\"" };
+    return (struct response){ .status = 200, .tag = "\"1\"" };
 }
 
 /* So the service refuses a damaged body. */
@@ -50,13 +50,13 @@ a_body_goes_with_its_hash(void)
     answers_close(&store);
 }
 
-static struct said
+static struct response
 lose(const struct http_call *call)
 {
     (void) call;
     check(count < TRIES_MAX);
     sent_ms[count++] = answers.now_ms;
-    return (struct said){ .status = 0 };
+    return (struct response){ .status = 0 };
 }
 
 /* The clock advances in steps, so a wait may reach its upper bound. */
@@ -88,7 +88,7 @@ the_backoff_grows_and_has_jitter(void)
 }
 
 /* The directory "d" has BATCH_KEYS objects. The first batch delete gets no response. */
-static struct said
+static struct response
 lose_first_batch(const struct http_call *call)
 {
     static char page[BATCH_KEYS * 64];
@@ -98,10 +98,11 @@ lose_first_batch(const struct http_call *call)
         end += sprintf(end, "<Contents><Key>d/%03u</Key></Contents>", i);
     strcpy(end, "</ListBucketResult>");
     if (call->method != HTTP_POST)
-        return (struct said){ .status = 200, .tag = "\"1\"", .body = page };
+        return (struct response){ .status = 200, .tag = "\"1\"", .body = page };
     check(call->stall_ms >= BATCH_MS && has_line(call, "content-md5: ") && count < TRIES_MAX);
     sent_ms[count++] = answers.now_ms;
-    return (struct said){ .status = count > 1 ? 200 : 0, .body = "<DeleteResult></DeleteResult>" };
+    return (
+        struct response){ .status = count > 1 ? 200 : 0, .body = "<DeleteResult></DeleteResult>" };
 }
 
 /* A slow service may still work on the lost batch, and delete a new object. */

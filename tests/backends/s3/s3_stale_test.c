@@ -9,13 +9,13 @@
 static const char *list; /* of the upload's parts */
 static bool is_aborted;
 
-static struct said
+static struct response
 say(const struct http_call *call)
 {
     if (call->method == HTTP_GET)
-        return (struct said){ .status = 200, .body = list };
+        return (struct response){ .status = 200, .body = list };
     is_aborted = is_aborted || (call->method == HTTP_DELETE && strstr(call->url, "uploadId=u"));
-    return (struct said){ .status = call->method == HTTP_HEAD ? 404 : 204 };
+    return (struct response){ .status = call->method == HTTP_HEAD ? 404 : 204 };
 }
 
 static void

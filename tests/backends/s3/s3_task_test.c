@@ -9,23 +9,23 @@
 static bool loses_next; /* the file is put, but the response is lost */
 static unsigned theirs_removed;
 
-static struct said
+static struct response
 say(const struct http_call *call)
 {
     const bool is_ours = strstr(call->url, "x%2109y"), is_theirs = strstr(call->url, "x%09y");
 
     if (call->method == HTTP_GET)
-        return (struct said){ .status = 200,
+        return (struct response){ .status = 200,
             .body = "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>" };
     if (call->method == HTTP_PUT && is_ours && loses_next) {
         loses_next = false;
-        return (struct said){ .status = 0 };
+        return (struct response){ .status = 0 };
     }
     if (call->method == HTTP_DELETE && is_theirs)
         theirs_removed++;
     if (call->method == HTTP_HEAD && !is_ours)
-        return (struct said){ .status = 404 };
-    return (struct said){ .status = 200, .tag = "\"1\"" };
+        return (struct response){ .status = 404 };
+    return (struct response){ .status = 200, .tag = "\"1\"" };
 }
 
 /* The check for a possible late request uses the key that was changed. */

@@ -6,7 +6,7 @@
 #include "tests/backends/support/calls.h"
 #include "tests/check.h"
 
-enum { TURN_MS = 10, PATIENCE_MS = 600000 };
+enum { TURN_MS = 10, TIMEOUT_MS = 600000 };
 
 struct answers answers = { .now_ms = 1000 };
 
@@ -35,24 +35,24 @@ take_body(struct http_call *call, struct view body)
 enum outcome
 http_do(struct http *http, struct http_call *call, struct report *report)
 {
-    const struct said said = answers.to(call);
+    const struct response response = answers.to(call);
     char length[24];
 
     answers.asked++;
     http_call_reset(call);
     call->sent = 1;
-    if (said.is_held)
+    if (response.is_held)
         return calls_hold(http, report);
-    if (said.status == 0)
+    if (response.status == 0)
         return report_set(report, RETRY, CAUSE_NETWORK, "connection reset");
-    call->status = said.status;
-    if (said.body)
-        take_body(call, view_of(said.body));
-    snprintf(length, sizeof length, "%zu", said.body ? strlen(said.body) : 0);
+    call->status = response.status;
+    if (response.body)
+        take_body(call, view_of(response.body));
+    snprintf(length, sizeof length, "%zu", response.body ? strlen(response.body) : 0);
     http_header_add(call, "Content-Length", length);
-    http_header_add(call, "Content-Type", said.type);
-    http_header_add(call, "Date", said.date);
-    http_header_add(call, "ETag", said.tag);
+    http_header_add(call, "Content-Type", response.type);
+    http_header_add(call, "Date", response.date);
+    http_header_add(call, "ETag", response.tag);
     return DONE;
 }
 
@@ -107,7 +107,7 @@ answers_turns(uint64_t ms)
 static enum outcome
 run(struct backend *store, struct errand errand)
 {
-    const uint64_t end_ms = answers.now_ms + PATIENCE_MS;
+    const uint64_t end_ms = answers.now_ms + TIMEOUT_MS;
 
     for (errand_start(&errand, store); !errand.has_ended; answers_turns(TURN_MS))
         check(answers.now_ms < end_ms);

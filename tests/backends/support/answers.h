@@ -14,7 +14,7 @@
 #include "backends/s3/request/http.h"
 
 /* The response omits NULL fields. */
-struct said {
+struct response {
     int status; /* 0: no response, the connection is lost */
     const char *tag, *type, *body;
     const char *date; /* in seconds since the epoch */
@@ -22,7 +22,7 @@ struct said {
 };
 
 struct answers {
-    struct said (*to)(const struct http_call *);
+    struct response (*to)(const struct http_call *);
     unsigned asked; /* the number of requests */
     uint64_t now_ms;
     struct report report; /* of the last finished request */

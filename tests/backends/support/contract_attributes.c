@@ -89,17 +89,17 @@ contract_attributes_are_replaced(const struct subject *subject)
 void
 contract_attributes_are_bytes(const struct subject *subject)
 {
-    static const char odd[] =
+    static const char unusual[] =
         "x-amz-meta-mode: 1\nx-amz-meta-mtime: 2\nx-amz-meta-knarr-attributes-1: ZXRhZzogOQo=\n"
         "x-amz-meta-a_b: \x01\xff\t\nx-amz-meta-empty: \nx-amz-meta-blanks:  a  b \n"
         "x-amz-meta-twice: 1\nx-amz-meta-twice: 2\nx-amz-copy-source: /a/b\nhost: a\n";
     char *large =
-        memory_print("x-amz-meta-long: %0*d\n", 2000, 0); /* Swift has no room for 3 KiB */
+        memory_print("x-amz-meta-long: %0*d\n", 2000, 0); /* Swift has no space for 3 KiB */
     struct scene scene;
 
     scene_begin(&scene, subject);
-    put_with(&scene, "/odd", odd, 0640);
-    check(has(&scene, "/odd", odd) && scene.entry.mtime_ns > 2000000000);
+    put_with(&scene, "/odd", unusual, 0640);
+    check(has(&scene, "/odd", unusual) && scene.entry.mtime_ns > 2000000000);
     check(!keeps_mode(&scene) || scene.entry.mode == 0640);
 
     put_with(&scene, "/long", large, 0640);

@@ -17,7 +17,7 @@ contract_mkdir_makes_a_directory(const struct subject *subject)
 }
 
 void
-contract_mkdir_keeps_what_is_there(const struct subject *subject)
+contract_mkdir_keeps_content(const struct subject *subject)
 {
     struct scene scene;
 

@@ -191,8 +191,8 @@ void
 contract_changes_repeat(const struct subject *subject)
 {
     static const uint32_t modes[] = { 0755, 0711, 0777, 0700 }; /* the owner has access */
-    const char *const told = getenv("KNARR_TEST_STEPS");
-    const int steps = told ? atoi(told) : subject->steps ? subject->steps : STEPS;
+    const char *const setting = getenv("KNARR_TEST_STEPS");
+    const int steps = setting ? atoi(setting) : subject->steps ? subject->steps : STEPS;
     struct scene scene;
     uint64_t seed = 42;
 

@@ -88,7 +88,7 @@ contract_illegal_paths(const struct subject *subject)
 }
 
 void
-contract_lookup_tells(const struct subject *subject)
+contract_lookup_finds_the_kind(const struct subject *subject)
 {
     struct scene scene;
 
@@ -320,7 +320,7 @@ contract_flush_ends(const struct subject *subject)
 }
 
 void
-contract_space_is_told(const struct subject *subject)
+contract_space_is_reported(const struct subject *subject)
 {
     struct scene scene;
     struct space space = { 0, 0, 0 };

@@ -24,7 +24,7 @@ log_dir_make(struct log_dir *dir, uint64_t segment_bytes)
     check(mkdtemp(dir->path));
     dir->fd = open(dir->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     check(dir->fd >= 0);
-    dir->kept = memory_new(KEPT_MAX * sizeof *dir->kept);
+    dir->records = memory_new(READ_RECORDS_MAX * sizeof *dir->records);
     dir->segment_bytes = segment_bytes;
 }
 
@@ -39,7 +39,7 @@ log_dir_drop(struct log_dir *dir)
     closedir(stream);
     close(dir->fd);
     check(rmdir(dir->path) == 0);
-    free(dir->kept);
+    free(dir->records);
 }
 
 static enum outcome
@@ -48,8 +48,8 @@ keep(void *context, const struct wal_record *record, struct report *report)
     struct log_dir *const dir = context;
 
     (void) report;
-    check(dir->count < KEPT_MAX);
-    dir->kept[dir->count++] = (struct kept){
+    check(dir->count < READ_RECORDS_MAX);
+    dir->records[dir->count++] = (struct read_record){
         .type = record->type,
         .seq = record->seq,
         .segment = record->segment,
@@ -103,14 +103,14 @@ log_dir_append(struct wal *wal, uint64_t seq, size_t length, struct report *repo
 }
 
 bool
-log_dir_is(const struct kept *kept, uint64_t seq, size_t length)
+log_dir_is(const struct read_record *records, uint64_t seq, size_t length)
 {
     char *const wanted = memory_new(length);
     bool is_same;
 
     log_dir_fill(wanted, seq, length);
-    is_same = kept->type == 1 + seq % 255 && kept->seq == seq && kept->length == length &&
-        kept->crc == crc32c(0, wanted, length);
+    is_same = records->type == 1 + seq % 255 && records->seq == seq && records->length == length &&
+        records->crc == crc32c(0, wanted, length);
     free(wanted);
     return is_same;
 }

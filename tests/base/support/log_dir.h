@@ -11,10 +11,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { KEPT_MAX = 1 << 16, TEXT_MAX = 96 };
+enum { READ_RECORDS_MAX = 1 << 16, TEXT_MAX = 96 };
 
 /* A record as read from the log. Long data is reduced to a checksum. */
-struct kept {
+struct read_record {
     uint8_t type;
     uint64_t seq;
     uint64_t segment;
@@ -26,7 +26,7 @@ struct kept {
 struct log_dir {
     int fd;
     char path[64];
-    struct kept *kept;
+    struct read_record *records;
     size_t count;
     struct wal_found found;
     struct report report;
@@ -45,7 +45,7 @@ enum outcome log_dir_open(struct log_dir *, struct wal **);
 void log_dir_fill(char *into, uint64_t seq, size_t length);
 enum outcome log_dir_append(struct wal *, uint64_t seq, size_t length, struct report *);
 /* True if the record equals the record that log_dir_append wrote. */
-bool log_dir_is(const struct kept *, uint64_t seq, size_t length);
+bool log_dir_is(const struct read_record *, uint64_t seq, size_t length);
 
 /* The whole file. The caller frees the result. */
 char *log_dir_read(struct log_dir *, uint64_t segment, size_t *length);

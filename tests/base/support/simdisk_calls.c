@@ -387,9 +387,9 @@ sim_utimens(int fd, const struct timespec times[2])
 }
 
 static ssize_t
-sim_getxattr(int fd, const char *name, void *into, size_t room)
+sim_getxattr(int fd, const char *name, void *into, size_t capacity)
 {
-    (void) fd, (void) name, (void) into, (void) room;
+    (void) fd, (void) name, (void) into, (void) capacity;
     errno = ENODATA;
     return -1;
 }

@@ -44,7 +44,7 @@ struct world {
     struct name names[NAMES];
 };
 
-/* The current or future location of a name. Empty text: no location. */
+/* The current or future position of a name. Empty text: no position. */
 struct spot {
     int dir;
     char text[NAME_BYTES];
