@@ -166,7 +166,7 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     outcome =
         temporary_create(self, &draft->temporary, change->path, change->seq, change->mode, report);
     if (outcome == DONE && preallocate(draft->temporary.fd, change->size) != 0)
-        return local_failed(self, errno, "make room for", change->path, report);
+        return local_failed(self, errno, "reserve space for", change->path, report);
     return outcome;
 }
 

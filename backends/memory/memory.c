@@ -224,7 +224,7 @@ memory_write(struct backend *self, struct upload *upload, struct view bytes, str
     if (has_grown)
         return DONE;
     return report_set(report, RETRY, CAUSE_NO_SPACE,
-        "%s: no room for %s beside the files that are being written", self->name,
+        "%s: no space for %s beside the files that are being written", self->name,
         path_excerpt(change->path).text);
 }
 

@@ -158,19 +158,19 @@ classify_marked(const struct candidate *self, struct report *report)
     const struct known_place *backup = self->backup, *owner;
 
     if (strcmp(found->id, self->known->primary.id) == 0 || !found->name[0])
-        return UNUSABLE("%.200s is the location of the primary", self->where);
+        return UNUSABLE("%.200s is the place of the primary", self->where);
     if (found->promoted_s > self->known->primary.promoted_s) {
         ownership_refuse_replaced(backup->name, report);
         return PLACE_PROMOTED;
     }
     owner = find_by_id(self->known, found->id);
     if (owner && owner != backup)
-        return UNUSABLE("%.200s is the location of '%s'", self->where, owner->name);
+        return UNUSABLE("%.200s is the place of '%s'", self->where, owner->name);
     if (owner)
         return classify_history(self, PLACE_OURS, report);
     owner = find_by_name(self->known, found->name);
     if (owner && owner != backup)
-        return UNUSABLE("%.200s is the location of '%s'", self->where, owner->name);
+        return UNUSABLE("%.200s is the place of '%s'", self->where, owner->name);
     if (backup->id[0] && !is_other_disk(self->known, found->id))
         return UNUSABLE(
             "%.200s is a backup disk of this server, but not the expected disk. To use it "

@@ -398,6 +398,6 @@ place_refuse_plain(const struct backend_args *args, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "%s: what is stored at %.200s is not encrypted, and the configuration says that it is: "
-        "begin with an empty location, or set \"legacy_plaintext\": \"allow\"",
+        "begin with an empty place, or set \"legacy_plaintext\": \"allow\"",
         args->name, args->place);
 }

@@ -150,7 +150,7 @@ s3_write(struct backend *self, struct upload *upload, struct view bytes, struct 
 
     if (bytes.length > S3_PARTS_MAX * draft->multipart.part_bytes - upload->written)
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
-            "%s: more bytes came for %s than 10000 parts have room for: part_bytes is too small",
+            "%s: more bytes came for %s than 10000 parts can hold: part_bytes is too small",
             self->name, path_excerpt(upload->change.path).text);
     if (draft->hash)
         content_hash_add(draft->hash, bytes.at, bytes.length);

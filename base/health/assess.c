@@ -317,7 +317,7 @@ assess_place(const struct place_facts *place, struct health *health)
                 has_directories ? " or directories" : "", finding_phrases[code]);
     }
     if (place->findings[HEALTH_NO_WHOLE_POINT] > 0)
-        add(health, HEALTH_NO_WHOLE_POINT, name, NULL, "%s: no room for a whole point", name);
+        add(health, HEALTH_NO_WHOLE_POINT, name, NULL, "%s: no space for a whole point", name);
     if (place->is_scan_overdue)
         add(health, HEALTH_SCAN_OVERDUE, name, NULL, "%s: the scan is overdue", name);
 }

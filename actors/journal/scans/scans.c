@@ -245,7 +245,7 @@ scan_work(struct journal *self, unsigned place)
     struct scanning *scan = scanning_of(self, place);
 
     if (scan->running && feed && feed->session.number != scan->order.session) {
-        scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the location was closed");
+        scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the place was closed");
         scan->due_ms = 0;
     } else if (scan->running == ASKED_SCAN && clock_ms() > scan->heard_ms + SILENT_MS) {
         scan_give_up(self, place, "the location does not answer");

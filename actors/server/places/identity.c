@@ -357,7 +357,7 @@ check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, str
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFLICT,
         "redirected files are where '%s' was, and nowhere else: %" PRIu64
-        ", such as %s. Bring that location back, or give them up with --force",
+        ", such as %s. Bring that place back, or give them up with --force",
         row->name, sole.count, log_quote(sole.path));
 }
 
@@ -379,8 +379,8 @@ check_free(const struct known_places *places, const struct conf_backend *backend
             owner = places->backups[b].name;
     if (!owner)
         return DONE;
-    return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s is the location of '%s'",
-        backend->place, owner);
+    return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s is the place of '%s'", backend->place,
+        owner);
 }
 
 static bool

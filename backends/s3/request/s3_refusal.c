@@ -172,7 +172,7 @@ refusal_report(const struct backend *self, const struct s3_request *request,
     if (strcmp(refusal->code, "MetadataTooLarge") == 0 && !self->is_primary) {
         self->bucket->limits_metadata = true;
         return report_set(report, RETRY, CAUSE_BUSY,
-            "%s: %.80s has no room for the attributes of %.200s", self->name, self->bucket->server,
+            "%s: %.80s has no space for the attributes of %.200s", self->name, self->bucket->server,
             request->key);
     }
     if ((meaning->how & NAMES_REGION) && *refusal->region &&

@@ -393,7 +393,7 @@ def by_marker(site):
     fill(site)
     shutil.copytree(site.path("b1"), site.path("b2"))
     site.configure([backup("b1", site.path("b1")), backup("b2", site.path("b2"))])
-    finds(site, "Backup b2 identity", "FAIL", "is the location of 'b1'")
+    finds(site, "Backup b2 identity", "FAIL", "is the place of 'b1'")
 
 
 def other_place(site):

@@ -119,7 +119,7 @@ def full(site):
         site.knarr("rm", "old", "--wait")
         put(site, "late", os.urandom(7 * MIB), "--wait")
         assert "whole_ms" not in site.status()
-        has(site.knarr("sync", "status"), "no room for a whole point")
+        has(site.knarr("sync", "status"), "no space for a whole point")
         site.knarr("rm", "huge")
         is_whole(site)
         assert "no room" not in site.knarr("sync", "status")

@@ -562,8 +562,8 @@ def swapped(site):
     with_one_write(site, *both)
     site.configure([backup("b1", site.path("p2")), backup("b2", site.path("p1"))])
     site.start()
-    await_down(site, "b1", "is the location of 'b2'")
-    await_down(site, "b2", "is the location of 'b1'")
+    await_down(site, "b1", "is the place of 'b2'")
+    await_down(site, "b2", "is the place of 'b1'")
 
 
 def set_back(site):
