@@ -33,7 +33,7 @@ void verification_add(struct verification *, const struct reading *);
  *
  *     DONE                the copy is right
  *     REFUSED, DAMAGED    the copy has other bytes, or the place cannot read the bytes
- *     anything else       no result: the file is absent, forbidden or replaced, or the place is down
+ *     anything else       no result: the file is absent, denied or replaced, or the place is down
  *
  * The job pauses in a large file, so its owner must call fibers_resume().
  */

@@ -128,7 +128,7 @@ the_primarys_marker_decides_how_the_server_starts(void)
     static const struct {
         bool is_known;
         const char *known; /* id */
-        uint64_t run, next_run_id;
+        uint64_t run_id, next_run_id;
         const char *id, *name, *runs;
         bool is_empty;
         enum start_action verdict;

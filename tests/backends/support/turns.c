@@ -85,7 +85,7 @@ turns_await(const bool *is_over)
     await(is_over, NULL, NO_DEADLINE);
 }
 
-/* ---- base/system/thread.h --------------------------------------------------------------------------- */
+/* ---- base/system/thread.h ------------------------------------------------------------------- */
 
 static void *
 thread_main(void *arg)

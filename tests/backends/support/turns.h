@@ -2,8 +2,8 @@
 #define TESTS_BACKENDS_SUPPORT_TURNS_H
 
 /*
- * turns - base/system/thread.h for tests with a fake clock. Only one thread runs at a time, in a fixed
- * order, and a thread gives way only when it waits. So no test depends on timing.
+ * turns - base/system/thread.h for tests with a simulated clock. Only one thread runs at a time, in
+ * a fixed order, and a thread gives way only when it waits. So no test depends on timing.
  */
 
 #include <stdbool.h>
