@@ -230,12 +230,12 @@ static const struct {
 } sites[] = {
     { "wal_write_group", false, "a group is acknowledged" },
     { "begin_segment", false, "a group must not be there without the header page in front of it" },
-    { "prepare_finish", false, "a torn header page is told from damage by the size of the file" },
+    { "prepare_finish", false, "a torn header page differs from damage by the size of the file" },
     { "rename_durably", false, "a group is acknowledged in a file that has no name yet" },
     { "wal_file_remove", false, "a later segment must not go before an earlier one" },
-    { "look_around", false, "what is reported lies in a file whose name may still be lost" },
+    { "list_files", false, "what is reported lies in a file whose name may still be lost" },
     { "rewrite_last_commit", false, "what is reported may be in the page cache only" },
-    { "end_segment", true, "the next header page vouches for all that is in this one" },
+    { "end_segment", true, "the next header page confirms the whole segment" },
 };
 
 static void

@@ -1,5 +1,5 @@
 /*
- * s3_dircache - emulates directories, which S3 does not have, and caches their state. 
+ * s3_dircache - emulates directories, which S3 does not have, and caches their state.
  *
  *     default/            the marker, an empty object: the directory exists, even if empty
  *     default/a.txt       this object alone would also make the directory exist

@@ -6,7 +6,7 @@
  *
  * The service keeps the versions, and a lifecycle rule removes them. knarr only reads versions, so
  * its keys need no right that could destroy a version. The object of a key at the time T is the
- * last version up to T, unless that version is a delete marker. 
+ * last version up to T, unless that version is a delete marker.
  *
  * An object has the time of its change in the metadata. A delete marker has no metadata. So a
  * removal first writes and deletes the empty object /.knarr-removed/HASH-TIME, whose version

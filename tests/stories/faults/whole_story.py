@@ -122,7 +122,7 @@ def full(site):
         has(site.knarr("sync", "status"), "no space for a whole point")
         site.knarr("rm", "huge")
         is_whole(site)
-        assert "no room" not in site.knarr("sync", "status")
+        assert "no space" not in site.knarr("sync", "status")
 
 
 def full_for_a_while(site):
