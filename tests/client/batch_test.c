@@ -1,3 +1,7 @@
+/*
+ * batch_test - many small files with overlapping requests.
+ */
+
 #include "client/knarr.h"
 #include "tests/check.h"
 #include "tests/client/support/fake.h"
@@ -7,7 +11,7 @@
 enum { FILES = 3 };
 
 struct server {
-    enum { FAITHFUL, STOPS, ANSWERS_TWICE, SENDS_TOO_MUCH } manner;
+    enum { FAITHFUL, STOPS, ANSWERS_TWICE, SENDS_TOO_MUCH } behaviour;
     uint64_t ids[FILES];
     size_t count;
 };
@@ -21,7 +25,7 @@ static char contents[FILES][8];
 static void
 answer(enum message_tag request, size_t i)
 {
-    const char *content = server.manner == SENDS_TOO_MUCH ? "abcdefgh" : i == 0 ? "ab" : "abcd";
+    const char *content = server.behaviour == SENDS_TOO_MUCH ? "abcdefgh" : i == 0 ? "ab" : "abcd";
 
     if (i == 1)
         fake_answer(&fake, server.ids[i], REFUSED, CAUSE_NO_SPACE, "no room");
@@ -36,28 +40,28 @@ answer(enum message_tag request, size_t i)
 
 /* Answers only after the last request, and in reverse order. */
 static void
-hear(struct fake *self, const struct message *message, struct view body)
+handle(struct fake *self, const struct message *message, struct view body)
 {
     check(message->tag == READ || view_is(body, "1234"));
     server.ids[server.count++] = message->tag == READ ? message->read.id : message->write.id;
     if (server.count < FILES)
         return;
     answer(message->tag, 2);
-    if (server.manner == STOPS) {
+    if (server.behaviour == STOPS) {
         fake_send(self, &(struct message){ .tag = LEAVING }, view_of(""));
         return;
     }
-    answer(message->tag, server.manner == ANSWERS_TWICE ? 2 : 1);
+    answer(message->tag, server.behaviour == ANSWERS_TWICE ? 2 : 1);
     answer(message->tag, 0);
 }
 
 static void
-begin(struct server manner)
+begin(struct server behaviour)
 {
     struct knarr_result result;
 
-    server = manner;
-    fake = (struct fake){ .hear = hear };
+    server = behaviour;
+    fake = (struct fake){ .handle = handle };
     fake_start(&fake);
     knarr = knarr_open(fake.endpoint, NULL, &result);
     check(knarr);
@@ -79,7 +83,7 @@ end(void)
 static void
 writes_overlap_and_each_has_its_result(void)
 {
-    begin((struct server){ .manner = FAITHFUL });
+    begin((struct server){ .behaviour = FAITHFUL });
     knarr_write_batch(knarr, files, FILES, NULL);
     check(files[0].result.outcome == KNARR_DONE && files[2].result.outcome == KNARR_DONE);
     check(files[1].result.outcome == KNARR_REFUSED);
@@ -90,7 +94,7 @@ writes_overlap_and_each_has_its_result(void)
 static void
 a_read_reports_the_size_of_the_whole_file(void)
 {
-    begin((struct server){ .manner = FAITHFUL });
+    begin((struct server){ .behaviour = FAITHFUL });
     knarr_read_batch(knarr, files, FILES, NULL);
     check(files[0].result.outcome == KNARR_DONE && files[0].result.size == 2);
     check(strcmp(contents[0], "ab345") == 0);
@@ -103,7 +107,7 @@ a_read_reports_the_size_of_the_whole_file(void)
 static void
 after_a_stop_unanswered_files_say_retry(void)
 {
-    begin((struct server){ .manner = STOPS });
+    begin((struct server){ .behaviour = STOPS });
     knarr_write_batch(knarr, files, FILES, NULL);
     check(files[0].result.outcome == KNARR_RETRY && files[1].result.outcome == KNARR_RETRY);
     check(files[2].result.outcome == KNARR_DONE);
@@ -113,7 +117,7 @@ after_a_stop_unanswered_files_say_retry(void)
 static void
 a_second_answer_is_a_protocol_error(void)
 {
-    begin((struct server){ .manner = ANSWERS_TWICE });
+    begin((struct server){ .behaviour = ANSWERS_TWICE });
     knarr_write_batch(knarr, files, FILES, NULL);
     check(strstr(files[0].result.reason, "answered twice"));
     end();
@@ -122,7 +126,7 @@ a_second_answer_is_a_protocol_error(void)
 static void
 too_many_bytes_never_reach_the_buffer(void)
 {
-    begin((struct server){ .manner = SENDS_TOO_MUCH });
+    begin((struct server){ .behaviour = SENDS_TOO_MUCH });
     knarr_read_batch(knarr, files, FILES, NULL);
     check(files[2].result.outcome == KNARR_REFUSED && strcmp(contents[2], "12345") == 0);
     end();
@@ -131,12 +135,12 @@ too_many_bytes_never_reach_the_buffer(void)
 static void
 a_batch_beyond_the_limits_is_not_sent(void)
 {
-    begin((struct server){ .manner = FAITHFUL });
+    begin((struct server){ .behaviour = FAITHFUL });
     knarr_write_batch(knarr, files, KNARR_BATCH_FILES + 1, NULL);
     check(files[KNARR_BATCH_FILES].result.outcome == KNARR_REFUSED);
     files[1].length = KNARR_BATCH_FILE_BYTES + 1;
     knarr_write_batch(knarr, files, FILES, NULL);
-    check(strstr(files[0].result.reason, "at most") && fake.heard == 0);
+    check(strstr(files[0].result.reason, "at most") && fake.received == 0);
     end();
 }
 

@@ -1,3 +1,7 @@
+/*
+ * context_test - the ZeroMQ context that connections share.
+ */
+
 #include "client/context.h"
 
 #include "tests/check.h"
@@ -7,7 +11,7 @@
 #include <zmq.h>
 
 static void
-connections_share_one_until_the_last_is_gone(void)
+connections_share_a_context(void)
 {
     struct context *first = context_take(), *second = context_take();
 
@@ -21,7 +25,7 @@ connections_share_one_until_the_last_is_gone(void)
 }
 
 static void
-a_child_that_was_forked_has_its_own(void)
+a_forked_child_gets_a_new_context(void)
 {
     struct context *ours = context_take(), *its;
     pid_t child = fork();
@@ -36,9 +40,8 @@ a_child_that_was_forked_has_its_own(void)
 }
 
 static const struct test tests[] = {
-    { "connections share one until the last is gone",
-        connections_share_one_until_the_last_is_gone },
-    { "a child that was forked has its own", a_child_that_was_forked_has_its_own },
+    { "connections share a context", connections_share_a_context },
+    { "a forked child gets a new context", a_forked_child_gets_a_new_context },
 };
 
 TEST_MAIN(tests)

@@ -1,3 +1,7 @@
+/*
+ * get_test - downloads from a fake server.
+ */
+
 #include "base/memory.h"
 #include "client/knarr.h"
 #include "tests/check.h"
@@ -17,11 +21,11 @@ struct file {
     unsigned reads;
     struct message_read waiting[IN_FLIGHT];
     unsigned count;
-    /* How an answer is garbled. */
+    /* How an answer is malformed. */
     int64_t offset_off, length_off, size_off;
     bool is_doubled, is_answer, is_page;
-    const struct knarr_read_options *need; /* the test's need; is_needed: every READ has the need */
-    bool is_needed;
+    const struct knarr_read_options *options; /* of the test; has_options: every READ had these */
+    bool has_options;
 };
 
 static unsigned char
@@ -31,7 +35,7 @@ byte_at(uint64_t offset)
 }
 
 static void
-say_content(struct fake *fake, const struct message_read *read)
+send_content(struct fake *fake, const struct message_read *read)
 {
     const struct file *file = fake->data;
     uint64_t there = file->size > read->offset ? file->size - read->offset : 0;
@@ -62,7 +66,7 @@ say_content(struct fake *fake, const struct message_read *read)
 }
 
 static void
-say_shuffled(struct fake *fake, const struct message_read *read)
+send_shuffled(struct fake *fake, const struct message_read *read)
 {
     struct file *file = fake->data;
     bool is_first = file->reads == 1; /* the client waits for the first answer */
@@ -72,7 +76,7 @@ say_shuffled(struct fake *fake, const struct message_read *read)
     if (!is_first && !is_last && file->count < IN_FLIGHT)
         return;
     while (file->count > 0)
-        say_content(fake, &file->waiting[--file->count]);
+        send_content(fake, &file->waiting[--file->count]);
 }
 
 static void
@@ -85,9 +89,9 @@ on_read(struct fake *fake, const struct message *message, struct view body)
     if (message->tag != READ)
         return;
     file->reads++;
-    file->is_needed = file->need && message->read.consistency == file->need->consistency &&
-        message->read.stale_ms == file->need->stale_ms &&
-        message->read.min_seq == file->need->min_seq && (file->reads == 1 || file->is_needed);
+    file->has_options = file->options && message->read.consistency == file->options->consistency &&
+        message->read.stale_ms == file->options->stale_ms &&
+        message->read.min_seq == file->options->min_seq && (file->reads == 1 || file->has_options);
     if (file->reads == file->refuses_at)
         fake_answer(fake, message->read.id, RETRY, CAUSE_CONFLICT, "it is another now");
     else if (file->is_answer)
@@ -95,9 +99,9 @@ on_read(struct fake *fake, const struct message *message, struct view body)
     else if (file->is_page)
         fake_send(fake, &page, view_of(""));
     else if (file->is_shuffled)
-        say_shuffled(fake, &message->read);
+        send_shuffled(fake, &message->read);
     else
-        say_content(fake, &message->read);
+        send_content(fake, &message->read);
 }
 
 struct taken {
@@ -121,7 +125,7 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
 static struct knarr_result
 get_bytes(struct file *file, struct taken *taken, uint64_t offset, uint64_t length)
 {
-    struct fake fake = { .hear = on_read, .chunk_bytes = CHUNK_BYTES, .data = file };
+    struct fake fake = { .handle = on_read, .chunk_bytes = CHUNK_BYTES, .data = file };
     struct knarr_result result;
     struct knarr *knarr;
 
@@ -131,14 +135,14 @@ get_bytes(struct file *file, struct taken *taken, uint64_t offset, uint64_t leng
     fake_start(&fake);
     knarr = knarr_open(fake.endpoint, NULL, &result);
     check(knarr);
-    knarr_get(knarr, uri, offset, length, take, taken, file->need, &result);
+    knarr_get(knarr, uri, offset, length, take, taken, file->options, &result);
     knarr_close(&knarr);
     fake_end(&fake);
     return result;
 }
 
 static void
-whole_and_parts(void)
+every_range_arrives_in_order(void)
 {
     static const struct {
         uint64_t size, offset, length, end;
@@ -171,7 +175,7 @@ whole_and_parts(void)
 }
 
 static void
-replaced(void)
+a_replaced_file_is_a_conflict(void)
 {
     struct file other_version = { .size = 20000, .changes_at = 7000 };
     struct file other_size = { .size = 20000, .size_off = 100 };
@@ -190,7 +194,7 @@ replaced(void)
 }
 
 static void
-garbled(void)
+a_wrong_answer_to_a_read_is_a_protocol_error(void)
 {
     static const struct {
         const char *why;
@@ -219,7 +223,7 @@ garbled(void)
 }
 
 static void
-gives_up(void)
+the_callback_can_cancel_a_download(void)
 {
     struct file file = { .size = 100000 };
     struct taken taken = { .give_up_at = 5000 };
@@ -231,25 +235,25 @@ gives_up(void)
 }
 
 static void
-what_a_read_needs_is_asked_and_who_had_it_is_told(void)
+every_read_has_the_options_and_the_result_names_the_source(void)
 {
-    const struct knarr_read_options need = { .consistency = KNARR_NO_OLDER,
+    const struct knarr_read_options options = { .consistency = KNARR_NO_OLDER,
         .stale_ms = 500,
         .min_seq = 7 };
-    struct file file = { .size = 3 * CHUNK_BYTES, .need = &need };
+    struct file file = { .size = 3 * CHUNK_BYTES, .options = &options };
     struct taken taken = { .at = 0 };
     struct knarr_result result = get_bytes(&file, &taken, 0, UINT64_MAX);
 
-    check(result.outcome == KNARR_DONE && file.reads == 3 && file.is_needed);
+    check(result.outcome == KNARR_DONE && file.reads == 3 && file.has_options);
     check(strcmp(result.source, "cache") == 0 && result.stale_ms == 70 && result.seq == 8);
 }
 
 static void
-a_version_that_is_wanted_comes_or_nothing(void)
+no_byte_of_another_version_is_delivered(void)
 {
     for (uint64_t wanted = 1; wanted <= 2; wanted++) {
-        const struct knarr_read_options need = { .version = wanted };
-        struct file file = { .size = 3 * CHUNK_BYTES, .need = &need };
+        const struct knarr_read_options options = { .version = wanted };
+        struct file file = { .size = 3 * CHUNK_BYTES, .options = &options };
         struct taken taken = { .at = 0 };
         struct knarr_result result = get_bytes(&file, &taken, 500, UINT64_MAX);
 
@@ -260,13 +264,14 @@ a_version_that_is_wanted_comes_or_nothing(void)
 }
 
 static const struct test tests[] = {
-    { "a version that is wanted comes, or nothing", a_version_that_is_wanted_comes_or_nothing },
-    { "what a read needs is asked, and who had it is told",
-        what_a_read_needs_is_asked_and_who_had_it_is_told },
-    { "any part of any file comes whole and in order", whole_and_parts },
-    { "bytes of two versions are never mixed", replaced },
-    { "an answer that does not fit what was asked is refused", garbled },
-    { "a taker that gives up ends it", gives_up },
+    { "no byte of another version is delivered", no_byte_of_another_version_is_delivered },
+    { "every READ has the options and the result names the source",
+        every_read_has_the_options_and_the_result_names_the_source },
+    { "every range arrives in order", every_range_arrives_in_order },
+    { "a replaced file is a conflict", a_replaced_file_is_a_conflict },
+    { "a wrong answer to a READ is a protocol error",
+        a_wrong_answer_to_a_read_is_a_protocol_error },
+    { "the callback can cancel a download", the_callback_can_cancel_a_download },
 };
 
 TEST_MAIN(tests)

@@ -1,3 +1,7 @@
+/*
+ * pages_test - long answers from a fake server.
+ */
+
 #include "client/knarr.h"
 #include "tests/check.h"
 #include "tests/client/support/fake.h"
@@ -36,8 +40,8 @@ static const struct message a_target = {
     },
 };
 
-/* `pages` pages that repeat the message `each`, and how the pages are garbled. */
-struct book {
+/* `pages` pages that repeat the message `each`, and how the pages are malformed. */
+struct script {
     const struct message *each;
     enum message_tag ask; /* selects the request, if `each` does not imply the request */
     unsigned per_page, pages, page;
@@ -48,30 +52,30 @@ struct book {
 };
 
 static void
-say_page(struct fake *fake, struct book *book, uint64_t id)
+send_page(struct fake *fake, struct script *script, uint64_t id)
 {
     struct packed packed = { .length = 0 };
     struct message page = { .tag = PAGE };
     char next[16];
 
-    book->page++;
-    snprintf(next, sizeof next, "%u", book->page);
-    for (unsigned i = 0; i < book->per_page; i++)
-        packed_add(&packed, book->each);
-    if (book->junk.length > 0)
-        memcpy(packed.bytes + packed.length, book->junk.at, book->junk.length);
-    packed.length += book->junk.length;
+    script->page++;
+    snprintf(next, sizeof next, "%u", script->page);
+    for (unsigned i = 0; i < script->per_page; i++)
+        packed_add(&packed, script->each);
+    if (script->junk.length > 0)
+        memcpy(packed.bytes + packed.length, script->junk.at, script->junk.length);
+    packed.length += script->junk.length;
     page.page.id = id;
-    page.page.count = book->per_page + (uint64_t) book->count_off;
-    page.page.more = book->page < book->pages;
-    page.page.next = view_of(book->next ? book->next : next);
+    page.page.count = script->per_page + (uint64_t) script->count_off;
+    page.page.more = script->page < script->pages;
+    page.page.next = view_of(script->next ? script->next : next);
     fake_send(fake, &page, packed_view(&packed));
 }
 
 static void
 on_request(struct fake *fake, const struct message *message, struct view body)
 {
-    struct book *book = fake->data;
+    struct script *script = fake->data;
     struct message go = { .tag = GO, .go = { .credit = 1 } };
     struct view after = { "", 0 };
     uint64_t id = 0;
@@ -94,16 +98,16 @@ on_request(struct fake *fake, const struct message *message, struct view body)
     case STAT: id = message->stat.id; break;
     default: return;
     }
-    snprintf(expected, sizeof expected, "%u", book->page);
-    if (book->answers)
+    snprintf(expected, sizeof expected, "%u", script->page);
+    if (script->answers)
         fake_answer(fake, id, REFUSED, CAUSE_NOT_FOUND, "nothing there");
-    else if (book->page > 0 && !book->next && !view_is(after, expected))
+    else if (script->page > 0 && !script->next && !view_is(after, expected))
         fake_answer(fake, id, REFUSED, CAUSE_INTERNAL, "another page was expected");
-    else if (book->is_go) {
+    else if (script->is_go) {
         go.go.id = id;
         fake_send(fake, &go, view_of(""));
     } else
-        say_page(fake, book, id);
+        send_page(fake, script, id);
 }
 
 struct reader {
@@ -153,17 +157,17 @@ on_target(void *context, const struct knarr_path_status *target)
     return true;
 }
 
-/* Read the book with the request that fits its messages. */
+/* Read the script with the request that fits its messages. */
 static struct knarr_result
-read_book(struct book *book, struct reader *reader, uint64_t limit)
+read_script(struct script *script, struct reader *reader, uint64_t limit)
 {
-    struct fake fake = { .hear = on_request, .data = book };
+    struct fake fake = { .handle = on_request, .data = script };
     struct knarr_result result;
 
     fake_start(&fake);
     reader->knarr = knarr_open(fake.endpoint, NULL, &result);
     check(reader->knarr);
-    switch (book->ask ? book->ask : book->each->tag) {
+    switch (script->ask ? script->ask : script->each->tag) {
     case MATCH:
         knarr_grep(reader->knarr, "viking://", "h", false, limit, 0, on_match, reader, &result);
         break;
@@ -179,73 +183,73 @@ read_book(struct book *book, struct reader *reader, uint64_t limit)
 }
 
 static void
-all_pages(void)
+a_listing_reads_all_pages(void)
 {
-    struct book book = { .each = &an_entry, .per_page = 7, .pages = 5 };
+    struct script script = { .each = &an_entry, .per_page = 7, .pages = 5 };
     struct reader reader = { .found = 0 };
 
-    check(read_book(&book, &reader, 0).outcome == KNARR_DONE);
+    check(read_script(&script, &reader, 0).outcome == KNARR_DONE);
     check(reader.found == 35);
 }
 
 static void
-empty_page(void)
+an_empty_page_ends_a_listing(void)
 {
-    struct book book = { .each = &an_entry, .pages = 1 };
+    struct script script = { .each = &an_entry, .pages = 1 };
     struct reader reader = { .found = 0 };
 
-    check(read_book(&book, &reader, 0).outcome == KNARR_DONE);
+    check(read_script(&script, &reader, 0).outcome == KNARR_DONE);
     check(reader.found == 0);
 }
 
 static void
-stops(void)
+the_callback_can_stop_a_listing(void)
 {
-    struct book book = { .each = &an_entry, .per_page = 7, .pages = 5 };
+    struct script script = { .each = &an_entry, .per_page = 7, .pages = 5 };
     struct reader reader = { .stop_at = 10 };
 
-    check(read_book(&book, &reader, 0).outcome == KNARR_DONE);
-    check(reader.found == 10 && book.page == 2);
+    check(read_script(&script, &reader, 0).outcome == KNARR_DONE);
+    check(reader.found == 10 && script.page == 2);
 }
 
 static void
-asks_in_between(void)
+the_callback_may_use_the_connection(void)
 {
-    struct book book = { .each = &an_entry, .per_page = 3, .pages = 3 };
+    struct script script = { .each = &an_entry, .per_page = 3, .pages = 3 };
     struct reader reader = { .asks = true };
 
-    check(read_book(&book, &reader, 0).outcome == KNARR_DONE);
+    check(read_script(&script, &reader, 0).outcome == KNARR_DONE);
     check(reader.found == 9);
 }
 
 static void
-limited(void)
+grep_stops_at_its_limit(void)
 {
-    struct book book = { .each = &a_match, .per_page = 4, .pages = 10 };
+    struct script script = { .each = &a_match, .per_page = 4, .pages = 10 };
     struct reader reader = { .found = 0 };
 
-    check(read_book(&book, &reader, 10).outcome == KNARR_DONE);
-    check(reader.found == 10 && book.page == 3);
+    check(read_script(&script, &reader, 10).outcome == KNARR_DONE);
+    check(reader.found == 10 && script.page == 3);
 }
 
 static void
-status(void)
+a_status_delivers_backups_and_paths(void)
 {
-    struct book lags = { .each = &a_lag, .per_page = 3, .pages = 1 };
-    struct book targets = { .each = &a_target, .per_page = 3, .pages = 2 };
+    struct script lags = { .each = &a_lag, .per_page = 3, .pages = 1 };
+    struct script targets = { .each = &a_target, .per_page = 3, .pages = 2 };
     struct reader reader = { .found = 0 };
 
-    check(read_book(&lags, &reader, 0).outcome == KNARR_DONE);
-    check(read_book(&targets, &reader, 0).outcome == KNARR_DONE);
+    check(read_script(&lags, &reader, 0).outcome == KNARR_DONE);
+    check(read_script(&targets, &reader, 0).outcome == KNARR_DONE);
     check(reader.lags == 3 && reader.targets == 6);
 }
 
 static void
-refused(void)
+a_refusal_reaches_the_result(void)
 {
-    struct book book = { .each = &an_entry, .answers = true };
+    struct script script = { .each = &an_entry, .answers = true };
     struct reader reader = { .found = 0 };
-    struct knarr_result result = read_book(&book, &reader, 0);
+    struct knarr_result result = read_script(&script, &reader, 0);
 
     check(result.outcome == KNARR_REFUSED);
     check(strcmp(result.code, "NOT_FOUND") == 0);
@@ -253,11 +257,11 @@ refused(void)
 }
 
 static void
-garbled(void)
+a_malformed_page_is_a_protocol_error(void)
 {
     static const struct {
         const char *why;
-        struct book book;
+        struct script script;
     } rows[] = {
         { "fewer than it says", { .each = &an_entry, .per_page = 3, .pages = 1, .count_off = 1 } },
         { "more than it says", { .each = &an_entry, .per_page = 3, .pages = 1, .count_off = -1 } },
@@ -274,9 +278,9 @@ garbled(void)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct book book = rows[i].book;
+        struct script script = rows[i].script;
         struct reader reader = { .found = 0 };
-        struct knarr_result result = read_book(&book, &reader, 0);
+        struct knarr_result result = read_script(&script, &reader, 0);
 
         if (result.outcome != KNARR_REFUSED)
             fprintf(stderr, "accepted %s\n", rows[i].why);
@@ -286,14 +290,14 @@ garbled(void)
 }
 
 static const struct test tests[] = {
-    { "all pages are read", all_pages },
-    { "an empty page is an empty answer", empty_page },
-    { "a reader that has enough asks for no more pages", stops },
-    { "a reader may ask for other things in between", asks_in_between },
-    { "no more matches come than were wanted", limited },
-    { "a status tells of backups and of paths", status },
-    { "a refusal is told in the server's words", refused },
-    { "a page that cannot be right is refused", garbled },
+    { "a listing reads all pages", a_listing_reads_all_pages },
+    { "an empty page ends a listing", an_empty_page_ends_a_listing },
+    { "the callback can stop a listing", the_callback_can_stop_a_listing },
+    { "the callback may use the connection", the_callback_may_use_the_connection },
+    { "grep stops at its limit", grep_stops_at_its_limit },
+    { "a status delivers backups and paths", a_status_delivers_backups_and_paths },
+    { "a refusal reaches the result", a_refusal_reaches_the_result },
+    { "a malformed page is a protocol error", a_malformed_page_is_a_protocol_error },
 };
 
 TEST_MAIN(tests)

@@ -1,3 +1,7 @@
+/*
+ * put_test - uploads to a fake server.
+ */
+
 #include "base/memory.h"
 #include "client/put.h"
 #include "tests/check.h"
@@ -37,10 +41,10 @@ struct test_bytes {
 };
 
 static ssize_t
-more(void *context, void *into, size_t room)
+more(void *context, void *into, size_t capacity)
 {
     struct test_bytes *self = context;
-    size_t length = room < 9973 ? room : 9973;
+    size_t length = capacity < 9973 ? capacity : 9973;
 
     if (self->fail_at > 0 && self->at >= self->fail_at)
         return -1;
@@ -122,7 +126,7 @@ static struct knarr_result
 put_bytes(struct seen *seen, struct test_bytes *bytes, uint64_t size)
 {
     struct fake fake = {
-        .hear = receive,
+        .handle = receive,
         .chunk_bytes = CHUNK_BYTES,
         .credit_bytes = CREDIT_BYTES,
         .data = seen,
@@ -142,7 +146,7 @@ put_bytes(struct seen *seen, struct test_bytes *bytes, uint64_t size)
 }
 
 static void
-small_files(void)
+a_small_file_needs_one_message(void)
 {
     static const uint64_t sizes[] = { 0, 1, CHUNK_BYTES - 1, CHUNK_BYTES };
 
@@ -159,7 +163,7 @@ small_files(void)
 }
 
 static void
-small_stream(void)
+a_small_stream_needs_one_message(void)
 {
     struct seen seen = { .frames = 0 };
     struct test_bytes bytes = { .size = 1000 };
@@ -171,7 +175,7 @@ small_stream(void)
 }
 
 static void
-big_files(void)
+a_large_file_stays_within_the_credit(void)
 {
     static const struct {
         uint64_t size, announced, grant;
@@ -197,7 +201,7 @@ big_files(void)
 }
 
 static void
-early_refusal(void)
+an_early_refusal_stops_the_upload(void)
 {
     struct seen seen = { .refuses_early = true, .stop_after = 500000 };
     struct test_bytes bytes = { .size = BIG_BYTES };
@@ -211,7 +215,7 @@ early_refusal(void)
 }
 
 static void
-early_done(void)
+success_before_the_last_byte_is_a_protocol_error(void)
 {
     struct seen seen = { .answers_early = true, .stop_after = 500000 };
     struct test_bytes bytes = { .size = BIG_BYTES };
@@ -222,7 +226,7 @@ early_done(void)
 }
 
 static void
-gives_up(void)
+a_failed_source_cancels_the_upload(void)
 {
     struct seen seen = { .awaits_cancel = true };
     struct test_bytes bytes = { .size = BIG_BYTES, .fail_at = 1000000 };
@@ -234,7 +238,7 @@ gives_up(void)
 }
 
 static void
-gives_up_at_once(void)
+a_source_that_fails_at_once_sends_nothing(void)
 {
     struct seen seen = { .frames = 0 };
     struct test_bytes bytes = { .size = BIG_BYTES, .fail_at = 1 };
@@ -245,7 +249,7 @@ gives_up_at_once(void)
 }
 
 static void
-comes_short(void)
+a_source_that_ends_early_cancels_the_upload(void)
 {
     struct seen seen = { .awaits_cancel = true };
     struct test_bytes bytes = { .size = BIG_BYTES - 1 };
@@ -258,7 +262,7 @@ comes_short(void)
 }
 
 static void
-grows_meanwhile(void)
+bytes_beyond_the_announced_size_are_not_sent(void)
 {
     struct seen seen = { .frames = 0 };
     struct test_bytes bytes = { .size = BIG_BYTES + 12345 };
@@ -270,9 +274,9 @@ grows_meanwhile(void)
 }
 
 static void
-long_uri(void)
+an_overlong_uri_is_refused_and_the_connection_stays_usable(void)
 {
-    struct fake fake = { .hear = NULL };
+    struct fake fake = { .handle = NULL };
     char *name = memory_new(HEADER_BYTES_MAX + 1);
     struct knarr_result result;
     struct knarr *knarr;
@@ -292,7 +296,7 @@ long_uri(void)
 static void
 forget_once(struct fake *fake, const struct message *message, struct view body)
 {
-    if (fake->heard == 1)
+    if (fake->received == 1)
         fake_answer(fake, message->write.id, REFUSED, CAUSE_INVALID_OPERATION, not_greeted);
     else
         fake_answer(fake, message->write.id, view_is(body, "a") ? DONE : REFUSED, CAUSE_NONE, "");
@@ -309,10 +313,10 @@ await_put(struct put *put)
 }
 
 static void
-in_steps(void)
+a_write_in_steps_survives_an_evicted_session(void)
 {
     static const enum put_state states[] = { PUT_ANSWERED, PUT_INTERRUPTED, PUT_ANSWERED };
-    struct fake fake = { .hear = forget_once, .chunk_bytes = 4 };
+    struct fake fake = { .handle = forget_once, .chunk_bytes = 4 };
     struct knarr_result result;
     struct knarr *knarr;
 
@@ -327,21 +331,22 @@ in_steps(void)
     }
     knarr_close(&knarr);
     fake_end(&fake);
-    check(fake.heard == 4);
+    check(fake.received == 4);
 }
 
 struct hashing {
     struct test_bytes bytes;
-    struct knarr_write_options wish;
+    struct knarr_write_options options;
 };
 
 static ssize_t
-more_then_hash(void *context, void *into, size_t room)
+more_then_hash(void *context, void *into, size_t capacity)
 {
     struct hashing *self = context;
-    const ssize_t length = more(&self->bytes, into, room);
+    const ssize_t length = more(&self->bytes, into, capacity);
 
-    self->wish.attributes = self->bytes.at == self->bytes.size ? "etag: late\n" : "etag: early\n";
+    self->options.attributes =
+        self->bytes.at == self->bytes.size ? "etag: late\n" : "etag: early\n";
     return length;
 }
 
@@ -357,12 +362,12 @@ expect_attributes(struct fake *fake, const struct message *message, struct view 
 }
 
 static void
-late_attributes(void)
+attributes_are_read_after_the_last_bytes(void)
 {
     for (int i = 0; i < 4; i++) {
         struct hashing hashing = { .bytes = { .size = i % 2 ? 3 * CHUNK_BYTES : 5 } };
         struct seen seen = { .id = 0 };
-        struct fake fake = { .hear = expect_attributes,
+        struct fake fake = { .handle = expect_attributes,
             .credit_bytes = CREDIT_BYTES,
             .data = &seen };
         struct knarr_result result;
@@ -371,7 +376,7 @@ late_attributes(void)
         fake_start(&fake);
         knarr = knarr_open(fake.endpoint, NULL, &result);
         check(knarr_put(knarr, uri, i < 2 ? hashing.bytes.size : KNARR_SIZE_UNKNOWN, more_then_hash,
-                  &hashing, &hashing.wish, &result) == KNARR_DONE);
+                  &hashing, &hashing.options, &result) == KNARR_DONE);
         knarr_close(&knarr);
         fake_end(&fake);
         check(seen.is_right);
@@ -379,18 +384,22 @@ late_attributes(void)
 }
 
 static const struct test tests[] = {
-    { "a file that fits in a chunk is one message", small_files },
-    { "so is a stream that ends within one", small_stream },
-    { "a big file never has more under way than its credit", big_files },
-    { "an early refusal stops the sending", early_refusal },
-    { "a write that is done before it was sent is refused", early_done },
-    { "a source that gives up cancels the write", gives_up },
-    { "one that gives up at once sends nothing", gives_up_at_once },
-    { "a file that became shorter is not written", comes_short },
-    { "a file that grows is written as it was announced", grows_meanwhile },
-    { "a URI that fits in no message is refused", long_uri },
-    { "attributes are read after the last bytes, and go with them", late_attributes },
-    { "a write in steps is repeated if the server has forgotten the client", in_steps },
+    { "a small file needs one message", a_small_file_needs_one_message },
+    { "a small stream needs one message", a_small_stream_needs_one_message },
+    { "a large file stays within the credit", a_large_file_stays_within_the_credit },
+    { "an early refusal stops the upload", an_early_refusal_stops_the_upload },
+    { "success before the last byte is a protocol error",
+        success_before_the_last_byte_is_a_protocol_error },
+    { "a failed source cancels the upload", a_failed_source_cancels_the_upload },
+    { "a source that fails at once sends nothing", a_source_that_fails_at_once_sends_nothing },
+    { "a source that ends early cancels the upload", a_source_that_ends_early_cancels_the_upload },
+    { "bytes beyond the announced size are not sent",
+        bytes_beyond_the_announced_size_are_not_sent },
+    { "an overlong URI is refused and the connection stays usable",
+        an_overlong_uri_is_refused_and_the_connection_stays_usable },
+    { "attributes are read after the last bytes", attributes_are_read_after_the_last_bytes },
+    { "a write in steps survives an evicted session",
+        a_write_in_steps_survives_an_evicted_session },
 };
 
 TEST_MAIN(tests)

@@ -1,13 +1,17 @@
+/*
+ * session_test - timeouts, reconnections and protocol errors.
+ */
+
 #include "base/clock.h"
 #include "client/knarr.h"
 #include "tests/check.h"
 #include "tests/client/support/fake.h"
 
 /*
- * Client timeouts. SOON: no answer is expected. PATIENT: an answer must come within a part of the
+ * Client timeouts. SOON: no answer is expected. MEDIUM: an answer must come within a part of the
  * timeout, and a second wait times out. LONG: all remaining cases.
  */
-enum { SOON_MS = 300, PATIENT_MS = 3000, LONG_MS = 120000 };
+enum { SOON_MS = 300, MEDIUM_MS = 3000, LONG_MS = 120000 };
 
 static struct knarr *
 connect_to(const struct fake *fake, uint64_t timeout_ms, struct knarr_result *result)
@@ -18,7 +22,7 @@ connect_to(const struct fake *fake, uint64_t timeout_ms, struct knarr_result *re
 }
 
 static void
-nobody_there(void)
+a_missing_server_is_reported_with_advice(void)
 {
     const struct knarr_identity identity = { .timeout_ms = SOON_MS };
     struct knarr_result result;
@@ -31,7 +35,7 @@ nobody_there(void)
 }
 
 static void
-no_endpoint(void)
+an_invalid_endpoint_is_refused(void)
 {
     struct knarr_result result;
 
@@ -49,9 +53,9 @@ refuse_greeting(struct fake *fake, const struct message *message, struct view bo
 }
 
 static void
-greeting_refused(void)
+a_refused_greeting_reports_the_servers_reason(void)
 {
-    struct fake fake = { .hear = refuse_greeting, .hears_greeting = true };
+    struct fake fake = { .handle = refuse_greeting, .handles_greeting = true };
     struct knarr_result result;
 
     fake_start(&fake);
@@ -63,7 +67,7 @@ greeting_refused(void)
 }
 
 static void
-say_data(struct fake *fake, const struct message *message, struct view body)
+send_data(struct fake *fake, const struct message *message, struct view body)
 {
     (void) message;
     (void) body;
@@ -71,7 +75,7 @@ say_data(struct fake *fake, const struct message *message, struct view body)
 }
 
 static void
-welcomes_refused(void)
+an_invalid_welcome_is_a_protocol_error(void)
 {
     static const struct {
         const char *why;
@@ -85,7 +89,7 @@ welcomes_refused(void)
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct message message = rows[i].message;
-        struct fake fake = { .hear = say_data, .hears_greeting = true, .data = &message };
+        struct fake fake = { .handle = send_data, .handles_greeting = true, .data = &message };
         struct knarr_result result;
 
         fake_start(&fake);
@@ -98,14 +102,14 @@ welcomes_refused(void)
 }
 
 static void
-silence(void)
+a_silent_server_times_out(void)
 {
-    struct fake fake = { .hear = NULL };
+    struct fake fake = { .handle = NULL };
     struct knarr_result result;
     struct knarr *knarr;
 
     fake_start(&fake);
-    knarr = connect_to(&fake, PATIENT_MS, &result);
+    knarr = connect_to(&fake, MEDIUM_MS, &result);
     check(knarr);
     fake.is_mute = true;
     check(knarr_remove(knarr, "viking://resources/a", false, NULL, &result) == KNARR_RETRY);
@@ -130,15 +134,15 @@ answer_late(struct fake *fake, const struct message *message, struct view body)
 }
 
 static void
-slow_and_alive(void)
+a_slow_server_that_answers_pings_does_not_time_out(void)
 {
     uint64_t id = 0;
-    struct fake fake = { .hear = answer_late, .hears_pings = true, .data = &id };
+    struct fake fake = { .handle = answer_late, .handles_pings = true, .data = &id };
     struct knarr_result result;
     struct knarr *knarr;
 
     fake_start(&fake);
-    knarr = connect_to(&fake, PATIENT_MS, &result);
+    knarr = connect_to(&fake, MEDIUM_MS, &result);
     check(knarr_remove(knarr, "viking://resources/a", false, NULL, &result) == KNARR_DONE);
     knarr_close(&knarr);
     fake_end(&fake);
@@ -160,9 +164,9 @@ answer_done(struct fake *fake, const struct message *message, struct view body)
 }
 
 static void
-gone_and_back(void)
+a_lost_connection_fails_one_call_and_the_next_call_reconnects(void)
 {
-    struct fake fake = { .hear = hang_up };
+    struct fake fake = { .handle = hang_up };
     struct knarr_result result;
     struct knarr *knarr;
     uint64_t began_ms;
@@ -174,7 +178,7 @@ gone_and_back(void)
     check(clock_ms() - began_ms < LONG_MS / 2);
     check(strcmp(result.cause, "network") == 0);
     fake_stop(&fake);
-    fake.hear = answer_done;
+    fake.handle = answer_done;
     fake_start_again(&fake);
     check(knarr_remove(knarr, "viking://resources/a", false, NULL, &result) == KNARR_DONE);
     knarr_close(&knarr);
@@ -182,9 +186,9 @@ gone_and_back(void)
 }
 
 static void
-restarted(void)
+a_restart_between_two_calls_fails_no_call(void)
 {
-    struct fake fake = { .hear = answer_done };
+    struct fake fake = { .handle = answer_done };
     struct knarr_result result;
     struct knarr *knarr;
 
@@ -200,12 +204,12 @@ restarted(void)
 }
 
 static void
-know_it_the_second_time(struct fake *fake, const struct message *message, struct view body)
+evict_once(struct fake *fake, const struct message *message, struct view body)
 {
     const uint64_t id = message->delete.id;
 
     (void) body;
-    if (fake->heard == 0)
+    if (fake->received == 0)
         fake_answer(fake, id, REFUSED, CAUSE_INVALID_OPERATION, "GREET must come first");
     else
         fake_answer(fake, id, DONE, CAUSE_NONE, "");
@@ -213,9 +217,9 @@ know_it_the_second_time(struct fake *fake, const struct message *message, struct
 
 /* The server dropped the idle session to make room for other clients. */
 static void
-forgotten(void)
+an_evicted_client_repeats_its_request(void)
 {
-    struct fake fake = { .hear = know_it_the_second_time };
+    struct fake fake = { .handle = evict_once };
     struct knarr_result result;
     struct knarr *knarr;
 
@@ -241,9 +245,9 @@ answer_others_first(struct fake *fake, const struct message *message, struct vie
 }
 
 static void
-other_ids(void)
+answers_to_other_requests_are_ignored(void)
 {
-    struct fake fake = { .hear = answer_others_first };
+    struct fake fake = { .handle = answer_others_first };
     struct knarr_result result;
     struct knarr *knarr;
 
@@ -264,14 +268,14 @@ flood_others(struct fake *fake, const struct message *message, struct view body)
 }
 
 static void
-flood(void)
+answers_to_other_requests_do_not_extend_the_timeout(void)
 {
-    struct fake fake = { .hear = flood_others };
+    struct fake fake = { .handle = flood_others };
     struct knarr_result result;
     struct knarr *knarr;
 
     fake_start(&fake);
-    knarr = connect_to(&fake, PATIENT_MS, &result);
+    knarr = connect_to(&fake, MEDIUM_MS, &result);
     check(knarr_remove(knarr, "viking://resources/a", false, NULL, &result) == KNARR_RETRY);
     check(strcmp(result.cause, "network") == 0);
     knarr_close(&knarr);
@@ -284,7 +288,7 @@ struct frames {
 };
 
 static void
-say_frames(struct fake *fake, const struct message *message, struct view body)
+send_frames(struct fake *fake, const struct message *message, struct view body)
 {
     const struct frames *frames = fake->data;
 
@@ -294,7 +298,7 @@ say_frames(struct fake *fake, const struct message *message, struct view body)
 }
 
 static void
-junk(void)
+a_malformed_message_is_a_protocol_error(void)
 {
     static const struct frames rows[] = {
         { "an empty frame", { "", 0 }, { NULL, 0 } },
@@ -313,7 +317,7 @@ junk(void)
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct frames frames = rows[i];
-        struct fake fake = { .hear = say_frames, .data = &frames };
+        struct fake fake = { .handle = send_frames, .data = &frames };
         struct knarr_result result;
         struct knarr *knarr;
 
@@ -361,10 +365,10 @@ static const struct message a_copy = {
 };
 
 static void
-copies(void)
+the_result_has_the_state_of_each_backup(void)
 {
     struct packed packed = { .length = 0 };
-    struct fake fake = { .hear = answer_with_copies, .data = &packed };
+    struct fake fake = { .handle = answer_with_copies, .data = &packed };
     struct knarr_result result;
     struct knarr *knarr;
 
@@ -392,7 +396,7 @@ copies(void)
 static void
 refuse_copies(struct packed *packed)
 {
-    struct fake fake = { .hear = answer_with_copies, .data = packed };
+    struct fake fake = { .handle = answer_with_copies, .data = packed };
     struct knarr_result result;
     struct knarr *knarr;
 
@@ -406,7 +410,7 @@ refuse_copies(struct packed *packed)
 }
 
 static void
-too_many_copies(void)
+too_many_copys_are_a_protocol_error(void)
 {
     struct packed packed = { .length = 0 };
 
@@ -416,7 +420,7 @@ too_many_copies(void)
 }
 
 static void
-junk_copies(void)
+malformed_copys_are_a_protocol_error(void)
 {
     const struct message go = { .tag = GO, .go = { 1, 1 } };
     struct packed junk = { .bytes = "junk", .length = 4 }, other = { .length = 0 };
@@ -428,21 +432,25 @@ junk_copies(void)
 }
 
 static const struct test tests[] = {
-    { "where nobody is, the sentence says what and how to start it", nobody_there },
-    { "what is no endpoint is refused", no_endpoint },
-    { "a refused greeting is told in the server's words", greeting_refused },
-    { "a welcome that cannot work is refused", welcomes_refused },
-    { "a server that is silent is asked, then given up", silence },
-    { "a server that answers PINGs may take its time", slow_and_alive },
-    { "a lost connection is noticed at once, and made anew", gone_and_back },
-    { "a server that is restarted between two calls is no failure", restarted },
-    { "who was forgotten greets again, and says it again", forgotten },
-    { "answers to other requests are passed over", other_ids },
-    { "a flood of them is no sign of life", flood },
-    { "junk ends the connection", junk },
-    { "a missed quorum says what each backup has", copies },
-    { "more copies than backups are refused", too_many_copies },
-    { "junk among the copies is refused", junk_copies },
+    { "a missing server is reported with advice", a_missing_server_is_reported_with_advice },
+    { "an invalid endpoint is refused", an_invalid_endpoint_is_refused },
+    { "a refused greeting reports the server's reason",
+        a_refused_greeting_reports_the_servers_reason },
+    { "an invalid WELCOME is a protocol error", an_invalid_welcome_is_a_protocol_error },
+    { "a silent server times out", a_silent_server_times_out },
+    { "a slow server that answers PINGs does not time out",
+        a_slow_server_that_answers_pings_does_not_time_out },
+    { "a lost connection fails one call and the next call reconnects",
+        a_lost_connection_fails_one_call_and_the_next_call_reconnects },
+    { "a restart between two calls fails no call", a_restart_between_two_calls_fails_no_call },
+    { "an evicted client repeats its request", an_evicted_client_repeats_its_request },
+    { "answers to other requests are ignored", answers_to_other_requests_are_ignored },
+    { "answers to other requests do not extend the timeout",
+        answers_to_other_requests_do_not_extend_the_timeout },
+    { "a malformed message is a protocol error", a_malformed_message_is_a_protocol_error },
+    { "the result has the state of each backup", the_result_has_the_state_of_each_backup },
+    { "too many COPYs are a protocol error", too_many_copys_are_a_protocol_error },
+    { "malformed COPYs are a protocol error", malformed_copys_are_a_protocol_error },
 };
 
 TEST_MAIN(tests)

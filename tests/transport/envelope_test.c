@@ -1,4 +1,6 @@
-/* Messages on sockets: the sender and the number of frames. */
+/*
+ * envelope_test - messages on sockets: the sender and the number of frames.
+ */
 
 #include "tests/check.h"
 #include "transport/message.h"
@@ -87,14 +89,14 @@ an_answer_goes_to_the_peer_that_is_named(void)
 }
 
 static void
-an_answer_to_nobody_is_dropped_with_its_body(void)
+an_answer_to_an_unknown_peer_is_dropped_with_its_body(void)
 {
     struct body body;
 
     begin();
     body_init(&body);
     body_copy(&body, view_of("bytes"));
-    check(!message_send(server, view_of("stranger"), &ping, &body));
+    check(!message_send(server, view_of("unknown"), &ping, &body));
     check(errno == EHOSTUNREACH && body_view(&body).length == 0);
     check(message_send(client, view_of(""), &ping, NULL)); /* the sockets still work */
     end();
@@ -183,7 +185,7 @@ an_empty_body_is_no_body(void)
 
 /* Messages between actors have no peer frame. */
 static void
-within_there_is_no_peer(void)
+a_message_between_actors_has_no_peer(void)
 {
     const struct view good = packed_ping();
     struct envelope *envelope;
@@ -203,14 +205,14 @@ within_there_is_no_peer(void)
 static const struct test tests[] = {
     { "a message comes with its peer and its body", a_message_comes_with_its_peer_and_its_body },
     { "an answer goes to the peer that is named", an_answer_goes_to_the_peer_that_is_named },
-    { "an answer to nobody is dropped with its body",
-        an_answer_to_nobody_is_dropped_with_its_body },
+    { "an answer to an unknown peer is dropped with its body",
+        an_answer_to_an_unknown_peer_is_dropped_with_its_body },
     { "a message too large for a header is not sent",
         a_message_too_large_for_a_header_is_not_sent },
     { "the body may be moved out of the envelope", the_body_may_be_moved_out_of_the_envelope },
     { "other numbers of frames are dropped whole", other_numbers_of_frames_are_dropped_whole },
     { "an empty body is no body", an_empty_body_is_no_body },
-    { "within, there is no peer", within_there_is_no_peer },
+    { "a message between actors has no peer", a_message_between_actors_has_no_peer },
 };
 
 TEST_MAIN(tests)

@@ -1,3 +1,7 @@
+/*
+ * link_test - order, gaps and the rate limit of a session.
+ */
+
 #include "transport/link.h"
 
 #include "tests/check.h"
@@ -31,7 +35,7 @@ connect_ends(void)
     check(zmq_connect(ends[1].socket, "inproc://link") == 0);
 }
 
-/* Messages in transit are lost. */
+/* Close both sockets. Messages in transit are lost. */
 static void
 cut(void)
 {
@@ -65,9 +69,9 @@ end(void)
     zmq_ctx_term(context);
 }
 
-/* The body contains the number of the message. */
+/* Send a message with its own number as the body. */
 static void
-say(struct end *from)
+send_next(struct end *from)
 {
     char text[24];
     struct body body;
@@ -79,7 +83,7 @@ say(struct end *from)
 }
 
 static bool
-hear(struct end *at)
+receive(struct end *at)
 {
     char text[24];
     struct parcel parcel;
@@ -101,17 +105,17 @@ hear(struct end *at)
 }
 
 static void
-each_arrives_once_and_in_order(void)
+each_message_arrives_once_and_in_order(void)
 {
     begin(0);
     for (unsigned i = 0; i < 300; i++) {
         if (chance(2))
-            say(&ends[chance(2)]);
+            send_next(&ends[chance(2)]);
         else
-            hear(&ends[chance(2)]);
+            receive(&ends[chance(2)]);
     }
     for (unsigned i = 0; i < 2; i++) {
-        while (hear(&ends[i])) {
+        while (receive(&ends[i])) {
         }
         check(ends[i].next == ends[!i].link.sent + 1 && !ends[i].link.waiting);
     }
@@ -133,7 +137,7 @@ a_gap_or_a_repetition_ends_the_session(void)
 }
 
 static void
-other_frames_are_dropped_whole(void)
+malformed_frames_are_dropped_whole(void)
 {
     static const struct {
         size_t head;
@@ -154,26 +158,27 @@ other_frames_are_dropped_whole(void)
 }
 
 static void
-no_more_is_sent_than_may_be(void)
+the_rate_limit_delays_messages_but_no_heartbeat(void)
 {
     begin(1);
-    say(&ends[0]);
-    say(&ends[0]);
-    check(hear(&ends[1]) && !hear(&ends[1]));
+    send_next(&ends[0]);
+    send_next(&ends[0]);
+    check(receive(&ends[1]) && !receive(&ends[1]));
     check(link_pump(&ends[0].link, ends[0].socket, NULL) > 1000);
     check(link_beat(&ends[0].link, ends[0].socket, NULL) &&
-        hear(&ends[1])); /* a heartbeat still arrives */
+        receive(&ends[1])); /* a heartbeat still arrives */
     ends[0].link.rate = 0;
     check(link_pump(&ends[0].link, ends[0].socket, NULL) == -1);
-    check(hear(&ends[1]) && ends[1].next == 3);
+    check(receive(&ends[1]) && ends[1].next == 3);
     end();
 }
 
 static const struct test tests[] = {
-    { "each arrives once and in order", each_arrives_once_and_in_order },
+    { "each message arrives once and in order", each_message_arrives_once_and_in_order },
     { "a gap or a repetition ends the session", a_gap_or_a_repetition_ends_the_session },
-    { "other frames are dropped whole", other_frames_are_dropped_whole },
-    { "no more is sent than may be", no_more_is_sent_than_may_be },
+    { "malformed frames are dropped whole", malformed_frames_are_dropped_whole },
+    { "the rate limit delays messages but no heartbeat",
+        the_rate_limit_delays_messages_but_no_heartbeat },
 };
 
 TEST_MAIN(tests)

@@ -1,4 +1,6 @@
-/* A round trip for every message of the table, and invalid messages. */
+/*
+ * message_test - a round trip for every message of the table, and invalid messages.
+ */
 
 #include "tests/check.h"
 #include "tests/transport/support/every.h"
@@ -24,7 +26,7 @@ every_message_comes_back_as_it_was(void)
 }
 
 static void
-messages_behind_each_other_are_told_apart(void)
+consecutive_messages_are_unpacked_separately(void)
 {
     struct view bytes = { packed, 0 };
     struct message back;
@@ -42,7 +44,10 @@ messages_behind_each_other_are_told_apart(void)
     check(bytes.length == 0 && !message_next(&bytes, &back));
 }
 
-/* Use a block of exactly `length` bytes, so a read past the end is detected. */
+/*
+ * Return true if the bytes are one valid message. Use a block of exactly `length` bytes, so a read
+ * past the end is detected.
+ */
 static bool
 is_message(const char *bytes, size_t length)
 {
@@ -61,7 +66,7 @@ is_message(const char *bytes, size_t length)
 }
 
 static void
-a_part_of_a_message_is_none(void)
+a_truncated_message_is_refused(void)
 {
     for (enum message_tag tag = 0; tag < MESSAGE_TAGS; tag++) {
         struct message message = every_message(tag, tag);
@@ -74,7 +79,7 @@ a_part_of_a_message_is_none(void)
 }
 
 static void
-no_changed_byte_makes_the_reader_stumble(void)
+no_flipped_bit_crashes_the_unpacker(void)
 {
     size_t understood = 0, refused = 0;
 
@@ -93,16 +98,16 @@ no_changed_byte_makes_the_reader_stumble(void)
 }
 
 static void
-what_does_not_fit_is_not_packed(void)
+packing_into_a_short_buffer_fails(void)
 {
     for (enum message_tag tag = 0; tag < MESSAGE_TAGS; tag++) {
         struct message message = every_message(tag, 3);
         size_t length = message_pack(&message, packed, HEADER_BYTES_MAX);
 
-        for (size_t room = 0; room < length; room++) {
-            char *exact = malloc(room > 0 ? room : 1);
+        for (size_t capacity = 0; capacity < length; capacity++) {
+            char *exact = malloc(capacity > 0 ? capacity : 1);
 
-            check(exact && message_pack(&message, exact, room) == 0);
+            check(exact && message_pack(&message, exact, capacity) == 0);
             free(exact);
         }
         check(message_pack(&message, packed, length) == length);
@@ -229,7 +234,7 @@ static const struct {
 };
 
 static void
-what_is_no_message_is_refused(void)
+malformed_headers_are_refused(void)
 {
     check(is_message("\x92\xa4PING\x01", 7));
     check(is_message("\x92\xd9\x04PING\x01", 8)); /* wider than necessary, but valid */
@@ -244,7 +249,7 @@ what_is_no_message_is_refused(void)
 
 /* Programs of different versions must be able to report their versions. */
 static void
-only_a_greeting_between_versions_may_have_fields_more(void)
+only_messages_with_a_version_may_have_unknown_fields(void)
 {
     for (enum message_tag tag = 0; tag < MESSAGE_TAGS; tag++) {
         struct message message = every_message(tag, 1);
@@ -273,7 +278,7 @@ arrays_in_arrays_are_refused_however_deep(void)
 /* ---- the table ------------------------------------------------------------------------------ */
 
 static void
-every_message_has_a_name_a_speaker_and_a_hearer(void)
+every_message_has_a_unique_name_and_its_parties(void)
 {
     for (enum message_tag tag = 0; tag < MESSAGE_TAGS; tag++) {
         check(message_name(tag)[0] && message_sender(tag)[0] && message_receiver(tag)[0]);
@@ -320,17 +325,18 @@ every_message_has_a_seed_for_the_fuzzer(void)
 static const struct test tests[] = {
     { "a message is only for its listed receivers", a_message_is_only_for_its_listed_receivers },
     { "every message comes back as it was", every_message_comes_back_as_it_was },
-    { "messages behind each other are told apart", messages_behind_each_other_are_told_apart },
-    { "a part of a message is none", a_part_of_a_message_is_none },
-    { "no changed byte makes the reader stumble", no_changed_byte_makes_the_reader_stumble },
-    { "what does not fit is not packed", what_does_not_fit_is_not_packed },
+    { "consecutive messages are unpacked separately",
+        consecutive_messages_are_unpacked_separately },
+    { "a truncated message is refused", a_truncated_message_is_refused },
+    { "no flipped bit crashes the unpacker", no_flipped_bit_crashes_the_unpacker },
+    { "packing into a short buffer fails", packing_into_a_short_buffer_fails },
     { "a header has 64 KiB and no more", a_header_has_64_kib_and_no_more },
-    { "what is no message is refused", what_is_no_message_is_refused },
-    { "only a greeting between versions may have fields more",
-        only_a_greeting_between_versions_may_have_fields_more },
+    { "malformed headers are refused", malformed_headers_are_refused },
+    { "only messages with a version may have unknown fields",
+        only_messages_with_a_version_may_have_unknown_fields },
     { "arrays in arrays are refused however deep", arrays_in_arrays_are_refused_however_deep },
-    { "every message has a name, a speaker and a hearer",
-        every_message_has_a_name_a_speaker_and_a_hearer },
+    { "every message has a unique name and its parties",
+        every_message_has_a_unique_name_and_its_parties },
     { "every message has a seed for the fuzzer", every_message_has_a_seed_for_the_fuzzer },
 };
 

@@ -1,7 +1,10 @@
-/* Check a catalog without opening it: the check reports the content and changes no byte. */
+/*
+ * catalog_check_test - check a catalog without opening it: the check reports the content and
+ * changes no byte.
+ */
 
 #include "base/memory.h"
-#include "tests/actors/support/catalog_place.h"
+#include "tests/actors/support/catalog_fixture.h"
 #include "tests/check.h"
 
 #include <fcntl.h>
@@ -12,10 +15,10 @@ enum { KNOWN_MAX = 8 };
 
 static struct catalog_backup known[KNOWN_MAX];
 static size_t known_count;
-static bool is_there;
+static bool exists;
 
 static void
-know(void *context, const struct catalog_backup *backup)
+add_known(void *context, const struct catalog_backup *backup)
 {
     (void) context;
     check(known_count < KNOWN_MAX);
@@ -23,10 +26,10 @@ know(void *context, const struct catalog_backup *backup)
 }
 
 static enum outcome
-look(void)
+run_check(void)
 {
     known_count = 0;
-    return catalog_check(catalog_directory, &is_there, know, NULL, &catalog_report);
+    return catalog_check(catalog_directory, &exists, add_known, NULL, &catalog_report);
 }
 
 static void
@@ -42,7 +45,7 @@ add_backups(void)
 static bool
 knows_both(void)
 {
-    return is_there && known_count == 2 && strcmp(known[0].name, "one") == 0 &&
+    return exists && known_count == 2 && strcmp(known[0].name, "one") == 0 &&
         strcmp(known[0].place_id, "id-1") == 0 && !known[0].retired && known[1].retired;
 }
 
@@ -64,14 +67,14 @@ read_file(const char *path, ssize_t *length)
     return bytes;
 }
 
-/* `look` does not change the file at `path`, and does not create a missing file. */
+/* `run_check` does not change the file at `path`, and does not create a missing file. */
 static void
 check_unchanged(const char *path)
 {
     ssize_t before, after;
     char *first = read_file(path, &before), *second;
 
-    check(look() == DONE);
+    check(run_check() == DONE);
     second = read_file(path, &after);
     check(before == after && (before < 0 || memcmp(first, second, (size_t) before) == 0));
     free(first);
@@ -79,18 +82,18 @@ check_unchanged(const char *path)
 }
 
 static void
-nothing_is_there_before_the_first_start(void)
+the_check_creates_no_catalog(void)
 {
     begin_catalog();
     catalog_close(&catalog);
     check(unlink(catalog_file) == 0);
-    check(look() == DONE && !is_there && known_count == 0);
+    check(run_check() == DONE && !exists && known_count == 0);
     check(access(catalog_file, F_OK) != 0);
     end_catalog();
 }
 
 static void
-after_a_clean_stop_nothing_changes(void)
+the_check_changes_no_byte_after_a_clean_stop(void)
 {
     char *wal;
 
@@ -98,7 +101,7 @@ after_a_clean_stop_nothing_changes(void)
     wal = companion();
     add_backups();
     catalog_close(&catalog);
-    check(look() == DONE && knows_both());
+    check(run_check() == DONE && knows_both());
     check_unchanged(catalog_file);
     check_unchanged(wal);
     free(wal);
@@ -106,7 +109,7 @@ after_a_clean_stop_nothing_changes(void)
 }
 
 static void
-after_a_crash_nothing_changes(void)
+the_check_changes_no_byte_after_a_crash(void)
 {
     char *wal;
     int status;
@@ -123,7 +126,7 @@ after_a_crash_nothing_changes(void)
     }
     check(waitpid(child, &status, 0) == child && status == 0);
     check(access(wal, F_OK) == 0);
-    check(look() == DONE && knows_both());
+    check(run_check() == DONE && knows_both());
     check_unchanged(catalog_file);
     check_unchanged(wal);
     check(catalog_open(&catalog, catalog_directory, &catalog_report) == DONE);
@@ -133,7 +136,7 @@ after_a_crash_nothing_changes(void)
 }
 
 static void
-damage_is_told(void)
+the_check_reports_damage(void)
 {
     int fd;
 
@@ -143,15 +146,16 @@ damage_is_told(void)
     fd = open(catalog_file, O_WRONLY);
     check(fd >= 0 && pwrite(fd, "this is no database", 19, 0) == 19);
     close(fd);
-    check(look() == REFUSED && catalog_report.cause == CAUSE_DAMAGED);
+    check(run_check() == REFUSED && catalog_report.cause == CAUSE_DAMAGED);
     end_catalog();
 }
 
 static const struct test tests[] = {
-    { "nothing is there before the first start", nothing_is_there_before_the_first_start },
-    { "after a clean stop nothing changes", after_a_clean_stop_nothing_changes },
-    { "after a crash nothing changes", after_a_crash_nothing_changes },
-    { "damage is told", damage_is_told },
+    { "the check creates no catalog", the_check_creates_no_catalog },
+    { "the check changes no byte after a clean stop",
+        the_check_changes_no_byte_after_a_clean_stop },
+    { "the check changes no byte after a crash", the_check_changes_no_byte_after_a_crash },
+    { "the check reports damage", the_check_reports_damage },
 };
 
 TEST_MAIN(tests)

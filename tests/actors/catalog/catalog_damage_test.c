@@ -1,6 +1,8 @@
-/* The state of a catalog after failures and damage. */
+/*
+ * catalog_damage_test - the state of a catalog after failures and damage.
+ */
 
-#include "tests/actors/support/catalog_place.h"
+#include "tests/actors/support/catalog_fixture.h"
 #include "tests/check.h"
 
 #include <fcntl.h>
@@ -12,7 +14,7 @@
 #include <unistd.h>
 
 static void
-numbers_travel_with_the_checkpoint(void)
+numbers_are_saved_with_the_checkpoint(void)
 {
     begin_catalog();
     check(catalog_checkpoint_seq(catalog) == 0 && catalog_number(catalog, "epoch") == 0);
@@ -153,7 +155,7 @@ another_programs_database_is_refused(void)
 }
 
 static void
-it_has_one_user_and_only_the_owner_may_read_it(void)
+the_catalog_is_exclusive_and_private_to_its_owner(void)
 {
     struct catalog *second;
     struct stat status;
@@ -166,7 +168,7 @@ it_has_one_user_and_only_the_owner_may_read_it(void)
 }
 
 static void
-a_missing_directory_is_told(void)
+a_missing_directory_is_reported(void)
 {
     check(catalog_open(&catalog, "/tmp/knarr-no-such-directory", &catalog_report) == REFUSED);
     check(!catalog && catalog_report.cause == CAUSE_NOT_FOUND &&
@@ -209,16 +211,16 @@ a_failure_that_ends_the_transaction_is_final(void)
 }
 
 static const struct test tests[] = {
-    { "numbers travel with the checkpoint", numbers_travel_with_the_checkpoint },
+    { "numbers are saved with the checkpoint", numbers_are_saved_with_the_checkpoint },
     { "a crash goes back to the checkpoint", a_crash_goes_back_to_the_checkpoint },
     { "a file that is no database is refused", a_file_that_is_no_database_is_refused },
     { "a page that is damaged is never taken for no rows",
         a_page_that_is_damaged_is_never_taken_for_no_rows },
     { "another format is refused", another_format_is_refused },
     { "another program's database is refused", another_programs_database_is_refused },
-    { "it has one user and only the owner may read it",
-        it_has_one_user_and_only_the_owner_may_read_it },
-    { "a missing directory is told", a_missing_directory_is_told },
+    { "the catalog is exclusive and private to its owner",
+        the_catalog_is_exclusive_and_private_to_its_owner },
+    { "a missing directory is reported", a_missing_directory_is_reported },
     { "a failure that ends the transaction is final",
         a_failure_that_ends_the_transaction_is_final },
 };

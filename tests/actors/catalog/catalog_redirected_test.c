@@ -1,3 +1,7 @@
+/*
+ * catalog_redirected_test - redirected files, and the garbage that they leave.
+ */
+
 #include "actors/catalog/catalog.h"
 
 #include "tests/check.h"
@@ -49,41 +53,41 @@ put(const char *path, uint64_t content_id, const char *holders)
     check(catalog_redirected_put(catalog, &redirected, &report) == DONE);
 }
 
-static char told[256];
+static char listed[256];
 
 static void
-tell_redirected(void *context, const struct catalog_redirected *redirected)
+list_redirected(void *context, const struct catalog_redirected *redirected)
 {
-    size_t used = strlen(told);
+    size_t used = strlen(listed);
 
     (void) context;
-    snprintf(told + used, sizeof told - used, "%s=%" PRIu64 " ", redirected->path,
+    snprintf(listed + used, sizeof listed - used, "%s=%" PRIu64 " ", redirected->path,
         redirected->content_id);
 }
 
 static bool
 has(bool are_open, const char *expected)
 {
-    told[0] = '\0';
-    catalog_redirected_files(catalog, are_open, 0, 100, tell_redirected, NULL);
-    return strcmp(told, expected) == 0;
+    listed[0] = '\0';
+    catalog_redirected_files(catalog, are_open, 0, 100, list_redirected, NULL);
+    return strcmp(listed, expected) == 0;
 }
 
 static void
-tell_garbage(void *context, uint64_t content_id, struct view holders)
+list_garbage(void *context, uint64_t content_id, struct view holders)
 {
-    size_t used = strlen(told);
+    size_t used = strlen(listed);
 
     (void) context;
-    snprintf(told + used, sizeof told - used, "%" PRIu64 ":%.*s ", content_id, VIEW(holders));
+    snprintf(listed + used, sizeof listed - used, "%" PRIu64 ":%.*s ", content_id, VIEW(holders));
 }
 
 static bool
 has_garbage(const char *expected)
 {
-    told[0] = '\0';
-    catalog_garbage(catalog, 0, 100, tell_garbage, NULL);
-    return strcmp(told, expected) == 0;
+    listed[0] = '\0';
+    catalog_garbage(catalog, 0, 100, list_garbage, NULL);
+    return strcmp(listed, expected) == 0;
 }
 
 static void
@@ -120,7 +124,7 @@ rows_go_and_move_with_their_directory(void)
 }
 
 static void
-what_nobody_names_is_garbage_once_that_is_committed(void)
+unreferenced_content_is_garbage_only_after_the_commit(void)
 {
     open_new();
     put("/a", 1, "aaaa");
@@ -141,7 +145,7 @@ what_nobody_names_is_garbage_once_that_is_committed(void)
 }
 
 static void
-what_a_crash_may_bring_back_is_among_what_is_kept(void)
+content_stays_referenced_while_a_crash_can_restore_its_row(void)
 {
     open_new();
     put("/a", 1, "aaaa");
@@ -149,9 +153,9 @@ what_a_crash_may_bring_back_is_among_what_is_kept(void)
     put("/c", 3, "cccc");
     check(catalog_checkpoint(catalog, 3, &report) == DONE);
     catalog_redirected_forget(catalog, "/b");
-    told[0] = '\0';
-    catalog_kept(catalog, tell_redirected, NULL);
-    check(strcmp(told, "/a=1 =2 /c=3 ") == 0);
+    listed[0] = '\0';
+    catalog_kept(catalog, list_redirected, NULL);
+    check(strcmp(listed, "/a=1 =2 /c=3 ") == 0);
     remove_all();
 }
 
@@ -175,10 +179,10 @@ static const struct test tests[] = {
     { "a row is found by its path and by its content",
         a_row_is_found_by_its_path_and_by_its_content },
     { "rows go and move with their directory", rows_go_and_move_with_their_directory },
-    { "what nobody names is garbage, once that is committed",
-        what_nobody_names_is_garbage_once_that_is_committed },
-    { "what a crash may bring back is among what is kept",
-        what_a_crash_may_bring_back_is_among_what_is_kept },
+    { "unreferenced content is garbage only after the commit",
+        unreferenced_content_is_garbage_only_after_the_commit },
+    { "content stays referenced while a crash can restore its row",
+        content_stays_referenced_while_a_crash_can_restore_its_row },
     { "a crash brings back the row, and no garbage", a_crash_brings_back_the_row_and_no_garbage },
 };
 

@@ -1,6 +1,10 @@
+/*
+ * catalog_test - rows, backups, positions and failed paths.
+ */
+
 #include "base/clock.h"
 #include "base/names/path.h"
-#include "tests/actors/support/catalog_place.h"
+#include "tests/actors/support/catalog_fixture.h"
 #include "tests/check.h"
 
 #include <inttypes.h>
@@ -16,10 +20,10 @@ gather_failed(void *context, const struct catalog_failed *failed)
 }
 
 static void
-gather_version(void *context, const struct catalog_row *version)
+gather_row(void *context, const struct catalog_row *row)
 {
     (void) context;
-    strcat(strcat(gathered, version->path), " ");
+    strcat(strcat(gathered, row->path), " ");
 }
 
 static bool
@@ -33,7 +37,7 @@ by_path(const char *path, const char *expected)
 /* ---- rows ----------------------------------------------------------------------- */
 
 static void
-a_version_comes_back_as_it_was(void)
+a_row_is_read_back_unchanged(void)
 {
     struct catalog_row got, given = { .path = "/a", .seq = 5, .kind = 1, .size = 1 << 30 };
 
@@ -51,16 +55,16 @@ a_version_comes_back_as_it_was(void)
 }
 
 static void
-put_version(const char *path, uint64_t seq)
+put_row(const char *path, uint64_t seq)
 {
-    const struct catalog_row version = { .path = path, .seq = seq, .size = seq };
+    const struct catalog_row row = { .path = path, .seq = seq, .size = seq };
 
-    catalog_row_put(catalog, &version);
+    catalog_row_put(catalog, &row);
 }
 
 /* Also with names that are not text, and with leftover rows at the new name. */
 static void
-versions_move_with_a_directory(void)
+rows_move_with_their_directory(void)
 {
     static const struct {
         const char *path;
@@ -78,14 +82,14 @@ versions_move_with_a_directory(void)
     struct catalog_row got;
 
     begin_catalog();
-    put_version("/a", 1);
-    put_version("/a-", 2);
-    put_version("/a0", 3);
-    put_version("/to/other", 4);
-    put_version("/to/b", 5);
-    put_version("/a/b", 6);
-    put_version("/a/b/c", 7);
-    put_version("/a/\xff\xfe", 8);
+    put_row("/a", 1);
+    put_row("/a-", 2);
+    put_row("/a0", 3);
+    put_row("/to/other", 4);
+    put_row("/to/b", 5);
+    put_row("/a/b", 6);
+    put_row("/a/b/c", 7);
+    put_row("/a/\xff\xfe", 8);
     catalog_tree_remove(catalog, &(struct catalog_tree){ "/a", "/to", 9, 0 });
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         check(catalog_row_get(catalog, rows[i].path, &got) == (rows[i].seq > 0));
@@ -96,25 +100,25 @@ versions_move_with_a_directory(void)
 }
 
 static void
-a_subtree_is_neither_more_nor_less(void)
+a_subtree_excludes_names_with_the_same_prefix(void)
 {
     static const char *const paths[] = { "/", "/a", "/a!", "/a-b", "/a/b", "/a/b/c", "/a/c", "/a0",
         "/ab", "/b" };
 
     begin_catalog();
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
-        struct catalog_row version = { .path = paths[i], .seq = i };
+        struct catalog_row row = { .path = paths[i], .seq = i };
 
         put_failed(1, paths[i], i + 1, 1);
         put_failed(2, paths[i], i + 1, 1);
-        catalog_row_put(catalog, &version);
+        catalog_row_put(catalog, &row);
     }
     check(by_path("/a", "/a /a/b /a/b/c /a/c "));
     check(by_path("/a/c", "/a/c "));
     check(by_path("/x", ""));
     check(by_path("/", "/ /a /a! /a-b /a/b /a/b/c /a/c /a0 /ab /b "));
     gathered[0] = '\0';
-    check(catalog_rows(catalog, "/a", "/a", 2, gather_version, NULL) == 2);
+    check(catalog_rows(catalog, "/a", "/a", 2, gather_row, NULL) == 2);
     check(strcmp(gathered, "/a/b /a/b/c ") == 0);
     end_catalog();
 }
@@ -200,7 +204,7 @@ count_backup(void *context, const struct catalog_backup *backup)
 }
 
 static void
-all_backups_are_told(void)
+retired_backups_are_listed_too(void)
 {
     struct catalog_backup one = { .name = "one" }, two = { .name = "two", .retired = true };
     unsigned ids = 0;
@@ -263,7 +267,7 @@ gather_in_order(void *context, const struct catalog_row *row)
     check(row->position > *last && row->position <= catalog_head(catalog));
     *last = row->position;
     strcat(gathered, row->kind == REMOVE ? "-" : "");
-    gather_version(NULL, row);
+    gather_row(NULL, row);
     return true;
 }
 
@@ -282,13 +286,13 @@ a_moved_tree_has_its_new_rows_first_and_then_its_tombstones_deepest_first(void)
     uint64_t before;
 
     begin_catalog();
-    put_version("/a/b/c", 1);
-    put_version("/a/b", 2);
-    put_version("/a/b/c", 3);
+    put_row("/a/b/c", 1);
+    put_row("/a/b", 2);
+    put_row("/a/b/c", 3);
     check(rows_after_are(0, "/a/b /a/b/c "));
     before = catalog_head(catalog);
     catalog_tree_remove(catalog, &(struct catalog_tree){ "/a", "/to", 4, 0 });
-    put_version("/later", 5);
+    put_row("/later", 5);
     check(rows_after_are(before, "/to/b /to/b/c -/a/b/c -/a/b /later "));
     end_catalog();
 }
@@ -297,16 +301,16 @@ static void
 positions_are_higher_after_each_rollback(void)
 {
     begin_catalog();
-    put_version("/kept", 1);
+    put_row("/kept", 1);
     check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE);
     for (int i = 0; i < 3; i++) {
         uint64_t seen;
 
-        put_version("/lost", 2);
+        put_row("/lost", 2);
         seen = catalog_head(catalog);
         reopen_catalog();
         check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE); /* as every start does */
-        put_version("/new", 2);
+        put_row("/new", 2);
         check(rows_after_are(seen, "/new ") && rows_after_are(0, "/kept /new "));
     }
     end_catalog();
@@ -316,8 +320,8 @@ static void
 a_failed_path_keeps_its_tombstone(void)
 {
     begin_catalog();
-    put_version("/d/failed", 1);
-    put_version("/d/passed", 2);
+    put_row("/d/failed", 1);
+    put_row("/d/passed", 2);
     catalog_tree_remove(catalog, &(struct catalog_tree){ "/d", NULL, 3, 0 });
     put_failed(1, "/d/failed", catalog_head(catalog), 0);
     catalog_forget_passed(catalog, catalog_head(catalog));
@@ -354,14 +358,15 @@ static const struct test tests[] = {
     { "a failed path keeps its tombstone", a_failed_path_keeps_its_tombstone },
     { "a failed path comes back as it was, until another session begins",
         a_failed_path_comes_back_as_it_was_until_another_session_begins },
-    { "a version comes back as it was", a_version_comes_back_as_it_was },
-    { "versions move with a directory", versions_move_with_a_directory },
-    { "a subtree is neither more nor less", a_subtree_is_neither_more_nor_less },
+    { "a row is read back unchanged", a_row_is_read_back_unchanged },
+    { "rows move with their directory", rows_move_with_their_directory },
+    { "a subtree excludes names with the same prefix",
+        a_subtree_excludes_names_with_the_same_prefix },
     { "any bytes make a path", any_bytes_make_a_path },
     { "a backup keeps its id and no other ever gets it",
         a_backup_keeps_its_id_and_no_other_ever_gets_it },
     { "a backup may take a free name only", a_backup_may_take_a_free_name_only },
-    { "all backups are told", all_backups_are_told },
+    { "retired backups are listed too", retired_backups_are_listed_too },
     { "a hundred thousand rows are put quickly", a_hundred_thousand_rows_are_put_quickly },
 };
 

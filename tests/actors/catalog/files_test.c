@@ -1,6 +1,10 @@
+/*
+ * files_test - the catalog as other threads see it.
+ */
+
 #include "actors/catalog/catalog_internal.h"
 #include "actors/catalog/files.h"
-#include "tests/actors/support/catalog_place.h"
+#include "tests/actors/support/catalog_fixture.h"
 #include "tests/check.h"
 
 #include <pthread.h>

@@ -1,6 +1,9 @@
-/* The order in which the router asks copies for a file, and the handling of their answers. */
+/*
+ * backup_reads_test - the order in which the router asks copies for a file, and the handling of
+ * their answers.
+ */
 
-#include "tests/actors/support/copies_scene.h"
+#include "tests/actors/support/reads_fixture.h"
 #include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
 
@@ -11,7 +14,7 @@ enum { LATE_MS = 500, BACKOFF_MS = 250 };
 static void
 the_lowest_priority_comes_first_and_the_primary_last(void)
 {
-    scene_begin();
+    fixture_begin();
     read_from_all();
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "first");
     check(client_gets("first", "first"));
@@ -24,19 +27,19 @@ the_lowest_priority_comes_first_and_the_primary_last(void)
     has_none(LAST);
     has_none(OWN);
     check(client_gets("primary", "primary"));
-    scene_end();
+    fixture_end();
 }
 
 static void
-who_may_not_answer_is_not_asked(void)
+a_stale_backup_is_not_asked(void)
 {
-    scene_begin();
+    fixture_begin();
     read_with((struct message_read){ 0 }, (struct message_routed){ .refused = 1 << FIRST });
     reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
     check(client_gets("last", "last"));
     read_with((struct message_read){ 0 }, (struct message_routed){ .refused = 7 });
     check(client_gets("primary", "primary"));
-    scene_end();
+    fixture_end();
 }
 
 static void
@@ -47,9 +50,9 @@ last_answers(void)
 }
 
 static void
-who_failed_is_left_alone_for_a_while(void)
+a_failed_backup_is_skipped_during_its_backoff(void)
 {
-    scene_begin();
+    fixture_begin();
     read_from_all();
     fails(FIRST);
     last_answers();
@@ -60,20 +63,20 @@ who_failed_is_left_alone_for_a_while(void)
     read_from_all();
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "first");
     check(client_gets("first", "first"));
-    scene_end();
+    fixture_end();
 }
 
 /* The router discards the late answer, because the request has gone to the next copy. */
 static void
-who_is_late_is_left_alone_until_it_has_answered(void)
+a_slow_backup_is_skipped_until_it_answers(void)
 {
     uint64_t late;
 
-    scene_begin();
+    fixture_begin();
     read_from_all();
     late = asked(FIRST);
     still_clock_pass_ms(LATE_MS - 1);
-    check(!inbox_wait(scene_prover, -1, LATE_MS));
+    check(!inbox_wait(fixture_verifier, -1, LATE_MS));
     still_clock_pass_ms(1);
     last_answers();
     still_clock_pass_ms(10 * BACKOFF_MS);
@@ -83,52 +86,52 @@ who_is_late_is_left_alone_until_it_has_answered(void)
     read_from_all();
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "first");
     check(client_gets("first", "first"));
-    scene_end();
+    fixture_end();
 }
 
 static void
-another_version_is_passed_over(void)
+a_backup_with_another_version_is_skipped(void)
 {
     uint64_t version;
 
-    scene_begin();
+    fixture_begin();
     read_from_all();
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "one");
     check(client_gets("one", "first"));
-    version = envelope_message(scene_answer)->content.version;
+    version = envelope_message(fixture_answer)->content.version;
     read_with((struct message_read){ .version = version }, (struct message_routed){ 0 });
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "longer");
     reply(asked(LAST), LAST, DONE, CAUSE_NONE, "two"); /* same size and same time */
     check(client_gets("two", "last"));
     read_with((struct message_read){ .version = version }, (struct message_routed){ .refused = 7 });
-    check(client_is_told(RETRY, CAUSE_CONFLICT));
-    scene_end();
+    check(client_gets_error(RETRY, CAUSE_CONFLICT));
+    fixture_end();
 }
 
 static void
-silence_of_an_operators_own_copy_is_not_that_there_is_none(void)
+a_file_is_not_missing_while_an_external_backup_fails(void)
 {
     char path[128];
 
-    scene_begin();
-    snprintf(path, sizeof path, "%s/viking/default/resources/a", scene_place);
+    fixture_begin();
+    snprintf(path, sizeof path, "%s/viking/default/resources/a", fixture_place);
     check(remove(path) == 0);
-    scene_scan();
+    fixture_scan();
     read_from_all();
     has_none(FIRST);
     has_none(LAST);
     has_none(OWN);
-    check(client_is_told(REFUSED, CAUSE_NOT_FOUND));
+    check(client_gets_error(REFUSED, CAUSE_NOT_FOUND));
     read_from_all();
     has_none(FIRST);
     has_none(LAST);
     fails(OWN);
-    check(client_is_told(RETRY, CAUSE_NETWORK));
+    check(client_gets_error(RETRY, CAUSE_NETWORK));
     read_from_all(); /* the failed copy backs off */
     has_none(FIRST);
     has_none(LAST);
-    check(client_is_told(RETRY, CAUSE_NETWORK));
-    scene_end();
+    check(client_gets_error(RETRY, CAUSE_NETWORK));
+    fixture_end();
 }
 
 /* ---- options of a read ----------------------------------------------------------------------- */
@@ -145,7 +148,7 @@ each_read_says_how_old_an_answer_may_be(void)
         { 3, 5, 5 },
     };
 
-    scene_begin();
+    fixture_begin();
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct message_read read = { .consistency = rows[i].consistency,
             .stale_ms = rows[i].stale_ms,
@@ -155,77 +158,77 @@ each_read_says_how_old_an_answer_may_be(void)
         check(route.stale_ms == rows[i].wanted_ms && route.min_seq == i);
         check(client_gets("primary", "primary"));
     }
-    client_wants((struct message){ .tag = READ,
+    client_request((struct message){ .tag = READ,
         .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100, .consistency = 4 } });
     check(client_gets("primary", "primary")); /* no request was sent */
-    client_wants((struct message){ .tag = READ,
+    client_request((struct message){ .tag = READ,
         .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100, .consistency = 6 } });
-    check(client_is_told(REFUSED, CAUSE_INVALID_ARGUMENT));
-    scene_end();
+    check(client_gets_error(REFUSED, CAUSE_INVALID_ARGUMENT));
+    fixture_end();
 }
 
 static void
-a_change_that_is_not_made_yet_is_refused(void)
+a_min_seq_in_the_future_is_refused(void)
 {
-    scene_begin();
+    fixture_begin();
     read_with((struct message_read){ .min_seq = 9 }, (struct message_routed){ .ahead = true });
-    check(client_is_told(REFUSED, CAUSE_INVALID_ARGUMENT));
+    check(client_gets_error(REFUSED, CAUSE_INVALID_ARGUMENT));
     read_with((struct message_read){ .min_seq = 9, .consistency = 4 },
         (struct message_routed){ 0 });
     check(client_gets("primary", "primary")); /* the router asked only the journal */
-    scene_end();
+    fixture_end();
 }
 
 static void
-an_answer_tells_how_old_it_may_be(void)
+an_answer_reports_its_staleness(void)
 {
     struct message stale = { .tag = STALE, .stale = { .backup = LAST, .stale_ms = 70, .seq = 3 } };
     struct message routed = { .tag = ROUTED, .routed = { .copies = 7, .seq = 8 } };
     const struct message_content *content;
     char packed[64];
 
-    scene_begin();
-    client_wants((struct message){ .tag = READ,
+    fixture_begin();
+    client_request((struct message){ .tag = READ,
         .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100 } });
-    routed.routed.request = envelope_message(scene_next(scene_journal))->route.request;
-    scene_send(routed, (struct view){ packed, message_pack(&stale, packed, sizeof packed) });
+    routed.routed.request = envelope_message(fixture_next(fixture_journal))->route.request;
+    fixture_send(routed, (struct view){ packed, message_pack(&stale, packed, sizeof packed) });
     has_none(FIRST);
     reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
     check(client_gets("last", "last"));
-    content = &envelope_message(scene_answer)->content;
+    content = &envelope_message(fixture_answer)->content;
     check(content->stale_ms == 70 && content->seq == 3);
     read_with((struct message_read){ 0 }, (struct message_routed){ .seq = 8 });
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "first");
     check(client_gets("first", "first"));
-    content = &envelope_message(scene_answer)->content;
+    content = &envelope_message(fixture_answer)->content;
     check(content->stale_ms == 0 && content->seq == 8);
-    scene_end();
+    fixture_end();
 }
 
 /* ---- counters -------------------------------------------------------------------------------- */
 
 static void
-every_turn_is_counted_as_one_thing(void)
+a_read_adds_to_one_counter_of_each_backup_in_turn(void)
 {
     struct message_primary_status primary_status;
     struct message_reads reads;
 
-    scene_begin();
+    fixture_begin();
     read_from_all();
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "first");
-    client_hears();
+    client_next();
     read_with((struct message_read){ 0 }, (struct message_routed){ .refused = 1 << FIRST });
     reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
-    client_hears();
+    client_next();
     read_from_all();
     has_none(FIRST);
     fails(LAST);
     has_none(OWN);
-    client_hears();
+    client_next();
     read_from_all();
     has_none(FIRST);
     has_none(OWN); /* LAST backs off */
-    client_hears();
+    client_next();
     reads = counted(FIRST, &primary_status);
     check(reads.hits == 1 && reads.stale == 1 && reads.misses == 2);
     check(reads.failures == 0 && reads.skipped == 0);
@@ -236,7 +239,7 @@ every_turn_is_counted_as_one_thing(void)
     check(reads.hits == 0 && reads.misses == 2);
     check(primary_status.cache == 1 && primary_status.backup == 1 && primary_status.primary == 2 &&
         primary_status.misses == 0);
-    scene_end();
+    fixture_end();
 }
 
 /* During a reload, the same index may mean another backup. */
@@ -245,29 +248,30 @@ a_route_of_another_configuration_is_asked_for_again(void)
 {
     struct message_routed routed = { .copies = 1 << LAST, .refused = 7 & ~(1 << LAST) };
 
-    scene_begin();
+    fixture_begin();
     read_with((struct message_read){ 0 }, (struct message_routed){ .read_ns = 1 });
-    check(envelope_message(scene_next(scene_journal))->tag == ROUTE);
-    routed.request = envelope_message(scene_heard)->route.request;
-    scene_send((struct message){ .tag = ROUTED, .routed = routed }, view_of(""));
+    check(envelope_message(fixture_next(fixture_journal))->tag == ROUTE);
+    routed.request = envelope_message(fixture_received)->route.request;
+    fixture_send((struct message){ .tag = ROUTED, .routed = routed }, view_of(""));
     last_answers();
-    scene_end();
+    fixture_end();
 }
 
 static const struct test tests[] = {
     { "the lowest priority comes first, and the primary last",
         the_lowest_priority_comes_first_and_the_primary_last },
-    { "who may not answer is not asked", who_may_not_answer_is_not_asked },
-    { "who failed is left alone for a while", who_failed_is_left_alone_for_a_while },
-    { "who is late is left alone until it has answered",
-        who_is_late_is_left_alone_until_it_has_answered },
-    { "another version is skipped", another_version_is_passed_over },
-    { "silence of an operator's own copy is not that there is none",
-        silence_of_an_operators_own_copy_is_not_that_there_is_none },
+    { "a stale backup is not asked", a_stale_backup_is_not_asked },
+    { "a failed backup is skipped during its backoff",
+        a_failed_backup_is_skipped_during_its_backoff },
+    { "a slow backup is skipped until it answers", a_slow_backup_is_skipped_until_it_answers },
+    { "a backup with another version is skipped", a_backup_with_another_version_is_skipped },
+    { "a file is not missing while an external backup fails",
+        a_file_is_not_missing_while_an_external_backup_fails },
     { "each read says how old an answer may be", each_read_says_how_old_an_answer_may_be },
-    { "a change that is not made yet is refused", a_change_that_is_not_made_yet_is_refused },
-    { "an answer tells how old it may be", an_answer_tells_how_old_it_may_be },
-    { "every turn is counted as one thing", every_turn_is_counted_as_one_thing },
+    { "a min_seq in the future is refused", a_min_seq_in_the_future_is_refused },
+    { "an answer reports its staleness", an_answer_reports_its_staleness },
+    { "a read adds to one counter of each backup in turn",
+        a_read_adds_to_one_counter_of_each_backup_in_turn },
     { "a route of another configuration is asked for again",
         a_route_of_another_configuration_is_asked_for_again },
 };

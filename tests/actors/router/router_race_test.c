@@ -1,4 +1,6 @@
-/* Requests of other clients during a write. */
+/*
+ * router_race_test - requests of other clients during a write.
+ */
 
 #include "base/disk.h"
 #include "tests/actors/support/server.h"
@@ -13,7 +15,7 @@ enum { PIECE_BYTES = 1 << 20 /* chunk_bytes */, WRITE_ID = 1 };
 
 static char bytes[PIECE_BYTES];
 
-/* The server looks up the file's mode and begins the stage. */
+/* Send the first piece. The server looks up the file's mode and begins the stage. */
 static void
 begin_write(void *client, uint64_t mode)
 {
@@ -62,7 +64,7 @@ has_mode(void *client, uint64_t mode)
 }
 
 static void
-no_mode_is_undone(void)
+an_upload_does_not_undo_a_concurrent_chmod(void)
 {
     const struct message_answer *answer;
     void *client, *other;
@@ -98,7 +100,7 @@ hanging_datasync(int fd)
 
 /* The thread that took the write from the socket is the thread that hangs. */
 static void
-a_hanging_sync_silences_no_other_client(void)
+a_hanging_sync_blocks_no_other_client(void)
 {
     struct disk hanging = disk_real;
     void *client, *other;
@@ -115,7 +117,7 @@ a_hanging_sync_silences_no_other_client(void)
             .write = { .id = WRITE_ID, .uri = view_of(FILE_URI), .size = 3, .acks = UINT64_MAX } },
         "new", 3);
     while (!hangs)
-        check(client_hears_nothing(client, 1));
+        check(client_gets_nothing(client, 1));
     check(has_mode(other, 0644) && client_reads(other, FILE_URI, "old"));
     may_hang = false;
     check(client_answer(client)->outcome == DONE && client_reads(other, FILE_URI, "new"));
@@ -124,8 +126,8 @@ a_hanging_sync_silences_no_other_client(void)
 }
 
 static const struct test tests[] = {
-    { "a hanging sync silences no other client", a_hanging_sync_silences_no_other_client },
-    { "no mode is undone that was set meanwhile", no_mode_is_undone },
+    { "a hanging sync blocks no other client", a_hanging_sync_blocks_no_other_client },
+    { "an upload does not undo a concurrent chmod", an_upload_does_not_undo_a_concurrent_chmod },
 };
 
 TEST_MAIN(tests)

@@ -1,4 +1,6 @@
-/* Sessions, ids, and any other input on a socket. */
+/*
+ * router_test - sessions, ids, and any other input on a socket.
+ */
 
 #include "tests/actors/support/server.h"
 #include "tests/check.h"
@@ -30,12 +32,12 @@ reading(uint64_t id, const char *uri, uint64_t version)
 /* ---- clients --------------------------------------------------------------------------------- */
 
 static void
-nothing_is_answered_before_greet(void)
+requests_before_greet_are_refused(void)
 {
     void *client;
 
     server_begin("");
-    client = client_dial();
+    client = client_connect();
     check(client_is_refused(client, ping(1), CAUSE_INVALID_OPERATION));
     check(client_is_refused(client, reading(2, FILE_URI, 0), CAUSE_INVALID_OPERATION));
     client_send(client, (struct message){ .tag = CANCEL, .cancel = { 3 } });
@@ -53,7 +55,7 @@ another_protocol_is_refused(void)
     void *client;
 
     server_begin("");
-    client = client_dial();
+    client = client_connect();
     for (size_t i = 0; i < sizeof versions / sizeof *versions; i++)
         check(client_is_refused(client, greet(versions[i], view_of(""), view_of("")),
             CAUSE_INVALID_ARGUMENT));
@@ -86,7 +88,7 @@ an_account_is_a_plain_name(void)
 
     memset(longest, 'a', sizeof longest);
     server_begin("");
-    client = client_dial();
+    client = client_connect();
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         if (!client_is_refused(client, greet(1, rows[i].name, view_of("")), CAUSE_INVALID_ARGUMENT))
             fprintf(stderr, "as account: %s\n", rows[i].why), exit(1);
@@ -107,7 +109,7 @@ accounts_do_not_see_each_other(void)
 
     server_begin("");
     one = client_greeted();
-    other = client_dial();
+    other = client_connect();
     client_send(other, greet(1, view_of("acme"), view_of("")));
     check(client_receive(other)->tag == WELCOME);
     client_writes(one, FILE_URI, "one's");
@@ -118,7 +120,7 @@ accounts_do_not_see_each_other(void)
 }
 
 static void
-the_longest_silent_client_makes_room(void)
+the_client_with_the_longest_silence_is_evicted(void)
 {
     void *clients[5];
 
@@ -133,15 +135,15 @@ the_longest_silent_client_makes_room(void)
 
 /* Many clients end after one request, while one client stays idle. */
 static void
-those_that_have_gone_make_room_first(void)
+disconnected_clients_are_evicted_first(void)
 {
-    enum { ROOM = 16 };
+    enum { CLIENTS_MAX = 16 };
     void *idle;
 
     server_begin("\"clients_max\": 16");
     idle = client_greeted();
-    for (int i = 0; i < 3 * ROOM; i++)
-        client_visits();
+    for (int i = 0; i < 3 * CLIENTS_MAX; i++)
+        client_greet_and_close();
     client_send(idle, ping(1));
     check(client_answer(idle)->outcome == DONE);
     server_end();
@@ -231,7 +233,7 @@ an_upload_ends_with_its_session(void)
             ;
     }
     client_writes(client, "viking://resources/b.txt", "after them all");
-    /* The store learns of the last upload asynchronously. */
+    /* The journal learns of the last upload asynchronously. */
     snprintf(command, sizeof command,
         "for i in $(seq 600); do"
         " test -z \"$(find %s/viking -name '.knarr~*')\" && exit 0; sleep 0.1; done; exit 1",
@@ -246,7 +248,7 @@ an_upload_ends_with_its_session(void)
  * too.
  */
 static void
-what_waits_for_an_upload_ends_with_it(void)
+the_end_of_an_upload_releases_the_waiting_requests(void)
 {
     struct message append = endless_write(1, FILE_URI), create = endless_write(2, FILE_URI);
     void *client, *other;
@@ -282,7 +284,7 @@ static void
 a_client_that_reads_late_loses_no_answer(void)
 {
     enum { REQUESTS = 1000 };
-    static bool heard[REQUESTS];
+    static bool received[REQUESTS];
     void *client;
 
     server_begin("");
@@ -295,9 +297,9 @@ a_client_that_reads_late_loses_no_answer(void)
         const struct message *m = client_receive(client);
         uint64_t id = m->tag == CONTENT ? m->content.id : m->answer.id;
 
-        check(id < REQUESTS && !heard[id]);
+        check(id < REQUESTS && !received[id]);
         check((m->tag == CONTENT) == (id % 2 == 1));
-        heard[id] = true;
+        received[id] = true;
     }
     server_end();
 }
@@ -344,7 +346,7 @@ a_read_of_another_version_is_a_conflict(void)
 /* ---- invalid requests ------------------------------------------------------------------------ */
 
 static void
-a_stranger_cannot_speak_for_an_actor(void)
+a_client_cannot_send_internal_messages(void)
 {
     void *client;
 
@@ -367,7 +369,7 @@ a_stranger_cannot_speak_for_an_actor(void)
 }
 
 static void
-frames_too_many_or_too_few_are_dropped(void)
+requests_with_the_wrong_number_of_frames_have_no_effect(void)
 {
     char packed[64];
     struct message message = ping(1);
@@ -385,7 +387,7 @@ frames_too_many_or_too_few_are_dropped(void)
     client_send_raw(client, (struct view[]){ { packed, whole.length - 1 } }, 1);
     for (int i = 0; i < 2; i++) /* only these begin with a request */
         check(client_receive(client)->answer.cause == CAUSE_INVALID_ARGUMENT);
-    check(client_hears_nothing(client, 100));
+    check(client_gets_nothing(client, 100));
     client_send_raw(client, (struct view[]){ whole, text }, 2); /* an unexpected body */
     check(client_receive(client)->answer.id == 1);
     client_send_raw(client, (struct view[]){ whole, empty }, 2);
@@ -404,7 +406,7 @@ chance(void)
     return state;
 }
 
-/* Half of the results are noise. The rest are valid messages with some changed bytes. */
+/* Fill the buffer with noise, or with a valid message in which some bytes are changed. */
 static size_t
 junk(char bytes[512])
 {
@@ -447,24 +449,27 @@ ten_thousand_frames_of_junk_change_nothing(void)
 }
 
 static const struct test tests[] = {
-    { "nothing is answered before GREET", nothing_is_answered_before_greet },
+    { "requests before GREET are refused", requests_before_greet_are_refused },
     { "another protocol is refused", another_protocol_is_refused },
     { "an account is a plain name", an_account_is_a_plain_name },
     { "accounts do not see each other", accounts_do_not_see_each_other },
-    { "the longest silent client makes room", the_longest_silent_client_makes_room },
-    { "those that have gone make room first", those_that_have_gone_make_room_first },
+    { "the client with the longest silence is evicted",
+        the_client_with_the_longest_silence_is_evicted },
+    { "disconnected clients are evicted first", disconnected_clients_are_evicted_first },
     { "an id in use is refused and the first goes on",
         an_id_in_use_is_refused_and_the_first_goes_on },
     { "more than 1024 requests at once are refused", more_than_1024_requests_at_once_are_refused },
     { "more than 64 uploads at once are refused", more_than_64_uploads_at_once_are_refused },
     { "an upload ends with its session", an_upload_ends_with_its_session },
-    { "what waits for an upload ends with it", what_waits_for_an_upload_ends_with_it },
+    { "the end of an upload releases the waiting requests",
+        the_end_of_an_upload_releases_the_waiting_requests },
     { "a client that reads late loses no answer", a_client_that_reads_late_loses_no_answer },
     { "cancelled lookups are not answered and their ids are free",
         cancelled_lookups_are_not_answered_and_their_ids_are_free },
     { "a read of another version is a conflict", a_read_of_another_version_is_a_conflict },
-    { "a stranger cannot speak for an actor", a_stranger_cannot_speak_for_an_actor },
-    { "frames too many or too few are dropped", frames_too_many_or_too_few_are_dropped },
+    { "a client cannot send internal messages", a_client_cannot_send_internal_messages },
+    { "requests with the wrong number of frames have no effect",
+        requests_with_the_wrong_number_of_frames_have_no_effect },
     { "ten thousand frames of junk change nothing", ten_thousand_frames_of_junk_change_nothing },
 };
 

@@ -1,4 +1,6 @@
-/* Bodies that arrive in many pieces, valid and invalid. */
+/*
+ * router_upload_test - bodies that arrive in many pieces, valid and invalid.
+ */
 
 #include "base/disk.h"
 #include "tests/actors/support/server.h"
@@ -57,7 +59,7 @@ ends_with(void *client, enum cause cause)
     return answer->cause == cause;
 }
 
-/* No stage, and no temporary file of the backend. */
+/* Wait until no stage and no temporary file is left. False after a minute. */
 static bool
 nothing_is_left(void)
 {
@@ -75,7 +77,7 @@ nothing_is_left(void)
 }
 
 static void
-what_is_wrong_with_a_write_is_told_at_once(void)
+an_invalid_write_is_refused_at_once(void)
 {
     static const struct {
         const char *why;
@@ -113,7 +115,7 @@ what_is_wrong_with_a_write_is_told_at_once(void)
 }
 
 static void
-data_must_fit(void)
+data_with_a_wrong_offset_or_length_is_refused(void)
 {
     static const struct {
         const char *why;
@@ -187,9 +189,9 @@ a_file_is_whole_after_its_last_piece(void)
     server_end();
 }
 
-/* The store first copies the file in slices. Data that arrives meanwhile waits for the copy. */
+/* The journal first copies the file in slices. Data that arrives meanwhile waits for the copy. */
 static void
-bytes_follow_a_large_file(void)
+an_append_to_a_large_file_keeps_all_pieces(void)
 {
     const struct message_answer *answer;
     void *client;
@@ -212,7 +214,7 @@ bytes_follow_a_large_file(void)
 
 /* The stage ends with the copy and accepts no piece. */
 static void
-no_bytes_leave_a_large_file_as_it_is(void)
+an_empty_write_keeps_the_size_of_a_large_file(void)
 {
     const struct message_answer *answer;
     void *client;
@@ -258,7 +260,7 @@ two_appends_at_once_follow_each_other(void)
 
 /* While a different request holds the lock, the server consumes no data and returns no credit. */
 static void
-nobody_sends_more_than_the_credit(void)
+data_beyond_the_credit_is_refused(void)
 {
     void *one, *other;
 
@@ -300,7 +302,7 @@ credit_comes_back_as_it_is_used(void)
 }
 
 static void
-pieces_that_wait_are_counted(void)
+the_number_of_queued_pieces_is_limited(void)
 {
     void *one, *other;
     uint64_t offset;
@@ -350,7 +352,7 @@ a_cancelled_upload_leaves_nothing(void)
 
 /* The state of the path may change between the first piece and the last piece. */
 static void
-what_is_refused_behind_its_stage_leaves_nothing(void)
+a_refusal_after_staging_removes_the_stage(void)
 {
     static const struct {
         uint64_t how;
@@ -420,7 +422,7 @@ data_for_no_upload_is_dropped(void)
 }
 
 static void
-no_file_reaches_past_what_a_file_can_have(void)
+an_impossible_file_size_is_refused(void)
 {
     void *client;
 
@@ -442,21 +444,22 @@ no_file_reaches_past_what_a_file_can_have(void)
 }
 
 static const struct test tests[] = {
-    { "what is wrong with a WRITE is told at once", what_is_wrong_with_a_write_is_told_at_once },
-    { "DATA must fit", data_must_fit },
+    { "an invalid WRITE is refused at once", an_invalid_write_is_refused_at_once },
+    { "DATA with a wrong offset or length is refused",
+        data_with_a_wrong_offset_or_length_is_refused },
     { "a file is whole after its last piece", a_file_is_whole_after_its_last_piece },
-    { "bytes follow a large file", bytes_follow_a_large_file },
-    { "no bytes leave a large file as it is", no_bytes_leave_a_large_file_as_it_is },
+    { "an append to a large file keeps all pieces", an_append_to_a_large_file_keeps_all_pieces },
+    { "an empty write keeps the size of a large file",
+        an_empty_write_keeps_the_size_of_a_large_file },
     { "two appends at once follow each other", two_appends_at_once_follow_each_other },
-    { "nobody sends more than the credit", nobody_sends_more_than_the_credit },
+    { "data beyond the credit is refused", data_beyond_the_credit_is_refused },
     { "credit comes back as it is used", credit_comes_back_as_it_is_used },
-    { "pieces that wait are counted", pieces_that_wait_are_counted },
+    { "the number of queued pieces is limited", the_number_of_queued_pieces_is_limited },
     { "a cancelled upload leaves nothing", a_cancelled_upload_leaves_nothing },
-    { "what is refused behind its stage leaves nothing",
-        what_is_refused_behind_its_stage_leaves_nothing },
+    { "a refusal after staging removes the stage", a_refusal_after_staging_removes_the_stage },
     { "a change that waits can be cancelled", a_change_that_waits_can_be_cancelled },
     { "DATA for no upload is dropped", data_for_no_upload_is_dropped },
-    { "no file reaches past what a file can have", no_file_reaches_past_what_a_file_can_have },
+    { "an impossible file size is refused", an_impossible_file_size_is_refused },
 };
 
 TEST_MAIN(tests)

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { CALLS_MAX = 1024, PATIENCE_MS = 60000 };
+enum { CALLS_MAX = 1024, TIMEOUT_MS = 60000 };
 
 static struct gate_call calls[CALLS_MAX];
 static _Atomic size_t count;
@@ -22,7 +22,7 @@ open_local(struct backend **backend, const struct backend_args *args, struct rep
     return backend_kind_find("local")->open(backend, args, report);
 }
 
-/* Without a change: a flush. */
+/* Wait until the test answers the call. `change` is NULL for a flush. */
 static enum outcome
 hold(struct fiber *fiber, const struct change *change, struct report *report)
 {
@@ -83,9 +83,9 @@ gate_kind(void)
 }
 
 struct gate_call *
-gate_next(unsigned patience_ms)
+gate_next(unsigned timeout_ms)
 {
-    while (seen == count && patience_ms-- > 0)
+    while (seen == count && timeout_ms-- > 0)
         poll(NULL, 0, 1);
     return seen < count ? &calls[seen++] : NULL;
 }
@@ -93,7 +93,7 @@ gate_next(unsigned patience_ms)
 struct gate_call *
 gate_change(void)
 {
-    struct gate_call *call = gate_next(PATIENCE_MS);
+    struct gate_call *call = gate_next(TIMEOUT_MS);
 
     check(call && !call->is_flush);
     return call;
@@ -102,7 +102,7 @@ gate_change(void)
 struct gate_call *
 gate_flush(void)
 {
-    struct gate_call *call = gate_next(PATIENCE_MS);
+    struct gate_call *call = gate_next(TIMEOUT_MS);
 
     check(call && call->is_flush);
     return call;

@@ -19,7 +19,7 @@ struct gate_call {
 const struct backend_kind *gate_kind(void); /* also forgets all calls */
 
 /* The next call, in the order of arrival. */
-struct gate_call *gate_next(unsigned patience_ms); /* or NULL */
+struct gate_call *gate_next(unsigned timeout_ms); /* or NULL */
 struct gate_call *gate_change(void);
 struct gate_call *gate_flush(void);
 

@@ -11,7 +11,7 @@
 
 #include <zmq.h>
 
-enum { PATIENCE_MS = 60000, CLIENTS_MAX = 64 };
+enum { TIMEOUT_MS = 60000, CLIENTS_MAX = 64 };
 
 char server_place[64];
 
@@ -23,7 +23,7 @@ static struct router_args router_args;
 static struct actor *reader, *journal, *encryption, *policy, *router;
 static void *context, *clients[CLIENTS_MAX];
 static size_t client_count;
-static struct envelope *heard;
+static struct envelope *received;
 
 /* ---- the server -------------------------------------------------------------------------- */
 
@@ -67,7 +67,7 @@ start(const struct actor_kind *kind, const char *name, const void *args)
 static void
 await(enum message_tag tag)
 {
-    struct envelope *envelope = inbox_wait(inbox, -1, PATIENCE_MS);
+    struct envelope *envelope = inbox_wait(inbox, -1, TIMEOUT_MS);
 
     check(envelope && envelope_message(envelope)->tag == tag);
     envelope_close(&envelope);
@@ -122,7 +122,7 @@ server_begin(const char *settings)
 }
 
 void
-server_leave(void)
+server_begin_stop(void)
 {
     actor_stop_by(&router, 0);
 }
@@ -130,7 +130,7 @@ server_leave(void)
 void
 server_end(void)
 {
-    envelope_close(&heard);
+    envelope_close(&received);
     while (client_count > 0)
         zmq_close(clients[--client_count]);
     zmq_ctx_term(context);
@@ -149,7 +149,7 @@ server_end(void)
 /* ---- clients ------------------------------------------------------------------------------- */
 
 void *
-client_dial(void)
+client_connect(void)
 {
     void *socket = zmq_socket(context, ZMQ_DEALER);
     int none = 0;
@@ -165,23 +165,26 @@ client_dial(void)
 void *
 client_greeted(void)
 {
-    void *client = client_dial();
+    void *client = client_connect();
 
     client_send(client, (struct message){ .tag = GREET, .greet = { .protocol = 1 } });
     check(client_receive(client)->tag == WELCOME);
     return client;
 }
 
-/* zmq_close() leaves the work to other threads. Only the end of a context waits for them. */
+/*
+ * Use a context of its own. zmq_close() leaves the work to other threads. Only the end of a context
+ * waits for them.
+ */
 void
-client_visits(void)
+client_greet_and_close(void)
 {
     void *shared = context;
 
     context = zmq_ctx_new();
     check(context);
     client_greeted();
-    envelope_close(&heard);
+    envelope_close(&received);
     zmq_close(clients[--client_count]);
     zmq_ctx_term(context);
     context = shared;
@@ -213,7 +216,7 @@ client_send_raw(void *client, const struct view *frames, size_t count)
 }
 
 bool
-client_hears_nothing(void *client, int ms)
+client_gets_nothing(void *client, int ms)
 {
     zmq_pollitem_t item = { client, 0, ZMQ_POLLIN, 0 };
 
@@ -223,16 +226,16 @@ client_hears_nothing(void *client, int ms)
 const struct message *
 client_receive(void *client)
 {
-    envelope_close(&heard);
-    check(!client_hears_nothing(client, PATIENCE_MS));
-    check(message_receive(client, false, &heard) == 1);
-    return envelope_message(heard);
+    envelope_close(&received);
+    check(!client_gets_nothing(client, TIMEOUT_MS));
+    check(message_receive(client, false, &received) == 1);
+    return envelope_message(received);
 }
 
 struct view
 client_body(void)
 {
-    return body_view(envelope_body(heard));
+    return body_view(envelope_body(received));
 }
 
 const struct message_answer *
@@ -240,8 +243,8 @@ client_answer(void *client)
 {
     while (client_receive(client)->tag == GO)
         ; /* skip the GOs of a running upload */
-    check(envelope_message(heard)->tag == ANSWER);
-    return &envelope_message(heard)->answer;
+    check(envelope_message(received)->tag == ANSWER);
+    return &envelope_message(received)->answer;
 }
 
 const struct message_answer *

@@ -20,12 +20,12 @@
 extern char server_place[64]; /* the directory; the primary is viking/ inside */
 
 void server_begin(const char *settings); /* keys of storage.agfs.knarr, or "" */
-void server_leave(void);                 /* ask the router to stop */
+void server_begin_stop(void);            /* ask the router to stop */
 void server_end(void);                   /* also closes the clients */
 
-/* A DEALER; closed by server_end. */
-void *client_dial(void);
-/* A client that has sent GREET and received WELCOME. */
+/* Connect a DEALER, which server_end() closes. */
+void *client_connect(void);
+/* Connect a client, send GREET, and receive the WELCOME. */
 void *client_greeted(void);
 
 void client_send(void *client, struct message);
@@ -34,15 +34,15 @@ void client_send_with(void *client, struct message, const void *bytes, size_t le
 void client_send_raw(void *client, const struct view *frames, size_t count);
 
 /* A client greets and ends. Its connection is closed when the call returns. */
-void client_visits(void);
+void client_greet_and_close(void);
 
-/* The next message, which must arrive. Valid until the next call. */
+/* Return the next message, which must arrive. Valid until the next call. */
 const struct message *client_receive(void *client);
 struct view client_body(void);
 /* True if no message arrives within `ms`. */
-bool client_hears_nothing(void *client, int ms);
+bool client_gets_nothing(void *client, int ms);
 
-/* The next ANSWER. Skips the GOs of other requests. */
+/* Return the next ANSWER. Skips the GOs of other requests. */
 const struct message_answer *client_answer(void *client);
 const struct message_answer *client_asks(void *client, struct message);
 /* True if the answer has this cause. Otherwise, prints the answer. */

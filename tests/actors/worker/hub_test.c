@@ -1,4 +1,6 @@
-/* Which worker gets a backup, and how long the worker keeps the backup. */
+/*
+ * hub_test - which worker gets a backup, and how long the worker keeps the backup.
+ */
 
 #include "actors/worker/hub_internal.h"
 #include "base/clock.h"

@@ -4,7 +4,7 @@
 
 #include <unistd.h>
 
-enum { LOOK_MS = 10, CHUNK_BYTES = 64 << 10, CREDIT_BYTES = 256 << 10 };
+enum { POLL_MS = 10, CHUNK_BYTES = 64 << 10, CREDIT_BYTES = 256 << 10 };
 
 static struct view
 peer_of(const struct fake *self)
@@ -84,17 +84,17 @@ on_message(struct fake *self, struct envelope *envelope)
     check(peer.length <= sizeof self->peer);
     memcpy(self->peer, peer.at, peer.length);
     self->peer_length = peer.length;
-    if (message->tag == GREET && !self->hears_greeting && !self->is_mute) {
+    if (message->tag == GREET && !self->handles_greeting && !self->is_mute) {
         welcome(self);
     } else if (message->tag == PING) {
         self->pings++;
         if (!self->is_mute)
             fake_answer(self, message->ping.id, DONE, CAUSE_NONE, "");
-        if (self->hears_pings)
-            self->hear(self, message, body);
-    } else if (self->hear) {
-        self->hear(self, message, body);
-        self->heard++;
+        if (self->handles_pings)
+            self->handle(self, message, body);
+    } else if (self->handle) {
+        self->handle(self, message, body);
+        self->received++;
     }
 }
 
@@ -107,7 +107,7 @@ serve(void *context)
         zmq_pollitem_t item = { .socket = self->socket, .events = ZMQ_POLLIN };
         struct envelope *envelope = NULL;
 
-        zmq_poll(&item, self->socket ? 1 : 0, LOOK_MS);
+        zmq_poll(&item, self->socket ? 1 : 0, POLL_MS);
         while (self->socket && message_receive(self->socket, true, &envelope) > 0) {
             on_message(self, envelope);
             envelope_close(&envelope);
@@ -117,8 +117,9 @@ serve(void *context)
 }
 
 /*
- * A listener copies the linger time at the bind. With the default, which is infinite, libzmq may
- * wait for ever to deliver messages to a client that has disconnected.
+ * Bind the socket, and start the thread. A listener copies the linger time at the bind. With the
+ * default, which is infinite, libzmq may wait for ever to deliver messages to a client that has
+ * disconnected.
  */
 void
 fake_start_again(struct fake *self)

@@ -5,7 +5,7 @@
  * fake - a server whose messages a test controls.
  *
  * The server has its own socket file and its own thread. The server answers the greeting and PINGs,
- * and passes every other message to the test's `hear`, which runs in the server's thread.
+ * and passes every other message to the test's `handle`, which runs in the server's thread.
  */
 
 #include "transport/message.h"
@@ -15,16 +15,16 @@
 
 struct fake {
     /* Set before fake_start. */
-    void (*hear)(struct fake *, const struct message *, struct view body);
+    void (*handle)(struct fake *, const struct message *, struct view body);
     uint64_t chunk_bytes, credit_bytes; /* of the WELCOME; 0: 64 KiB and 256 KiB */
     bool is_mute;                       /* answers no greeting and no PING */
-    bool hears_greeting;                /* also passes the greeting to `hear` */
-    bool hears_pings;                   /* also passes answered PINGs to `hear` */
+    bool handles_greeting;              /* also passes the greeting to `handle` */
+    bool handles_pings;                 /* also passes answered PINGs to `handle` */
     void *data;
 
     /* The test may read these fields while no request is pending. */
     char directory[32], endpoint[64];
-    atomic_uint heard; /* messages given to `hear` */
+    atomic_uint received; /* messages given to `handle` */
     atomic_uint pings;
 
     atomic_bool is_over;
@@ -40,7 +40,7 @@ void fake_start_again(struct fake *);
 void fake_stop(struct fake *);
 void fake_end(struct fake *); /* stop, and remove the socket file */
 
-/* For `hear`: send to the client of the last message. */
+/* For `handle`: send to the client of the last message. */
 void fake_send(struct fake *, const struct message *, struct view body);
 void fake_send_frames(struct fake *, struct view header, struct view body);
 void fake_answer(struct fake *, uint64_t id, enum outcome, enum cause, const char *reason);

@@ -1,4 +1,6 @@
-/* The main loop of every actor. */
+/*
+ * actor_test - the main loop of every actor.
+ */
 
 #include "actors/runtime/actor.h"
 
@@ -9,10 +11,10 @@
 #include <czmq.h>
 #include <stdatomic.h>
 
-enum { PATIENCE_MS = 60000 };
+enum { TIMEOUT_MS = 60000 };
 
 /* Counters of the actor's actions, for the tests to read. */
-static atomic_int opened, heard_inside, heard_clients, settled, woken, closed;
+static atomic_int opened, from_actors, from_clients, batches, woken, closed;
 static _Atomic uint64_t woken_ms;
 enum { CONNECTIONS_MAX = 4 };
 static atomic_int keeps_waking, posts_at_end;
@@ -46,10 +48,10 @@ subject_close(void *arg)
 }
 
 static void
-on_settled(void *arg)
+count_batch(void *arg)
 {
     (void) arg;
-    settled++;
+    batches++;
 }
 
 static void
@@ -72,11 +74,11 @@ on_page_response(void *arg, struct envelope *envelope)
 
     if (posts_at_end > 0)
         host_post(self->host, "gone", &(struct message){ .tag = FATAL }, NULL);
-    heard_inside++;
+    from_actors++;
     if (ms > 0) {
-        host_wake_at(self->host, clock_ms() + 3 * PATIENCE_MS);
+        host_wake_at(self->host, clock_ms() + 3 * TIMEOUT_MS);
         host_wake_at(self->host, clock_ms() + ms);
-        host_wake_at(self->host, clock_ms() + 2 * PATIENCE_MS);
+        host_wake_at(self->host, clock_ms() + 2 * TIMEOUT_MS);
     }
 }
 
@@ -86,7 +88,7 @@ on_ping(void *arg, struct envelope *envelope)
     struct subject *self = arg;
 
     host_welcome(self->host, envelope);
-    heard_clients++;
+    from_clients++;
     host_reply(self->host, envelope_peer(envelope),
         &(struct message){ .tag = ANSWER, .answer = { .id = envelope_message(envelope)->ping.id } },
         NULL);
@@ -102,13 +104,13 @@ static const struct actor_kind subject_kind = {
     .size = sizeof(struct subject),
     .open = subject_open,
     .close = subject_close,
-    .after_batch = on_settled,
+    .after_batch = count_batch,
     .woken = on_woken,
     HANDLERS(handlers),
 };
 
 static struct actor *actor;
-static zsock_t *mouth;
+static zsock_t *to_actor;
 
 static const char *
 own_endpoint(void)
@@ -124,13 +126,13 @@ begin(const char *endpoint)
 {
     struct report report;
 
-    opened = heard_inside = heard_clients = settled = woken = closed = 0;
+    opened = from_actors = from_clients = batches = woken = closed = 0;
     keeps_waking = posts_at_end = 0;
     refusal = NULL;
     actor = actor_start(&subject_kind, "subject", endpoint, &report);
     check(actor && opened == 1);
-    mouth = zsock_new_push(">inproc://knarr/subject");
-    check(mouth);
+    to_actor = zsock_new_push(">inproc://knarr/subject");
+    check(to_actor);
 }
 
 static void
@@ -138,19 +140,19 @@ end(void)
 {
     actor_stop(&actor);
     check(!actor && closed == 1);
-    zsock_destroy(&mouth);
+    zsock_destroy(&to_actor);
 }
 
 static void
-tell(const struct message *message)
+post(const struct message *message)
 {
-    check(message_send(zsock_resolve(mouth), view_of(""), message, NULL));
+    check(message_send(zsock_resolve(to_actor), view_of(""), message, NULL));
 }
 
 static bool
 becomes(const atomic_int *count, int wanted)
 {
-    for (uint64_t end_ms = clock_ms() + PATIENCE_MS; *count != wanted && clock_ms() < end_ms;)
+    for (uint64_t end_ms = clock_ms() + TIMEOUT_MS; *count != wanted && clock_ms() < end_ms;)
         zclock_sleep(1);
     return *count == wanted;
 }
@@ -164,7 +166,7 @@ page_response(uint64_t wake_in_ms)
 /* ---- starting ------------------------------------------------------------------------------- */
 
 static void
-one_that_cannot_open_says_why(void)
+a_failed_open_reports_its_reason(void)
 {
     struct report report = { CAUSE_NONE, "" };
 
@@ -175,7 +177,7 @@ one_that_cannot_open_says_why(void)
 }
 
 static void
-a_name_is_taken_once(void)
+two_actors_cannot_share_a_mailbox(void)
 {
     struct report report;
 
@@ -188,7 +190,7 @@ a_name_is_taken_once(void)
 }
 
 static void
-an_endpoint_that_cannot_be_bound_is_a_reason(void)
+an_endpoint_that_cannot_be_bound_fails_the_start(void)
 {
     struct report report;
 
@@ -199,26 +201,26 @@ an_endpoint_that_cannot_be_bound_is_a_reason(void)
 /* ---- receiving ------------------------------------------------------------------------------- */
 
 static void
-a_stranger_is_heard_only_with_what_clients_say(void)
+a_client_may_send_only_client_messages(void)
 {
     const char *endpoint = own_endpoint();
     struct message committed = { .tag = COMMITTED }, inner = page_response(0),
                    ping = { .tag = PING, .ping = { 3 } };
     struct envelope *envelope = NULL;
-    zsock_t *stranger;
+    zsock_t *client;
 
     begin(endpoint);
-    stranger = zsock_new_dealer(endpoint);
-    check(stranger);
-    check(message_send(zsock_resolve(stranger), view_of(""), &inner, NULL));
-    check(message_send(zsock_resolve(stranger), view_of(""), &committed, NULL));
-    check(message_send(zsock_resolve(stranger), view_of(""), &ping, NULL));
-    check(becomes(&heard_clients, 1) && heard_inside == 0);
-    for (int i = 0; i < PATIENCE_MS && !envelope; i++, zclock_sleep(1))
-        message_receive(zsock_resolve(stranger), false, &envelope);
+    client = zsock_new_dealer(endpoint);
+    check(client);
+    check(message_send(zsock_resolve(client), view_of(""), &inner, NULL));
+    check(message_send(zsock_resolve(client), view_of(""), &committed, NULL));
+    check(message_send(zsock_resolve(client), view_of(""), &ping, NULL));
+    check(becomes(&from_clients, 1) && from_actors == 0);
+    for (int i = 0; i < TIMEOUT_MS && !envelope; i++, zclock_sleep(1))
+        message_receive(zsock_resolve(client), false, &envelope);
     check(envelope && envelope_message(envelope)->answer.id == 3);
     envelope_close(&envelope);
-    zsock_destroy(&stranger);
+    zsock_destroy(&client);
     end();
 }
 
@@ -235,104 +237,104 @@ shifted_ns(void)
 
 /* Connect a socket. Its monitor reports the end of the connection. */
 static zsock_t *
-connect_watched(const char *monitor, zsock_t **told)
+connect_watched(const char *monitor, zsock_t **events)
 {
-    zsock_t *stranger = zsock_new(ZMQ_DEALER);
+    zsock_t *client = zsock_new(ZMQ_DEALER);
     char *event;
 
-    check(zmq_socket_monitor(zsock_resolve(stranger), monitor,
+    check(zmq_socket_monitor(zsock_resolve(client), monitor,
               ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED) == 0);
-    *told = zsock_new(ZMQ_PAIR);
-    check(zsock_connect(*told, "%s", monitor) == 0);
-    zsock_set_rcvtimeo(*told, PATIENCE_MS);
-    check(zsock_connect(stranger, "%s", own_endpoint()) == 0);
-    event = zstr_recv(*told);
+    *events = zsock_new(ZMQ_PAIR);
+    check(zsock_connect(*events, "%s", monitor) == 0);
+    zsock_set_rcvtimeo(*events, TIMEOUT_MS);
+    check(zsock_connect(client, "%s", own_endpoint()) == 0);
+    event = zstr_recv(*events);
     check(event);
     zstr_free(&event);
-    zsock_flush(*told);
-    return stranger;
+    zsock_flush(*events);
+    return client;
 }
 
 static void
-one_that_is_not_made_welcome_is_shown_out(void)
+a_connection_without_a_welcome_times_out(void)
 {
     const struct clock_source shifted = { shifted_ns, clock_source->wall_ns },
                               *usual = clock_source;
-    zsock_t *silent, *known, *told_silent, *told_known;
+    zsock_t *silent, *known, *silent_events, *known_events;
     struct message ping = { .tag = PING };
     char *event;
 
     clock_source = &shifted;
     begin(own_endpoint());
-    silent = connect_watched("inproc://silent", &told_silent);
-    known = connect_watched("inproc://known", &told_known);
+    silent = connect_watched("inproc://silent", &silent_events);
+    known = connect_watched("inproc://known", &known_events);
     check(message_send(zsock_resolve(known), view_of(""), &ping, NULL));
-    check(becomes(&heard_clients, 1));
+    check(becomes(&from_clients, 1));
     ahead_ns = UINT64_C(31000000000);
-    event = zstr_recv(told_silent);
+    event = zstr_recv(silent_events);
     check(event);
     zstr_free(&event);
     check(message_send(zsock_resolve(known), view_of(""), &ping, NULL));
-    check(becomes(&heard_clients, 2));
-    check(!(zsock_events(told_known) & ZMQ_POLLIN));
+    check(becomes(&from_clients, 2));
+    check(!(zsock_events(known_events) & ZMQ_POLLIN));
     zsock_destroy(&silent);
     zsock_destroy(&known);
-    zsock_destroy(&told_silent);
-    zsock_destroy(&told_known);
+    zsock_destroy(&silent_events);
+    zsock_destroy(&known_events);
     end();
     clock_source = usual;
 }
 
 static void
-nobody_within_speaks_as_a_client(void)
+a_listening_actor_takes_no_client_message_from_its_mailbox(void)
 {
     struct message ping = { .tag = PING }, foreign = { .tag = COMMIT }, inner = page_response(0);
 
     begin(own_endpoint());
-    tell(&ping);
-    tell(&foreign);
-    tell(&inner);
-    check(becomes(&heard_inside, 1) && heard_clients == 0);
+    post(&ping);
+    post(&foreign);
+    post(&inner);
+    check(becomes(&from_actors, 1) && from_clients == 0);
     end();
 }
 
 static void
-what_is_no_message_is_passed_over(void)
+malformed_frames_are_skipped(void)
 {
     struct message inner = page_response(0);
 
     begin(NULL);
     for (int i = 0; i < 1000; i++)
-        check(zmq_send(zsock_resolve(mouth), "\xdd\xff\xff\xff\xff", 5, 0) == 5);
-    check(zmq_send(zsock_resolve(mouth), "", 0, 0) == 0);
-    tell(&inner);
-    check(becomes(&heard_inside, 1));
+        check(zmq_send(zsock_resolve(to_actor), "\xdd\xff\xff\xff\xff", 5, 0) == 5);
+    check(zmq_send(zsock_resolve(to_actor), "", 0, 0) == 0);
+    post(&inner);
+    check(becomes(&from_actors, 1));
     end();
 }
 
 static void
-it_settles_once_for_many(void)
+after_batch_runs_once_for_many_messages(void)
 {
     struct message inner = page_response(0);
 
     begin(NULL);
     for (int i = 0; i < 10000; i++)
-        tell(&inner);
-    check(becomes(&heard_inside, 10000));
-    check(settled >= 1 && settled < 10000);
+        post(&inner);
+    check(becomes(&from_actors, 10000));
+    check(batches >= 1 && batches < 10000);
     end();
 }
 
 /* ---- timers ---------------------------------------------------------------------------------- */
 
 static void
-it_is_woken_once_at_the_earliest_time_asked_for(void)
+only_the_earliest_timer_fires(void)
 {
     struct message inner = page_response(50);
     uint64_t begun = clock_ms();
 
     begin(NULL);
-    tell(&inner);
+    post(&inner);
     check(becomes(&woken, 1));
     check(woken_ms - begun >= 50);
     zclock_sleep(20);
@@ -343,33 +345,33 @@ it_is_woken_once_at_the_earliest_time_asked_for(void)
 /* ---- stopping -------------------------------------------------------------------------------- */
 
 static void
-what_was_posted_before_is_heard_before_the_end(void)
+a_stopping_actor_drains_its_mailbox(void)
 {
     struct message inner = page_response(0);
 
     begin(NULL);
     for (int i = 0; i < 5000; i++)
-        tell(&inner);
+        post(&inner);
     end();
-    check(heard_inside == 5000);
+    check(from_actors == 5000);
 }
 
 static void
-one_that_is_always_woken_stops_all_the_same(void)
+a_repeating_timer_does_not_prevent_the_stop(void)
 {
     struct message inner = page_response(1);
 
     begin(NULL);
     keeps_waking = 1;
-    tell(&inner);
-    for (uint64_t end_ms = clock_ms() + PATIENCE_MS; woken < 10 && clock_ms() < end_ms;)
+    post(&inner);
+    for (uint64_t end_ms = clock_ms() + TIMEOUT_MS; woken < 10 && clock_ms() < end_ms;)
         zclock_sleep(1);
     check(woken >= 10);
     end();
 }
 
 static void *
-chatter(void *arg)
+flood(void *arg)
 {
     struct message ping = { .tag = PING };
     void *socket = zmq_socket(arg, ZMQ_DEALER);
@@ -383,14 +385,14 @@ chatter(void *arg)
 }
 
 static void
-a_stranger_that_never_stops_talking_does_not_keep_it(void)
+a_flooding_client_does_not_prevent_the_stop(void)
 {
     void *context = zmq_ctx_new();
     pthread_t thread;
 
     begin(own_endpoint());
-    check(context && pthread_create(&thread, NULL, chatter, context) == 0);
-    for (uint64_t end_ms = clock_ms() + PATIENCE_MS; heard_clients < 100 && clock_ms() < end_ms;)
+    check(context && pthread_create(&thread, NULL, flood, context) == 0);
+    for (uint64_t end_ms = clock_ms() + TIMEOUT_MS; from_clients < 100 && clock_ms() < end_ms;)
         zclock_sleep(1);
     end(); /* the thread sends until the stop */
     pthread_join(thread, NULL);
@@ -413,7 +415,7 @@ count_lines(int log, const char *word)
 
 /* Count the log lines about messages to an actor that has ended. */
 static int
-last_words_told(void)
+failed_posts_logged(void)
 {
     char path[] = "/tmp/knarr-actor-log-XXXXXX";
     int log = mkstemp(path), usual = dup(STDERR_FILENO);
@@ -424,8 +426,8 @@ last_words_told(void)
     check(log >= 0 && usual >= 0);
     begin(NULL);
     posts_at_end = 100;
-    tell(&inner);
-    envelope = inbox_wait(gone, -1, PATIENCE_MS);
+    post(&inner);
+    envelope = inbox_wait(gone, -1, TIMEOUT_MS);
     check(envelope);
     envelope_close(&envelope);
     inbox_close(&gone);
@@ -439,22 +441,22 @@ last_words_told(void)
 
 /* Otherwise, the log would have a line for each message. */
 static void
-the_last_words_to_one_that_has_ended_are_told_once(void)
+posts_to_an_ended_actor_are_logged_once(void)
 {
-    check(last_words_told() == 1);
+    check(failed_posts_logged() == 1);
 }
 
 static void
-when_all_stop_the_last_words_are_no_news(void)
+posts_to_an_ended_actor_are_not_logged_during_shutdown(void)
 {
-    actors_stop_by(clock_ms() + PATIENCE_MS);
-    check(last_words_told() == 0);
+    actors_stop_by(clock_ms() + TIMEOUT_MS);
+    check(failed_posts_logged() == 0);
     actors_stop_by(UINT64_MAX);
 }
 
 /* libzmq frees the name of a monitor some time after the close. */
 static void
-a_door_opens_right_after_a_close(void)
+a_connection_limit_opens_right_after_a_close(void)
 {
     for (int i = 0; i < 2000; i++) {
         zsock_t *socket = zsock_new(ZMQ_ROUTER);
@@ -467,27 +469,25 @@ a_door_opens_right_after_a_close(void)
 }
 
 static const struct test tests[] = {
-    { "a door opens right after a close", a_door_opens_right_after_a_close },
-    { "one that cannot open says why", one_that_cannot_open_says_why },
-    { "a name is taken once", a_name_is_taken_once },
-    { "an endpoint that cannot be bound is a reason",
-        an_endpoint_that_cannot_be_bound_is_a_reason },
-    { "a client is heard only with what clients say",
-        a_stranger_is_heard_only_with_what_clients_say },
-    { "one that is not made welcome is shown out", one_that_is_not_made_welcome_is_shown_out },
-    { "nobody within speaks as a client", nobody_within_speaks_as_a_client },
-    { "what is no message is skipped", what_is_no_message_is_passed_over },
-    { "it settles once for many", it_settles_once_for_many },
-    { "it is woken once at the earliest time asked for",
-        it_is_woken_once_at_the_earliest_time_asked_for },
-    { "what was posted before is heard before the end",
-        what_was_posted_before_is_heard_before_the_end },
-    { "one that is always woken stops all the same", one_that_is_always_woken_stops_all_the_same },
-    { "a client that never stops talking does not keep it",
-        a_stranger_that_never_stops_talking_does_not_keep_it },
-    { "the last words to one that has ended are told once",
-        the_last_words_to_one_that_has_ended_are_told_once },
-    { "when all stop the last words are no news", when_all_stop_the_last_words_are_no_news },
+    { "a connection limit opens right after a close",
+        a_connection_limit_opens_right_after_a_close },
+    { "a failed open reports its reason", a_failed_open_reports_its_reason },
+    { "two actors cannot share a mailbox", two_actors_cannot_share_a_mailbox },
+    { "an endpoint that cannot be bound fails the start",
+        an_endpoint_that_cannot_be_bound_fails_the_start },
+    { "a client may send only client messages", a_client_may_send_only_client_messages },
+    { "a connection without a welcome times out", a_connection_without_a_welcome_times_out },
+    { "a listening actor takes no client message from its mailbox",
+        a_listening_actor_takes_no_client_message_from_its_mailbox },
+    { "malformed frames are skipped", malformed_frames_are_skipped },
+    { "after_batch runs once for many messages", after_batch_runs_once_for_many_messages },
+    { "only the earliest timer fires", only_the_earliest_timer_fires },
+    { "a stopping actor drains its mailbox", a_stopping_actor_drains_its_mailbox },
+    { "a repeating timer does not prevent the stop", a_repeating_timer_does_not_prevent_the_stop },
+    { "a flooding client does not prevent the stop", a_flooding_client_does_not_prevent_the_stop },
+    { "posts to an ended actor are logged once", posts_to_an_ended_actor_are_logged_once },
+    { "posts to an ended actor are not logged during shutdown",
+        posts_to_an_ended_actor_are_not_logged_during_shutdown },
 };
 
 TEST_MAIN(tests)

@@ -1,16 +1,16 @@
-#ifndef TESTS_ACTORS_SUPPORT_COPIES_SCENE_H
-#define TESTS_ACTORS_SUPPORT_COPIES_SCENE_H
+#ifndef TESTS_ACTORS_SUPPORT_READS_FIXTURE_H
+#define TESTS_ACTORS_SUPPORT_READS_FIXTURE_H
 
 /*
- * copies_scene - a router with one client. The test acts as the journal and as the verifier for
+ * reads_fixture - a router with one client. The test acts as the journal and as the verifier for
  * three backups that serve reads. The clock stands still (still_clock.h).
  *
- *     scene_begin();
+ *     fixture_begin();
  *     read_from_all();
  *     has_none(FIRST);
  *     reply(asked(LAST), LAST, DONE, CAUSE_NONE, "text");
  *     check(client_gets("text", "last"));
- *     scene_end();
+ *     fixture_end();
  */
 
 #include "actors/runtime/actor.h"
@@ -22,15 +22,16 @@ enum { HOUR_MS = 3600000 }; /* max_staleness_ms in the configuration */
 
 #define FILE_URI "viking://resources/a"
 
-extern char scene_place[64]; /* the workspace; the primary's file contains "primary" */
-extern struct inbox *scene_journal, *scene_prover;
-extern struct envelope *scene_heard, *scene_answer; /* last received by the test; by the client */
+extern char fixture_place[64]; /* the workspace; the primary's file contains "primary" */
+extern struct inbox *fixture_journal, *fixture_verifier;
+extern struct envelope *fixture_received,
+    *fixture_answer; /* last received by the test; by the client */
 
-void scene_begin(void);
-void scene_end(void);
-void scene_scan(void); /* the rows follow the primary's files */
-struct envelope *scene_next(struct inbox *);
-void scene_send(struct message, struct view body); /* to the router */
+void fixture_begin(void);
+void fixture_end(void);
+void fixture_scan(void); /* the rows follow the primary's files */
+struct envelope *fixture_next(struct inbox *);
+void fixture_send(struct message, struct view body); /* to the router */
 
 /*
  * The client reads the file, and the journal names the copies that may not answer. Returns the
@@ -45,10 +46,10 @@ void reply(uint64_t request, unsigned copy, enum outcome, enum cause, const char
 void has_none(unsigned copy);
 void fails(unsigned copy);
 
-void client_wants(struct message);
-const struct message *client_hears(void);
+void client_request(struct message);
+const struct message *client_next(void);
 bool client_gets(const char *text, const char *source);
-bool client_is_told(enum outcome, enum cause);
+bool client_gets_error(enum outcome, enum cause);
 
 /* The counters of a copy, and the totals. */
 struct message_reads counted(unsigned copy, struct message_primary_status *);

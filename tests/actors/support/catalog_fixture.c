@@ -1,4 +1,4 @@
-#include "tests/actors/support/catalog_place.h"
+#include "tests/actors/support/catalog_fixture.h"
 
 #include "tests/check.h"
 

@@ -1,6 +1,7 @@
 /*
- * The role of a node, as a table.
+ * role_test - the role of a node, as a table.
  */
+
 #include "actors/cluster/cluster.h"
 #include "tests/check.h"
 

@@ -1,4 +1,6 @@
-/* Error messages for clients, and names that clients may not use. */
+/*
+ * router_errors_test - error messages for clients, and names that clients may not use.
+ */
 
 #include "base/fault/fault.h"
 #include "tests/actors/support/server.h"
@@ -78,9 +80,8 @@ make_folder(void *client)
 
 /* ---- error messages -------------------------------------------------------------------------- */
 
-/* A message for a client must not contain internal paths. */
 static bool
-keeps_secrets(struct view reason)
+hides_internal_paths(struct view reason)
 {
     char *text = view_dup(reason);
     bool keeps = !strstr(text, server_place) && !strstr(text, "/default/");
@@ -95,7 +96,7 @@ struct sentence {
     const char *sentence;
 };
 
-/* Also check that the requests change no file. */
+/* Check the error of each request, and that no file has changed. */
 static void
 check_sentences(const struct sentence *rows, size_t count)
 {
@@ -119,7 +120,7 @@ check_sentences(const struct sentence *rows, size_t count)
 }
 
 static void
-what_is_not_there_is_told_by_the_uri_that_was_used(void)
+a_missing_path_is_named_by_the_clients_uri(void)
 {
     const struct sentence rows[] = {
         { about(READ, NONE), CAUSE_NOT_FOUND, "File not found: " NONE },
@@ -142,7 +143,7 @@ what_is_not_there_is_told_by_the_uri_that_was_used(void)
 #define NO_FILE_TO_WRITE "Directory URI is not writable as a file: " FOLDER "."
 
 static void
-what_is_there_and_in_the_way_is_told_too(void)
+path_conflicts_name_the_uri(void)
 {
     const struct sentence rows[] = {
         { about(READ, FOLDER), CAUSE_IS_A_DIRECTORY, NO_FILE },
@@ -166,7 +167,7 @@ what_is_there_and_in_the_way_is_told_too(void)
 }
 
 static void
-a_move_that_cannot_be_is_told_with_the_name_at_fault(void)
+a_refused_move_names_the_uri_at_fault(void)
 {
     const struct sentence rows[] = {
         { moving(FILE_URI, FOLDER), CAUSE_ALREADY_EXISTS, "File already exists: " FOLDER },
@@ -184,19 +185,20 @@ a_move_that_cannot_be_is_told_with_the_name_at_fault(void)
 }
 
 static bool
-is_told_as_storage(const struct message_answer *answer)
+is_storage_error(const struct message_answer *answer)
 {
     static const char begins[] = "Storage backend unavailable: ";
 
     if (answer->outcome == RETRY && answer->reason.length > sizeof begins &&
-        memcmp(answer->reason.at, begins, sizeof begins - 1) == 0 && keeps_secrets(answer->reason))
+        memcmp(answer->reason.at, begins, sizeof begins - 1) == 0 &&
+        hides_internal_paths(answer->reason))
         return true;
     fprintf(stderr, "%s: %.*s\n", cause_name(answer->cause), VIEW(answer->reason));
     return false;
 }
 
 static void
-a_failing_storage_is_told_without_its_directory(void)
+a_storage_error_hides_the_directory_of_the_primary(void)
 {
     static const enum message_tag looking[] = { WRITE, TRUNCATE, DELETE, MODE, READ };
     void *client;
@@ -206,10 +208,10 @@ a_failing_storage_is_told_without_its_directory(void)
     make_folder(client);
     fault_plan("call=open,stat,read,list path=/viking do=EIO");
     for (size_t i = 0; i < sizeof looking / sizeof *looking; i++)
-        check(is_told_as_storage(client_asks(client, about(looking[i], FILE_URI))));
+        check(is_storage_error(client_asks(client, about(looking[i], FILE_URI))));
     fault_plan("call=create,write path=/viking do=ENOSPC");
-    check(is_told_as_storage(client_asks(client, about(WRITE, FOLDER "/new"))));
-    check(is_told_as_storage(client_asks(client, large(about(WRITE, FOLDER "/new")))));
+    check(is_storage_error(client_asks(client, about(WRITE, FOLDER "/new"))));
+    check(is_storage_error(client_asks(client, large(about(WRITE, FOLDER "/new")))));
     fault_plan(NULL);
     check(client_reads(client, FILE_URI, "x"));
     client_writes(client, FOLDER "/new", "x");
@@ -217,7 +219,7 @@ a_failing_storage_is_told_without_its_directory(void)
 }
 
 static void
-a_long_uri_is_told_in_part(void)
+a_long_uri_is_shortened(void)
 {
     char uri[3000];
     const struct message_answer *answer;
@@ -324,7 +326,7 @@ secrets_are_untouched(void)
 }
 
 static void
-internal_names_are_nobodys(void)
+every_request_refuses_internal_names(void)
 {
     void *client;
 
@@ -428,15 +430,13 @@ internal_files_go_with_their_directory_only(void)
 }
 
 static const struct test tests[] = {
-    { "what is not there is told by the URI that was used",
-        what_is_not_there_is_told_by_the_uri_that_was_used },
-    { "what is there and in the way is told, too", what_is_there_and_in_the_way_is_told_too },
-    { "a move that cannot be is told with the name at fault",
-        a_move_that_cannot_be_is_told_with_the_name_at_fault },
-    { "a failing storage is told without its directory",
-        a_failing_storage_is_told_without_its_directory },
-    { "a long URI is told in part", a_long_uri_is_told_in_part },
-    { "internal names are nobody's", internal_names_are_nobodys },
+    { "a missing path is named by the client's URI", a_missing_path_is_named_by_the_clients_uri },
+    { "path conflicts name the URI", path_conflicts_name_the_uri },
+    { "a refused move names the URI at fault", a_refused_move_names_the_uri_at_fault },
+    { "a storage error hides the directory of the primary",
+        a_storage_error_hides_the_directory_of_the_primary },
+    { "a long URI is shortened", a_long_uri_is_shortened },
+    { "every request refuses internal names", every_request_refuses_internal_names },
     { "encoded names are other names", encoded_names_are_other_names },
     { "searches do not find internal files", searches_do_not_find_internal_files },
     { "internal files go with their directory only", internal_files_go_with_their_directory_only },

@@ -1,8 +1,8 @@
-#ifndef TESTS_ACTORS_SUPPORT_CATALOG_PLACE_H
-#define TESTS_ACTORS_SUPPORT_CATALOG_PLACE_H
+#ifndef TESTS_ACTORS_SUPPORT_CATALOG_FIXTURE_H
+#define TESTS_ACTORS_SUPPORT_CATALOG_FIXTURE_H
 
 /*
- * catalog_place - a catalog in its own directory, for one test at a time.
+ * catalog_fixture - a catalog in its own directory, for one test at a time.
  */
 
 #include "actors/catalog/catalog.h"

@@ -1,4 +1,4 @@
-#include "tests/actors/support/copies_scene.h"
+#include "tests/actors/support/reads_fixture.h"
 
 #include "actors/router/router.h"
 #include "backends/shorthand.h"
@@ -10,16 +10,16 @@
 #include <czmq.h>
 #include <sys/stat.h>
 
-enum { PATIENCE_MS = 20000 };
+enum { TIMEOUT_MS = 20000 };
 
-char scene_place[64];
-struct inbox *scene_journal, *scene_prover;
-struct envelope *scene_heard, *scene_answer;
+char fixture_place[64];
+struct inbox *fixture_journal, *fixture_verifier;
+struct envelope *fixture_received, *fixture_answer;
 
 static struct conf *conf;
 static struct catalog *catalog;
 static struct actor *router;
-static zsock_t *mouth, *client;
+static zsock_t *to_actor, *client;
 
 /* ---- a router and its peers ------------------------------------------------------------------ */
 
@@ -38,7 +38,7 @@ configure(void)
         " {\"operation\": \"write\", \"priority\": 1}]},"
         "{\"name\": \"own\", \"backend\": \"local\", \"local\": {\"local_dir\": \"%s/own\"},"
         " \"operations\": [{\"operation\": \"read\", \"priority\": 30}]}]}}}}",
-        scene_place, HOUR_MS, scene_place, scene_place);
+        fixture_place, HOUR_MS, fixture_place, fixture_place);
 
     check(conf_parse(&conf, text, strlen(text), "ov.conf", &problems) == DONE);
     conf_problems_free(&problems);
@@ -54,8 +54,8 @@ put_on_primary(void)
         .path = "/default/resources/a",
         .size = 7,
         .mode = 0644 };
-    char *state = memory_print("%s/.knarr", scene_place),
-         *files = memory_print("%s/viking", scene_place);
+    char *state = memory_print("%s/.knarr", fixture_place),
+         *files = memory_print("%s/viking", fixture_place);
     struct backend *primary;
     struct report report;
 
@@ -69,48 +69,48 @@ put_on_primary(void)
 }
 
 struct envelope *
-scene_next(struct inbox *inbox)
+fixture_next(struct inbox *inbox)
 {
-    envelope_close(&scene_heard);
-    scene_heard = inbox_wait(inbox, -1, PATIENCE_MS);
-    check(scene_heard);
-    return scene_heard;
+    envelope_close(&fixture_received);
+    fixture_received = inbox_wait(inbox, -1, TIMEOUT_MS);
+    check(fixture_received);
+    return fixture_received;
 }
 
 void
-scene_send(struct message message, struct view bytes)
+fixture_send(struct message message, struct view bytes)
 {
     struct body body;
 
     body_copy(&body, bytes);
-    check(message_send(zsock_resolve(mouth), view_of(""), &message, &body));
+    check(message_send(zsock_resolve(to_actor), view_of(""), &message, &body));
 }
 
 void
-client_wants(struct message message)
+client_request(struct message message)
 {
     check(message_send(zsock_resolve(client), view_of(""), &message, NULL));
 }
 
 const struct message *
-client_hears(void)
+client_next(void)
 {
     zmq_pollitem_t item = { zsock_resolve(client), 0, ZMQ_POLLIN, 0 };
 
-    envelope_close(&scene_answer);
-    check(zmq_poll(&item, 1, PATIENCE_MS) == 1);
-    check(message_receive(zsock_resolve(client), false, &scene_answer) == 1);
-    return envelope_message(scene_answer);
+    envelope_close(&fixture_answer);
+    check(zmq_poll(&item, 1, TIMEOUT_MS) == 1);
+    check(message_receive(zsock_resolve(client), false, &fixture_answer) == 1);
+    return envelope_message(fixture_answer);
 }
 
 void
-scene_scan(void)
+fixture_scan(void)
 {
     scan_into(&catalog, "local", conf->primary.place);
 }
 
 void
-scene_begin(void)
+fixture_begin(void)
 {
     static struct router_args args; /* outlives the router */
     struct report report = { CAUSE_NONE, "" };
@@ -122,40 +122,40 @@ scene_begin(void)
         .run = 1,
     };
     still_clock_begin();
-    strcpy(scene_place, "/tmp/knarr-copies-XXXXXX");
-    check(mkdtemp(scene_place));
+    strcpy(fixture_place, "/tmp/knarr-copies-XXXXXX");
+    check(mkdtemp(fixture_place));
     configure();
     put_on_primary();
-    scene_scan();
+    fixture_scan();
     args.catalog = catalog;
     args.conf = conf;
     args.endpoint = conf->endpoint;
     args.primary.place = conf->primary.place;
-    scene_journal = inbox_open("journal");
-    scene_prover = inbox_open("verifier");
+    fixture_journal = inbox_open("journal");
+    fixture_verifier = inbox_open("verifier");
     router = actor_start(&router_actor, "router", &args, &report);
     check(router);
-    mouth = zsock_new_push(">inproc://knarr/router");
+    to_actor = zsock_new_push(">inproc://knarr/router");
     client = zsock_new_dealer(conf->endpoint);
-    client_wants((struct message){ .tag = GREET, .greet = { .protocol = 1 } });
-    check(client_hears()->tag == WELCOME);
+    client_request((struct message){ .tag = GREET, .greet = { .protocol = 1 } });
+    check(client_next()->tag == WELCOME);
 }
 
 void
-scene_end(void)
+fixture_end(void)
 {
     char command[128];
 
-    envelope_close(&scene_heard);
-    envelope_close(&scene_answer);
+    envelope_close(&fixture_received);
+    envelope_close(&fixture_answer);
     zsock_destroy(&client);
-    zsock_destroy(&mouth);
+    zsock_destroy(&to_actor);
     actor_stop(&router);
     catalog_close(&catalog);
-    inbox_close(&scene_journal);
-    inbox_close(&scene_prover);
+    inbox_close(&fixture_journal);
+    inbox_close(&fixture_verifier);
     conf_free(&conf);
-    snprintf(command, sizeof command, "rm -rf '%s'", scene_place);
+    snprintf(command, sizeof command, "rm -rf '%s'", fixture_place);
     check(system(command) == 0);
 }
 
@@ -169,12 +169,12 @@ read_with(struct message_read read, struct message_routed routed)
     read.id = 1;
     read.uri = view_of(FILE_URI);
     read.length = 100;
-    client_wants((struct message){ .tag = READ, .read = read });
-    check(envelope_message(scene_next(scene_journal))->tag == ROUTE);
-    route = envelope_message(scene_heard)->route;
+    client_request((struct message){ .tag = READ, .read = read });
+    check(envelope_message(fixture_next(fixture_journal))->tag == ROUTE);
+    route = envelope_message(fixture_received)->route;
     routed.request = route.request;
     routed.copies = 7 & ~routed.refused;
-    scene_send((struct message){ .tag = ROUTED, .routed = routed }, view_of(""));
+    fixture_send((struct message){ .tag = ROUTED, .routed = routed }, view_of(""));
     return route;
 }
 
@@ -187,21 +187,21 @@ read_from_all(void)
 uint64_t
 asked(unsigned copy)
 {
-    check(envelope_message(scene_next(scene_prover))->tag == READ_BACKUP);
-    check(envelope_message(scene_heard)->read_backup.backup == copy);
-    return envelope_message(scene_heard)->read_backup.request;
+    check(envelope_message(fixture_next(fixture_verifier))->tag == READ_BACKUP);
+    check(envelope_message(fixture_received)->read_backup.backup == copy);
+    return envelope_message(fixture_received)->read_backup.request;
 }
 
 void
 reply(uint64_t request, unsigned copy, enum outcome outcome, enum cause cause, const char *text)
 {
-    scene_send((struct message){ .tag = BACKUP_RESPONSE,
-                   .backup_response = { .request = request,
-                       .backup = copy,
-                       .outcome = outcome,
-                       .cause = cause,
-                       .size = strlen(text),
-                       .mtime_ns = 1 } },
+    fixture_send((struct message){ .tag = BACKUP_RESPONSE,
+                     .backup_response = { .request = request,
+                         .backup = copy,
+                         .outcome = outcome,
+                         .cause = cause,
+                         .size = strlen(text),
+                         .mtime_ns = 1 } },
         view_of(text));
 }
 
@@ -220,16 +220,16 @@ fails(unsigned copy)
 bool
 client_gets(const char *text, const char *source)
 {
-    const struct message *m = client_hears();
+    const struct message *m = client_next();
 
-    return m->tag == CONTENT && view_is(body_view(envelope_body(scene_answer)), text) &&
+    return m->tag == CONTENT && view_is(body_view(envelope_body(fixture_answer)), text) &&
         view_is(m->content.source, source);
 }
 
 bool
-client_is_told(enum outcome outcome, enum cause cause)
+client_gets_error(enum outcome outcome, enum cause cause)
 {
-    const struct message *m = client_hears();
+    const struct message *m = client_next();
 
     return m->tag == ANSWER && m->answer.outcome == outcome && m->answer.cause == cause;
 }
@@ -241,18 +241,19 @@ counted(unsigned copy, struct message_primary_status *primary_status)
     struct message message;
     struct view body;
 
-    client_wants((struct message){ .tag = STATUS, .status = { .id = 2 } });
-    check(envelope_message(scene_next(scene_journal))->tag == STATUS_REQUEST);
-    body = body_view(envelope_body(scene_heard));
+    client_request((struct message){ .tag = STATUS, .status = { .id = 2 } });
+    check(envelope_message(fixture_next(fixture_journal))->tag == STATUS_REQUEST);
+    body = body_view(envelope_body(fixture_received));
     while (message_next(&body, &message))
         if (message.tag == PRIMARY_STATUS)
             *primary_status = message.primary_status;
         else if (view_is(message.reads.backup, conf->backups[copy].name))
             reads = message.reads;
-    scene_send(
+    fixture_send(
         (struct message){ .tag = PAGE_RESPONSE,
-            .page_response = { .request = envelope_message(scene_heard)->status_request.request } },
+            .page_response = { .request =
+                                   envelope_message(fixture_received)->status_request.request } },
         view_of(""));
-    check(client_hears()->tag == PAGE);
+    check(client_next()->tag == PAGE);
     return reads;
 }

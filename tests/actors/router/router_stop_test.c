@@ -1,4 +1,7 @@
-/* A server that stops: the requests that it still serves, and its answer to the rest. */
+/*
+ * router_stop_test - a server that stops: the requests that it still serves, and its answer to the
+ * rest.
+ */
 
 #include "tests/actors/support/server.h"
 #include "tests/check.h"
@@ -12,7 +15,7 @@ enum { PIECE_BYTES = 1 << 20 /* chunk_bytes */ };
 
 static const uint64_t a_ping = UINT64_C(1) << 63 | 1; /* an id in libknarr's format */
 
-/* The server has received the first piece and expects a second piece. */
+/* Return a client whose upload lacks only its second piece. */
 static void *
 begin_upload(uint64_t id)
 {
@@ -39,14 +42,14 @@ end_upload(void *client, uint64_t id)
 }
 
 static void
-a_file_that_is_on_its_way_arrives(void)
+an_upload_in_progress_completes_during_the_stop(void)
 {
     const struct message_answer *answer;
     void *client;
 
     server_begin("");
     client = begin_upload(7);
-    server_leave();
+    server_begin_stop();
     poll(NULL, 0, 100); /* the server waits for the rest */
     end_upload(client, 7);
     answer = client_answer(client);
@@ -55,14 +58,14 @@ a_file_that_is_on_its_way_arrives(void)
 }
 
 static void
-what_is_asked_too_late_is_told_as_unheard(void)
+leaving_shows_that_a_late_request_had_no_effect(void)
 {
     const struct message *message;
     void *client;
 
     server_begin("");
     client = begin_upload(7);
-    server_leave();
+    server_begin_stop();
     client_send(client,
         (struct message){ .tag = DELETE, .delete = { .id = 8, .uri = view_of(FILE_URI) } });
     end_upload(client, 7);
@@ -73,8 +76,10 @@ what_is_asked_too_late_is_told_as_unheard(void)
 }
 
 static const struct test tests[] = {
-    { "a file that is on its way arrives", a_file_that_is_on_its_way_arrives },
-    { "what is asked too late is told as unheard", what_is_asked_too_late_is_told_as_unheard },
+    { "an upload in progress completes during the stop",
+        an_upload_in_progress_completes_during_the_stop },
+    { "LEAVING shows that a late request had no effect",
+        leaving_shows_that_a_late_request_had_no_effect },
 };
 
 TEST_MAIN(tests)

@@ -1,4 +1,7 @@
-/* An upload stalls because the store is slow. The client is not at fault. */
+/*
+ * router_timeout_test - an upload stalls because the primary is slow. The client is not at fault.
+ */
+
 #include "base/clock.h"
 #include "base/disk.h"
 #include "tests/actors/support/server.h"
@@ -32,7 +35,7 @@ pwrite_when_it_can(int fd, const void *from, size_t length, off_t offset)
  * The client has used all its credit and waits for more. Meanwhile, the client shows signs of life.
  */
 static void
-a_client_is_not_to_blame_for_a_slow_store(void)
+an_upload_does_not_time_out_while_the_primary_is_slow(void)
 {
     const struct clock_source shifted = { shifted_ns, clock_source->wall_ns };
     static char bytes[PIECE_BYTES];
@@ -70,7 +73,8 @@ a_client_is_not_to_blame_for_a_slow_store(void)
 }
 
 static const struct test tests[] = {
-    { "a client is not to blame for a slow store", a_client_is_not_to_blame_for_a_slow_store },
+    { "an upload does not time out while the primary is slow",
+        an_upload_does_not_time_out_while_the_primary_is_slow },
 };
 
 TEST_MAIN(tests)

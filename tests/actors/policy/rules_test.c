@@ -1,3 +1,7 @@
+/*
+ * rules_test - the backups, the quorum and the placement that follow from the rules.
+ */
+
 #include "actors/policy/rules.h"
 #include "base/memory.h"
 #include "conf/policy.h"
@@ -30,7 +34,7 @@ forget_rules(void)
 }
 
 static void
-a_change_goes_where_policies_let_it(void)
+excludes_select_the_backups_of_a_change(void)
 {
     static const struct {
         const char *why;
@@ -67,7 +71,7 @@ a_change_goes_where_policies_let_it(void)
 }
 
 static void
-the_rule_is_named(void)
+an_exclusion_names_its_rule(void)
 {
     make_rules();
     check(strcmp(rules_exclusion(&conf, 1, "/d/a.zip", 0), "no zip") == 0);
@@ -213,8 +217,8 @@ memory_is_no_part_of_a_quorum(void)
 
 static const struct test tests[] = {
     { "memory is no part of a quorum", memory_is_no_part_of_a_quorum },
-    { "a change goes where policies let it", a_change_goes_where_policies_let_it },
-    { "the rule is named", the_rule_is_named },
+    { "excludes select the backups of a change", excludes_select_the_backups_of_a_change },
+    { "an exclusion names its rule", an_exclusion_names_its_rule },
     { "a redirected file is for its targets only", a_redirected_file_is_for_its_targets_only },
     { "a rename that drops a copy needs a recall", a_rename_that_drops_a_copy_needs_a_recall },
     { "content leaves the primary only with a rule and a holder",

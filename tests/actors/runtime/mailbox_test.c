@@ -1,9 +1,11 @@
-/* Actors are replaced while their senders continue. */
+/*
+ * mailbox_test - actors are replaced while their senders continue.
+ */
 
 #include "actors/runtime/actor.h"
 #include "tests/check.h"
 
-enum { PATIENCE_MS = 60000, LIVES = 300 }; /* more than an actor has outlets */
+enum { TIMEOUT_MS = 60000, RUNS = 300 }; /* more than an actor has outlets */
 
 static enum outcome
 subject_open(void *state, struct host *host, const void *args, struct report *report)
@@ -42,35 +44,35 @@ static const struct actor_kind subject_kind = {
 };
 
 static bool
-hears(struct inbox *inbox, const char *name)
+receives(struct inbox *inbox, const char *name)
 {
-    struct envelope *envelope = inbox_wait(inbox, -1, PATIENCE_MS);
+    struct envelope *envelope = inbox_wait(inbox, -1, TIMEOUT_MS);
     const bool is_right = envelope && view_is(envelope_message(envelope)->page_response.next, name);
 
     envelope_close(&envelope);
     return is_right;
 }
 
-/* Like the stores of many reloads. */
+/* Replace an actor many times, as reloads replace the actor of a backup. */
 static void
-each_actor_of_a_slot_hears_what_came_before_its_start(void)
+each_actor_of_a_slot_gets_the_messages_from_before_its_start(void)
 {
     struct inbox *test = inbox_open("slot/11");
     struct report report;
     struct actor *sender = actor_start(&subject_kind, "sender", NULL, &report);
 
     check(sender);
-    for (int life = 0; life < LIVES; life++) {
+    for (int run = 0; run < RUNS; run++) {
         char name[32];
         struct inbox *inbox;
 
-        snprintf(name, sizeof name, life > 0 ? "slot/1@%d" : "slot/1", life);
+        snprintf(name, sizeof name, run > 0 ? "slot/1@%d" : "slot/1", run);
         inbox_post(test, "sender",
             &(struct message){ .tag = PAGE_RESPONSE, .page_response = { .next = view_of(name) } },
             NULL);
-        check(hears(test, name));
+        check(receives(test, name));
         inbox = inbox_open(name);
-        check(hears(inbox, name));
+        check(receives(inbox, name));
         inbox_close(&inbox);
     }
     actor_stop(&sender);
@@ -78,8 +80,8 @@ each_actor_of_a_slot_hears_what_came_before_its_start(void)
 }
 
 static const struct test tests[] = {
-    { "each actor of a slot hears what came before its start",
-        each_actor_of_a_slot_hears_what_came_before_its_start },
+    { "each actor of a slot gets the messages from before its start",
+        each_actor_of_a_slot_gets_the_messages_from_before_its_start },
 };
 
 TEST_MAIN(tests)
