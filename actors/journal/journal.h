@@ -53,7 +53,7 @@
  *     feed/          offers rows to backups; their cursors; waiting clients
  *     primary/       runs steps on the primary's files
  *     rows/          the row of each path, and the findings
- *     core/          the shared context; a change and its record
+ *     core/          the shared context; a change and its record; the decisions about data
  */
 
 #include "actors/runtime/actor.h"

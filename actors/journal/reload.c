@@ -90,6 +90,19 @@ on_reconfigured(void *arg, struct envelope *envelope)
 
 /* ---- what continues ----------------------------------------------------------------------- */
 
+/* Return true if the new settings need no new pass over the existing files. */
+static bool
+gets_same_files(const struct conf_backend *was, const struct conf_backend *is,
+    const struct journal_backup *backup)
+{
+    const bool keeps_history = was->has_history == is->has_history &&
+        (is->has_history || was->serves_reads == is->serves_reads);
+    const bool may_lack_excluded = !backup->is_fresh && was->excludes &&
+        policies_digest(was->excludes) != policies_digest(is->excludes);
+
+    return keeps_history && !may_lack_excluded;
+}
+
 /*
  * Finds the old index of the actor and of the feed.  A backup that is down gets a new actor, which
  * reads certificates again and knows the other places.  A retired backup was just accepted.
@@ -102,15 +115,13 @@ match(struct journal *self, const struct conf_backend *is, const struct journal_
     const struct conf_backend *was = conf_find_backup(old, is->name);
     const unsigned b = was ? (unsigned) (was - old->backups) : 0;
     struct catalog_backup row;
+    bool keeps_place;
 
     *actor = *feed = BACKUPS_MAX;
     if (!was || !catalog_backup_find(self->catalog, is->name, &row) || row.id != self->ids[b])
         return;
-    if (conf_same_place(was, is) && !row.retired && !feed_down_by(self, b) &&
-        was->has_history == is->has_history &&
-        (backup->is_fresh || !was->excludes ||
-            policies_digest(was->excludes) == policies_digest(is->excludes)) &&
-        (is->has_history || was->serves_reads == is->serves_reads) &&
+    keeps_place = conf_same_place(was, is) && !row.retired && !feed_down_by(self, b);
+    if (keeps_place && gets_same_files(was, is, backup) &&
         !root_keys_have_changed(old->keys, old->next->keys))
         *actor = *feed = b;
     else if (was->receives && is->receives && !backup->is_fresh && !self->backups[b].is_fresh)

@@ -61,8 +61,9 @@ is_new_in_known_directory(struct journal *self, const struct op *op)
     char *parent;
     bool is_known;
 
-    if (op->kind != PUT || self->recovery || primary_is_atomic(self) ||
-        catalog_row_get(self->catalog, op->path, &row) || row.is_doubted)
+    if (op->kind != PUT || self->recovery || primary_is_atomic(self))
+        return false;
+    if (catalog_row_get(self->catalog, op->path, &row) || row.is_doubted)
         return false;
     parent = view_dup(path_parent(view_of(op->path)));
     is_known = catalog_row_get(self->catalog, parent, &row) && row.kind == MKDIR && !row.is_doubted;

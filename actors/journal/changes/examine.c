@@ -15,6 +15,7 @@
 
 #include "actors/journal/changes/changes_internal.h"
 
+#include "actors/journal/core/decide.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "backends/place/walk.h"
@@ -46,17 +47,17 @@ static enum outcome
 examine_target(struct step *step, const struct op *op)
 {
     const char *path = op->to ? op->to : op->path;
-    const bool expects_nothing = (op->kind == RENAME && !has_row(step->journal, path)) ||
-        op->is_directory || op->creates || op->lacks_base;
+    struct destination_facts facts = { .kind = op->kind,
+        .must_be_new = op->is_directory || op->creates || op->lacks_base,
+        .has_row = op->kind == RENAME && has_row(step->journal, path) };
     const enum outcome outcome = step_look(step, path);
 
     if (is_absent(outcome, &step->report))
         return primary_is_atomic(step->journal) ? step_check_parents(step, path) : DONE;
     if (outcome != DONE)
         return outcome;
-    if (expects_nothing || step->entry.is_directory != (op->kind == MKDIR))
-        return refuse_unknown(step, path);
-    return DONE;
+    facts.is_directory = step->entry.is_directory;
+    return decide_is_in_the_way(facts) ? refuse_unknown(step, path) : DONE;
 }
 
 static enum outcome
@@ -113,11 +114,13 @@ examine_tree(struct journal *self, struct step *step)
 static enum outcome
 examine_released(struct journal *self, struct step *step, const struct op *op)
 {
-    if (op->kind == CHMOD || !primary_is_atomic(self) || step_look(step, op->path) != DONE ||
-        (!step->entry.is_directory && step->entry.size == op->size &&
-            mtime_is_near(step->entry.mtime_ns, op->mtime_ns)))
+    bool is_own_content;
+
+    if (op->kind == CHMOD || !primary_is_atomic(self) || step_look(step, op->path) != DONE)
         return DONE;
-    return refuse_unknown(step, op->path);
+    is_own_content = !step->entry.is_directory && step->entry.size == op->size &&
+        mtime_is_near(step->entry.mtime_ns, op->mtime_ns);
+    return is_own_content ? DONE : refuse_unknown(step, op->path);
 }
 
 static enum outcome
@@ -134,19 +137,22 @@ examine_base(struct journal *self, struct step *step, const struct op *op)
 {
     const enum outcome outcome = step_look(step, op->path);
     const struct fingerprint wanted = rows_wanted(self, op->path);
-    const bool is_edited = !fingerprint_covers(&wanted, step->entry.size, step->entry.mtime_ns);
-    const bool is_right = step->entry.size == wanted.size &&
-        (fingerprint_is_known(&op->base)
-                ? memcmp(op->base.hash, wanted.hash, sizeof wanted.hash) == 0
-                : !is_edited);
+    const enum base_state base = decide_base((struct base_facts){
+        .is_used = op->has_base,
+        .row_has_hash = fingerprint_is_known(&wanted),
+        .has_same_size = step->entry.size == wanted.size,
+        .was_hashed = fingerprint_is_known(&op->base),
+        .has_same_hash = memcmp(op->base.hash, wanted.hash, sizeof wanted.hash) == 0,
+        .is_edited = !fingerprint_covers(&wanted, step->entry.size, step->entry.mtime_ns),
+    });
 
     if (outcome != DONE)
         return is_absent(outcome, &step->report) ? refuse_damaged(self, step, "missing") : outcome;
     if (step->entry.is_directory)
         return refuse_unknown(step, op->path);
-    if (!op->has_base || !fingerprint_is_known(&wanted) || is_right)
+    if (base == BASE_IS_USABLE)
         return DONE;
-    if (!is_edited)
+    if (base == BASE_IS_DAMAGED)
         return refuse_damaged(self, step, "damaged");
     finding_note(self, 0, op->path, FINDING_CHANGED, step->entry.size);
     return report_set(&step->report, REFUSED, CAUSE_INVALID_OPERATION,

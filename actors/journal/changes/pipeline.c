@@ -62,12 +62,16 @@ checkpoint_is_overdue(const struct journal *self)
         wal_segment(self->wal) >= self->pending_segment + OVERDUE_SEGMENTS;
 }
 
-/* A standby that catches up may lower a position. See rows_have(). */
+/* Return true if the change may not get its record now. */
 static bool
 must_defer(const struct journal *self, const struct op *op)
 {
-    return self->changes->renaming || checkpoint_is_overdue(self) || leader_defers(self) ||
-        (self->is_checkpointing && op->stamp.position > 0 && !op->stamp.is_awaited);
+    /* A standby that catches up may lower a position. See rows_have(). */
+    const bool catches_up = op->stamp.position > 0 && !op->stamp.is_awaited;
+    const bool awaits_checkpoint =
+        checkpoint_is_overdue(self) || (self->is_checkpointing && catches_up);
+
+    return self->changes->renaming || awaits_checkpoint || leader_defers(self);
 }
 
 static void
@@ -133,9 +137,9 @@ static bool
 hides_from_standbys(const struct journal *self, const struct op *op)
 {
     const uint32_t needed = op->kind == MKDIR || op->is_directory ? 0500 : 0400;
+    const bool sets_mode = op->kind == PUT || op->kind == MKDIR || op->kind == CHMOD;
 
-    return self->leader && (op->kind == PUT || op->kind == MKDIR || op->kind == CHMOD) &&
-        (op->mode & needed) != needed && geteuid() != 0;
+    return self->leader && sets_mode && (op->mode & needed) != needed && geteuid() != 0;
 }
 
 static enum outcome

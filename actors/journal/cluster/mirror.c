@@ -20,6 +20,7 @@
 #include "actors/backup/backup.h"
 #include "actors/encryption/form.h"
 #include "actors/journal/changes/changes.h"
+#include "actors/journal/core/decide.h"
 #include "actors/journal/core/upward.h"
 #include "actors/journal/rows/rows.h"
 #include "backends/encrypted/encrypted.h"
@@ -277,8 +278,10 @@ prepare_file(struct mirror *self, struct op *op, const struct own *own, struct r
         return DONE;
     }
     if (!self->offer.inlined && op->size > self->journal->conf->settings.journal_body_bytes) {
-        op->is_tail = self->offer.awaited && self->offer.appended && own->is_sound &&
-            own->row.seq == self->offer.previous_seq && (self->place.kind->traits & EXTENDS);
+        const bool has_head = own->is_sound && own->row.seq == self->offer.previous_seq;
+
+        op->is_tail = self->offer.awaited && self->offer.appended && has_head &&
+            (self->place.kind->traits & EXTENDS);
         return stage(self, op, has_former(self) ? self->other : NULL,
             op->is_tail ? own->row.size : 0, report);
     }
@@ -295,12 +298,26 @@ prepare_file(struct mirror *self, struct op *op, const struct own *own, struct r
 static bool
 has_row(const struct own *own, const struct op *op)
 {
+    const bool has_stamp = own->row.position == op->stamp.position && own->row.seq == op->stamp.seq;
+    const bool has_state = op->kind == REMOVE_TREE
+        ? own->row.kind == REMOVE
+        : own->has_attributes && own->row.mode == op->mode;
+
     if (op->stamp.position == UINT64_MAX)
         return own->row.position == 0;
-    return own->row.position == op->stamp.position && own->row.seq == op->stamp.seq &&
-        own->is_sound &&
-        (op->kind == REMOVE_TREE ? own->row.kind == REMOVE
-                                 : own->has_attributes && own->row.mode == op->mode);
+    return has_stamp && has_state && own->is_sound;
+}
+
+static bool
+must_set_aside(const struct mirror *self, const struct op *op, const struct own *own)
+{
+    return decide_standby_sets_aside((struct standby_file_facts){
+        .is_intact = own->is_sound,
+        .has_same_content = own->has_content,
+        .is_older = own->row.seq < op->stamp.seq,
+        .is_removed = op->kind == REMOVE_TREE,
+        .lacks_new_content = self->lack.text[0] != '\0',
+    });
 }
 
 /* `*is_needed` is false if this node stays as it is. */
@@ -330,11 +347,7 @@ prepare(struct mirror *self, struct op *op, bool *is_needed, struct report *repo
     }
     if (outcome != DONE || !*is_needed || !own.has_file)
         return outcome;
-    return own.is_sound &&
-            ((own.has_content && op->kind != REMOVE_TREE) ||
-                (own.row.seq < op->stamp.seq && !self->lack.text[0]))
-        ? DONE
-        : set_aside(self, &own, report);
+    return must_set_aside(self, op, &own) ? set_aside(self, &own, report) : DONE;
 }
 
 enum outcome

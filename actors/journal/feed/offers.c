@@ -11,6 +11,7 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/encryption/form.h"
+#include "actors/journal/core/decide.h"
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
@@ -95,6 +96,19 @@ note_offer(struct feed *feed, uint64_t position, bool is_in_turn, size_t bytes)
     return offer;
 }
 
+static bool
+may_evict(const struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    const bool is_migrating = self->migration_phase != NO_MIGRATION;
+
+    return decide_may_evict((struct eviction_facts){
+        .is_migrating = is_migrating,
+        .is_lost = row->position <= self->lost_position,
+        .is_left_out = is_migrating && feed_excludes(self, b, row),
+        .is_excluded_by_rule = is_migrating && feed_rules_exclude(self, b, row),
+    });
+}
+
 /* A failed row may still wait for the content of any earlier rename. */
 static void
 send_offer(struct journal *self, unsigned b, const struct catalog_row *row, struct message_offer m,
@@ -119,8 +133,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
     m.moved = catalog_was_moved(self->catalog, row->path,
         feed->failed > 0 ? 0 : feed->standing.complete_seq);
-    m.evicts = self->migration_phase != NO_MIGRATION && row->position > self->lost_position &&
-        (feed_rules_exclude(self, b, row) || !feed_excludes(self, b, row));
+    m.evicts = may_evict(self, b, row);
     feed_post(self, b, (struct message){ .tag = OFFER, .offer = m }, take);
     bytes_free(&item);
 }
@@ -145,15 +158,18 @@ feed_offer_now(struct journal *self, unsigned b, const struct catalog_row *row, 
     const struct feed_session *session = &self->feeds->at[b].session;
     const struct form form = form_of(self->conf, b);
     struct message_offer m = { .awaited = is_awaited && !self->conf->backups[b].is_standby };
+    const bool has_content =
+        op && op->kind == PUT && !op->stage && strcmp(op->path, row->path) == 0;
+    const bool is_window_full =
+        session->out_of_turn >= self->conf->settings.backup_in_flight * (is_awaited ? 2 : 1) ||
+        (!is_awaited && HASH_COUNT(session->offers) >= AHEAD_MAX);
     struct body content;
 
-    if (!session->is_open || settle_awaits_hash(self, row) ||
-        session->out_of_turn >= self->conf->settings.backup_in_flight * (is_awaited ? 2 : 1) ||
-        (!is_awaited && HASH_COUNT(session->offers) >= AHEAD_MAX))
+    if (!session->is_open || settle_awaits_hash(self, row) || is_window_full)
         return false;
     body_init(&content);
-    m.inlined = op && op->kind == PUT && !op->stage && strcmp(op->path, row->path) == 0 &&
-        !feed_excludes(self, b, row) && has_room_for(self, b, op, is_awaited) &&
+    m.inlined = has_content && !feed_excludes(self, b, row) &&
+        has_room_for(self, b, op, is_awaited) &&
         form_content(&form, row->path, &op->body, op->is_encrypted, &content);
     send_offer(self, b, row, m, false, &content);
     return true;
@@ -235,6 +251,9 @@ struct whole_change {
 static void
 send_to_standbys(struct journal *self, const struct catalog_row *row, const struct op *op)
 {
+    const bool writes_file = op && (op->kind == PUT || op->kind == RENAME) && !op->is_directory;
+    const bool has_content = writes_file && !op->stage;
+
     for (unsigned b = 0; b < self->backup_count; b++) {
         const struct form form = form_of(self->conf, b);
         struct message_offer m = { .awaited = true,
@@ -244,8 +263,7 @@ send_to_standbys(struct journal *self, const struct catalog_row *row, const stru
         if (!leader_awaits(self, b))
             continue;
         body_init(&content);
-        m.inlined = op && (op->kind == PUT || op->kind == RENAME) && !op->stage &&
-            !op->is_directory &&
+        m.inlined = has_content &&
             form_content(&form, op->to ? op->to : op->path, &op->body, op->is_encrypted, &content);
         send_offer(self, b, row, m, false, &content);
     }

@@ -46,13 +46,15 @@ bool
 feed_lacks(struct journal *self, unsigned b, const struct catalog_row *row)
 {
     const struct feed *feed = &self->feeds->at[b];
+    const bool is_unapplied =
+        row->position > feed->standing.cursor && !feed_is_ahead(feed, row->position);
     struct catalog_failed failed;
     struct suspect *suspect;
 
     HASH_FIND_STR(feed->suspects, row->path, suspect);
-    return suspect || row->is_doubted ||
-        (row->position > feed->standing.cursor && !feed_is_ahead(feed, row->position)) ||
-        (feed->failed > 0 && catalog_failed_get(self->catalog, self->ids[b], row->path, &failed));
+    if (suspect || row->is_doubted || is_unapplied)
+        return true;
+    return feed->failed > 0 && catalog_failed_get(self->catalog, self->ids[b], row->path, &failed);
 }
 
 bool
@@ -91,13 +93,16 @@ bool
 feed_is_idle(struct journal *self, unsigned b)
 {
     const struct feed *feed = &self->feeds->at[b];
+    const bool has_all_rows =
+        feed->standing.cursor >= catalog_head(self->catalog) && feed->failed == 0;
+    const bool has_other_work = feed->suspects || self->feeds->prunes[b] > 0;
 
-    return !self->backups[b].receives ||
-        (feed->standing.cursor >= catalog_head(self->catalog) && feed->failed == 0 &&
-            !feed->suspects && !feed_is_filling(self, b) && !leader_lacks(self, b) &&
-            self->feeds->prunes[b] == 0 &&
-            catalog_finding_at(self->catalog, self->ids[b], "/") != FINDING_NOT_WHOLE &&
-            !catalog_has_doubts(self->catalog));
+    if (!self->backups[b].receives)
+        return true;
+    if (!has_all_rows || has_other_work || feed_is_filling(self, b) || leader_lacks(self, b))
+        return false;
+    return catalog_finding_at(self->catalog, self->ids[b], "/") != FINDING_NOT_WHOLE &&
+        !catalog_has_doubts(self->catalog);
 }
 
 /* A backup that hangs in a system call cannot report that. */

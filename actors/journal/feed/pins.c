@@ -13,6 +13,7 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/journal/primary/primary.h"
+#include "actors/journal/rows/rows.h"
 #include "base/clock.h"
 
 #include <string.h>
@@ -94,10 +95,11 @@ pin_file(void *context, const struct catalog_row *row)
     struct journal *self = pinning->step->journal;
     struct feed *feed = &self->feeds->at[pinning->backup];
     const struct offer *offer = feed_offer_at(feed, row->position);
+    const bool will_be_pulled =
+        offer && offer->unanswered > 0 && offer->counts && offer->bytes == 0;
     char pin[PIN_PATH_BYTES];
 
-    if (row->kind == MKDIR || row->kind == REMOVE || row->position > feed->session.pinned ||
-        !offer || offer->unanswered == 0 || !offer->counts || offer->bytes > 0)
+    if (!row_is_file(row) || row->position > feed->session.pinned || !will_be_pulled)
         return true;
     pin_path(self->conf->backups[pinning->backup].serial, row->path, row->position, pin);
     if (blocking_change(pinning->step->place,

@@ -236,15 +236,16 @@ feed_load(struct journal *self, unsigned b, bool has_lost_catalog, struct report
     struct standing *standing = &feed->standing;
     struct catalog_backup row = { 0 };
     char name[NAME_BYTES];
-    bool is_new;
+    bool is_new, may_lack_files;
 
     catalog_backup_find(self->catalog, backup->name, &row);
     *standing = load_standing(self->catalog, self->ids[b]);
     is_new = row.retired || standing->series == 0;
     if (row.retired)
         standing->promoted_s = 0;
-    if (is_new || !backup->receives || (standing->older_seq > 0 && !leaves_older) ||
-        (standing->excludes != 0 && standing->excludes != excludes))
+    may_lack_files = (standing->older_seq > 0 && !leaves_older) ||
+        (standing->excludes != 0 && standing->excludes != excludes);
+    if (is_new || !backup->receives || may_lack_files)
         renew(self->catalog, number_name(self->ids[b], STANDING_NUMBERS, name));
     standing->excludes = excludes;
     if (is_new || !leaves_older)

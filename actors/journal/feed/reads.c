@@ -62,6 +62,19 @@ find_age(struct journal *self, unsigned b, const char *path, struct message_stal
     }
 }
 
+/* Return true if the backup's file may be no version of the primary's file at all. */
+static bool
+may_be_no_version(struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    const bool may_be_extra =
+        row->position == 0 && (feed_is_filling(self, b) || self->has_unknown_maps);
+    const bool is_excluded =
+        row->kind != REMOVE && rules_exclusion(self->conf, b, row->path, row->size);
+
+    return may_be_extra || is_excluded ||
+        catalog_finding_at(self->catalog, self->ids[b], row->path) != FINDING_KINDS;
+}
+
 /* A file with a finding, or an old copy of an excluded file, is no version of the primary's file. */
 static bool
 may_serve(struct journal *self, unsigned b, const struct message_route *m,
@@ -70,10 +83,7 @@ may_serve(struct journal *self, unsigned b, const struct message_route *m,
     struct message stale = { .tag = STALE, .stale = { b, UINT64_MAX, 0 } };
 
     if (self->backups[b].receives) {
-        if (limits_is_paused(self, b) ||
-            catalog_finding_at(self->catalog, self->ids[b], row->path) != FINDING_KINDS ||
-            (row->kind != REMOVE && rules_exclusion(self->conf, b, row->path, row->size)) ||
-            (row->position == 0 && (feed_is_filling(self, b) || self->has_unknown_maps)))
+        if (limits_is_paused(self, b) || may_be_no_version(self, b, row))
             return false;
         if (m->stale_ms == 0 && (!self->feeds->at[b].session.is_open || feed_down_by(self, b)))
             return false;
@@ -134,10 +144,11 @@ reads_for_damage(struct journal *self, const char *path, bool has_hash, uint64_t
     catalog_row_get(self->catalog, path, &row);
     for (unsigned is_last_resort = 0; is_last_resort <= has_hash; is_last_resort++)
         for (unsigned b = 0; b < self->backup_count; b++) {
-            const bool is_current = self->backups[b].receives &&
-                self->feeds->at[b].session.is_open && !feed_down_by(self, b) &&
-                !journal_is_changing(self, path) &&
-                ((!has_hash && row.seq == 0) || !feed_lacks(self, b, &row));
+            const bool is_up = self->backups[b].receives && self->feeds->at[b].session.is_open &&
+                !feed_down_by(self, b);
+            const bool is_only_scanned = !has_hash && row.seq == 0;
+            const bool is_current = is_up && !journal_is_changing(self, path) &&
+                (is_only_scanned || !feed_lacks(self, b, &row));
 
             if (is_current != is_last_resort)
                 serials[count++] = self->conf->backups[b].serial;

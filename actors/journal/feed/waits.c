@@ -153,15 +153,16 @@ static bool
 has_passed(struct journal *self, const struct wait *wait, unsigned b)
 {
     const struct feed *feed = &self->feeds->at[b];
+    const bool is_cursor_known = !feed->is_unheard || limits_is_paused(self, b);
+    const bool has_other_work =
+        feed->suspects || feed_is_filling(self, b) || self->feeds->prunes[b] > 0;
 
+    if (feed->standing.complete < wait->position)
+        return false;
     if (wait->kind == OF_NUMBER)
-        return feed->standing.complete_seq >= wait->seq &&
-            feed->standing.complete >= wait->position;
-    return feed->standing.complete >= wait->position &&
-        (wait->kind == OF_CHANGE ||
-            ((!feed->is_unheard || limits_is_paused(self, b)) && !feed->suspects &&
-                !feed_is_filling(self, b) && self->feeds->prunes[b] == 0 &&
-                !catalog_has_doubts(self->catalog)));
+        return feed->standing.complete_seq >= wait->seq;
+    return wait->kind == OF_CHANGE ||
+        (is_cursor_known && !has_other_work && !catalog_has_doubts(self->catalog));
 }
 
 /* Only another name or size would help. No repair of the backup can remove these causes. */

@@ -8,6 +8,7 @@
 
 #include "actors/journal/primary/primary_internal.h"
 
+#include "actors/journal/core/decide.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/reader/reader.h"
@@ -98,6 +99,7 @@ write_fetched(struct fetch *self)
     const bool is_copy = self->asked.kind == READER_FETCH_COPY;
     const uint64_t size = first->size, mtime_ns = is_copy ? self->wanted.mtime_ns : first->mtime_ns;
     const bool is_recorded = fingerprint_fits(&self->wanted, size, mtime_ns);
+    const bool may_be_only_copy = self->step->content_id == 0; /* the old file */
     struct content_hash *hash = content_hash_new();
     struct step *step = self->step;
     enum outcome outcome = DONE;
@@ -108,8 +110,7 @@ write_fetched(struct fetch *self)
                                         .size = size,
                                         .mode = self->mode,
                                         .mtime_ns = copy_mtime_ns(mtime_ns),
-                                        .is_durable = step->content_id ==
-                                            0, /* the old file may be the only copy */
+                                        .is_durable = may_be_only_copy,
                                         .hash = is_recorded ? self->wanted.hash : NULL,
                                         .attributes = attributes_view(&self->attributes) } };
     upload_start(&self->upload, step->place);
@@ -261,8 +262,9 @@ note_fault(struct journal *self, const struct step *step)
                                                            : FINDING_MISSING;
     struct catalog_row row;
 
-    if ((kind != FINDING_MISSING || cause_is_absent(cause)) &&
-        catalog_row_get(self->catalog, step->path, &row) && row.kind != MKDIR && !row.is_doubted &&
+    if (kind == FINDING_MISSING && !cause_is_absent(cause))
+        return; /* the file could not be read */
+    if (catalog_row_get(self->catalog, step->path, &row) && row.kind != MKDIR && !row.is_doubted &&
         row.position > self->lost_position)
         finding_note(self, 0, step->path, kind, row.size);
 }
@@ -272,21 +274,26 @@ step_repair(struct journal *self, struct step *step)
 {
     struct verification copy = { .path = step->path };
     enum outcome outcome = prove_primary(self, step, &copy);
-    const bool stays =
-        outcome == DONE ? !lacks_attributes(self, step) : step->report.cause == CAUSE_CONFLICT;
+    const enum repair_action action = decide_repair((struct repair_facts){
+        .is_right = outcome == DONE,
+        .lacks_attributes = outcome == DONE && lacks_attributes(self, step),
+        .is_edited = outcome != DONE && step->report.cause == CAUSE_CONFLICT,
+        .is_wrong = is_wrong_copy(outcome, &step->report),
+        .is_absent = is_absent(outcome, &step->report),
+    });
 
     if (outcome != DONE)
         note_fault(self, step);
-    if (outcome == DONE && !stays)
+    if (action == REPAIR_ATTRIBUTES)
         outcome = write_again(self, step, false, NULL);
-    else if (is_wrong_copy(outcome, &step->report))
+    else if (action == REPAIR_SET_ASIDE_AND_FETCH)
         outcome = write_again(self, step, true, &copy);
-    else if (is_absent(outcome, &step->report) && step_check_parents(step, step->path) == DONE)
+    else if (action == REPAIR_FETCH && step_check_parents(step, step->path) == DONE)
         outcome = write_again(self, step, true, NULL);
     verification_fini(&copy);
     if (outcome == DONE)
         finding_clear(self, 0, step->path);
-    return stays
+    return action == REPAIR_KEEP
         ? report_set(&step->report, REFUSED, CAUSE_ALREADY_EXISTS, "the file is not damaged")
         : outcome;
 }

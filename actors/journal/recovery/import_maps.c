@@ -25,6 +25,7 @@
 
 #include "actors/journal/recovery/recovery_internal.h"
 
+#include "actors/journal/core/decide.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/findings.h"
@@ -293,28 +294,34 @@ take_over_entry(struct maps *self, const char *path, const json_t *targets)
     struct catalog_redirected known;
     const bool is_known =
         catalog_redirected_get(self->journal->catalog, path, &known) && known.is_released;
+    const struct import_facts facts = {
+        .is_released = is_known,
+        .is_on_primary = here.outcome == DONE,
+        .primary_has_failed = here.outcome != DONE && !here.is_missing,
+        .target_has_failed = there.outcome != DONE && !there.is_missing,
+        .former_is_newest = is_newer(&former, &there) && is_newer(&former, &here) &&
+            (!is_known || mtime_is_before(known.mtime_ns, former.entry.mtime_ns)),
+        .target_is_newer = is_newer(&there, &here),
+        .target_fits_row = is_known && there.outcome == DONE && known.size == there.entry.size &&
+            known.mtime_ns == there.entry.mtime_ns,
+    };
 
-    if (here.outcome != DONE && !here.is_missing)
-        return is_known ? ON_TARGET : UNDECIDED;
-    if (is_newer(&former, &there) && is_newer(&former, &here) &&
-        (!is_known || mtime_is_before(known.mtime_ns, former.entry.mtime_ns)))
-        return set_aside(self, path, &here) && copy_to_primary(self, former.backup, path)
-            ? ON_PRIMARY
-            : UNDECIDED;
-    if (is_known && there.outcome == DONE && known.size == there.entry.size &&
-        known.mtime_ns == there.entry.mtime_ns)
-        return ON_TARGET;
-    if (is_newer(&there, &here)) {
+    switch (decide_import(facts)) {
+    case IMPORT_COPY_FORMER:
+        if (!set_aside(self, path, &here) || !copy_to_primary(self, former.backup, path))
+            return UNDECIDED;
+        return ON_PRIMARY;
+    case IMPORT_RELEASE:
         if (!set_aside(self, path, &here))
             return UNDECIDED;
         take_over_released(self, path, &there);
         return ON_TARGET;
+    case IMPORT_KEEP_ROW: return ON_TARGET;
+    case IMPORT_KEEP_FILE: return ON_PRIMARY;
+    case IMPORT_LOST: return NOWHERE;
+    case IMPORT_LATER: break;
     }
-    if (is_known)
-        return ON_TARGET;
-    if (there.outcome != DONE && !there.is_missing)
-        return UNDECIDED;
-    return here.outcome == DONE ? ON_PRIMARY : NOWHERE;
+    return UNDECIDED;
 }
 
 /* ---- one directory ------------------------------------------------------------------------ */

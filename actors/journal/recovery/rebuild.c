@@ -53,8 +53,9 @@ note_entry(struct journal *self, struct walk *walk, enum scan scan)
     struct catalog_redirected redirected;
     const bool has_row = catalog_row_get(self->catalog, walk->path, &row);
 
-    if ((has_row && scan == SCAN_ADDS && row.position > self->lost_position) ||
-        (catalog_redirected_get(self->catalog, walk->path, &redirected) && redirected.is_released))
+    if (has_row && scan == SCAN_ADDS && row.position > self->lost_position)
+        return;
+    if (catalog_redirected_get(self->catalog, walk->path, &redirected) && redirected.is_released)
         return;
     if (!has_row || !fits_row(walk, &row))
         row = (struct catalog_row){ .path = walk->path,

@@ -185,7 +185,7 @@ find_begin(struct journal *self, struct report *report)
     bool is_unmoved;
 
     for (struct again *again = recovery->found; again; again = again->hh.next)
-        if (again->op->kind == RENAME && again->op->is_directory && !again->is_aborted)
+        if (op_renames_directory(again->op) && !again->is_aborted)
             rename = again;
     if (!rename)
         return DONE;

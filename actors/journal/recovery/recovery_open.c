@@ -7,6 +7,7 @@
 #include "actors/journal/recovery/recovery_internal.h"
 
 #include "actors/journal/cluster/node.h"
+#include "actors/journal/core/decide.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
@@ -196,17 +197,17 @@ static enum outcome
 open_rows(struct journal *self, struct report *report)
 {
     const struct encrypted_args *encrypted = &self->primary_args.encrypted;
-    const bool may_be_cut = self->primary_args.skips_syncs && has_rebooted(self->catalog);
-    const bool has_crashed =
-        catalog_number(self->catalog, STOPPED) != catalog_number(self->catalog, EPOCH);
+    const enum scan scan = decide_scan_at_start((struct start_facts){
+        .is_all_in_memory = has_lost_all(self),
+        .has_crashed =
+            catalog_number(self->catalog, STOPPED) != catalog_number(self->catalog, EPOCH),
+        .skips_syncs = self->primary_args.skips_syncs,
+        .has_rebooted = self->primary_args.skips_syncs && has_rebooted(self->catalog),
+    });
     const enum outcome outcome =
         catalog_use_keys(self->catalog, encrypted->keys, is_encrypting(encrypted), report);
 
-    if (outcome == DONE && has_lost_all(self))
-        return journal_expect_scan(self->catalog, SCAN_REPLACES, report);
-    if (outcome != DONE || !has_crashed || !self->primary_args.skips_syncs)
-        return outcome;
-    return journal_expect_scan(self->catalog, may_be_cut ? SCAN_REPLACES : SCAN_RENEWS, report);
+    return outcome == DONE ? journal_expect_scan(self->catalog, scan, report) : outcome;
 }
 
 /* A restore has found no copy of a doubted file. A tombstone with seq 0 removes no copy. */

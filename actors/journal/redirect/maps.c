@@ -270,7 +270,7 @@ write_map(struct journal *self, const char *directory)
 static bool
 takes_away(const struct op *op, const char *directory)
 {
-    return (op->kind == REMOVE_TREE || (op->kind == RENAME && op->is_directory)) &&
+    return (op->kind == REMOVE_TREE || op_renames_directory(op)) &&
         (strcmp(op->path, directory) == 0 || path_is_under(view_of(directory), view_of(op->path)));
 }
 

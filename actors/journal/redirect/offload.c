@@ -60,8 +60,9 @@ release(struct journal *self, const struct catalog_redirected *redirected)
 {
     const struct fingerprint wanted = redirected_wanted(self, redirected);
 
-    if (!redirected->is_released && fingerprint_is_known(&wanted) &&
-        !offload_task_find(self, redirected->content_id) &&
+    if (redirected->is_released || !fingerprint_is_known(&wanted))
+        return;
+    if (!offload_task_find(self, redirected->content_id) &&
         !offload_task_is_under_way(self, RELEASING, 0, redirected->content_id) &&
         !journal_is_changing(self, redirected->path))
         offload_task_prove(self, RELEASING, 0, redirected->path, redirected->content_id);
@@ -157,8 +158,9 @@ keeping_ended(struct journal *self, const struct offload_task *task, const struc
     }
     if (m->outcome == RETRY && task->content_id > self->redirects->doubted)
         self->redirects->doubted = task->content_id;
-    if ((m->cause != CAUSE_CONFLICT && m->cause != CAUSE_NOT_FOUND) ||
-        !catalog_redirected_get(self->catalog, task->path, &redirected) ||
+    if (m->cause != CAUSE_CONFLICT && m->cause != CAUSE_NOT_FOUND)
+        return;
+    if (!catalog_redirected_get(self->catalog, task->path, &redirected) ||
         redirected.content_id != task->content_id || is_taken_over(&redirected))
         return;
     feed_suspect(self, task->backup, task->path);
@@ -341,6 +343,13 @@ task_failed(struct journal *self, const struct offload_task *task, const struct 
         feed_log_failure(self, backup, m->outcome, m->reason);
 }
 
+static bool
+is_gone_or_other(enum cause cause)
+{
+    return cause_is_absent(cause) || cause == CAUSE_IS_A_DIRECTORY || cause == CAUSE_DAMAGED ||
+        cause == CAUSE_CONFLICT;
+}
+
 bool
 offload_answered(struct journal *self, uint64_t store, const struct message_result *m)
 {
@@ -368,8 +377,7 @@ offload_answered(struct journal *self, uint64_t store, const struct message_resu
         break;
     case PROVING: migrate_proved(self, task, m); break;
     case RELEASING: /* the router notices a file that is gone or replaced */
-        if (m->outcome == DONE || cause_is_absent(m->cause) || m->cause == CAUSE_IS_A_DIRECTORY ||
-            m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)
+        if (m->outcome == DONE || is_gone_or_other(m->cause))
             ask_router(self, task->path, task->content_id, false);
         break;
     case PRUNING:

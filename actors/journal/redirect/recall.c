@@ -130,11 +130,10 @@ start_recall(struct journal *self, const struct recall *recall)
         catalog_redirected_get(self->catalog, recall->path, &redirected) && redirected.is_released;
     struct offload_task *task;
     struct catalog_row row;
+    const bool is_removed = recall->is_damaged && !is_released &&
+        !catalog_row_get(self->catalog, recall->path, &row) && !row.is_doubted;
 
-    if (!is_released &&
-        (!recall->rewrites ||
-            (recall->is_damaged && !catalog_row_get(self->catalog, recall->path, &row) &&
-                !row.is_doubted))) {
+    if (!is_released && (!recall->rewrites || is_removed)) {
         findings_end_remedy(self, recall->path);
         send_recalled(self, recall->request, DONE, CAUSE_NONE, view_of(""));
         return;

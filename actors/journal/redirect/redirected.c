@@ -19,6 +19,7 @@
 
 #include "actors/journal/redirect/redirect_internal.h"
 
+#include "actors/journal/core/decide.h"
 #include "actors/policy/rules.h"
 #include "base/mtime.h"
 
@@ -125,6 +126,20 @@ redirected_note(struct journal *self, const struct op *op)
     }
 }
 
+static struct release_facts
+release_facts_of(struct journal *self, const struct op *op, struct catalog_redirected *file)
+{
+    if (!catalog_redirected_get(self->catalog, op->path, file))
+        return (struct release_facts){ .is_current = false };
+    return (struct release_facts){
+        .is_current = file->content_id == op->content_id && !file->is_released,
+        .is_gone = op->size == SIZE_UNKNOWN,
+        .differs = file->size != op->size || !mtime_is_near(op->mtime_ns, file->mtime_ns),
+        .has_target = rules_redirect_targets(self->conf, op->path, op->size) != 0,
+        .has_holder = journal_targets(self, file->holders) != 0,
+    };
+}
+
 /*
  * The op describes the file on the primary, and the path is locked. If the file differs or is gone, the
  * primary applied a change after reporting its failure, and the table has the previous file. An
@@ -136,21 +151,21 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
 {
     struct catalog_redirected redirected;
 
-    if (!catalog_redirected_get(self->catalog, op->path, &redirected) ||
-        redirected.content_id != op->content_id || redirected.is_released)
+    switch (decide_release(release_facts_of(self, op, &redirected))) {
+    case RELEASE_IS_OUTDATED:
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s has changed since", op->path);
-    if (op->size == SIZE_UNKNOWN) {
+    case RELEASE_HAS_NO_FILE:
         forget(self, op->path, false);
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no %s", op->path);
-    }
-    if (redirected.size != op->size || !mtime_is_near(op->mtime_ns, redirected.mtime_ns)) {
+    case RELEASE_HAS_OTHER_FILE:
         migrate_redirect(self, op->path, op->size, op->mtime_ns, op->mode);
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is not what it was to be", op->path);
-    }
-    if (!rules_redirect_targets(self->conf, op->path, op->size)) /* asked for before a reload */
+    case RELEASE_HAS_NO_TARGET:
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);
-    if (!journal_targets(self, redirected.holders)) /* a reload may have removed the keeper */
+    case RELEASE_HAS_NO_HOLDER:
         return report_set(report, REFUSED, CAUSE_CONFLICT, "nobody keeps %s yet", op->path);
+    case RELEASE_IS_ALLOWED: break;
+    }
     op->mtime_ns = redirected.mtime_ns; /* not rounded, as on the keepers */
     body_copy(&op->body, redirected.holders);
     return DONE;

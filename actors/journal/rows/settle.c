@@ -8,6 +8,7 @@
  * repeat with backoff while some file cannot be read.
  */
 
+#include "actors/journal/core/decide.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "base/clock.h"
@@ -159,23 +160,29 @@ static void
 settle_row(struct journal *self, struct catalog_row *row, const struct message_row *found)
 {
     const struct fingerprint version = fingerprint_from(found->version);
-    const bool is_other = found->kind == PUT
-        ? memcmp(row->hash, version.hash, sizeof row->hash) != 0
-        : found->kind != row->kind;
+    const bool is_file = found->kind == PUT;
+    const bool is_other =
+        is_file ? memcmp(row->hash, version.hash, sizeof row->hash) != 0 : found->kind != row->kind;
+    const bool has_other_time = is_file && !mtime_is_near(version.mtime_ns, row->mtime_ns);
+    const enum settle_action action = decide_settle((struct settle_facts){
+        .is_uncertain = row->is_doubted,
+        .is_file = is_file,
+        .is_adoption =
+            !is_file && catalog_finding_at(self->catalog, 0, row->path) == FINDING_CHANGED,
+        .differs = is_other || has_other_time || row->mode != found->mode,
+    });
 
-    if (!row->is_doubted && found->kind != PUT)
+    if (action == SETTLE_KEEP_ROW)
         return;
-    if (found->kind != PUT && catalog_finding_at(self->catalog, 0, row->path) == FINDING_CHANGED) {
+    if (action == SETTLE_REPORT_MISSING) {
         row->is_doubted = false; /* an adoption removes no copy */
         catalog_row_put(self->catalog, row);
         finding_note(self, 0, row->path, FINDING_MISSING, row->size);
         return;
     }
-    if (is_other || row->mtime_ns != version.mtime_ns || found->kind != PUT)
+    if (is_other || row->mtime_ns != version.mtime_ns || !is_file)
         finding_clear(self, 0, row->path);
-    if (row->is_doubted &&
-        (is_other || row->mode != found->mode ||
-            (found->kind == PUT && !mtime_is_near(version.mtime_ns, row->mtime_ns)))) {
+    if (action == SETTLE_NEW_VERSION) {
         row->seq = self->settling->asked_seq;
         row->position = 0;
         row->changed_ns = clock_wall_ns();

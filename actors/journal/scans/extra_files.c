@@ -14,6 +14,7 @@
  * PRUNE also removes the files that a repair has set aside (backends/place/aside.h), on the primary, too.
  */
 
+#include "actors/journal/core/decide.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/state.h"
@@ -26,21 +27,24 @@
 
 #include <string.h>
 
-/* The first comparison after a restore meets the files that the restore has left out. */
 static enum finding_kind
-kind_without_row(struct journal *self, unsigned backup, const char *path)
+classify(struct journal *self, unsigned backup, const char *path, bool has_row)
 {
     const struct standing *standing = &feed_of(self, backup)->standing;
-    const bool is_aside = strstr(strrchr(path, '/'), ASIDE_INFIX) ||
-        catalog_finding_at(self->catalog, self->ids[backup], path) == FINDING_ASIDE;
+    struct extra_file_facts facts = {
+        .has_row = has_row,
+        .is_aside = strstr(strrchr(path, '/'), ASIDE_INFIX) ||
+            catalog_finding_at(self->catalog, self->ids[backup], path) == FINDING_ASIDE,
+        .is_accepted = journal_is_accepted(self, self->backups[backup].name),
+        .is_first_comparison = standing->listed != standing->series,
+    };
     struct catalog_backup row = { .place_id = "" };
 
-    if (journal_is_accepted(self, self->backups[backup].name))
-        return is_aside ? FINDING_ASIDE : FINDING_HELD;
-    catalog_backup_find(self->catalog, self->backups[backup].name, &row);
-    if (!journal_is_accepted(self, row.place_id))
-        return FINDING_LOST;
-    return is_aside || standing->listed != standing->series ? FINDING_ASIDE : FINDING_HELD;
+    if (!facts.is_accepted) {
+        catalog_backup_find(self->catalog, self->backups[backup].name, &row);
+        facts.is_known_to_restore = journal_is_accepted(self, row.place_id);
+    }
+    return decide_extra_file(facts);
 }
 
 static bool
@@ -57,8 +61,7 @@ extras_hold(struct journal *self, unsigned backup, const char *path, uint64_t si
 
     if (!strchr(path + 1, '/') || path_is_internal(view_of(path)))
         return;
-    finding_note(self, 1 + backup, path,
-        is_recorded ? FINDING_LOST : kind_without_row(self, backup, path), size);
+    finding_note(self, 1 + backup, path, classify(self, backup, path, is_recorded), size);
     if (is_recorded && row.position > self->lost_position)
         finding_note(self, 0, path, FINDING_MISSING, size);
 }
@@ -103,7 +106,7 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
 
     while (place_find(self, name, &place) &&
         catalog_finding_next(self->catalog, place_id(self, place), &file)) {
-        if (file.kind != FINDING_HELD && file.kind != FINDING_ASIDE)
+        if (!decide_may_prune(file.kind))
             continue;
         if (catalog_row_get(self->catalog, file.path, &row)) { /* no extra file any more */
             finding_clear(self, place, file.path);

@@ -13,6 +13,7 @@
 #include "actors/journal/scans/scans_internal.h"
 
 #include "actors/journal/changes/changes.h"
+#include "actors/journal/core/decide.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/state.h"
 #include "actors/journal/primary/primary.h"
@@ -27,12 +28,6 @@ enum { TURN_FINDINGS = 256 };
 
 /* ---- adoption ------------------------------------------------------------------------------ */
 
-static bool
-is_foreign(enum finding_kind kind)
-{
-    return kind == FINDING_ADDED || kind == FINDING_CHANGED;
-}
-
 /* A file that cannot be read would stay doubted for ever. */
 static enum outcome
 step_adopt(struct journal *self, struct step *step)
@@ -43,7 +38,7 @@ step_adopt(struct journal *self, struct step *step)
     if (outcome != DONE) {
         LOG(WARN, "not_adopted", "path=%s reason=%s", log_quote(step->path),
             log_quote(step->report.text));
-    } else if (is_foreign(catalog_finding_at(self->catalog, 0, step->path))) {
+    } else if (decide_may_adopt(catalog_finding_at(self->catalog, 0, step->path))) {
         rows_doubt_path(self, step->path);
         journal_commit_soon(self); /* no backup may get a row that a crash would undo */
     }
@@ -71,25 +66,23 @@ remedy(struct journal *self, const struct catalog_finding *finding)
 {
     struct remedies *pass = &self->scans->remedies;
     char path[PATH_BYTES_MAX + 1];
+    enum remedy_action action;
 
     if (!finding_owner(self, pass->place, finding->path, path) || path_is_internal(view_of(path)) ||
         (pass->is_asked && !path_overlaps(view_of(path), view_of(self->scans->verifying.tree))))
         return;
-    if (pass->adopts) {
-        if (is_foreign(finding->kind) && findings_begin_remedy(self, path))
-            primary_start(self, (struct step){ .run = step_adopt, .path = path, .is_long = true });
-    } else if (finding->kind ==
-        FINDING_LOST) { /* a restore may have left the file out on purpose */
-        if (pass->is_asked && findings_begin_remedy(self, path))
-            journal_repair_primary(self, path);
-    } else if (finding->kind == FINDING_ADDED || finding->kind == FINDING_BLOCKED ||
-        finding->kind == FINDING_UNREAD || !finding_is_wrong_copy(finding->kind)) {
-        return; /* only the operator can help */
-    } else if (pass->place > 0 && strcmp(path, finding->path) == 0) {
+    action = decide_remedy((struct remedy_facts){
+        .kind = finding->kind,
+        .is_copy = pass->place > 0 && strcmp(path, finding->path) == 0,
+        .is_requested = pass->is_asked,
+        .adopts = pass->adopts,
+    });
+    if (action == REMEDY_CHECK_COPY)
         feed_check(self, pass->place - 1, path);
-    } else if (findings_begin_remedy(self, path)) {
+    else if (action == REMEDY_ADOPT && findings_begin_remedy(self, path))
+        primary_start(self, (struct step){ .run = step_adopt, .path = path, .is_long = true });
+    else if (action == REMEDY_REPAIR_PRIMARY && findings_begin_remedy(self, path))
         journal_repair_primary(self, path);
-    }
 }
 
 void

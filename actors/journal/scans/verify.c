@@ -38,9 +38,11 @@ begin_scan(struct journal *self, unsigned place)
     const bool is_paused = feed && limits_is_paused(self, place - 1);
     const char *down = feed ? feed_down_by(self, place - 1) : NULL;
     struct asked_scan *asked = &scanning_of(self, place)->asked;
+    const bool may_return = down && waited_ms < DOWN_MS;
+    const bool may_catch_up =
+        feed && !down && !has_caught_up(self, feed) && waited_ms < CATCH_UP_MS;
 
-    if (feed && !is_paused &&
-        (down ? waited_ms < DOWN_MS : !has_caught_up(self, feed) && waited_ms < CATCH_UP_MS))
+    if (!is_paused && (may_return || may_catch_up))
         return;
     asked->is_open = !feed || (feed->session.is_open && !down && !is_paused);
     if (asked->is_open)
@@ -65,8 +67,9 @@ is_busy(struct journal *self, unsigned place)
         return remedies_are_busy(self) ||
             (run->work == VERIFY_ADOPT && settle_backoff_ms(self) < DOWN_MS &&
                 catalog_has_doubts(self->catalog));
-    return run->work == VERIFY_REPAIR && feed->session.is_open && !feed_down_by(self, place - 1) &&
-        (feed->suspects || (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS));
+    if (run->work != VERIFY_REPAIR || !feed->session.is_open || feed_down_by(self, place - 1))
+        return false;
+    return feed->suspects || (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS);
 }
 
 static void

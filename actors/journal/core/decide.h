@@ -1,0 +1,179 @@
+#ifndef ACTORS_JOURNAL_CORE_DECIDE_H
+#define ACTORS_JOURNAL_CORE_DECIDE_H
+
+/*
+ * decide - the journal's choices between destroying, keeping and setting aside a user's data.
+ *
+ * Each function is pure. The file that its section names collects the facts, and acts on the answer.
+ * tests/actors/journal/journal_decide_test.c has a table of cases for each function.
+ */
+
+#include "actors/catalog/catalog.h"
+#include "actors/journal/journal.h"
+
+/* ---- before a change: changes/examine.c ------------------------------------------------------ */
+
+/* The primary has a file or a directory at the destination of a change. */
+struct destination_facts {
+    enum change_kind kind;
+    bool must_be_new;  /* the change expects a free path */
+    bool has_row;      /* only needed for a RENAME */
+    bool is_directory; /* on the primary */
+};
+
+bool decide_is_in_the_way(struct destination_facts f); /* true: refuse the change */
+
+/* The primary's file that a change builds on, compared with its row. */
+struct base_facts {
+    bool is_used; /* its bytes become part of the new version */
+    bool row_has_hash;
+    bool has_same_size;
+    bool was_hashed, has_same_hash;
+    bool is_edited; /* by its size and time */
+};
+
+enum base_state { BASE_IS_USABLE, BASE_IS_DAMAGED, BASE_IS_EDITED };
+
+enum base_state decide_base(struct base_facts f);
+
+/* ---- an incomplete row: rows/settle.c -------------------------------------------------------- */
+
+struct settle_facts {
+    bool is_uncertain; /* false: the row only lacks its hash */
+    bool is_file;      /* the primary has a file at the path */
+    bool is_adoption;  /* of a file that another program has changed */
+    bool differs;      /* from the row */
+};
+
+enum settle_action {
+    SETTLE_KEEP_ROW,
+    SETTLE_REPORT_MISSING, /* and keep the row */
+    SETTLE_COMPLETE,       /* at the same position */
+    SETTLE_NEW_VERSION,    /* the backups replace or remove their copies */
+};
+
+enum settle_action decide_settle(struct settle_facts f);
+
+/* ---- a repair: primary/repair.c -------------------------------------------------------------- */
+
+/* The result of verifying the primary's file. All false: the file could not be read. */
+struct repair_facts {
+    bool is_right, lacks_attributes;
+    bool is_edited, is_wrong, is_absent;
+};
+
+enum repair_action {
+    REPAIR_KEEP,
+    REPAIR_ATTRIBUTES, /* write the same bytes again */
+    REPAIR_SET_ASIDE_AND_FETCH,
+    REPAIR_FETCH,
+    REPAIR_FAIL,
+};
+
+enum repair_action decide_repair(struct repair_facts f);
+
+/* ---- a row for a backup: feed/offers.c ------------------------------------------------------- */
+
+struct eviction_facts {
+    bool is_migrating;
+    bool is_lost;     /* the primary has no file since a restore */
+    bool is_left_out; /* the backup does not get the file, for any reason */
+    bool is_excluded_by_rule;
+};
+
+/* Return `evicts` of the OFFER: the backup may drop a copy that is excluded or has an old form. */
+bool decide_may_evict(struct eviction_facts f);
+
+/* ---- the release of redirected content: redirect/redirected.c -------------------------------- */
+
+struct release_facts {
+    bool is_current;       /* the table has this content at the path, not yet released */
+    bool is_gone, differs; /* the primary's file */
+    bool has_target;       /* a rule still redirects the file */
+    bool has_holder;       /* a configured backup has confirmed the content */
+};
+
+enum release_answer {
+    RELEASE_IS_ALLOWED,
+    RELEASE_IS_OUTDATED,
+    RELEASE_HAS_NO_FILE,
+    RELEASE_HAS_OTHER_FILE,
+    RELEASE_HAS_NO_TARGET,
+    RELEASE_HAS_NO_HOLDER,
+};
+
+enum release_answer decide_release(struct release_facts f);
+
+/* ---- a file that only a backup has: scans/extra_files.c -------------------------------------- */
+
+struct extra_file_facts {
+    bool has_row;     /* of a file */
+    bool is_aside;    /* by its name, or by an earlier finding */
+    bool is_accepted; /* the backup, since the last restore; or there was no restore */
+    bool
+        is_known_to_restore; /* the restore has left out the extra files of this place on purpose */
+    bool is_first_comparison; /* of the backup's series */
+};
+
+/* LOST, HELD or ASIDE. */
+enum finding_kind decide_extra_file(struct extra_file_facts f);
+bool decide_may_prune(enum finding_kind);
+
+/* ---- a finding: scans/remedies.c ------------------------------------------------------------- */
+
+struct remedy_facts {
+    enum finding_kind kind;
+    bool is_copy;      /* on a backup, and not redirected content */
+    bool is_requested; /* by a client */
+    bool adopts;       /* `knarr adopt` */
+};
+
+enum remedy_action { REMEDY_NONE, REMEDY_ADOPT, REMEDY_REPAIR_PRIMARY, REMEDY_CHECK_COPY };
+
+bool decide_may_adopt(enum finding_kind);
+enum remedy_action decide_remedy(struct remedy_facts f);
+
+/* ---- a standby's file under a row of the leader: cluster/mirror.c ---------------------------- */
+
+struct standby_file_facts {
+    bool is_intact;         /* the file fits the standby's row, and has no finding */
+    bool has_same_content;  /* as the leader's row */
+    bool is_older;          /* the leader's row has a higher seq */
+    bool is_removed;        /* by the change */
+    bool lacks_new_content; /* the leader could not send its file */
+};
+
+bool decide_standby_sets_aside(struct standby_file_facts f);
+
+/* ---- a start: recovery/recovery_open.c and import_maps.c ------------------------------------- */
+
+struct start_facts {
+    bool is_all_in_memory; /* the primary and all backups */
+    bool has_crashed, skips_syncs, has_rebooted;
+};
+
+/* Choose how far the primary's files overrule the rows. */
+enum scan decide_scan_at_start(struct start_facts f);
+
+/* One entry of a map. The former place is OpenViking's own directory for a backup. */
+struct import_facts {
+    bool is_released; /* in the catalog */
+    bool is_on_primary;
+    bool primary_has_failed, target_has_failed; /* the lookup has no answer */
+    bool former_is_newest;                      /* of the primary, the targets and the catalog */
+    bool target_is_newer; /* than the primary's file, or the primary has no file */
+    bool target_fits_row; /* of the released file */
+};
+
+enum import_action {
+    IMPORT_KEEP_ROW,    /* the file stays released */
+    IMPORT_KEEP_FILE,   /* on the primary */
+    IMPORT_COPY_FORMER, /* set the primary's file aside, and copy from the former place */
+    IMPORT_RELEASE,     /* set the primary's file aside, and use the target's file */
+    IMPORT_LATER,       /* the next start asks again */
+    IMPORT_LOST,
+};
+
+enum import_action decide_import(struct import_facts f);
+
+#endif
