@@ -13,6 +13,7 @@
 #include "base/fault/fault.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { CHECKPOINT_CHANGES = 32768 }; /* begin a checkpoint */
@@ -68,6 +69,7 @@ note_clean_stop(struct journal *self)
 {
     struct report report;
 
+    assert(!self->ops); /* the catalog commits without a flush */
     feeds_save(self);
     if (catalog_set_number(self->catalog, STOPPED, self->epoch, &report) != DONE ||
         catalog_checkpoint(self->catalog, self->checkpoint_seq, &report) != DONE)
@@ -110,6 +112,8 @@ complete(struct journal *self, struct report *report)
 {
     enum outcome outcome;
 
+    assert(self->checkpoint_seq <= self->pending_seq && self->pending_seq < self->next_seq);
+    assert(self->recovery || self->pending_seq <= journal_done_seq(self)); /* all applied */
     feeds_save(self);
     node_save(self);
     migrate_commits(self);
@@ -133,6 +137,7 @@ on_flushed(struct journal *self, struct step *flush)
     struct report report = flush->report;
     enum outcome outcome = flush->outcome;
 
+    assert(self->is_checkpointing);
     if (outcome == DONE && !self->checkpoint->has_maps && maps_write(self)) {
         self->checkpoint->has_maps = true;
         primary_flush(self, on_flushed);
@@ -166,6 +171,7 @@ checkpoint_begin(struct journal *self, void (*ended)(struct journal *))
 {
     struct report report;
 
+    assert(!self->is_checkpointing && self->checkpoint_seq < self->next_seq);
     *self->checkpoint = (struct checkpoint){ .began_ns = clock_ns(), .ended = ended };
     if (wal_rotate(self->wal, &report) != DONE) {
         journal_break(self, &report);

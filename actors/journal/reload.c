@@ -12,6 +12,7 @@
 #include "conf/changes.h"
 #include "conf/policy.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -228,6 +229,7 @@ reload_committed(struct journal *self)
 
     if (!self->reload->is_asked)
         return;
+    assert(!self->is_checkpointing && self->checkpoint_seq == self->pending_seq);
     self->reload->is_asked = false;
     backups = memory_new(sizeof self->backups);
     if (self->reload->describe(self->reload->context, self->catalog, absent_backups(self), backups,

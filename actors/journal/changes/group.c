@@ -12,6 +12,7 @@
 #include "base/fault/fault.h"
 #include "base/log.h"
 
+#include <assert.h>
 #include <utlist.h>
 
 enum {
@@ -92,12 +93,14 @@ group_commit(struct journal *self)
     self->changes->full_until_ms = 0;
     DL_FOREACH_SAFE(self->changes->aborted, op, next)
     {
+        assert(op->outcome != DONE);
         DL_DELETE(self->changes->aborted, op);
         change_answer(self, op, op->outcome, &op->report);
         op_free(&op);
     }
     DL_FOREACH_SAFE(self->changes->group, op, next)
     {
+        assert(self->durable_seq < op->seq && op->seq < self->next_seq);
         DL_DELETE(self->changes->group, op);
         self->durable_seq = op->seq;
         change_apply(self, op);

@@ -18,6 +18,7 @@
 #include "actors/journal/rows/rows.h"
 #include "base/clock.h"
 
+#include <assert.h>
 #include <string.h>
 #include <unistd.h>
 #include <utlist.h>
@@ -41,6 +42,8 @@ log_change(struct journal *self, struct op *op)
 {
     struct report report;
 
+    assert(op->seq == 0 && !self->changes->renaming);
+    assert(op->kind != RELEASE || body_view(&op->body).length > 0); /* names a holder */
     op->seq = self->next_seq++;
     if (append_promise(self, op, &report) != DONE) {
         change_answer(self, op, REFUSED, &report);
@@ -235,6 +238,7 @@ rename_flushed(struct journal *self, struct step *flush)
 {
     struct op *op = self->changes->renaming;
 
+    assert(op && (!self->ops || self->is_broken));
     self->changes->renaming = NULL;
     if (flush->outcome == DONE) {
         log_change(self, op);
@@ -299,6 +303,7 @@ on_applied(struct journal *self, struct step *step)
 {
     struct op *op = step->op;
 
+    assert(op->seq > journal_done_seq(self) && op->seq <= self->durable_seq);
     HASH_DEL(self->ops, op);
     if (step->outcome != DONE) {
         primary_refused(self, op, step);
@@ -311,6 +316,7 @@ on_applied(struct journal *self, struct step *step)
 void
 change_apply(struct journal *self, struct op *op)
 {
+    assert(op->seq > 0 && op->seq <= self->durable_seq);
     if (!self->standby)
         rows_expect(self, op);
     primary_start(self,

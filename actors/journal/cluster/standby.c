@@ -22,6 +22,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -391,6 +392,7 @@ send_follow(struct journal *journal)
     if (self->session == 0 || clock_ms() < self->open_ms || !changes_are_idle(journal) ||
         journal->is_finishing)
         return;
+    assert(self->phase == CLOSED && !self->mirrors);
     self->phase = ASKING;
     standby_post(journal,
         (struct message){ .tag = FOLLOW,
@@ -428,6 +430,7 @@ open_session(struct journal *journal)
     struct catalog_finding finding = { .path = "" };
     struct catalog_row row;
 
+    assert(self->phase == SAVING);
     self->phase = OPEN;
     self->own = self->base;
     self->own_end = catalog_head(journal->catalog);

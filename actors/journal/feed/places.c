@@ -24,6 +24,7 @@
 #include "base/log.h"
 #include "conf/policy.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -458,6 +459,7 @@ feed_begin_session(struct journal *self, unsigned b, const struct message_follow
 {
     const struct standing *standing = &self->feeds->at[b].standing;
 
+    assert(!self->feeds->at[b].session.offers); /* the last session has ended */
     if (!self->backups[b].is_fresh)
         take_cursor(self, b, m);
     if (!self->is_finishing)

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,6 +37,8 @@ end_offer(struct feed *feed, const char *path, const struct message_result *m)
 
     if (!offer || offer->unanswered == 0)
         return false;
+    assert((offer->is_in_turn ? session->in_turn : session->out_of_turn) > 0);
+    assert(session->bytes >= offer->bytes);
     --*(offer->is_in_turn ? &session->in_turn : &session->out_of_turn);
     session->bytes -= offer->bytes;
     offer->bytes = 0;
@@ -47,6 +50,7 @@ end_offer(struct feed *feed, const char *path, const struct message_result *m)
     }
     HASH_FIND_STR(feed->suspects, path, suspect);
     if (suspect && suspect->is_offered && (offer->unanswered == 0 || m->position == 0)) {
+        assert(session->checks > 0);
         session->checks--;
         HASH_DEL(feed->suspects, suspect);
         free(suspect);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -299,6 +300,7 @@ send_answer(struct journal *self, const struct wait *wait)
     struct report why;
     struct body body;
 
+    assert(wait->unconfirmed == 0); /* in a cluster, every member has the change */
     if (is_late)
         used = (size_t) snprintf(text, sizeof text,
             "sync write quorum failed: %" PRIu64 "/%" PRIu64 " backups succeeded (required %" PRIu64

@@ -5,6 +5,7 @@
 #include "backends/place/marker.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -46,6 +47,7 @@ list_of(const struct step *step)
 static void
 make_due(struct step *step)
 {
+    assert(step->state == STEP_WAITS);
     step->state = STEP_BEGINS;
     DL_APPEND2(step->journal->primary->due, step, due_prev, due_next);
 }
@@ -102,6 +104,8 @@ run_step(struct fiber *fiber, void *journal, void *arg, struct report *unused)
     struct step *step = arg;
 
     (void) unused;
+    assert(step->state == STEP_BEGINS);
+    assert(step->path || step == self->primary->steps); /* a flush follows all earlier steps */
     step->place = primary_place(self, fiber);
     if (step->run && !fiber_is_cancelled(fiber))
         step->outcome = step->run(self, step);

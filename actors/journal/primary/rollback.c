@@ -18,6 +18,7 @@
 #include "backends/place/place.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -39,6 +40,7 @@ rollback_note_primary(struct journal *self)
 
     if (!rollback->is_on || (rollback->is_written && rollback->seq == self->durable_seq))
         return;
+    assert(rollback->seq <= self->durable_seq);
     rollback->seq = self->durable_seq;
     primary_start(self,
         (struct step){ .run = write_seq,

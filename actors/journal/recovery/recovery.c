@@ -41,6 +41,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -299,6 +300,7 @@ send_serving(struct journal *self, struct step *step)
         pending += self->conf->backups[b].is_standby ? 0 : feed_backlog(self, b)->rows;
         session_restart(self, b);
     }
+    assert(self->checkpoint_seq == self->pending_seq);
     metrics_note_recovered(self);
     host_post(self->host, "supervisor",
         &(struct message){

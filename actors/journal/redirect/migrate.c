@@ -35,6 +35,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -245,6 +246,13 @@ copy_wanted(struct journal *self, struct view holders, uint64_t wanted, char *id
 }
 
 static void
+end_check(struct journal *self)
+{
+    assert(self->migration_phase == MIGRATION_RUNS && self->migration->checks > 0);
+    self->migration->checks--;
+}
+
+static void
 prove(struct journal *self, uint64_t store, const char *path, uint64_t content_id)
 {
     offload_task_prove(self, PROVING, store, path, content_id);
@@ -294,7 +302,7 @@ void
 migrate_proved(struct journal *self, const struct offload_task *task,
     const struct message_result *m)
 {
-    self->migration->checks--;
+    end_check(self);
     if (task->store > 0 && m->outcome == DONE)
         release_former_keepers(self, task);
     if (m->cause == CAUSE_DAMAGED || (task->store > 0 && cause_is_absent(m->cause)))
@@ -347,7 +355,7 @@ void
 migrate_checked(struct journal *self, const struct offload_task *task,
     const struct message_result *m)
 {
-    self->migration->checks--;
+    end_check(self);
     if (m->outcome == RETRY)
         self->migration->is_right = false;
     else if (m->outcome == REFUSED && (task->store == 0 || m->cause == CAUSE_CONFLICT))
@@ -430,7 +438,7 @@ on_looked(struct journal *self, struct step *step)
 
     if (step->number != self->epoch)
         return; /* the step began before a reload */
-    self->migration->checks--;
+    end_check(self);
     if (catalog_redirected_get(self->catalog, step->path, &redirected) && redirected.is_released)
         look_at_released(self, &redirected);
     else if (step->outcome == DONE)

@@ -16,6 +16,7 @@
 #include "backends/place/place.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <utlist.h>
 
@@ -100,6 +101,7 @@ recall_ended(struct journal *self, const struct offload_task *task, const struct
     struct catalog_redirected redirected;
     struct report report;
 
+    assert(self->redirects->recalls > 0);
     self->redirects->recalls--;
     journal_touch(self); /* the next checkpoint makes the row durable */
     if (m->outcome == DONE && catalog_redirected_get(self->catalog, task->path, &redirected) &&

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,6 +18,7 @@ offload_task_new(struct journal *self, enum offload_task_kind kind, uint64_t num
     size_t length = strlen(path);
     struct offload_task *task = memory_new(sizeof *task + length + 1);
 
+    assert(!offload_task_find(self, number));
     task->kind = kind;
     task->number = number;
     memcpy(task->path, path, length);
