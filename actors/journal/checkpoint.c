@@ -63,7 +63,9 @@ is_due(const struct journal *self)
         clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
 }
 
-/* The cursors may have moved since the last checkpoint. */
+/*
+ * Record a clean stop, and save the cursors. The cursors may have moved since the last checkpoint.
+ */
 static void
 note_clean_stop(struct journal *self)
 {
@@ -107,6 +109,7 @@ checkpoint_consider(struct journal *self)
         host_wake_at(self->host, self->dirty_ms + self->conf->settings.checkpoint_interval_ms);
 }
 
+/* Commit the catalog with the state of all parts, and release the old segments. */
 static enum outcome
 complete(struct journal *self, struct report *report)
 {
@@ -131,6 +134,7 @@ complete(struct journal *self, struct report *report)
     return outcome != DONE && journal_is_full(self, report) ? DONE : outcome; /* release later */
 }
 
+/* Write the maps and flush again; or complete the checkpoint, and tell the parts that wait. */
 static void
 on_flushed(struct journal *self, struct step *flush)
 {

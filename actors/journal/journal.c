@@ -31,7 +31,7 @@ earlier(uint64_t one, uint64_t other)
     return one < other ? one : other;
 }
 
-/* A standby changes no row by its own decision. Returns the next due time. */
+/* Do the work that a standby leaves to its leader. Return the next due time. */
 static uint64_t
 own_work(struct journal *self)
 {
@@ -43,6 +43,7 @@ own_work(struct journal *self)
     return earlier(due, scans_work(self));
 }
 
+/* Give each part its turn, after a batch of messages. */
 static void
 journal_after_batch(void *arg)
 {

@@ -136,7 +136,7 @@ enum outcome journal_retire_disk(struct catalog *, struct catalog_backup *, stru
 enum scan { SCAN_NONE, SCAN_ADDS, SCAN_RENEWS, SCAN_REPLACES };
 enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);
 
-/* True after a clean stop that left no work on the primary's files for the next start. */
+/* Return true after a clean stop that left no work on the primary's files for the next start. */
 bool journal_is_at_rest(struct catalog *);
 
 /*

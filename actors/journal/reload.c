@@ -105,8 +105,9 @@ gets_same_files(const struct conf_backend *was, const struct conf_backend *is,
 }
 
 /*
- * Finds the old index of the actor and of the feed.  A backup that is down gets a new actor, which
- * reads certificates again and knows the other places.  A retired backup was just accepted.
+ * Find the old index of a backup's actor and of its feed; BACKUPS_MAX if that begins anew. A backup
+ * that is down gets a new actor, which reads certificates again and knows the other places. A
+ * retired backup was just accepted.
  */
 static void
 match(struct journal *self, const struct conf_backend *is, const struct journal_backup *backup,
@@ -129,6 +130,7 @@ match(struct journal *self, const struct conf_backend *is, const struct journal_
         *feed = b;
 }
 
+/* Keep the serial number of each actor that continues, and give each new actor a free slot. */
 static void
 give_serials(const struct journal *self, const unsigned actors[])
 {
@@ -151,7 +153,7 @@ give_serials(const struct journal *self, const unsigned actors[])
 
 /* ---- the change ------------------------------------------------------------------------------ */
 
-/* As at a start, except for the actors that continue. */
+/* Load the backups as at a start, except for the actors that continue. Then commit the catalog. */
 static enum outcome
 open_backups(struct journal *self, const unsigned actors[], struct report *report)
 {
@@ -172,6 +174,7 @@ open_backups(struct journal *self, const unsigned actors[], struct report *repor
                            : outcome;
 }
 
+/* Switch all parts to the next configuration. */
 static void
 change(struct journal *self, const struct journal_backup *backups, unsigned actors[])
 {
@@ -197,6 +200,7 @@ change(struct journal *self, const struct journal_backup *backups, unsigned acto
     migrate_open(self);
 }
 
+/* Pass the reload on to the other actors. */
 static void
 send_to_all(struct journal *self, const unsigned actors[])
 {

@@ -26,7 +26,10 @@ make_parent(struct step *step, const char *path)
     return outcome;
 }
 
-/* No client reads a file that remains at a released path, so its removal may come later. */
+/*
+ * Clear the path of a released file, and make its directory. No client reads a file that remains at
+ * a released path, so its removal may come later.
+ */
 static enum outcome
 apply_to_released(struct journal *self, struct step *step, const struct op *op)
 {
@@ -41,7 +44,10 @@ apply_to_released(struct journal *self, struct step *step, const struct op *op)
     return outcome;
 }
 
-/* A bucket may have moved every object before the failure. Released files must then move, too. */
+/*
+ * Return true if the directory of a failed change is gone. A bucket may have moved every object
+ * before the failure. Released files must then move, too.
+ */
 static bool
 has_moved(struct step *step)
 {
@@ -53,7 +59,10 @@ has_moved(struct step *step)
     return is_gone;
 }
 
-/* A bucket then needs no look at the directory. In a recovery, the primary is ahead of the rows. */
+/*
+ * Return true for a new file in a directory that has a row. A bucket then needs no lookup of the
+ * directory. In a recovery, the primary is ahead of the rows.
+ */
 static bool
 is_new_in_known_directory(struct journal *self, const struct op *op)
 {
@@ -71,7 +80,10 @@ is_new_in_known_directory(struct journal *self, const struct op *op)
     return is_known;
 }
 
-/* A stage is published by a link, which recovery can repeat. */
+/*
+ * Pass the change to the primary's backend. A stage is published by a link, which recovery can
+ * repeat.
+ */
 static enum outcome
 apply_to_stored(struct journal *self, struct step *step, const struct op *op)
 {

@@ -132,7 +132,7 @@ changes_drop_stages(struct journal *self)
 
 /* ---- a reload -------------------------------------------------------------------------------- */
 
-/* The client waits only for old targets. */
+/* Convert the targets of a change from before a reload. The client waits only for old targets. */
 void
 change_replan(struct journal *self, const unsigned old_index[], struct op *op)
 {

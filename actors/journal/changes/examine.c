@@ -42,7 +42,10 @@ has_row(struct journal *self, const char *path)
     return catalog_row_get(self->catalog, path, &row) || row.is_doubted;
 }
 
-/* A write of the whole file may replace any file: so a client takes an unknown file over. */
+/*
+ * Refuse a change that would remove an unknown file at its destination. A write of the whole file
+ * may replace any file: so a client adopts an unknown file.
+ */
 static enum outcome
 examine_target(struct step *step, const struct op *op)
 {
@@ -60,6 +63,7 @@ examine_target(struct step *step, const struct op *op)
     return decide_is_in_the_way(facts) ? refuse_unknown(step, path) : DONE;
 }
 
+/* Refuse to remove an empty directory that has files of another program. */
 static enum outcome
 examine_empty(struct step *step)
 {
@@ -77,6 +81,9 @@ examine_empty(struct step *step)
     return outcome != DONE && step->report.cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 
+/*
+ * Refuse if the directory is a file on the primary. For a rename, record the directory's version.
+ */
 static enum outcome
 examine_directory(struct step *step, struct op *op)
 {
@@ -91,7 +98,10 @@ examine_directory(struct step *step, struct op *op)
     return DONE;
 }
 
-/* The client has not seen a file without a row, and no backup has that file. */
+/*
+ * Refuse to remove a tree that has a file without a row. The client has not seen that file, and no
+ * backup has a copy.
+ */
 static enum outcome
 examine_tree(struct journal *self, struct step *step)
 {
@@ -110,7 +120,10 @@ examine_tree(struct journal *self, struct step *step)
     return outcome;
 }
 
-/* A crash may have left the file's own content at its path. */
+/*
+ * Refuse if another program's file is at the path of a released file. A crash may have left the
+ * file's own content at its path.
+ */
 static enum outcome
 examine_released(struct journal *self, struct step *step, const struct op *op)
 {
@@ -131,7 +144,10 @@ refuse_damaged(struct journal *self, struct step *step, const char *how)
         "primary: %.400s is %s. Try again after knarr verify --repair", step->path, how);
 }
 
-/* The hash of the new version would make damage in the old bytes right. A rename keeps the hash. */
+/*
+ * Refuse a change that builds on a missing, damaged or edited file. The hash of the new version
+ * would make damage in the old bytes right. A rename keeps the hash.
+ */
 static enum outcome
 examine_base(struct journal *self, struct step *step, const struct op *op)
 {
@@ -161,7 +177,9 @@ examine_base(struct journal *self, struct step *step, const struct op *op)
         op->path);
 }
 
-/* redirected_check() compares the result. A file that has vanished may be released. */
+/*
+ * Read the file's size and time for redirected_check(). A file that has vanished may be released.
+ */
 static enum outcome
 examine_release(struct step *step, struct op *op)
 {
@@ -174,7 +192,10 @@ examine_release(struct step *step, struct op *op)
     return DONE;
 }
 
-/* In a bucket, a look is a request, and a plain write or removal touches only its own object. */
+/*
+ * Return true if the change could harm an unknown file. In a bucket, a lookup is a request, and a
+ * plain write or removal touches only its own object.
+ */
 bool
 op_needs_examination(const struct journal *self, const struct op *op)
 {

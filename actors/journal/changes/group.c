@@ -41,6 +41,7 @@ refuse_group(struct journal *self, const struct report *report)
     }
 }
 
+/* Refuse the changes of a group that the log could not write. */
 static void
 group_failed(struct journal *self, const struct report *report)
 {

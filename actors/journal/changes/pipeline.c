@@ -37,6 +37,7 @@ change_answer(struct journal *self, const struct op *op, enum outcome outcome,
         journal_answer(self, op->request, outcome, report);
 }
 
+/* Give the change its seq, and append its PROMISE. */
 static void
 log_change(struct journal *self, struct op *op)
 {
@@ -57,7 +58,10 @@ log_change(struct journal *self, struct op *op)
     journal_touch(self);
 }
 
-/* A flush also waits for other programs' data, and a recovery keeps all later records in memory. */
+/*
+ * Return true if the log has grown too much during the checkpoint, so new changes must wait. A
+ * flush also waits for other programs' data, and a recovery keeps all later records in memory.
+ */
 static bool
 checkpoint_is_overdue(const struct journal *self)
 {
@@ -77,6 +81,7 @@ must_defer(const struct journal *self, const struct op *op)
     return self->changes->renaming || awaits_checkpoint || leader_defers(self);
 }
 
+/* Log a checked change, or let the change wait. */
 static void
 admit(struct journal *self, struct op *op)
 {
@@ -90,7 +95,9 @@ admit(struct journal *self, struct op *op)
     }
 }
 
-/* A file that a restore has lost may have its last copy on a backup. */
+/*
+ * Refuse a change that builds on a file which a restore has lost. A backup may have the last copy.
+ */
 static enum outcome
 check_base(struct journal *self, const struct op *op, struct report *report)
 {
@@ -108,7 +115,10 @@ check_base(struct journal *self, const struct op *op, struct report *report)
         op->path);
 }
 
-/* No request and no backup could reach such a path. */
+/*
+ * Return true if a rename would make a path in the directory too long. No request and no backup
+ * could reach such a path.
+ */
 static bool
 makes_long_path(struct journal *self, const struct op *op)
 {
@@ -120,8 +130,8 @@ makes_long_path(struct journal *self, const struct op *op)
 }
 
 /*
- * New content must leave room for the catalog to grow. The first change of a group asks for the
- * whole group. The rename of a directory may double the rows.
+ * Return true if the change would leave the catalog no space to grow. The first change of a group
+ * asks for the whole group. The rename of a directory may double the rows.
  */
 static bool
 lacks_room(struct journal *self, const struct op *op)
@@ -135,7 +145,10 @@ lacks_room(struct journal *self, const struct op *op)
     return self->changes->lacks_room && (op->kind == PUT || op->kind == MKDIR);
 }
 
-/* A standby must be able to fetch every file from the leader. */
+/*
+ * Return true if the change makes a path unreadable for the leader. A standby must be able to fetch
+ * every file from the leader.
+ */
 static bool
 hides_from_standbys(const struct journal *self, const struct op *op)
 {
@@ -145,6 +158,7 @@ hides_from_standbys(const struct journal *self, const struct op *op)
     return self->leader && sets_mode && (op->mode & needed) != needed && geteuid() != 0;
 }
 
+/* Check an examined change against the state of the journal. */
 static enum outcome
 check(struct journal *self, struct op *op, struct report *report)
 {
@@ -232,7 +246,7 @@ changes_resume(struct journal *self)
     }
 }
 
-/* All changes before the directory rename are durable. The rename can be logged now. */
+/* Log the directory rename, now that all earlier changes are durable. */
 static void
 rename_flushed(struct journal *self, struct step *flush)
 {
@@ -249,7 +263,10 @@ rename_flushed(struct journal *self, struct step *flush)
     changes_resume(self);
 }
 
-/* The flush must follow the steps of all earlier changes. */
+/*
+ * Start the flush that a directory rename waits for. The flush must follow the steps of all earlier
+ * changes.
+ */
 void
 ask_rename(struct journal *self)
 {
@@ -261,6 +278,7 @@ ask_rename(struct journal *self)
 
 /* ---- the primary's answers ------------------------------------------------------ */
 
+/* Give an applied change its rows, and answer its client or begin the wait. */
 static void
 primary_done(struct journal *self, struct op *op)
 {
@@ -276,7 +294,10 @@ primary_done(struct journal *self, struct op *op)
         waits_begin(self, op, position);
 }
 
-/* The primary has refused. Answer the client only when recovery can no longer redo the change. */
+/*
+ * Abort a change that the primary has refused. The client gets its answer only when recovery can no
+ * longer repeat the change.
+ */
 static void
 primary_refused(struct journal *self, struct op *op, const struct step *step)
 {

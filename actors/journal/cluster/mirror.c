@@ -49,7 +49,10 @@ struct own {
 
 /* ---- content ------------------------------------------------------------------------------- */
 
-/* The cause stays only if the leader's file itself is at fault. */
+/*
+ * Take pulled bytes, and wake the job. A failure keeps its cause only if the leader's file itself
+ * is at fault.
+ */
 void
 mirror_take_piece(struct mirror *self, const struct message_piece *m, struct view bytes)
 {
@@ -78,7 +81,7 @@ send_pull(struct mirror *self, enum pull_kind kind, uint64_t offset, uint64_t cr
     bytes_free(&item);
 }
 
-/* Into the upload; without an upload, into `whole`. The hash cannot prove a tail. */
+/* Pull content into the upload; without an upload, into `whole`. The hash cannot verify a tail. */
 static void
 pull(struct mirror *self, uint64_t offset, struct upload *upload, struct bytes *whole)
 {
@@ -123,7 +126,7 @@ take_body(struct mirror *self, struct op *op)
     body_clear(&self->body);
 }
 
-/* A link to `source`; or, without a source, the leader's bytes from the offset on. */
+/* Make a stage: a link to `source`; or, without a source, the leader's bytes from the offset on. */
 static enum outcome
 stage(struct mirror *self, struct op *op, const char *source, uint64_t offset,
     struct report *report)
@@ -165,6 +168,7 @@ read_own_row(struct mirror *self, const char *path, struct own *own)
         catalog_finding_at(self->journal->catalog, 0, path) == FINDING_KINDS;
 }
 
+/* Compare this node's file with its row. */
 static void
 look(struct mirror *self, struct own *own)
 {
@@ -200,6 +204,7 @@ set_aside(struct mirror *self, const struct own *own, struct report *report)
     return outcome;
 }
 
+/* Return true if this node has the same file at its former path. */
 static bool
 has_former(struct mirror *self)
 {
@@ -239,7 +244,10 @@ op_new(const struct mirror *self)
     return op;
 }
 
-/* Only the row of a path may remove that path. */
+/*
+ * Return true if the change would remove a child, or a file in the place of a parent. Only the row
+ * of a path may remove that path.
+ */
 static bool
 must_wait(struct catalog *catalog, const struct op *op)
 {
@@ -320,7 +328,10 @@ must_set_aside(const struct mirror *self, const struct op *op, const struct own 
     });
 }
 
-/* `*is_needed` is false if this node stays as it is. */
+/*
+ * Get the content for the change, and set this node's file aside if necessary. `*is_needed` is
+ * false if this node stays as it is.
+ */
 static enum outcome
 prepare(struct mirror *self, struct op *op, bool *is_needed, struct report *report)
 {

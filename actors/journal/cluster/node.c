@@ -15,8 +15,9 @@
 enum { FAILED_MS = 5000, LEADER_ROOM_BYTES = 1 << 20, SUCCESSOR_ROOM_BYTES = 16 << 20 };
 
 /*
- * A node that has served alone, or was restored, has another past than its cluster. A node that
- * serves without an election may lack changes that the backups have, as after a restore.
+ * Take the node's role. A node that has served alone, or was restored, has another past than its
+ * cluster. A node that serves without an election may lack changes that the backups have, as after
+ * a restore.
  */
 enum outcome
 node_open(struct journal *self, bool is_forced, struct report *report)
@@ -59,6 +60,7 @@ node_close(struct journal *self)
 
 /* ---- the election -------------------------------------------------------------------------- */
 
+/* Return why this node should not lead, or "". */
 static const char *
 fault_of(const struct journal *self)
 {
@@ -92,7 +94,10 @@ send_facts(struct journal *self)
         NULL);
 }
 
-/* A standby gets the id of the cluster from the leader, before its first row. */
+/*
+ * Record the members that etcd has. A standby gets the id of the cluster from the leader, before
+ * its first row.
+ */
 void
 on_members(void *arg, struct envelope *envelope)
 {

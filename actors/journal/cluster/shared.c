@@ -67,7 +67,7 @@ stop_before(void *position, const struct catalog_row *tombstone)
     return false;
 }
 
-/* A standby does not know the failed paths, which keep their tombstones. */
+/* Send a SHARED. A standby does not know the failed paths, which keep their tombstones. */
 void
 node_share(struct journal *self, unsigned b)
 {

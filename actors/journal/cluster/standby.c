@@ -101,7 +101,7 @@ standby_note_aside(struct journal *self, const char *path, uint64_t size)
     add_result(self, (struct message_result){ RESULT_EXTRA_FILE, view_of(path), .size = size });
 }
 
-/* True: the leader should hear of the new cursor. */
+/* Move the cursor up to the oldest unfinished row. True: the leader must get a PROGRESS. */
 static bool
 advance(struct standby *self)
 {
@@ -198,8 +198,9 @@ ask_about_own(void *journal, const struct catalog_row *row)
 }
 
 /*
- * The own rows follow the backlog, so a moved file is still at its former path. A new failure moves
- * the path to the end of the lacks, so all paths get a turn.
+ * Ask the leader about this node's own rows, and then about the rows that must come again. The own
+ * rows follow the backlog, so a moved file is still at its former path. A new failure moves the
+ * path to the end of the list, so all paths get a turn.
  */
 static void
 ask_again(struct journal *journal)
@@ -248,7 +249,10 @@ mirror_of(const struct standby *self, uint64_t number)
     return mirror;
 }
 
-/* The rows under way are dropped at the next standby_work(), outside of their fibers. */
+/*
+ * End the session, and tell the leader why. The rows under way are dropped at the next
+ * standby_work(), outside of their fibers.
+ */
 static void
 fail(struct journal *journal, const struct report *report)
 {
@@ -347,7 +351,7 @@ standby_end_row(struct journal *journal, uint64_t number, enum outcome outcome,
     mirror_free(self, mirror);
 }
 
-/* `knarr prune` */
+/* Remove a file without a row, for `knarr prune`. */
 static void
 take_task(struct journal *self, const struct message_task *m)
 {
@@ -369,7 +373,7 @@ take_task(struct journal *self, const struct message_task *m)
 
 /* ---- a session ----------------------------------------------------------------------------- */
 
-/* A change that the journal already has goes on, without a RESULT. */
+/* Drop all rows of the session. A change that the journal already has goes on, without a RESULT. */
 static void
 close_session(struct standby *self)
 {
@@ -470,7 +474,10 @@ take_assign(struct journal *journal, const struct message_assign *m)
         self->open_ms = 0;
 }
 
-/* All messages but ASSIGN and PIECE have their session in the same field. */
+/*
+ * Take a message of the leader. All messages but ASSIGN and PIECE have their session in the same
+ * field.
+ */
 void
 on_leader_message(void *arg, struct envelope *envelope)
 {
@@ -507,6 +514,7 @@ on_leader_message(void *arg, struct envelope *envelope)
         host_post(journal->host, "reader", m, NULL);
 }
 
+/* Return true if the oldest row has made no progress on the disk for a long time. */
 static bool
 is_stuck(const struct standby *self)
 {

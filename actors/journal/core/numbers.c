@@ -6,7 +6,7 @@
 
 enum { ACCEPTED_NAME_BYTES = 160 };
 
-/* In the catalog, RESTORES counts the restores, and each backup has the count at its last accept. */
+/* Write the name of the number that has the value of RESTORES at the backup's last accept. */
 static void
 name_accepted(const char *backup, char name[ACCEPTED_NAME_BYTES])
 {

@@ -43,7 +43,7 @@ add_disk(void *context, const struct catalog_backup *row)
         add_known(knowns, KNOWN_DISK, view_of(""), row->place_id);
 }
 
-/* The first path below an account leads on behind all its paths. */
+/* Add the row if it is an account, and move `after` behind all paths of that account. */
 static void
 add_account(void *context, const struct catalog_row *row)
 {
@@ -57,6 +57,7 @@ add_account(void *context, const struct catalog_row *row)
         add_known(knowns, KNOWN_ACCOUNT, view_of(row->path + 1), "");
 }
 
+/* Pack the names that the backup must recognise: all backups, its other disks, and the accounts. */
 static void
 pack_knowns(struct journal *self, unsigned backup, struct body *body)
 {
@@ -180,7 +181,10 @@ feeds_close(struct journal *self)
 
 /* ---- a reload -------------------------------------------------------------------------------- */
 
-/* A worker learns that its actor has ended. */
+/*
+ * Move the feeds to their indexes in the next configuration. Close the feed of each actor that
+ * ends, and tell its worker.
+ */
 void
 feeds_renumber(struct journal *self, const struct conf *next, const unsigned old_index[])
 {

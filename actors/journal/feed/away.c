@@ -12,7 +12,10 @@
 
 enum { SAVE_S = 3600, DAY_S = 86400, DATE_BYTES = 32 };
 
-/* A checkpoint saves the time, but an idle server makes no checkpoints. */
+/*
+ * Request a checkpoint when the disk leaves, and each hour while the disk is there. A checkpoint
+ * saves the time, but an idle server makes no checkpoints.
+ */
 void
 away_note_seen(struct journal *self, unsigned b, bool is_leaving)
 {
@@ -50,7 +53,10 @@ due_s_of(const struct journal *self, unsigned b)
     return self->feeds->at[b].standing.seen_s + self->conf->backups[b].away_days * DAY_S;
 }
 
-/* A departure in the future comes from a wrong clock, and must not excuse the disk for years. */
+/*
+ * Return true if the away_days are over. A departure in the future comes from a wrong clock, and
+ * must not excuse the disk for years.
+ */
 bool
 away_is_overdue(const struct journal *self, unsigned b)
 {

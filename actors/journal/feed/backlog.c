@@ -22,7 +22,7 @@ enum {
 
 /* ---- pending files that no other backup has -------------------------------------------------- */
 
-/* True if the backup gets new rows without delay. */
+/* Return true if the backup gets new rows without delay. */
 static bool
 is_following(const struct journal *self, unsigned b)
 {
@@ -31,8 +31,8 @@ is_following(const struct journal *self, unsigned b)
 }
 
 /*
- * True if a rename has taken the file from a backup, and the backup `b` may lack that rename.
- * Released content stays on its old target.
+ * Return true if a rename has taken the file from a backup, and the backup `b` may lack that
+ * rename. Released content stays on its old target.
  */
 static bool
 has_left_a_backup(struct journal *self, unsigned b, const struct catalog_row *row)
@@ -56,7 +56,7 @@ has_left_a_backup(struct journal *self, unsigned b, const struct catalog_row *ro
     return false;
 }
 
-/* True if a sync write of this file fails now, because too few of its backups are open. */
+/* Return true if a sync write of this file fails now, because too few of its backups are open. */
 static bool
 misses_quorum(const struct journal *self, const struct catalog_row *row)
 {
@@ -75,6 +75,7 @@ add_file(struct file_count *files, const char *path)
         path_to_uri_or_path(path, files->example);
 }
 
+/* Count a pending row for `unprotected`, `moved` and `blocks_writes` of the backlog. */
 static void
 count_if_unprotected(struct journal *self, unsigned b, const struct catalog_row *row)
 {
@@ -164,7 +165,7 @@ count_failed(void *context, const struct catalog_failed *failed)
     return true;
 }
 
-/* Between two long counts, the counters correct the number of rows. */
+/* Count the pending rows. Between two long counts, the counters correct the number of rows. */
 const struct backlog *
 feed_backlog(struct journal *self, unsigned b)
 {
@@ -190,7 +191,10 @@ feed_backlog(struct journal *self, unsigned b)
     return backlog;
 }
 
-/* A change that is neither applied nor pending was superseded. */
+/*
+ * Add the backup's counters to its LAG. A change that is neither applied nor pending was
+ * superseded.
+ */
 void
 feed_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
 {

@@ -51,7 +51,10 @@ feeds_check_promoted(struct journal *self, struct report *report)
     return DONE;
 }
 
-/* True if the open backup is on the primary's disk. Each session may find another disk mounted. */
+/*
+ * Return true if the open backup is on the primary's disk. Each session may find another disk
+ * mounted.
+ */
 bool
 feed_shares_disk(struct journal *self, unsigned b)
 {
@@ -74,7 +77,10 @@ feed_shares_disk(struct journal *self, unsigned b)
 
 /* ---- the log --------------------------------------------------------------------------------- */
 
-/* A backup in trouble fails thousands of times, and for days. So the lines become rare. */
+/*
+ * Log a failure, with growing pauses between the lines. A backup in trouble fails thousands of
+ * times, and for days. So the lines become rare.
+ */
 void
 feed_log_failure(struct journal *self, unsigned b, enum outcome outcome, struct view why)
 {
@@ -97,7 +103,7 @@ feed_log_failure(struct journal *self, unsigned b, enum outcome outcome, struct 
     feed->log.quiet_until_ms = now + feed->log.quiet_ms;
 }
 
-/* An outage has two lines: at its start, and when the backup has caught up. */
+/* Log an outage in two lines: at its start, and when the backup has caught up. */
 void
 feed_log_state(struct journal *self, unsigned b)
 {

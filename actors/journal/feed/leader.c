@@ -85,7 +85,7 @@ leader_free(struct leader **self)
 
 /* ---- standbys ------------------------------------------------------------------------------ */
 
-/* The standbys are the last backups. */
+/* Return the index of the first standby. The standbys are the last backups. */
 unsigned
 leader_first_standby(const struct journal *self)
 {
@@ -100,6 +100,7 @@ node_of(const struct journal *self, unsigned b)
     return index + (index >= self->conf->cluster.own);
 }
 
+/* Return the state of a standby. The standby becomes ABSENT if its session has ended. */
 static struct peer *
 peer_of(const struct journal *self, unsigned b)
 {
@@ -170,7 +171,10 @@ leader_has_admitted(const struct journal *self, unsigned b)
     return peer_of(self, b)->state >= CATCHING_UP;
 }
 
-/* Under load, a standby would never see the last row. */
+/*
+ * Pause the changes for a standby that has nearly caught up. Under load, a standby would never see
+ * the last row.
+ */
 static void
 consider_pause(struct journal *self, struct peer *peer, uint64_t cursor)
 {
@@ -249,7 +253,7 @@ leader_wanted_members(const struct leader *self)
     return self->wanted;
 }
 
-/* etcd must confirm each wish before the next wish. */
+/* Choose the next members. etcd must confirm each choice before the next choice. */
 bool
 leader_choose_members(struct journal *self)
 {
@@ -278,6 +282,7 @@ leader_choose_members(struct journal *self)
 
 /* ---- changes ------------------------------------------------------------------------------- */
 
+/* Return true if some standby is a member, and every possible member is in step. */
 static bool
 is_writable(const struct journal *self)
 {
@@ -303,7 +308,10 @@ leader_defers(const struct journal *self)
     return self->leader && (!self->leader->is_writable || self->leader->is_paused);
 }
 
-/* A standby that has come into step after the change has the change, and no open offer. */
+/*
+ * Check that every member has the change with this last row. RETRY: wait. REFUSED: the wait is
+ * over. A standby that has come into step after the change has the change, and no open offer.
+ */
 enum outcome
 leader_judge(struct journal *self, uint64_t position, bool with_all_earlier, struct report *report)
 {
@@ -344,7 +352,10 @@ leader_stable(const struct journal *self)
     return self->leader ? self->leader->stable : 0;
 }
 
-/* An ASSIGN waits, too: the next leader must know the life in the backup's marker. */
+/*
+ * Queue a message for a backup until its rows are stable. False: the caller sends the message now.
+ * An ASSIGN waits, too: the next leader must know the run in the backup's marker.
+ */
 bool
 leader_holds_back(struct journal *self, unsigned b, const struct message *message,
     struct body *take)

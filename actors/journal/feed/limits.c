@@ -85,7 +85,7 @@ has_hours(const struct feed *feed)
     return feed->limits[LIMIT_FROM] != feed->limits[LIMIT_TO];
 }
 
-/* The hours may include midnight. */
+/* Return true if the timed rate applies at this time. The hours may include midnight. */
 static bool
 is_within_hours(const struct feed *feed, uint64_t wall_ms)
 {
@@ -134,7 +134,10 @@ limits_send(struct journal *self, unsigned b)
         NULL);
 }
 
-/* The hours are those of the server. A backup reports every few seconds. */
+/*
+ * Send a TUNE if the hours of the timed rate have begun or ended. The hours are those of the
+ * server. A backup reports every few seconds.
+ */
 void
 limits_follow_clock(struct journal *self, unsigned b)
 {

@@ -109,7 +109,9 @@ may_evict(const struct journal *self, unsigned b, const struct catalog_row *row)
     });
 }
 
-/* A failed row may still wait for the content of any earlier rename. */
+/*
+ * Send one row with its hints. A failed row may still wait for the content of any earlier rename.
+ */
 static void
 send_offer(struct journal *self, unsigned b, const struct catalog_row *row, struct message_offer m,
     bool is_in_turn, struct body *take)
@@ -140,7 +142,10 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
 
 /* ---- out of turn --------------------------------------------------------------------------- */
 
-/* Only content that the backup pulls keeps to a rate. */
+/*
+ * Return true if the content may travel with its row. Only content that the backup pulls keeps to a
+ * rate.
+ */
 static bool
 has_room_for(const struct journal *self, unsigned b, const struct op *op, bool is_awaited)
 {
@@ -221,7 +226,10 @@ feed_suspect(struct journal *self, unsigned b, const char *path)
         feed_check(self, b, path);
 }
 
-/* The offered suspects are at the front. A newer row needs no proof of the old copy. */
+/*
+ * Offer further suspects. The offered suspects are at the front. A newer row needs no verification
+ * of the old copy.
+ */
 static void
 offer_suspects(struct journal *self, unsigned b)
 {
@@ -247,7 +255,7 @@ struct whole_change {
     const struct op *op;
 };
 
-/* No window applies: each change has a waiting client. */
+/* Offer a row to each standby in step. No window applies: each change has a waiting client. */
 static void
 send_to_standbys(struct journal *self, const struct catalog_row *row, const struct op *op)
 {
@@ -281,7 +289,10 @@ offer_parent(void *context, const struct catalog_row *row)
     return is_parent;
 }
 
-/* One OFFER at the last position stands for all rows of a move or a removal. These follow in turn. */
+/*
+ * Offer the change, whose rows follow the position, to the standbys in step. One OFFER at the last
+ * position stands for all rows of a move or a removal. These follow in turn.
+ */
 void
 feeds_offer_change(struct journal *self, const struct op *op, uint64_t position)
 {
@@ -334,6 +345,7 @@ offer_in_turn(void *context, const struct catalog_row *row)
     return true;
 }
 
+/* Offer the suspects and the next page of rows, and end the batch with an OFFERED. */
 static void
 feed_work(struct journal *self, unsigned b, bool is_disk_full)
 {

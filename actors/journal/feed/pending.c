@@ -23,7 +23,10 @@ feed_rules_exclude(const struct journal *self, unsigned b, const struct catalog_
     return row_is_file(row) && rules_exclusion(self->conf, b, row->path, row->size);
 }
 
-/* A row from before the scan of a restored primary has no file. A copy stays, as missing. */
+/*
+ * Return true if the backup does not get the file. A row from before the scan of a restored primary
+ * has no file. A copy stays, as missing.
+ */
 bool
 feed_excludes(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
@@ -105,7 +108,10 @@ feed_is_idle(struct journal *self, unsigned b)
         !catalog_has_doubts(self->catalog);
 }
 
-/* A backup that hangs in a system call cannot report that. */
+/*
+ * Return why the backup is down, or NULL. Silence counts, too: a backup that hangs in a system call
+ * cannot report.
+ */
 const char *
 feed_down_by(struct journal *self, unsigned b)
 {
@@ -122,7 +128,10 @@ feed_down_by(struct journal *self, unsigned b)
     return feed->down.text[0] ? feed->down.text : NULL;
 }
 
-/* After the first pass, a directory that only a file has created is part of that change. */
+/*
+ * Return true if the status counts the row as a change. After the first pass, a directory that only
+ * a file has created is part of that change.
+ */
 bool
 feed_counts(const struct journal *self, unsigned b, const struct catalog_row *row)
 {

@@ -22,7 +22,10 @@ enum { PIN_AFTER_MS = 3000 };
 
 /* ---- the age of the whole point ------------------------------------------------------------ */
 
-/* A start skips numbers, but leaves the rows as they are. */
+/*
+ * Return true if the backup's whole point is the present state. A start skips numbers, but leaves
+ * the rows as they are.
+ */
 static bool
 is_present(struct journal *self, unsigned b)
 {
@@ -46,7 +49,10 @@ feed_whole_age_ms(struct journal *self, unsigned b)
 
 /* ---- a pinned moment ----------------------------------------------------------------------- */
 
-/* After the clock has gone back, the difference is large, too. */
+/*
+ * Pin the offered rows and return true, if the whole point is old. After the clock has gone back,
+ * the whole point counts as old, too.
+ */
 bool
 pins_begin(struct journal *self, unsigned b)
 {
@@ -72,6 +78,7 @@ pins_end(struct journal *self, unsigned b)
     session->pins.length = session->pinned = 0;
 }
 
+/* End the pins when the backup has passed their rows, or when the disk is full. */
 void
 pins_review(struct journal *self, unsigned b, bool is_disk_full)
 {
@@ -126,7 +133,10 @@ pin_tree(struct journal *self, struct pinning pinning, const char *path)
             pin_file, &pinning);
 }
 
-/* A whole point begins to age with the next change. */
+/*
+ * Give a second name to each pinned file that the change would take away. A whole point begins to
+ * age with the next change.
+ */
 void
 pins_keep(struct journal *self, struct step *step)
 {

@@ -86,7 +86,10 @@ save_standing(struct journal *self, unsigned b)
         catalog_note_number(self->catalog, number_name(self->ids[b], i, name), numbers[i]);
 }
 
-/* The time makes the number differ from the numbers of other catalogs. */
+/*
+ * Give a number in the catalog a new value. The time makes the number differ from the numbers of
+ * other catalogs.
+ */
 static void
 renew(struct catalog *catalog, const char *name)
 {
@@ -197,7 +200,7 @@ count_older(void *context, const struct catalog_row *row)
     return true;
 }
 
-/* A lazy cache begins at the end of the catalog. */
+/* Begin a new series: the backup gets all rows again. */
 static void
 begin_series(struct journal *self, unsigned b)
 {
@@ -212,6 +215,7 @@ begin_series(struct journal *self, unsigned b)
         self->feeds->at[b].backlog.valid_ms = 0;
 }
 
+/* Begin the series of a backup in memory. A lazy cache begins at the end of the catalog. */
 static void
 begin_cache(struct journal *self, unsigned b)
 {
@@ -226,7 +230,10 @@ begin_cache(struct journal *self, unsigned b)
     standing->older_seq = journal_done_seq(self) + 1;
 }
 
-/* A retired backup was accepted, or is configured again. */
+/*
+ * Load the backup's state from the catalog. The caller commits before the ASSIGN. A retired backup
+ * was accepted, or is configured again.
+ */
 enum outcome
 feed_load(struct journal *self, unsigned b, bool has_lost_catalog, struct report *report)
 {
@@ -288,7 +295,7 @@ find_leaving(void *context, const struct catalog_backup *row)
         leaving->rows[leaving->count++] = *row;
 }
 
-/* A backup that is no longer configured is compared if it returns. */
+/* Retire the backups that are no longer configured. Such a backup is compared if it returns. */
 enum outcome
 feeds_retire_others(struct journal *self, struct report *report)
 {
@@ -317,6 +324,7 @@ journal_retire_disk(struct catalog *catalog, struct catalog_backup *row, struct 
     return catalog_backup_note(catalog, row, report);
 }
 
+/* Return true if the row is a retired disk of this backup. */
 bool
 feed_is_disk_of(const struct catalog_backup *row, const char *backup)
 {
@@ -332,8 +340,9 @@ struct horizon {
 };
 
 /*
- * The saved cursor alone is too far. Its failed paths may not have come yet, and later changes move
- * the rows of a rename behind that cursor.
+ * Lower the position up to which the catalog drops tombstones, if this disk still needs them. The
+ * saved cursor alone is too far. Its failed paths may not have come yet, and later changes move the
+ * rows of a rename behind that cursor.
  */
 static void
 lower_horizon(void *context, const struct catalog_backup *row)
@@ -378,7 +387,10 @@ feeds_save(struct journal *self)
 
 /* ---- FOLLOW -------------------------------------------------------------------------------- */
 
-/* Another disk of this backup has come, or the backup had another name. */
+/*
+ * Retire the backup's row, and go on with the row `other`. Another disk of this backup has come, or
+ * the backup had another name.
+ */
 static void
 change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
     struct catalog_backup *other)
@@ -427,6 +439,7 @@ feed_note_place(struct journal *self, unsigned b, struct view place)
     return false;
 }
 
+/* Accept the cursor of a FOLLOW, or begin a new series if that cursor is not valid. */
 static void
 take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
 {

@@ -27,7 +27,7 @@ forget_offer(struct feed *feed, struct offer *offer)
     free(offer);
 }
 
-/* False: the row was not offered. */
+/* Count the result of an offer, and free its part of the window. False: the row was not offered. */
 static bool
 end_offer(struct feed *feed, const char *path, const struct message_result *m)
 {
@@ -61,6 +61,7 @@ end_offer(struct feed *feed, const char *path, const struct message_result *m)
     return true;
 }
 
+/* Record a failed path. The failure is a fault only if the row is still current. */
 static void
 note_failed(struct journal *self, unsigned b, const char *path, const struct message_result *m)
 {
@@ -191,7 +192,10 @@ feed_take_cursor(struct journal *self, unsigned b, const struct message_progress
         feed->behind_ms = m->complete_ms;
 }
 
-/* The catalog remembers, because the backup may not answer after the next start. */
+/*
+ * Record that another server has promoted the backup. The catalog remembers, because the backup may
+ * not answer after the next start.
+ */
 static void
 note_promoted(struct journal *self, unsigned b)
 {
@@ -241,7 +245,10 @@ add_path(void *paths, const struct catalog_failed *failed)
     return true;
 }
 
-/* The cause of an old refusal would end a wait before the new attempt. Counts the failed paths. */
+/*
+ * Clear the causes of refusals in a tree, and return the number of failed paths. An old cause would
+ * end a wait before the new attempt.
+ */
 static uint64_t
 forget_refusals(struct journal *self, unsigned b, const char *path)
 {

@@ -24,8 +24,8 @@ is_at_or_below(const char *path, const char *tree)
 }
 
 /*
- * The seq before the path's first change that is recorded but not yet applied. The primary may show
- * that change at any moment.
+ * Return the seq before the path's first change that is recorded but not yet applied. The primary
+ * may show that change at any moment.
  */
 static uint64_t
 settled_seq(const struct journal *self, const char *path)
@@ -45,7 +45,7 @@ is_made(const struct journal *self, uint64_t seq)
     return seq < self->next_seq && !op;
 }
 
-/* The oldest change that the copy may lack. */
+/* Find the oldest change that the copy may lack. */
 static void
 find_age(struct journal *self, unsigned b, const char *path, struct message_stale *stale)
 {
@@ -75,7 +75,7 @@ may_be_no_version(struct journal *self, unsigned b, const struct catalog_row *ro
         catalog_finding_at(self->catalog, self->ids[b], row->path) != FINDING_KINDS;
 }
 
-/* A file with a finding, or an old copy of an excluded file, is no version of the primary's file. */
+/* Return true if the backup may answer the read. For an older copy, add a STALE. */
 static bool
 may_serve(struct journal *self, unsigned b, const struct message_route *m,
     const struct catalog_row *row, struct bytes *stales)
@@ -134,7 +134,11 @@ on_route(void *arg, struct envelope *envelope)
 
 /* ---- damage -------------------------------------------------------------------------------- */
 
-/* A file that a scan has found may be too damaged for a hash. Its time then selects the copy. */
+/*
+ * List the backups to ask for a damaged file, the current backups first. With a hash, every backup
+ * may have a copy. A file that a scan has found may be too damaged for a hash. Its time then
+ * selects the copy.
+ */
 size_t
 reads_for_damage(struct journal *self, const char *path, bool has_hash, uint64_t serials[])
 {
@@ -168,7 +172,7 @@ finding_note_copy(struct journal *self, unsigned b, const char *path, enum findi
         finding_note(self, 1 + b, path, kind, row.size);
 }
 
-/* A read has skipped the backup's damaged copy. */
+/* Record that a read has met a damaged or missing copy, and have the backup check that copy. */
 void
 on_bad_copy(void *arg, struct envelope *envelope)
 {

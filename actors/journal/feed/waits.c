@@ -46,7 +46,10 @@ count_of(uint64_t set)
     return (uint64_t) __builtin_popcountll(set);
 }
 
-/* Without any target, the number stays as it is, so a required copy counts as missing. */
+/*
+ * Limit the required acknowledgements to the number of targets. Without any target, the number
+ * stays as it is, so a required copy counts as missing.
+ */
 static uint64_t
 required_of(uint64_t acks, uint64_t targets)
 {
@@ -150,6 +153,7 @@ find_obstacle(struct journal *self, const struct wait *wait, unsigned b)
     return obstacle;
 }
 
+/* Return true if the backup has passed all rows of the wait. Some paths may have failed. */
 static bool
 has_passed(struct journal *self, const struct wait *wait, unsigned b)
 {
@@ -166,14 +170,20 @@ has_passed(struct journal *self, const struct wait *wait, unsigned b)
         (is_cursor_known && !has_other_work && !catalog_has_doubts(self->catalog));
 }
 
-/* Only another name or size would help. No repair of the backup can remove these causes. */
+/*
+ * Return true if no repair of the backup can remove the cause. Only another name or size would
+ * help.
+ */
 static bool
 is_for_good(enum cause cause)
 {
     return cause == CAUSE_INVALID_PATH || cause == CAUSE_TOO_LARGE || cause == CAUSE_UNSUPPORTED;
 }
 
-/* After `sync wait`, a restore must find the whole point that the backup has reached. */
+/*
+ * Return true if the backup must still save a whole point, and ask the backup to do so now. After
+ * `sync wait`, a restore must find the whole point that the backup has reached.
+ */
 static bool
 awaits_whole_point(struct journal *self, const struct wait *wait, unsigned b)
 {
@@ -186,6 +196,7 @@ awaits_whole_point(struct journal *self, const struct wait *wait, unsigned b)
     return true;
 }
 
+/* Decide whether the backup has acknowledged, or will never acknowledge. */
 static void
 review(struct journal *self, struct wait *wait, unsigned b)
 {
@@ -241,6 +252,7 @@ waits_note_moved(struct journal *self, const char *path)
             wait->position = catalog_head(self->catalog);
 }
 
+/* Widen each wait for the old name to the new name. */
 static void
 follow_rename(struct journal *self, const struct op *op)
 {
@@ -277,7 +289,7 @@ describe_copy(struct journal *self, const struct wait *wait, unsigned b, struct 
     return report->text[0] && wait->required > 0 ? "failed" : "pending";
 }
 
-/* The number of awaited caches that have the change. */
+/* Count the awaited caches that have the change. */
 static uint64_t
 count_cached(const struct journal *self, const struct wait *wait)
 {
@@ -286,7 +298,7 @@ count_cached(const struct journal *self, const struct wait *wait)
     return count_of(wait->awaited & ~wait->pending & caches);
 }
 
-/* "...; a: acked; b: pending; c: failed: no space" */
+/* Send the final answer, with the state of each copy: "...; a: acked; b: failed: no space". */
 static void
 send_answer(struct journal *self, const struct wait *wait)
 {
@@ -337,7 +349,7 @@ send_answer(struct journal *self, const struct wait *wait)
         &body);
 }
 
-/* The router ends the lock of the path. */
+/* Tell the router to end the lock of the path. The client goes on waiting. */
 static void
 send_unlock(struct journal *self, const struct wait *wait)
 {
@@ -349,7 +361,7 @@ send_unlock(struct journal *self, const struct wait *wait)
         NULL);
 }
 
-/* False: the wait goes on, or is freed. */
+/* Return true if the standbys have the change. False: the wait goes on, or is freed. */
 static bool
 confirm(struct journal *self, struct wait *wait)
 {
@@ -369,7 +381,10 @@ confirm(struct journal *self, struct wait *wait)
     return true;
 }
 
-/* A pause may last for days, so no client waits for a paused backup. */
+/*
+ * Answer each wait that has succeeded, cannot succeed, or has timed out. A pause may last for days,
+ * so no client waits for a paused backup.
+ */
 uint64_t
 waits_answer(struct journal *self)
 {
@@ -485,7 +500,7 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
 
 /* ---- `knarr sync wait` --------------------------------------------------------------------- */
 
-/* A single file goes first. */
+/* Wait for a single file, and offer its row out of turn. */
 static void
 await_file(struct journal *self, struct wait *wait, const struct catalog_row *row)
 {
@@ -510,7 +525,10 @@ note_any(void *context, const struct catalog_row *row)
     return false;
 }
 
-/* A backup that lacks only other paths has acknowledged. */
+/*
+ * Return true if the backup may lack a path of the tree. A backup that lacks only other paths has
+ * acknowledged.
+ */
 static bool
 lacks_tree(struct journal *self, const struct wait *wait, unsigned b, const struct catalog_row *top)
 {
@@ -544,7 +562,7 @@ await_path(struct journal *self, struct wait *wait, const char *path)
             review(self, wait, b);
 }
 
-/* The set of backups for a name; 0 for an unknown name. */
+/* Return the set of backups for a name; 0 for an unknown name. */
 static uint64_t
 named(const struct journal *self, struct view name)
 {
@@ -556,7 +574,10 @@ named(const struct journal *self, struct view name)
     return name.length > 0 ? set : set & conf_receivers(self->conf);
 }
 
-/* A request that finds nothing to do may rest on a change that a takeover would undo. */
+/*
+ * Answer when the standbys have all changes so far. A request that finds nothing to do may depend
+ * on a change that a failover would undo.
+ */
 static void
 await_members(struct journal *self, uint64_t request)
 {
@@ -612,7 +633,10 @@ on_give_up(void *arg, struct envelope *envelope)
 
 /* ---- a reload ------------------------------------------------------------------------------ */
 
-/* A new rule may take the file from an awaited backup, and a removal is no acknowledgement. */
+/*
+ * Convert the sets of each wait to the new indexes and rules. A new rule may take the file from an
+ * awaited backup, and a removal is no acknowledgement.
+ */
 void
 waits_renumber(struct journal *self, const unsigned old_index[])
 {

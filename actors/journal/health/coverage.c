@@ -51,7 +51,7 @@ search_row(void *context, const struct catalog_row *row)
     return !search->is_found;
 }
 
-/* True if a backup leaves older files out, and no backup gets all files. */
+/* Return true if a backup leaves older files out, and no backup gets all files. */
 static bool
 may_leave_out(const struct journal *self)
 {

@@ -51,7 +51,7 @@ uri_for_commands(const struct conf *conf, const char *path)
     return memory_print("%s --account %.*s", uri, VIEW(account));
 }
 
-/* Adds an unknown folder. NULL: there are too many. */
+/* Find or add a folder. NULL: there are too many folders. */
 static struct watched_folder *
 find(struct journal *self, struct view path)
 {
@@ -84,7 +84,7 @@ is_configured(const struct journal *self, const struct watched_folder *folder)
     return has_snapshots(self, folder);
 }
 
-/* Records the first report without a trouble. True if the catalog had no such record before. */
+/* Record the first report without a trouble. True if the catalog had no such record before. */
 static bool
 note_first(struct journal *self, const struct watched_folder *folder,
     const struct message_folder *m)
@@ -102,7 +102,7 @@ note_first(struct journal *self, const struct watched_folder *folder,
     return is_first;
 }
 
-/* Finds the code of a watcher's report. A client can report only the problems of a folder. */
+/* Find the code of a watcher's report. A client can report only the problems of a folder. */
 static enum health_code
 code_of(struct view name)
 {

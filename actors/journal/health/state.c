@@ -11,7 +11,10 @@
 
 enum { BEHIND_MS = 5000 }; /* with a longer lag, a backup is "behind", not "syncing" */
 
-/* A later change of a path hides the older change, so the rows alone may show too little lag. */
+/*
+ * Return the age of the oldest change that the backup lacks. A later change of a path hides the
+ * older change, so the rows alone may show too little lag.
+ */
 uint64_t
 feed_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
 {
@@ -43,7 +46,7 @@ feed_gap(struct journal *self, unsigned b)
     return "";
 }
 
-/* The state of an absent disk with away_days. */
+/* Return the state of an absent disk with away_days. */
 static enum backup_state
 absent_state(struct journal *self, unsigned b, struct report *reason)
 {
@@ -61,7 +64,7 @@ absent_state(struct journal *self, unsigned b, struct report *reason)
     return *gap || away_is_overdue(self, b) ? STATE_DOWN : STATE_AWAY;
 }
 
-/* The state of a backup that is neither down nor paused. */
+/* Return the state of a backup that is neither down nor paused. */
 static enum backup_state
 open_state(struct journal *self, unsigned b, const struct backlog *backlog)
 {

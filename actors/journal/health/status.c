@@ -108,7 +108,7 @@ pack_primary_status(struct packing *p)
         }
 }
 
-/* The rule that excludes a path from a backup, or "". */
+/* Return the rule that excludes a path from a backup, or "". */
 static const char *
 rule_of(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
@@ -155,7 +155,10 @@ pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
                 .excluded = view_of(rule_of(self, b, row)) } });
 }
 
-/* Like OpenViking, the status names a directory only if a client's request has named it. */
+/*
+ * Return true if the status names the row. As in OpenViking, a directory appears only if a client's
+ * request has named that directory.
+ */
 static bool
 is_listed(const struct catalog_row *row)
 {

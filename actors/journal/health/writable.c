@@ -14,7 +14,10 @@
 #include <errno.h>
 #include <fcntl.h>
 
-/* True if the path is gone, or leads to another directory. An open directory keeps its inode. */
+/*
+ * Return true if the path is gone, or leads to another directory. An open directory keeps its
+ * inode.
+ */
 static bool
 is_detached(int directory, const char *path)
 {
@@ -30,7 +33,7 @@ is_detached(int directory, const char *path)
     return is_other;
 }
 
-/* Adds the state of a directory's file system. Some file systems count no blocks, or no inodes. */
+/* Add the state of a directory's file system. Some file systems count no blocks, or no inodes. */
 static void
 add_file_system(int directory, struct health_facts *facts)
 {
@@ -44,7 +47,7 @@ add_file_system(int directory, struct health_facts *facts)
         facts->write_error = "the file system is read-only";
 }
 
-/* True if the log has failed for lack of space, and its next segment would fail again. */
+/* Return true if the log has failed for lack of space, and its next segment would fail again. */
 static bool
 is_log_full(const struct journal *self)
 {

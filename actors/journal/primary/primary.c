@@ -32,6 +32,7 @@ primary_number(struct journal *self)
 
 /* ---- the order of steps --------------------------------------------------------------------- */
 
+/* Return true if the step runs at once, without a lock and without a fiber. */
 static bool
 is_immediate(const struct step *step)
 {
@@ -58,6 +59,7 @@ on_granted(struct path_lock *lock)
     make_due((struct step *) lock);
 }
 
+/* Make the oldest step due, if that step has no path and so has waited for all earlier steps. */
 static void
 admit_oldest(struct primary *self)
 {
@@ -96,7 +98,10 @@ step_free(struct step *step)
     free(step);
 }
 
-/* The end of a step comes before the next begin, so the rows follow the primary closely. */
+/*
+ * Run the step, and put its end first in the queue. The end of a step comes before the next begin,
+ * so the rows follow the primary closely.
+ */
 static enum outcome
 run_step(struct fiber *fiber, void *journal, void *arg, struct report *unused)
 {
@@ -116,6 +121,7 @@ run_step(struct fiber *fiber, void *journal, void *arg, struct report *unused)
     return DONE;
 }
 
+/* Begin or end a step that is due. */
 static void
 advance(struct journal *self, struct step *step)
 {

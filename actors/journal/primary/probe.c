@@ -29,7 +29,7 @@ primary_failure(const struct journal *self)
     return &self->primary->failure;
 }
 
-/* Cuts the path to its nearest existing directory that has room for the probe's name. */
+/* Cut the path to its nearest existing directory that has room for the probe's name. */
 static void
 find_directory(struct step *step, char *path)
 {
@@ -40,7 +40,7 @@ find_directory(struct step *step, char *path)
 }
 
 /*
- * Writes and removes a file. On a disk, the file lies beside the failed path, because permissions
+ * Write and remove a file. On a disk, the file lies beside the failed path, because permissions
  * differ by directory. That step does not yield, so no client's change sees the file.
  */
 static enum outcome

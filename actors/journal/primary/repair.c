@@ -37,7 +37,10 @@ struct fetch {
 
 /* ---- setting aside -------------------------------------------------------------------------- */
 
-/* No other program can change a place in memory. */
+/*
+ * Give wrong bytes a durable second name. Skip a place in memory, which no other program can
+ * change.
+ */
 static enum outcome
 set_aside(struct journal *self, struct step *step, const struct verification *wrong)
 {
@@ -71,6 +74,7 @@ on_fetched(void *journal, struct envelope *envelope)
     fiber_wake_later(fetch->step->place.fiber);
 }
 
+/* Ask the reader for the next bytes, and wait for the answer. */
 static enum outcome
 fetch_next(struct fetch *self)
 {
@@ -92,6 +96,7 @@ fetch_next(struct fetch *self)
     return report_set(&step->report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
 }
 
+/* Write the file from the first answer on. The last bytes are written only with the right hash. */
 static enum outcome
 write_fetched(struct fetch *self)
 {
@@ -131,7 +136,10 @@ write_fetched(struct fetch *self)
     return upload_end(&self->upload, outcome, &step->report);
 }
 
-/* A row without a hash has no attributes yet, and the reader must guess the right copy. */
+/*
+ * Prepare a fetch from the row of the file. A row without a hash has no attributes yet, and the
+ * reader must guess the right copy.
+ */
 static void
 fetch_init(struct fetch *self, struct step *step, bool wants_copy)
 {
@@ -153,7 +161,10 @@ fetch_init(struct fetch *self, struct step *step, bool wants_copy)
         self->mode = stored.entry.mode;
 }
 
-/* A large copy may turn out to be wrong at its end. The reader then takes another copy. */
+/*
+ * Fetch the content, set `wrong` aside if given, write the file, and flush. A large copy may turn
+ * out to be wrong at its end. The reader then takes another copy.
+ */
 static enum outcome
 write_again(struct journal *self, struct step *step, bool wants_copy,
     const struct verification *wrong)
@@ -180,7 +191,10 @@ write_again(struct journal *self, struct step *step, bool wants_copy,
 
 /* ---- steps ---------------------------------------------------------------------------------- */
 
-/* As verify_copy(). CONFLICT: the file is not damaged, but a client or another program wrote it. */
+/*
+ * Verify the file against its row, as verify_copy(). CONFLICT: the file is not damaged, but a
+ * client or another program wrote the file.
+ */
 static enum outcome
 prove_primary(struct journal *self, struct step *step, struct verification *copy)
 {
@@ -213,7 +227,10 @@ step_prove(struct journal *self, struct step *step)
     return outcome;
 }
 
-/* In a bucket, such a file is the late result of a failed write. */
+/*
+ * Set aside a file with other content at a released path. In a bucket, such a file is the late
+ * result of a failed write, and is not set aside.
+ */
 enum outcome
 step_keep_unknown(struct journal *self, struct step *step)
 {
@@ -238,7 +255,10 @@ step_recall(struct journal *self, struct step *step)
     return outcome == DONE ? write_again(self, step, false, NULL) : outcome;
 }
 
-/* A copy by hand can lose the attributes of a right file. */
+/*
+ * Return true if a file with a finding has other attributes than its row. A copy by hand can lose
+ * the attributes of a right file.
+ */
 static bool
 lacks_attributes(struct journal *self, struct step *step)
 {
@@ -252,6 +272,7 @@ lacks_attributes(struct journal *self, struct step *step)
         !view_equal(row.attributes, attributes_view(&stored));
 }
 
+/* Turn a failed verification into a finding. */
 static void
 note_fault(struct journal *self, const struct step *step)
 {
@@ -298,7 +319,10 @@ step_repair(struct journal *self, struct step *step)
         : outcome;
 }
 
-/* A client may have written the file since the request. */
+/*
+ * Write the file again, if its encryption is still outdated. A client may have written the file
+ * since the request.
+ */
 enum outcome
 step_rewrite(struct journal *self, struct step *step)
 {

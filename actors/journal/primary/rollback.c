@@ -48,7 +48,10 @@ rollback_note_primary(struct journal *self)
             .text = memory_print("%" PRIu64 "\n", rollback->seq) });
 }
 
-/* In a bucket, a late request may bring an older number back. */
+/*
+ * Copy the number from the primary's file to the catalog, but only for a disk. In a bucket, a late
+ * request may bring an older number back.
+ */
 enum outcome
 rollback_commit(struct journal *self, struct report *report)
 {

@@ -95,7 +95,7 @@ copy_base(struct staging *self, uint64_t end, struct report *report)
     return outcome;
 }
 
-/* An earlier append may have left the hash of the base. */
+/* Skip the base if an earlier append has left its hash. */
 static void
 skip_known_head(struct staging *self)
 {
@@ -118,7 +118,10 @@ drop_piece(struct staging *self)
     free(piece);
 }
 
-/* The client may send as many further bytes as the primary has taken. */
+/*
+ * Write the new bytes as they arrive. The client may send as many further bytes as the primary has
+ * taken.
+ */
 static void
 copy_pieces(struct staging *self)
 {
@@ -246,7 +249,7 @@ on_stage(void *arg, struct envelope *envelope)
     fiber_start(&journal->primary->stage_jobs, stage_job, NULL, self);
 }
 
-/* NULL: the job has ended, and has sent its result. */
+/* Find and wake the job of a request. NULL: the job has ended, and has sent its result. */
 static struct staging *
 wake(struct journal *journal, uint64_t request)
 {
@@ -275,7 +278,7 @@ on_stage_data(void *journal, struct envelope *envelope)
     self->has_all_pieces = m->last;
 }
 
-/* If the removal fails, the next start removes the stage. */
+/* Cancel or remove a stage. If the removal fails, the next start removes the stage. */
 void
 on_unstage(void *journal, struct envelope *envelope)
 {

@@ -95,7 +95,7 @@ is_directory(int directory, const char *name, unsigned char type)
     return disk->statat(directory, name, &found) == 0 && S_ISDIR(found.st_mode);
 }
 
-/* The backend's listing would look at every file. */
+/* List a directory directly. The backend's listing would stat every file. */
 static enum outcome
 list_on_disk(struct takeover *self, struct report *report)
 {
@@ -122,7 +122,7 @@ on_listed(void *context, const char *name, const struct entry *entry)
     return true;
 }
 
-/* RETRY: the bucket does not answer, and the next start tries again. */
+/* Import one directory. RETRY: the bucket does not answer, and the next start tries again. */
 static enum outcome
 look_into(struct takeover *self, const char *path, struct report *report)
 {
@@ -176,7 +176,9 @@ commit(struct catalog *catalog, bool is_complete, bool is_foreign, struct report
                            : outcome;
 }
 
-/* The catalog knows of the takeover before OpenViking's state is removed. */
+/*
+ * Import all directories. The catalog knows of the takeover before OpenViking's state is removed.
+ */
 static enum outcome
 run(struct takeover *self, bool is_foreign, struct report *report)
 {

@@ -111,7 +111,10 @@ look(const struct backend_kind *kind, struct backend *backend, const char *path)
     return looking;
 }
 
-/* An empty mount point says nothing about the files of a backup. */
+/*
+ * Open a backup for reading, and check that its marker is there. An empty mount point says nothing
+ * about the files of a backup.
+ */
 static bool
 open_backup(const struct journal_backup *backup, struct backend **backend)
 {
@@ -126,7 +129,10 @@ open_backup(const struct journal_backup *backup, struct backend **backend)
             backend_lookup(kind, *backend, PLACE_MARKER, &marker, &report) == DONE);
 }
 
-/* If the catalog lists the path as pending, the backup's file does not count. */
+/*
+ * Look the path up on a backup. If the catalog lists the path as pending, the backup's file does
+ * not count.
+ */
 static struct looking
 look_at_backup(struct maps *self, unsigned b, const char *path)
 {
@@ -143,7 +149,10 @@ look_at_backup(struct maps *self, unsigned b, const char *path)
     return look(kind, self->backups[b], path);
 }
 
-/* A client's file wins, even if the file has an older time. */
+/*
+ * Look the path up in OpenViking's directory for the backup. A client's file wins, even if the file
+ * has an older time.
+ */
 static struct looking
 look_at_former(struct maps *self, unsigned b, const char *path)
 {
@@ -252,7 +261,10 @@ copy_to_primary(struct maps *self, unsigned b, const char *path)
     return true;
 }
 
-/* Only its time says that the primary's file is outdated, so the bytes stay. False: failed. */
+/*
+ * Set the primary's file aside, if there is one: only its time says that the file is outdated.
+ * False: failed.
+ */
 static bool
 set_aside(struct maps *self, const char *path, const struct looking *here)
 {
@@ -343,7 +355,10 @@ find_missing(void *context, const struct catalog_redirected *redirected)
     json_decref(text);
 }
 
-/* A row that no client has written goes, too. A tombstone with seq 0 removes no copy. */
+/*
+ * Forget a released file. A row that no client has written goes, too. A tombstone with seq 0
+ * removes no copy.
+ */
 static void
 forget(struct catalog *catalog, const char *path)
 {
@@ -384,7 +399,10 @@ leave_for_later(struct maps *self, const char *directory, const char *why)
     LOG(WARN, "redirects_unknown", "directory=%s reason=%s", log_quote(directory), log_quote(why));
 }
 
-/* Only the map knows a file that is not in the catalog. But an outdated map is not trusted. */
+/*
+ * Return true if the entry must be looked up on its targets. Only the map knows a file that is not
+ * in the catalog. But an outdated map is not trusted.
+ */
 static bool
 is_to_be_asked(const struct maps *self, enum map_state state, const char *path)
 {
@@ -394,7 +412,7 @@ is_to_be_asked(const struct maps *self, enum map_state state, const char *path)
         (!self->is_behind || !catalog_redirected_get(self->journal->catalog, path, &redirected));
 }
 
-/* Adds the entries without content to `lost`. */
+/* Import the entries of a map. Add the entries without content to `lost`. */
 static void
 take_over_entries(struct maps *self, const char *directory, json_t *entries, json_t *lost)
 {
@@ -424,7 +442,7 @@ take_over_entries(struct maps *self, const char *directory, json_t *entries, jso
             "no target that can be reached has them; start again when it is there");
 }
 
-/* NULL: the map cannot be read. */
+/* Return the entries of a map. NULL: the map cannot be read. */
 static json_t *
 read_map(const struct metafile *map, bool is_there, struct report *report)
 {
@@ -442,7 +460,7 @@ read_map(const struct metafile *map, bool is_there, struct report *report)
 
 /* ---- entries without content ---------------------------------------------------------------- */
 
-/* Removes the entries whose content is back, and reports the others. */
+/* Remove the entries whose content is back, and report the others. */
 static void
 look_for_lost(struct maps *self, const char *directory, json_t *lost)
 {
@@ -471,7 +489,10 @@ look_for_lost(struct maps *self, const char *directory, json_t *lost)
     self->lost += json_object_size(lost);
 }
 
-/* An entry leaves the second map only after the catalog has the file. */
+/*
+ * Commit the catalog, and write the map of lost entries. An entry leaves the second map only after
+ * the catalog has the file.
+ */
 static enum outcome
 save_lost(struct maps *self, const struct metafile *file, json_t *lost, struct report *report)
 {
@@ -509,7 +530,7 @@ maps_take_over(struct maps *self, const char *directory, unsigned found)
     json_decref(lost);
 }
 
-/* True if no work is left for the next start. */
+/* End the import. Return true if no work is left for the next start. */
 bool
 maps_take_over_end(struct maps **maps)
 {

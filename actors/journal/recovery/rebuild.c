@@ -27,7 +27,10 @@
 
 enum { PROGRESS_MS = 2000 };
 
-/* The listing of a bucket has only the time of the upload. */
+/*
+ * Return true if the listed entry is the version that the row records. The listing of a bucket has
+ * only the time of the upload.
+ */
 static bool
 fits_row(struct walk *walk, const struct catalog_row *row)
 {
@@ -92,7 +95,10 @@ note_redirected(void *journal, const struct catalog_redirected *file)
         scan_note_released(journal, file, view_of(""));
 }
 
-/* If a directory may not be listed, the next start scans again. */
+/*
+ * Give a row to each path of the walk. If a directory may not be listed, the next start scans
+ * again.
+ */
 static enum outcome
 walk_primary(struct journal *self, struct walk *walk, enum scan scan, struct report *report)
 {

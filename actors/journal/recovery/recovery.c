@@ -130,7 +130,10 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
 
 /* ---- the rows ---------------------------------------------------------------------- */
 
-/* A repeated removal of a directory also removes a map that the checkpoint has written. */
+/*
+ * Bring the rows up to the end of the log, and mark the maps of released files as outdated. A
+ * repeated removal of a directory also removes a map that the checkpoint has written.
+ */
 static void
 note_all_again(struct journal *self)
 {
@@ -157,7 +160,10 @@ look_at_primary(struct journal *self, const char *path, struct entry *entry, str
         report);
 }
 
-/* A missing file is no error if a later record may have removed the file. */
+/*
+ * Break the journal if a repeated change has failed. A missing file is no error if a later record
+ * may have removed the file.
+ */
 static void
 on_repeated(struct journal *self, struct step *step)
 {
@@ -175,7 +181,10 @@ on_repeated(struct journal *self, struct step *step)
     journal_break(self, &report);
 }
 
-/* Recovery begins with the last RENAME of a directory: all earlier changes were flushed. */
+/*
+ * Find the first change to repeat. Recovery begins with the last RENAME of a directory: all earlier
+ * changes were flushed.
+ */
 static enum outcome
 find_begin(struct journal *self, struct report *report)
 {
@@ -201,7 +210,10 @@ find_begin(struct journal *self, struct report *report)
     return outcome == RETRY ? outcome : DONE;
 }
 
-/* The record has the content, wherever the file is now. */
+/*
+ * Repeat the rename of a file as a removal and a write. The record has the content, wherever the
+ * file is now.
+ */
 static enum outcome
 rename_file_again(struct journal *self, struct step *step)
 {
@@ -259,8 +271,9 @@ is_taken(struct taken *all, struct view path)
 }
 
 /*
- * The path may have the later file already, and that file may be a stage, too. A RENAME loses no
- * append: the record or its durable stage has the whole content.
+ * Mark each append whose file a later record takes from its path. The path may have the later file
+ * already, and that file may be a stage, too. A RENAME loses no append: the record or its durable
+ * stage has the whole content.
  */
 static void
 find_void_appends(struct recovery *recovery)
@@ -314,8 +327,8 @@ send_serving(struct journal *self, struct step *step)
 }
 
 /*
- * A stage without a record was never committed, or is published and durable. Remove these stages
- * before serving clients.
+ * Remove all stages before the first client comes. A stage without a record was never committed, or
+ * is published and durable.
  */
 static void
 on_checkpointed(struct journal *self)
@@ -324,6 +337,7 @@ on_checkpointed(struct journal *self)
         (struct step){ .run = step_remove, .ended = send_serving, .path = STAGE_DIRECTORY });
 }
 
+/* Scan the primary if necessary, load the backups, and begin the checkpoint. */
 static void
 end_redo(struct journal *self, struct step *step)
 {

@@ -48,8 +48,8 @@ journal_is_at_rest(struct catalog *catalog)
 }
 
 /*
- * Every start has a new, higher number: the epoch. The epoch is saved before its first use. The
- * catalog stores the epoch, and the journal does, too, in case the catalog was set aside.
+ * Choose a higher epoch, and save that number before its first use. The log has the epoch, too, in
+ * case the catalog was set aside.
  */
 static enum outcome
 begin_epoch(struct journal *self, uint64_t *epoch, struct report *report)
@@ -96,9 +96,9 @@ open_directory(struct journal *self, const char *directory, struct report *repor
 }
 
 /*
- * After encryption is turned on, the journal's files still contain older plain data and must not be
- * reused. This applies to two starts: the first start may be interrupted after it is counted, while
- * the files still exist.
+ * Return true if the log must not reuse its old segments. After encryption is turned on, the
+ * journal's files still contain older plain data and must not be reused. This applies to two
+ * starts: the first start may be interrupted after it is counted, while the files still exist.
  */
 static bool
 must_forget(struct journal *self)
@@ -182,7 +182,7 @@ has_rebooted(struct catalog *catalog)
     return boot == 0 || boot != last;
 }
 
-/* A primary in memory begins empty. Without a lasting backup, no row has a file any more. */
+/* Return true if no row has a file any more: the primary and all backups are in memory. */
 static bool
 has_lost_all(const struct journal *self)
 {
@@ -192,7 +192,10 @@ has_lost_all(const struct journal *self)
     return !(self->primary_kind->traits & IS_PERSISTENT);
 }
 
-/* With durability "process", a power cut may leave changes on the primary that the log has lost. */
+/*
+ * Give the catalog its keys, and request a scan if the rows may differ from the primary. With
+ * durability "process", a power cut may leave changes on the primary that the log has lost.
+ */
 static enum outcome
 open_rows(struct journal *self, struct report *report)
 {
@@ -210,7 +213,10 @@ open_rows(struct journal *self, struct report *report)
     return outcome == DONE ? journal_expect_scan(self->catalog, scan, report) : outcome;
 }
 
-/* A restore has found no copy of a doubted file. A tombstone with seq 0 removes no copy. */
+/*
+ * Drop an uncertain row, for which a restore has found no copy. A tombstone with seq 0 removes no
+ * copy.
+ */
 static void
 give_up_row(void *catalog, const struct catalog_row *row)
 {

@@ -46,7 +46,10 @@ find_unkept(void *context, const struct catalog_redirected *file)
         strcpy(crossing->last, file->path);
 }
 
-/* After a restore, the only copy of a file may lie at its path on a target, without a keeper. */
+/*
+ * Refuse to rename a directory with a released file that has no holder yet. After a restore, the
+ * only copy of a file may lie at its path on a target, without a keeper.
+ */
 enum outcome
 crossing_check(struct journal *self, const struct op *op, struct report *report)
 {

@@ -46,7 +46,10 @@ find_garbage(void *context, uint64_t content_id, struct view holders)
     sweep->sets[sweep->count++] = journal_targets(sweep->journal, holders);
 }
 
-/* The file may have returned, or may be another file by now. */
+/*
+ * Return true if the step's content is still released at its path. The file may have returned, or
+ * may be another file by now.
+ */
 static bool
 is_still_released(struct journal *self, const struct step *step)
 {
@@ -146,8 +149,8 @@ struct wanted {
 };
 
 /*
- * True if a keeper is no longer configured. The keeper may also still exist under a new name, if
- * its place was down during the renaming.
+ * Return true if a keeper is no longer configured. The keeper may also still exist under a new
+ * name, if its place was down during the renaming.
  */
 static bool
 has_left(const struct journal *self, struct view holders)
@@ -171,7 +174,10 @@ add_wanted(void *context, const struct catalog_redirected *redirected)
     wanted->ids[wanted->count++] = redirected->content_id;
 }
 
-/* The list includes garbage, which is removed later. A message has room for a range of ids. */
+/*
+ * Send the backup the ids of all content that must stay. The list includes garbage, which is
+ * removed later. A message has room for a range of ids.
+ */
 static void
 sweep(struct journal *self, unsigned backup)
 {
@@ -197,7 +203,7 @@ sweep(struct journal *self, unsigned backup)
     free(wanted.ids);
 }
 
-/* True if all files in doubt are closed or changed. */
+/* Return true if all files with a possibly unknown holder are closed or changed. */
 static bool
 is_settled(struct journal *self)
 {
@@ -207,7 +213,9 @@ is_settled(struct journal *self)
     return first > self->redirects->doubted;
 }
 
-/* Former keepers may be swept now: after the checkpoint, a crash cannot make them keepers again. */
+/*
+ * Allow the sweep of former holders. After the checkpoint, a crash cannot make them holders again.
+ */
 void
 garbage_committed(struct journal *self)
 {
@@ -218,8 +226,8 @@ garbage_committed(struct journal *self)
 }
 
 /*
- * A backup that has just stopped being a keeper must wait. A crash would make the backup a keeper
- * again, and possibly the only place with the content.
+ * Sweep each backup that has had no sweep yet. A backup that has just stopped being a keeper must
+ * wait. A crash would make the backup a keeper again, and possibly the only place with the content.
  */
 void
 garbage_sweep(struct journal *self)

@@ -65,7 +65,10 @@ see_file(void *context, const struct catalog_redirected *redirected)
     path_to_uri_or_path(redirected->path, search->found->uri);
 }
 
-/* Each call continues the search of the previous call. */
+/*
+ * Find a released file without a configured holder. Each call continues the search of the previous
+ * call.
+ */
 bool
 redirected_find_unreachable(struct journal *self, struct unreachable *found)
 {
@@ -81,7 +84,10 @@ redirected_find_unreachable(struct journal *self, struct unreachable *found)
     return search.is_found;
 }
 
-/* Keepers that are up come first. Within both groups, keep the order of the targets. */
+/*
+ * List the serial numbers of the holders, the open backups first. Within both groups, keep the
+ * order of the targets.
+ */
 static size_t
 order_keepers(struct journal *self, struct view holders, uint64_t order[BACKUPS_MAX])
 {
@@ -98,7 +104,10 @@ order_keepers(struct journal *self, struct view holders, uint64_t order[BACKUPS_
     return count;
 }
 
-/* A backup that lags has its copy under a former name. */
+/*
+ * Pack the paths at which a backup may have the file. A backup that lags has its copy under a
+ * former name.
+ */
 static void
 pack_paths(struct journal *self, const char *current, bool has_current, struct body *body)
 {

@@ -171,7 +171,7 @@ maps_are_current(struct catalog *catalog)
     return is_current;
 }
 
-/* Pending maps at and below the old name are also pending under the new name. */
+/* Mark the outdated maps of a renamed tree under their new names, too. */
 void
 maps_moved(struct journal *self, const char *path, const char *to)
 {
@@ -220,7 +220,7 @@ add_entry(void *context, const struct catalog_redirected *redirected)
     json_object_set_new(drawing->entries, name.at, targets);
 }
 
-/* NULL: the map has no entries. */
+/* Return the text of a directory's map. NULL: the map has no entries. */
 static char *
 draw(struct journal *self, const char *directory)
 {
@@ -232,7 +232,10 @@ draw(struct journal *self, const char *directory)
 
 /* ---- writing a map ------------------------------------------------------------------------ */
 
-/* A PUT would remove another program's file in the place of the directory. */
+/*
+ * Write or remove a map. Skip the write if another program's file has replaced the directory: a PUT
+ * would remove that file.
+ */
 static enum outcome
 store_map(struct journal *self, struct step *step)
 {
@@ -275,8 +278,9 @@ takes_away(const struct op *op, const char *directory)
 }
 
 /*
- * True if the directory was or will soon be removed or renamed, but the catalog does not show this
- * yet. The path may now be a different directory. The map is written later, under the new name.
+ * Return true if the directory was or will soon be removed or renamed, but the catalog does not
+ * show this yet. The path may now be a different directory. The map is written later, under the new
+ * name.
  */
 static bool
 is_taken_away(const struct journal *self, const char *directory)

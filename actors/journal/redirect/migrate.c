@@ -79,7 +79,7 @@ reset(struct journal *self)
     self->migration->is_right = !form_may_be_outdated(self->conf);
 }
 
-/* The request is answered after a checkpoint has saved the wish. */
+/* Begin a migration. The client gets its answer after a checkpoint has saved the request. */
 static void
 begin(struct journal *self, uint64_t request)
 {
@@ -177,7 +177,7 @@ on_migrate(void *arg, struct envelope *envelope)
     send_answer(self, m->id);
 }
 
-/* This checkpoint makes the results durable, so it can also clear the wish. */
+/* Clear the request of a complete migration. The same checkpoint makes the results durable. */
 void
 migrate_commits(struct journal *self)
 {
@@ -204,7 +204,10 @@ migrate_committed(struct journal *self)
 
 /* ---- one file: redirects -------------------------------------------------------------- */
 
-/* Count only in the first pass. In later passes, the file is already being moved. */
+/*
+ * Note that a file must move, so another pass follows. Count only in the first pass. In later
+ * passes, the file is already being moved.
+ */
 static void
 note_wrong(struct journal *self)
 {
@@ -259,7 +262,10 @@ prove(struct journal *self, uint64_t store, const char *path, uint64_t content_i
     self->migration->checks++;
 }
 
-/* Former targets release the content only when every target has it, and a new proof holds. */
+/*
+ * Move released content to its current targets. Former targets release the content only when every
+ * target has the content, and one copy is verified again.
+ */
 static void
 change_keepers(struct journal *self, struct catalog_redirected *redirected, uint64_t wanted)
 {
@@ -297,7 +303,9 @@ release_former_keepers(struct journal *self, const struct offload_task *task)
     journal_touch(self);
 }
 
-/* The proof of a keeper that stays, or of a primary's file with another size or time. */
+/*
+ * Take the verification of a holder that stays, or of a primary's file with another size or time.
+ */
 void
 migrate_proved(struct journal *self, const struct offload_task *task,
     const struct message_result *m)
@@ -317,7 +325,7 @@ migrate_proved(struct journal *self, const struct offload_task *task,
 
 /* ---- one file: encryption ---------------------------------------------------------------- */
 
-/* Kept content has no row of its own, so its keepers are asked. */
+/* Ask each holder whether its content has the current form. That content has no row of its own. */
 static void
 check_keepers(struct journal *self, const struct catalog_redirected *redirected)
 {
@@ -380,7 +388,7 @@ look_at_released(struct journal *self, struct catalog_redirected *redirected)
         rules_redirect_targets(self->conf, redirected->path, redirected->size));
 }
 
-/* True if the file is not the recorded version. Copies of the recorded version must stay. */
+/* Return true if the file is not the recorded version. Copies of the recorded version must stay. */
 static bool
 is_edited(struct journal *self, const char *path, const struct entry *entry)
 {
@@ -515,7 +523,10 @@ add_path(void *context, const struct catalog_row *row)
     return renewal->paths.length < RENEWED_BYTES;
 }
 
-/* A crash undoes the new positions, but not the wish. False: all rows have a new position. */
+/*
+ * Give the next rows new positions. False: all rows are done. A crash undoes the new positions, but
+ * not the request.
+ */
 static bool
 renew_rows(struct journal *self)
 {
@@ -550,7 +561,10 @@ note_transient(void *context, const struct catalog_failed *failed)
     return !*(bool *) context;
 }
 
-/* Only during the migration does a row take away the copy of an excluded file. */
+/*
+ * Return true if some backup has not yet applied the renewed rows. Only during the migration does a
+ * row take away the copy of an excluded file.
+ */
 static bool
 awaits_backups(struct journal *self)
 {

@@ -41,6 +41,7 @@ enum {
     TIDY_AGAIN_MS = 5000,
 };
 
+/* Ask the router to lock the path for a release or a recall, unless that request is open. */
 static void
 ask_router(struct journal *self, const char *path, uint64_t content_id, bool recalls)
 {
@@ -54,7 +55,10 @@ ask_router(struct journal *self, const char *path, uint64_t content_id, bool rec
     host_post(self->host, "router", recalls ? &rewrite : &release, NULL);
 }
 
-/* Another program may have edited the primary's file, and kept its size and time. */
+/*
+ * Begin a release: verify the primary's file. Another program may have edited the primary's file,
+ * and kept its size and time.
+ */
 static void
 release(struct journal *self, const struct catalog_redirected *redirected)
 {
@@ -82,7 +86,7 @@ ask_to_keep(struct journal *self, unsigned backup, const struct catalog_redirect
     offload_task_order(self, KEEPING, backup, TASK_KEEP, &row, redirected->content_id);
 }
 
-/* The position of a backup in the configured list of targets. Other backups come last. */
+/* Return the position of a backup in the configured list of targets. Other backups come last. */
 static size_t
 rank(const struct conf_targets *targets, uint64_t backup)
 {
@@ -93,7 +97,7 @@ rank(const struct conf_targets *targets, uint64_t backup)
     return i;
 }
 
-/* The keepers are sorted in the order in which readers ask for the content. */
+/* Write the holders with one more backup, in the order in which readers ask. Return the length. */
 static size_t
 add_keeper(struct journal *self, const struct catalog_redirected *redirected, unsigned backup,
     char *holders)
@@ -115,7 +119,7 @@ add_keeper(struct journal *self, const struct catalog_redirected *redirected, un
     return length + 4;
 }
 
-/* The backup now keeps the content. Record the keeper, or remove the content if obsolete. */
+/* Record the backup as a holder, or remove its content if that is obsolete. */
 static void
 note_keeper(struct journal *self, const struct offload_task *task)
 {
@@ -139,7 +143,7 @@ note_keeper(struct journal *self, const struct offload_task *task)
         map_changes(self, task->path);
 }
 
-/* True for a file from a map: backups have the file, but no backup is a keeper yet. */
+/* Return true for a file from a map: backups have the file, but no backup is a keeper yet. */
 static bool
 is_taken_over(const struct catalog_redirected *redirected)
 {
@@ -180,7 +184,7 @@ close_row(struct journal *self, const struct catalog_redirected *redirected)
     forget_asked(self, redirected->content_id);
 }
 
-/* The policies have changed. The file stays on the primary and needs no keeper. */
+/* Forget a file that stays on the primary, and so needs no holder. */
 static void
 forget_row(struct journal *self, const struct catalog_redirected *redirected)
 {
@@ -208,7 +212,7 @@ struct row {
     char path[];
 };
 
-/* No content moves without a hash. A file that another program has edited stays on the primary. */
+/* Wait for the hash: no content moves without a hash. Forget a file that is gone or edited. */
 static void
 await_hash(struct journal *self, const struct catalog_redirected *redirected)
 {
@@ -221,7 +225,10 @@ await_hash(struct journal *self, const struct catalog_redirected *redirected)
         forget_row(self, redirected);
 }
 
-/* A file that is still redirected leaves again, under a new id and only to its new targets. */
+/*
+ * Recall a file whose holders are not all targets. A file that is still redirected leaves again,
+ * under a new id and only to its new targets.
+ */
 static void
 bring_back(struct journal *self, const struct catalog_redirected *redirected, uint64_t holders)
 {
@@ -233,6 +240,7 @@ bring_back(struct journal *self, const struct catalog_redirected *redirected, ui
             ask_router(self, redirected->path, redirected->content_id, true);
 }
 
+/* Take the next step for an open file. */
 static void
 consider(struct journal *self, const struct catalog_redirected *redirected)
 {
@@ -301,7 +309,10 @@ consider_some(struct journal *self)
     return count == BATCH;
 }
 
-/* The maps name the backup, and this disk may lack content that the other disk keeps. */
+/*
+ * Check all redirected files again, after the backup has got another disk. The maps name the
+ * backup, and this disk may lack content that the other disk keeps.
+ */
 void
 offload_change_disk(struct journal *self, unsigned backup)
 {

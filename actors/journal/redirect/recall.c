@@ -70,7 +70,10 @@ send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
         NULL);
 }
 
-/* The file is no longer missing. Backups have passed over a row from before a restore. */
+/*
+ * End the findings of a repaired file, and have the backups try the path again. A row from before a
+ * restore gets a new position, because the backups have skipped that row.
+ */
 static void
 note_mended(struct journal *self, const char *path, uint64_t content_id)
 {
@@ -92,8 +95,8 @@ note_mended(struct journal *self, const char *path, uint64_t content_id)
 }
 
 /*
- * A recall is not logged. After a crash before the next checkpoint, the file is released again, and
- * the keepers still have the content.
+ * Record the result of a recall, and answer the router. A recall is not logged. After a crash
+ * before the next checkpoint, the file is released again, and the keepers still have the content.
  */
 void
 recall_ended(struct journal *self, const struct offload_task *task, const struct message_result *m)
@@ -171,8 +174,9 @@ redirected_catch_up(struct journal *self)
 }
 
 /*
- * Recovery takes the content away again for each record after the checkpoint. So the checkpoint in
- * progress must not catch a recall that follows such a record.
+ * Start a recall, or let the recall wait for the end of the checkpoint. Recovery takes the content
+ * away again for each record after the checkpoint. So the checkpoint in progress must not catch a
+ * recall that follows such a record.
  */
 void
 on_recall(void *arg, struct envelope *envelope)

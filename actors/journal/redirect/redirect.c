@@ -23,7 +23,10 @@ redirects_close(struct journal *self)
     free(self->redirects);
 }
 
-/* After a crash, each open file may have an unknown keeper. Generated ids are above all seqs. */
+/*
+ * Find out whether redirects are used, and which files are open. After a crash, each open file may
+ * have an unknown keeper. Generated ids are above all seqs.
+ */
 void
 redirected_open(struct journal *self)
 {

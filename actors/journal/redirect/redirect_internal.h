@@ -100,7 +100,10 @@ void offload_free(struct journal *);
 /* garbage.c */
 void garbage_clean(struct journal *, unsigned backup, uint64_t content_id);
 void garbage_cleaned(struct journal *, const struct offload_task *, const struct message_result *);
-/* True if the primary has a file at a released path, or if the check after the start is not complete. */
+/*
+ * Return true if the primary has a file at a released path, or if the check after the start is not
+ * complete.
+ */
 bool garbage_lies(const struct journal *);
 /* Process one batch of the garbage in the catalog. True if more remains. */
 bool garbage_work(struct journal *);

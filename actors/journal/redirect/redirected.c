@@ -36,7 +36,7 @@ forget(struct journal *self, const char *path, bool is_tree)
         catalog_redirected_forget(self->catalog, path);
 }
 
-/* The primary has new content at `path`. Add a row if a policy redirects the file. */
+/* Replace the row of a path with new content. Add a row only if a policy redirects the file. */
 static void
 note_content(struct journal *self, const char *path, const struct op *op)
 {
@@ -53,7 +53,10 @@ note_content(struct journal *self, const char *path, const struct op *op)
             .is_open = true });
 }
 
-/* The row may be missing or different: a crash loses generated content ids. */
+/*
+ * Mark the file as released. The row may be missing or different: a crash loses generated content
+ * ids.
+ */
 static void
 note_released(struct journal *self, const struct op *op)
 {
@@ -141,10 +144,11 @@ release_facts_of(struct journal *self, const struct op *op, struct catalog_redir
 }
 
 /*
- * The op describes the file on the primary, and the path is locked. If the file differs or is gone, the
- * primary applied a change after reporting its failure, and the table has the previous file. An
- * equal file proves little: renames may have moved the file away and back, and then the file soon
- * gets another row.
+ * Check that the file has not changed since its RELEASE was requested, and add the holders to the
+ * op. The op describes the file on the primary, and the path is locked. If the file differs or is
+ * gone, the primary applied a change after reporting its failure, and the table has the previous
+ * file. An equal file proves little: renames may have moved the file away and back, and then the
+ * file soon gets another row.
  */
 enum outcome
 redirected_check(struct journal *self, struct op *op, struct report *report)

@@ -52,7 +52,10 @@ redirected_wanted(struct journal *self, const struct catalog_redirected *redirec
     return (struct fingerprint){ .size = redirected->size };
 }
 
-/* If the catalog fails here, the next checkpoint fails and reports the cause. */
+/*
+ * Write the row, and check an open file soon. If the catalog fails here, the next checkpoint fails
+ * and reports the cause.
+ */
 void
 redirected_put(struct journal *self, const struct catalog_redirected *redirected)
 {

@@ -64,7 +64,10 @@ offload_free(struct journal *self)
     }
 }
 
-/* Late answers find no task.  The work is repeated, and a sweep finds unknown keepers. */
+/*
+ * Drop the tasks and backoffs of all backups, and the checks of a migration. Late answers find no
+ * task. The work is repeated, and a sweep finds unknown keepers.
+ */
 void
 offload_forget_backups(struct journal *self)
 {

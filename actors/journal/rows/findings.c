@@ -81,7 +81,7 @@ findings_set_ticket(struct journal *self, unsigned place, uint64_t ticket)
     self->findings->tickets[place] = ticket;
 }
 
-/* A look that did not reach the content must not hide known damage. */
+/* Record a finding. A scan that did not reach the content must not hide known damage. */
 void
 finding_note(struct journal *self, unsigned place, const char *path, enum finding_kind kind,
     uint64_t size)
@@ -105,7 +105,7 @@ finding_note(struct journal *self, unsigned place, const char *path, enum findin
     catalog_finding_put(self->catalog, id, &finding);
 }
 
-/* With the primary's file, no backup has a lost file any more. */
+/* Remove a finding. With the primary's file, no backup has a lost file any more. */
 void
 finding_clear(struct journal *self, unsigned place, const char *path)
 {
@@ -159,7 +159,10 @@ move_finding(struct journal *self, const struct op *op, const struct catalog_fin
         catalog_finding_put(self->catalog, 0, &moved);
 }
 
-/* A new mode or an append leaves the old bytes as they are, and a rename takes the fault along. */
+/*
+ * End or move the primary's findings at the paths of a change. A new mode or an append leaves the
+ * old bytes as they are, and a rename takes the fault along.
+ */
 void
 findings_follow(struct journal *self, const struct op *op)
 {

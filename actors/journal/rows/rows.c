@@ -51,7 +51,10 @@ rows_wanted(struct journal *self, const char *path)
     return row_fingerprint(&row);
 }
 
-/* False: a client has changed the path since, so the primary's file could not fit the row. */
+/*
+ * Read the row, and return true if the row is still at this position. Otherwise a client has
+ * changed the path since, so the primary's file may not fit the older row.
+ */
 bool
 rows_is_current(struct journal *self, const char *path, uint64_t position, struct catalog_row *row)
 {
@@ -72,6 +75,7 @@ rows_have(struct journal *self, const struct op *op)
 
 /* ---- changes ----------------------------------------------------------------------------- */
 
+/* Write the row at a new position, with the seq of the change. */
 static void
 put(struct journal *self, const struct op *op, struct catalog_row row)
 {
@@ -92,7 +96,9 @@ find_new_parent(struct journal *self, char *path, struct catalog_row *row)
             row->position > self->lost_position);
 }
 
-/* A parent comes first, so a backup has the directory before the file. */
+/*
+ * Write the rows of new parents, and then the row. So a backup has the directory before the file.
+ */
 static void
 put_with_parents(struct journal *self, const struct op *op, struct catalog_row row)
 {
@@ -125,7 +131,10 @@ rows_renew(struct journal *self, struct catalog_row row)
     put_with_parents(self, &(struct op){ .seq = row.seq }, row);
 }
 
-/* The row of op->path after the change. Another program may have put a file without a row there. */
+/*
+ * Return the row of op->path after the change. Another program may have put a file without a row
+ * there.
+ */
 static struct catalog_row
 changed_row(struct journal *self, const struct op *op, struct view attributes)
 {
@@ -157,14 +166,20 @@ changed_row(struct journal *self, const struct op *op, struct view attributes)
     return row;
 }
 
-/* Rows below an empty directory belong to files that a restore has lost, and stay. */
+/*
+ * Return true if the change removes or moves the rows below its path. Rows below an empty directory
+ * belong to files that a restore has lost, and stay.
+ */
 static bool
 takes_tree(const struct op *op)
 {
     return op->kind == RENAME ? op->is_directory : op->kind == REMOVE_TREE && !op->only_if_empty;
 }
 
-/* The file is unchanged. But a crash may have undone the work of settle.c, which needs the file. */
+/*
+ * Complete the row of a released file from its record. A crash may have undone the work of
+ * settle.c, which needs the file.
+ */
 static void
 complete_released(struct journal *self, const struct op *op)
 {
@@ -217,7 +232,10 @@ rows_note(struct journal *self, const struct op *op)
         catalog_rename_put(self->catalog, op->path, op->to, op->seq);
 }
 
-/* `touch`, or a copy of the workspace, changes times and no content. */
+/*
+ * Give the row the new time of a file whose content is verified. `touch`, or a copy of the
+ * workspace, changes times and no content.
+ */
 void
 rows_note_touched(struct journal *self, const char *path, uint64_t seq, uint64_t mtime_ns)
 {
@@ -248,8 +266,9 @@ rows_doubt_path(struct journal *self, const char *doubted)
 }
 
 /*
- * A doubted row takes the primary's state, even the loss of a file. So doubt as few rows as
- * possible. On a disk, only the removal of a tree stops halfway; other changes leave only parents.
+ * Mark the rows of a refused change as uncertain. Such a row takes the primary's state, even the
+ * loss of a file, so mark as few rows as possible. On a disk, only the removal of a tree stops
+ * halfway; other changes leave only parents.
  */
 void
 rows_doubt(struct journal *self, const struct op *op)
@@ -268,7 +287,10 @@ rows_doubt(struct journal *self, const struct op *op)
         catalog_tree_doubt(self->catalog, &(struct catalog_tree){ .path = op->path, .to = op->to });
 }
 
-/* A reader tells the next version from the row by size and time, or else by this doubt. */
+/*
+ * Mark the row as uncertain if the next version has the same size and time. Otherwise a reader
+ * could not tell the two versions apart.
+ */
 void
 rows_expect(struct journal *self, const struct op *op)
 {

@@ -71,7 +71,10 @@ settle_note_refusal(struct journal *self)
     self->settling->refusals++;
 }
 
-/* settle.c is about to hash the file. After one attempt, the backup fails and tells the reason. */
+/*
+ * Return true if a pass is about to hash the file. After one attempt the row is offered, and the
+ * backup fails and tells the reason.
+ */
 bool
 settle_awaits_hash(const struct journal *self, const struct catalog_row *row)
 {
@@ -104,7 +107,7 @@ add_row(void *context, const struct catalog_row *row)
     strcpy(batch->settling->after, row->path);
 }
 
-/* Only a pass without rows shows that the work is done. */
+/* Schedule the next pass, with backoff. Only a pass without rows shows that the work is done. */
 static void
 end_pass(struct settling *self)
 {
@@ -155,7 +158,10 @@ count_hashed(struct settling *self)
     LOG(INFO, "hashing", "files=%" PRIu64 " at=%s", self->hashed, log_quote(self->after));
 }
 
-/* A file that has vanished before its hash keeps its row: a backup may have the last copy. */
+/*
+ * Make the row equal to the file that the reader has found. A file that has vanished before its
+ * hash keeps its row: a backup may have the last copy.
+ */
 static void
 settle_row(struct journal *self, struct catalog_row *row, const struct message_row *found)
 {

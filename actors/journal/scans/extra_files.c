@@ -66,7 +66,10 @@ extras_hold(struct journal *self, unsigned backup, const char *path, uint64_t si
         finding_note(self, 0, path, FINDING_MISSING, size);
 }
 
-/* A path with a row is no extra: the row is on its way. An empty directory holds no bytes. */
+/*
+ * Take a path for which the backup has no row. A path with a row is no extra: the row is on its
+ * way. An empty directory holds no bytes.
+ */
 void
 extras_found(struct journal *self, unsigned backup, const char *path, uint64_t size,
     bool is_directory)
@@ -86,7 +89,7 @@ extras_found(struct journal *self, unsigned backup, const char *path, uint64_t s
 
 /* ---- prune ---------------------------------------------------------------------------------- */
 
-/* A file that is aside has a directory of its own. */
+/* Remove a file that is set aside, with its own directory. */
 static enum outcome
 remove_aside(struct journal *self, struct step *step)
 {
@@ -96,7 +99,10 @@ remove_aside(struct journal *self, struct step *step)
     return step_change(step, (struct change){ .kind = REMOVE_TREE, .path = step->text }, NULL);
 }
 
-/* A finding goes when the place has answered. */
+/*
+ * Order the removal of a place's files that are held or set aside. A finding goes when the place
+ * has answered.
+ */
 static enum outcome
 extras_prune(struct journal *self, struct view name, uint64_t *count, struct report *report)
 {

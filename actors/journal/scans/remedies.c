@@ -28,7 +28,9 @@ enum { TURN_FINDINGS = 256 };
 
 /* ---- adoption ------------------------------------------------------------------------------ */
 
-/* A file that cannot be read would stay doubted for ever. */
+/*
+ * Let the row take the state of a readable file. An unreadable file would stay uncertain for ever.
+ */
 static enum outcome
 step_adopt(struct journal *self, struct step *step)
 {
@@ -46,7 +48,7 @@ step_adopt(struct journal *self, struct step *step)
     return outcome;
 }
 
-/* The new rows need a seq that no older version has.  An ABORT makes a seq durable, and does no more. */
+/* Begin a pass that adopts files. The new rows need a seq that no older version has. */
 enum outcome
 remedies_adopt(struct journal *self, struct report *report)
 {
@@ -112,6 +114,7 @@ is_usable(struct journal *self, unsigned place)
             !feed_down_by(self, place - 1));
 }
 
+/* Begin the next requested pass if possible. Return true if a pass or a remedy is in progress. */
 bool
 remedies_are_busy(struct journal *self)
 {

@@ -72,7 +72,9 @@ scans_renumber(struct journal *self, const unsigned old_index[])
 
 /* ---- the schedule -------------------------------------------------------------------------- */
 
-/* Returns the age in seconds.  A time in the future comes from a wrong clock. */
+/*
+ * Load the schedule, and return its age in seconds. A time in the future comes from a wrong clock.
+ */
 static uint64_t
 load_schedule(struct journal *self, unsigned place, struct catalog_scan *saved)
 {
@@ -106,7 +108,7 @@ scan_is_overdue(struct journal *self, unsigned place)
         2 * interval_s + (place > 0 ? self->conf->backups[place - 1].away_days * 86400 : 0);
 }
 
-/* NULL: the scan has ended. */
+/* Save the last path of a scheduled scan. NULL: the scan has ended. */
 static void
 save_progress(struct journal *self, unsigned place, const char *after)
 {
@@ -122,6 +124,7 @@ save_progress(struct journal *self, unsigned place, const char *after)
 
 /* ---- orders -------------------------------------------------------------------------------- */
 
+/* Tell the place to go on with its scan, or to stop. */
 static void
 send_order(struct journal *self, unsigned place)
 {
@@ -185,6 +188,7 @@ scan_give_up(struct journal *self, unsigned place, const char *reason)
     send_order(self, place);
 }
 
+/* Begin the scheduled scan if it is due. Return the time of the next check. */
 static uint64_t
 follow_schedule(struct journal *self, unsigned place)
 {
@@ -213,8 +217,8 @@ follow_schedule(struct journal *self, unsigned place)
 }
 
 /*
- * A request of the last leader may still be in the network, and its signature is valid for 15
- * minutes. Returns the time of the scan that mends the effects.
+ * Scan a bucket some time after a failover, and return the next due time. A request of the last
+ * leader may still be in the network, and its signature is valid for 15 minutes.
  */
 static uint64_t
 follow_takeover(struct journal *self, unsigned place)
@@ -237,7 +241,7 @@ follow_takeover(struct journal *self, unsigned place)
     return scan->takeover_ms;
 }
 
-/* Only a client needs to hear of a place that hangs.  The other scans wait. */
+/* End a scan that cannot go on, or begin a scan that is due. Only a client's scan has a timeout. */
 static uint64_t
 scan_work(struct journal *self, unsigned place)
 {
@@ -283,7 +287,10 @@ scans_work(struct journal *self)
 
 /* ---- reports ------------------------------------------------------------------------------- */
 
-/* The key depends on the account.  False: no root key opens a file that is still needed. */
+/*
+ * Count the root key of a file's header. The key depends on the account. False: no root key opens a
+ * file that is still needed.
+ */
 static bool
 count_key(struct journal *self, unsigned place, const char *path, struct view header)
 {
@@ -330,7 +337,9 @@ note_on_primary(struct journal *self, const char *path, enum finding_kind kind,
         m->size);
 }
 
-/* A difference counts only if the row is still the same. */
+/*
+ * Turn one entry of a report into a finding. A difference counts only if the row is still the same.
+ */
 static void
 take_seen(struct journal *self, unsigned place, const char *path, const struct message_seen *m)
 {
@@ -359,6 +368,7 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
     }
 }
 
+/* Return true if the scan would have reported the finding, had the fault still been there. */
 static bool
 would_have_seen(struct journal *self, unsigned place, const struct catalog_finding *finding)
 {
@@ -452,7 +462,10 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
         send_order(self, place);
 }
 
-/* The hub lets no worker speak for the primary. */
+/*
+ * Take a SCANNED, if the message belongs to the running scan of its place. The hub lets no worker
+ * speak for the primary.
+ */
 void
 scans_take_report(struct journal *self, const struct message_scanned *m, struct view seen)
 {

@@ -54,7 +54,10 @@ begin_scan(struct journal *self, unsigned place)
                             : "the location does not answer");
 }
 
-/* A mended file of the primary makes its failed paths due, and these get a moment, too. */
+/*
+ * Return true if the client must wait for the place. A mended file of the primary makes its failed
+ * paths due, and these get a moment, too.
+ */
 static bool
 is_busy(struct journal *self, unsigned place)
 {
@@ -87,7 +90,10 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
             backlog->rows);
 }
 
-/* These versions are no fault: they are right, and may be the only copies of their content. */
+/*
+ * Advise how to remove unencrypted versions. These versions are no fault: they are right, and may
+ * be the only copies of their content.
+ */
 static void
 describe_plain_versions(struct journal *self, unsigned place, struct report *advice)
 {
@@ -104,7 +110,7 @@ describe_plain_versions(struct journal *self, unsigned place, struct report *adv
     free(prune);
 }
 
-/* These functions return the number of messages. */
+/* Pack the number of files for each root key. Return the number of messages. */
 static uint64_t
 pack_keys(const struct journal *self, const struct asked_scan *asked, struct bytes *packed)
 {
@@ -124,7 +130,7 @@ pack_keys(const struct journal *self, const struct asked_scan *asked, struct byt
     return count;
 }
 
-/* The verdict about the findings of one place. The caller frees the text. */
+/* Return the verdict about the findings of one place. The caller frees the text. */
 static char *
 describe_findings(struct journal *self, unsigned place)
 {
@@ -137,6 +143,7 @@ describe_findings(struct journal *self, unsigned place)
     return text;
 }
 
+/* Pack the result of one place. Return the number of messages. */
 static uint64_t
 pack_place(struct journal *self, unsigned place, struct bytes *packed)
 {
@@ -165,6 +172,7 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
     return 1 + pack_keys(self, asked, packed);
 }
 
+/* Begin the scans that may begin now, and find out whether the run is still busy. */
 static void
 advance(struct journal *self)
 {
@@ -233,7 +241,10 @@ begin_work(struct journal *self, const struct message_verify *m, struct report *
     return m->work == VERIFY_ADOPT ? remedies_adopt(self, report) : DONE;
 }
 
-/* The router has turned the URI into a path. */
+/*
+ * Begin or continue a client's run, and answer with the state of each place. The router has turned
+ * the URI into a path.
+ */
 void
 on_verify_places(void *arg, struct envelope *envelope)
 {
