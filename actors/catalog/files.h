@@ -9,7 +9,7 @@
  * job pauses, so its owner must call fibers_resume().
  *
  * The primary is asked only about an unsettled row: after a failed change, and between a scan and
- * the first hash (actors/journal/rows/settle.c).
+ * the first hash (actors/journal/rows/inspection.c).
  */
 
 #include "backends/backend.h"

@@ -119,8 +119,8 @@ complete(struct journal *self, struct report *report)
     assert(self->recovery || self->pending_seq <= journal_done_seq(self)); /* all applied */
     feeds_save(self);
     node_save(self);
-    migrate_commits(self);
-    maps_commit(self);
+    migrate_save(self);
+    maps_save(self);
     outcome = rollback_commit(self, report);
     if (outcome == DONE)
         outcome = catalog_checkpoint(self->catalog, self->pending_seq, report);
@@ -131,7 +131,9 @@ complete(struct journal *self, struct report *report)
     findings_committed(self);
     self->checkpoint_seq = self->pending_seq;
     outcome = wal_release(self->wal, self->pending_segment, report);
-    return outcome != DONE && journal_is_full(self, report) ? DONE : outcome; /* release later */
+    return outcome != DONE && changes_can_wait_for_space(self, report)
+        ? DONE
+        : outcome; /* release later */
 }
 
 /* Write the maps and flush again; or complete the checkpoint, and tell the parts that wait. */
@@ -162,7 +164,7 @@ on_flushed(struct journal *self, struct step *flush)
     maps_committed(self);
     limits_committed(self);
     reload_committed(self);
-    redirected_catch_up(self);
+    recalls_resume(self);
     changes_resume(self);
     if (self->standby)
         standby_committed(self);

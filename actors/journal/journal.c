@@ -39,7 +39,7 @@ own_work(struct journal *self)
 
     due = earlier(due, offload_work(self));
     due = earlier(due, migrate_work(self));
-    due = earlier(due, settle_work(self));
+    due = earlier(due, inspection_work(self));
     return earlier(due, scans_work(self));
 }
 
@@ -54,7 +54,7 @@ journal_after_batch(void *arg)
         standby_start_rows(self);
     primary_work(self);
     group_commit(self);
-    ask_rename(self);
+    changes_flush_for_rename(self);
     primary_work(self);
     locates_answer(self);
     due = node_work(self);
@@ -88,7 +88,7 @@ on_inspected(void *arg, struct envelope *envelope)
 {
     struct journal *self = arg;
 
-    settle_take_answer(self, &envelope_message(envelope)->inspected,
+    inspection_take_answer(self, &envelope_message(envelope)->inspected,
         body_view(envelope_body(envelope)));
     for (unsigned b = 0; b < self->backup_count; b++)
         waits_review(self, b);
@@ -127,7 +127,7 @@ journal_close(void *arg)
     migrate_close(self);
     redirects_close(self);
     feeds_close(self);
-    settle_close(self);
+    inspection_close(self);
     findings_close(self);
     if (self->wal && !self->is_broken)
         wal_commit(self->wal, &report);
@@ -153,7 +153,7 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     if (primary_open(self, report) != DONE)
         return REFUSED;
     findings_open(self);
-    settle_open(self);
+    inspection_open(self);
     feeds_open(self);
     redirects_open(self);
     changes_open(self);
@@ -179,7 +179,7 @@ static const struct handler handlers[] = {
     { FOLLOW, on_follow },
     { RESEND, on_resend },
     { AWAIT, on_await },
-    { CANCEL, on_give_up },
+    { CANCEL, on_cancel_wait },
     { FINISH, on_finish },
     { RECONFIGURE, on_reconfigure },
     { RECONFIGURED, on_reconfigured },
@@ -190,13 +190,13 @@ static const struct handler handlers[] = {
     { STATUS_REQUEST, on_status_request },
     { ASSESS, on_assess },
     { ETCD_STATE, on_etcd_state },
-    { MEASURE, on_gather },
+    { MEASURE, on_measure_journal },
     { ROUTE, on_route },
     { LOCATE, on_locate },
     { RECALL, on_recall },
     { BAD_COPY, on_bad_copy },
     { LIMIT, on_set_limit },
-    { FOLDER, on_folder_news },
+    { FOLDER, on_folder_report },
     { FINDINGS, on_list_findings },
     { VERIFY, on_verify_places },
     { SCANNED, on_scanned },

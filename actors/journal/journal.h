@@ -94,9 +94,9 @@ struct journal_args {
         struct backend_args args; /* for lookups of kept files that the catalog does not know */
     } backups[BACKUPS_MAX];
     unsigned backup_count;
-    uint64_t since;  /* new change numbers start above this number */
-    bool is_forced;  /* as in ROLE */
-    bool takes_over; /* the primary may have files from before the start */
+    uint64_t since; /* new change numbers start above this number */
+    bool is_forced; /* as in ROLE */
+    bool imports;   /* the primary may have files from before the start */
     journal_describe *describe;
     void *context;
 };
@@ -122,7 +122,7 @@ uint64_t journal_passed_seq(struct catalog *);
  */
 void journal_note_restore(struct catalog *);
 /* The restore has left out the extra files of this place on purpose: they count as set aside. */
-void journal_note_judged(struct catalog *, const char *place_id);
+void journal_note_left_out(struct catalog *, const char *place_id);
 enum outcome journal_note_accepted(struct catalog *, const char *backup, struct report *);
 
 /* As of the last checkpoint: a client has changed the path, and the backup lacks that row. */
@@ -137,18 +137,18 @@ enum scan { SCAN_NONE, SCAN_ADDS, SCAN_RENEWS, SCAN_REPLACES };
 enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);
 
 /* Return true after a clean stop that left no work on the primary's files for the next start. */
-bool journal_is_at_rest(struct catalog *);
+bool journal_has_stopped_cleanly(struct catalog *);
 
 /*
  * After a backup is renamed, the next start rewrites all maps. The catalog's next commit saves this
  * request.
  */
-void redirectmaps_are_old(struct catalog *);
+void journal_outdate_maps(struct catalog *);
 
-/* False if the catalog may lack a redirected file (takeover.c). */
-bool takeover_is_complete(struct catalog *);
+/* False if the catalog may lack a redirected file (import.c). */
+bool journal_import_is_complete(struct catalog *);
 /* Record that OpenViking may change the files.  The next start takes the files over again. */
-enum outcome takeover_expect(struct catalog *, struct report *);
+enum outcome journal_expect_import(struct catalog *, struct report *);
 
 #define LEADER_MARKER \
     "node/marker" /* in the catalog of a standby; the next start takes its lives */

@@ -122,7 +122,7 @@ match(struct journal *self, const struct conf_backend *is, const struct journal_
     *actor = *feed = BACKUPS_MAX;
     if (!was || !catalog_backup_find(self->catalog, is->name, &row) || row.id != self->ids[b])
         return;
-    keeps_place = conf_same_place(was, is) && !row.retired && !feed_down_by(self, b);
+    keeps_place = conf_same_place(was, is) && !row.retired && !feed_down_reason(self, b);
     if (keeps_place && gets_same_files(was, is, backup) &&
         !root_keys_have_changed(old->keys, old->next->keys))
         *actor = *feed = b;
@@ -160,7 +160,7 @@ open_backups(struct journal *self, const unsigned actors[], struct report *repor
     enum outcome outcome = DONE;
 
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
-        outcome = feed_name(self, b, report);
+        outcome = feed_register(self, b, report);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         if (actors[b] == BACKUPS_MAX)
             outcome = feed_load(self, b, false, report);
@@ -196,7 +196,7 @@ change(struct journal *self, const struct journal_backup *backups, unsigned acto
     if (open_backups(self, actors, &report) != DONE)
         journal_break(self, &report);
     offload_forget_backups(self);
-    redirected_open(self);
+    redirects_configure(self);
     migrate_open(self);
 }
 
@@ -219,7 +219,7 @@ absent_backups(struct journal *self)
     uint64_t absent = 0;
 
     for (unsigned b = 0; b < self->backup_count; b++)
-        if (feed_down_by(self, b) || limits_is_paused(self, b))
+        if (feed_down_reason(self, b) || limits_is_paused(self, b))
             absent |= UINT64_C(1) << b;
     return absent;
 }

@@ -26,7 +26,7 @@
 void reload_open(struct journal *, journal_describe *describe, void *context);
 void reload_close(struct journal *);
 bool reload_awaits_checkpoint(const struct journal *);
-void reload_committed(struct journal *); /* after a checkpoint, before redirected_catch_up() */
+void reload_committed(struct journal *); /* after a checkpoint, before recalls_resume() */
 /* Convert the targets of a new change, if the router still has the old configuration. */
 void reload_translate(struct journal *, struct op *);
 void on_reconfigure(void *, struct envelope *);

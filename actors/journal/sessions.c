@@ -52,7 +52,7 @@ on_follow(void *arg, struct envelope *envelope)
         return;
     end_session(self, b);
     if (self->conf->backups[b].is_standby) {
-        leader_hear_follow(self, b, m);
+        leader_take_follow(self, b, m);
         return;
     }
     if (feed_note_place(self, b, m->place))

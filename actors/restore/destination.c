@@ -417,7 +417,7 @@ note_backups(struct restore_run *self)
     for (unsigned i = SOURCE_BACKUPS; is_clear && i < self->source_count; i++)
         if (self->sources[i].answers && self->sources[i].limit == UINT64_MAX &&
             !self->sources[i].has_gap)
-            journal_note_judged(self->destination->catalog, self->sources[i].marker.id);
+            journal_note_left_out(self->destination->catalog, self->sources[i].marker.id);
 }
 
 enum outcome

@@ -147,7 +147,7 @@ start_journal(struct server *s, struct report *report)
     args->marker = &s->places.primary;
     args->primary_directory = s->workspace.primary >= 0 ? &s->workspace.primary : NULL;
     args->backup_count = (unsigned) s->conf->backup_count;
-    args->takes_over = s->primary_kind->traits & IS_PERSISTENT;
+    args->imports = s->primary_kind->traits & IS_PERSISTENT;
     args->since = s->since;
     args->is_forced = s->node.role.forced;
     args->describe = describe_next;

@@ -17,7 +17,7 @@ static enum outcome
 make_parent(struct step *step, const char *path)
 {
     char *parent = view_dup(path_parent(view_of(path)));
-    enum outcome outcome = step_look(step, parent);
+    enum outcome outcome = step_lookup(step, parent);
 
     if (outcome == DONE ? !step->entry.is_directory : is_absent(outcome, &step->report))
         outcome = step_change(step,
@@ -40,7 +40,7 @@ apply_to_released(struct journal *self, struct step *step, const struct op *op)
         outcome = make_parent(step, path);
     if (outcome == DONE &&
         step_change(step, (struct change){ .kind = REMOVE_TREE, .path = path }, NULL) != DONE)
-        garbage_tidy(self, path, op->content_id);
+        garbage_clear_path(self, path, op->content_id);
     return outcome;
 }
 
@@ -53,7 +53,7 @@ has_moved(struct step *step)
 {
     const struct report failure = step->report;
     const bool is_gone =
-        step_look(step, step->path) != DONE && step->report.cause == CAUSE_NOT_FOUND;
+        step_lookup(step, step->path) != DONE && step->report.cause == CAUSE_NOT_FOUND;
 
     step->report = failure;
     return is_gone;

@@ -78,13 +78,13 @@ changes_are_idle(const struct journal *self)
 bool
 changes_rename_is_due(const struct journal *self)
 {
-    return self->changes->rename_asks;
+    return self->changes->rename_needs_flush;
 }
 
 bool
 changes_lack_space(const struct journal *self)
 {
-    return self->changes->lacks_room;
+    return self->changes->lacks_space;
 }
 
 bool
@@ -108,7 +108,7 @@ changes_sync_times(const struct journal *self)
 /* ---- stages ---------------------------------------------------------------------------------- */
 
 void
-journal_keep_stage(struct journal *self, uint64_t seq, const char *path)
+changes_keep_stage(struct journal *self, uint64_t seq, const char *path)
 {
     size_t length = strlen(path);
     struct stage_left *left = memory_new(sizeof *left + length + 1);
@@ -143,7 +143,7 @@ change_replan(struct journal *self, const unsigned old_index[], struct op *op)
         .is_directory = op->is_directory };
 
     op->targets =
-        rules_targets(self->conf, reload_renumber(self, old_index, op->targets), &subject);
+        rules_targets(self->conf, journal_renumber(self, old_index, op->targets), &subject);
 }
 
 void

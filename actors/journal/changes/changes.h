@@ -14,21 +14,21 @@
 #include "actors/journal/primary/primary.h"
 #include "actors/runtime/durations.h"
 
-enum { ROOM_LEFT_BYTES = 1 << 20 }; /* new content leaves this on the disk of the workspace */
+enum { RESERVED_BYTES = 1 << 20 }; /* new content leaves this on the disk of the workspace */
 
 /* changes.c */
 void changes_open(struct journal *);
 void changes_close(struct journal *);
 bool changes_await_record(const struct journal *);       /* deferred changes do not count */
 bool changes_await_sync(const struct journal *);         /* for group_commit() */
-bool changes_rename_is_due(const struct journal *);      /* for ask_rename() */
+bool changes_rename_is_due(const struct journal *);      /* for changes_flush_for_rename() */
 bool changes_are_idle(const struct journal *);           /* no change can reach the primary */
 bool changes_lack_space(const struct journal *);         /* for new content, at the last change */
 bool changes_log_is_full(const struct journal *);        /* no space for the next segment */
 uint64_t changes_disk_failed_ms(const struct journal *); /* the primary's last failure; or 0 */
 const struct durations *changes_sync_times(const struct journal *);
 /* Keep a stage until a checkpoint has its change. Recovery needs the stage until then. */
-void journal_keep_stage(struct journal *, uint64_t seq, const char *path);
+void changes_keep_stage(struct journal *, uint64_t seq, const char *path);
 void changes_drop_stages(struct journal *); /* after a checkpoint */
 void change_replan(struct journal *, const unsigned old_index[], struct op *);
 void changes_replan(struct journal *, const unsigned old_index[]); /* all changes */
@@ -37,14 +37,14 @@ void changes_replan(struct journal *, const unsigned old_index[]); /* all change
 void changes_submit(struct journal *, struct op *); /* takes the op */
 void changes_resume(struct journal *);              /* deferred changes may get their records now */
 void changes_refuse_deferred(struct journal *, const struct report *);
-void ask_rename(struct journal *); /* after group_commit() */
+void changes_flush_for_rename(struct journal *); /* after group_commit() */
 
 /* group.c */
 void group_commit(struct journal *);
 uint64_t group_due_ms(const struct journal *);
 enum outcome group_reserve_seq(struct journal *, struct report *);
 /* Return true if the log has only lacked space for its next segment. The journal can continue. */
-bool journal_is_full(const struct journal *, const struct report *);
+bool changes_can_wait_for_space(const struct journal *, const struct report *);
 
 /* apply.c */
 enum outcome op_apply(struct journal *, struct step *); /* a `run`; recovery uses it, too */

@@ -11,13 +11,13 @@ struct changes {
     struct op *examined;       /* the primary's files are being checked */
     struct op *deferred;       /* wait for a directory rename, a checkpoint or a standby */
     struct op *renaming;       /* a directory rename; waits until all earlier changes are durable */
-    bool rename_asks;          /* start that flush after the group is applied */
+    bool rename_needs_flush;   /* start that flush after the group is applied */
     struct op *group;          /* the PROMISE is appended, not yet durable; also in journal.ops */
     struct op *aborted;        /* the ABORT is appended, not yet durable */
     struct stage_left *stages; /* in seq order */
 
     uint64_t full_until_ms; /* the next attempt after no space for a segment; 0: not full */
-    bool lacks_room;        /* for new content, when the group began */
+    bool lacks_space;       /* for new content, when the group began */
     uint64_t disk_failed_ms;
     struct durations sync_times;
 };

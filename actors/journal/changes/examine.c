@@ -53,7 +53,7 @@ examine_target(struct step *step, const struct op *op)
     struct destination_facts facts = { .kind = op->kind,
         .must_be_new = op->is_directory || op->creates || op->lacks_base,
         .has_row = op->kind == RENAME && has_row(step->journal, path) };
-    const enum outcome outcome = step_look(step, path);
+    const enum outcome outcome = step_lookup(step, path);
 
     if (is_absent(outcome, &step->report))
         return primary_is_atomic(step->journal) ? step_check_parents(step, path) : DONE;
@@ -87,7 +87,7 @@ examine_empty(struct step *step)
 static enum outcome
 examine_directory(struct step *step, struct op *op)
 {
-    const enum outcome outcome = step_look(step, op->path);
+    const enum outcome outcome = step_lookup(step, op->path);
 
     if (outcome != DONE)
         return is_absent(outcome, &step->report) ? DONE : outcome;
@@ -129,7 +129,7 @@ examine_released(struct journal *self, struct step *step, const struct op *op)
 {
     bool is_own_content;
 
-    if (op->kind == CHMOD || !primary_is_atomic(self) || step_look(step, op->path) != DONE)
+    if (op->kind == CHMOD || !primary_is_atomic(self) || step_lookup(step, op->path) != DONE)
         return DONE;
     is_own_content = !step->entry.is_directory && step->entry.size == op->size &&
         mtime_is_near(step->entry.mtime_ns, op->mtime_ns);
@@ -151,8 +151,8 @@ refuse_damaged(struct journal *self, struct step *step, const char *how)
 static enum outcome
 examine_base(struct journal *self, struct step *step, const struct op *op)
 {
-    const enum outcome outcome = step_look(step, op->path);
-    const struct fingerprint wanted = rows_wanted(self, op->path);
+    const enum outcome outcome = step_lookup(step, op->path);
+    const struct fingerprint wanted = rows_fingerprint(self, op->path);
     const enum base_state base = decide_base((struct base_facts){
         .is_used = op->has_base,
         .row_has_hash = fingerprint_is_known(&wanted),
@@ -183,7 +183,7 @@ examine_base(struct journal *self, struct step *step, const struct op *op)
 static enum outcome
 examine_release(struct step *step, struct op *op)
 {
-    const enum outcome outcome = step_look(step, op->path);
+    const enum outcome outcome = step_lookup(step, op->path);
 
     if (outcome != DONE)
         return step->report.cause == CAUSE_NOT_FOUND ? DONE : outcome;
@@ -211,7 +211,7 @@ op_examine(struct journal *self, struct step *step)
     enum outcome outcome;
 
     if (op->stamp.position > 0 && op->kind != RENAME) /* mirror.c has set an unknown file aside */
-        return op->kind != MKDIR && step_look(step, op->path) == DONE && step->entry.is_directory
+        return op->kind != MKDIR && step_lookup(step, op->path) == DONE && step->entry.is_directory
             ? examine_tree(self, step)
             : DONE;
     if (op->kind == RELEASE)

@@ -22,7 +22,7 @@ enum {
 /* ---- no space --------------------------------------------------------------------- */
 
 bool
-journal_is_full(const struct journal *self, const struct report *report)
+changes_can_wait_for_space(const struct journal *self, const struct report *report)
 {
     return report->cause == CAUSE_NO_SPACE && !wal_is_broken(self->wal);
 }
@@ -48,11 +48,11 @@ group_failed(struct journal *self, const struct report *report)
     struct op *op, *next;
 
     refuse_group(self, report);
-    if (journal_is_full(self, report)) {
+    if (changes_can_wait_for_space(self, report)) {
         if (self->changes->full_until_ms == 0)
             LOG(WARN, "journal_full", "reason=%s", log_quote(report->text));
         for (op = self->changes->aborted; op; op = op->next)
-            journal_append_abort(self, op);
+            op_append_abort(self, op);
         self->changes->full_until_ms = clock_ms() + FULL_DELAY_MS;
         return;
     }
@@ -113,9 +113,9 @@ enum outcome
 group_reserve_seq(struct journal *self, struct report *report)
 {
     group_commit(self);
-    journal_append_abort(self, &(struct op){ .seq = self->next_seq++ });
+    op_append_abort(self, &(struct op){ .seq = self->next_seq++ });
     if (wal_commit(self->wal, report) != DONE) {
-        if (!journal_is_full(self, report))
+        if (!changes_can_wait_for_space(self, report))
             journal_break(self, report);
         return RETRY;
     }

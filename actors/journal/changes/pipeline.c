@@ -46,13 +46,13 @@ log_change(struct journal *self, struct op *op)
     assert(op->seq == 0 && !self->changes->renaming);
     assert(op->kind != RELEASE || body_view(&op->body).length > 0); /* names a holder */
     op->seq = self->next_seq++;
-    if (append_promise(self, op, &report) != DONE) {
+    if (op_append_promise(self, op, &report) != DONE) {
         change_answer(self, op, REFUSED, &report);
         op_free(&op);
         return;
     }
     if (op->stage)
-        journal_keep_stage(self, op->seq, op->stage);
+        changes_keep_stage(self, op->seq, op->stage);
     HASH_ADD(hh, self->ops, seq, sizeof op->seq, op);
     DL_APPEND(self->changes->group, op);
     journal_touch(self);
@@ -89,7 +89,7 @@ admit(struct journal *self, struct op *op)
         DL_APPEND(self->changes->deferred, op);
     } else if (op_renames_directory(op)) {
         self->changes->renaming = op;
-        self->changes->rename_asks = true;
+        self->changes->rename_needs_flush = true;
     } else {
         log_change(self, op);
     }
@@ -134,15 +134,15 @@ makes_long_path(struct journal *self, const struct op *op)
  * asks for the whole group. The rename of a directory may double the rows.
  */
 static bool
-lacks_room(struct journal *self, const struct op *op)
+lacks_space(struct journal *self, const struct op *op)
 {
     const uint64_t row_bytes = op_renames_directory(op) ? catalog_size_bytes(self->catalog) : 0;
 
     if (!self->changes->group)
-        self->changes->lacks_room = journal_has_less_room(self, ROOM_LEFT_BYTES);
-    if (row_bytes > ROOM_LEFT_BYTES)
-        return journal_has_less_room(self, row_bytes);
-    return self->changes->lacks_room && (op->kind == PUT || op->kind == MKDIR);
+        self->changes->lacks_space = journal_has_less_space(self, RESERVED_BYTES);
+    if (row_bytes > RESERVED_BYTES)
+        return journal_has_less_space(self, row_bytes);
+    return self->changes->lacks_space && (op->kind == PUT || op->kind == MKDIR);
 }
 
 /*
@@ -166,7 +166,7 @@ check(struct journal *self, struct op *op, struct report *report)
         return report_set(report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
     if (feeds_check_promoted(self, report) != DONE)
         return REFUSED;
-    if (lacks_room(self, op))
+    if (lacks_space(self, op))
         return report_set(report, RETRY, CAUSE_NO_SPACE,
             "no space left on the disk of the workspace. Remove files, or enlarge the disk");
     if (makes_long_path(self, op))
@@ -203,7 +203,7 @@ on_examined(struct journal *self, struct step *step)
 
     DL_DELETE(self->changes->examined, op);
     if (step->outcome == RETRY || step->report.cause == CAUSE_PERMISSION_DENIED)
-        writable_note_failure(self, op->path, &step->report);
+        primary_note_failure(self, op->path, &step->report);
     if (outcome == DONE)
         admit(self, op);
     else
@@ -268,11 +268,11 @@ rename_flushed(struct journal *self, struct step *flush)
  * changes.
  */
 void
-ask_rename(struct journal *self)
+changes_flush_for_rename(struct journal *self)
 {
-    if (!self->changes->rename_asks)
+    if (!self->changes->rename_needs_flush)
         return;
-    self->changes->rename_asks = false;
+    self->changes->rename_needs_flush = false;
     primary_flush(self, rename_flushed);
 }
 
@@ -301,9 +301,9 @@ primary_done(struct journal *self, struct op *op)
 static void
 primary_refused(struct journal *self, struct op *op, const struct step *step)
 {
-    writable_note_failure(self, op->to ? op->to : op->path, &step->report);
-    rows_doubt(self, op);
-    redirected_doubt(self, op->to ? op->to : op->path);
+    primary_note_failure(self, op->to ? op->to : op->path, &step->report);
+    rows_note_refused(self, op);
+    garbage_note_refused(self, op->to ? op->to : op->path);
     op->outcome = step->outcome;
     op->report = step->report;
     if (op->report.cause == CAUSE_IO || op->report.cause == CAUSE_NO_SPACE)
@@ -315,7 +315,7 @@ primary_refused(struct journal *self, struct op *op, const struct step *step)
         op_free(&op);
         return;
     }
-    journal_append_abort(self, op);
+    op_append_abort(self, op);
     DL_APPEND(self->changes->aborted, op);
 }
 

@@ -37,11 +37,11 @@
 enum { CREDIT_BYTES = 2 << 20 };
 
 /* What this node has at a path. */
-struct own {
+struct own_file {
     struct catalog_row row;
     struct verification file;
     bool has_file;
-    bool is_sound;       /* the file fits the row, and has no finding */
+    bool is_intact;      /* the file fits the row, and has no finding */
     bool is_outdated;    /* as in encrypted_examine() */
     bool has_content;    /* the row has the leader's hash */
     bool has_attributes; /* and the leader's attributes and time */
@@ -59,10 +59,10 @@ mirror_take_piece(struct mirror *self, const struct message_piece *m, struct vie
     const bool is_lasting = m->outcome == REFUSED || m->cause == CAUSE_IO;
 
     if (m->outcome != DONE)
-        report_set(&self->lack, RETRY, is_lasting ? m->cause : CAUSE_NONE, "at the leader: %.*s",
+        report_set(&self->failure, RETRY, is_lasting ? m->cause : CAUSE_NONE, "at the leader: %.*s",
             VIEW(m->reason));
     bytes_add(&self->received, bytes);
-    self->has_news = true;
+    self->is_woken = true;
     if (self->place.fiber)
         fiber_wake_later(self->place.fiber);
 }
@@ -92,18 +92,18 @@ pull(struct mirror *self, uint64_t offset, struct upload *upload, struct bytes *
 
     if (goes_on && size < row->size)
         send_pull(self, PULL_CONTENT, offset, CREDIT_BYTES);
-    while (goes_on && size < row->size && fiber_wait(self->place.fiber, &self->has_news)) {
+    while (goes_on && size < row->size && fiber_wait(self->place.fiber, &self->is_woken)) {
         struct bytes piece = self->received;
 
         self->received = (struct bytes){ NULL, 0, 0 };
-        self->has_news = false;
+        self->is_woken = false;
         self->moved_ms = clock_ms();
         size += piece.length;
         send_pull(self, PULL_MORE, 0, piece.length);
         content_hash_add(hash, piece.at, piece.length);
         if (!upload)
             bytes_add(whole, bytes_view(&piece));
-        goes_on = !self->lack.text[0] && (!upload || upload_write(upload, bytes_view(&piece)));
+        goes_on = !self->failure.text[0] && (!upload || upload_write(upload, bytes_view(&piece)));
         bytes_free(&piece);
     }
     if (size < row->size)
@@ -111,7 +111,7 @@ pull(struct mirror *self, uint64_t offset, struct upload *upload, struct bytes *
     if (row->hash.length == 0 ||
         (size >= row->size && offset == 0 &&
             !content_hash_is(hash, (const uint8_t *) row->hash.at)))
-        report_set(&self->lack, RETRY, CAUSE_DAMAGED, "%s is damaged at the leader",
+        report_set(&self->failure, RETRY, CAUSE_DAMAGED, "%s is damaged at the leader",
             path_excerpt(self->item.path).text);
     content_hash_free(&hash);
 }
@@ -143,34 +143,34 @@ stage(struct mirror *self, struct op *op, const char *source, uint64_t offset,
     } else {
         upload_start(&upload, self->place);
         pull(self, offset, &upload, NULL);
-        outcome = upload_end(&upload, self->lack.text[0] ? RETRY : DONE, report);
+        outcome = upload_end(&upload, self->failure.text[0] ? RETRY : DONE, report);
     }
     if (outcome == DONE)
         op->stage = path;
     else
         free(path);
-    return self->lack.text[0] ? DONE : outcome;
+    return self->failure.text[0] ? DONE : outcome;
 }
 
 /* ---- this node's file ---------------------------------------------------------------------- */
 
 static void
-read_own_row(struct mirror *self, const char *path, struct own *own)
+read_own_row(struct mirror *self, const char *path, struct own_file *own)
 {
     const struct message_item *row = &self->item.row;
 
-    *own = (struct own){ .file.path = path };
+    *own = (struct own_file){ .file.path = path };
     catalog_row_get(self->journal->catalog, path, &own->row);
     own->has_content = view_equal(content_hash_view(own->row.hash), row->hash);
     own->has_attributes = own->has_content && own->row.mtime_ns == row->mtime_ns &&
         view_equal(own->row.attributes, row->attributes);
-    own->is_sound = !own->row.is_doubted &&
+    own->is_intact = !own->row.is_doubted &&
         catalog_finding_at(self->journal->catalog, 0, path) == FINDING_KINDS;
 }
 
 /* Compare this node's file with its row. */
 static void
-look(struct mirror *self, struct own *own)
+check_own_file(struct mirror *self, struct own_file *own)
 {
     const struct fingerprint wanted = row_fingerprint(&own->row);
     struct lookup found = { .path = own->file.path };
@@ -180,17 +180,17 @@ look(struct mirror *self, struct own *own)
         : blocking_lookup(self->place, &found, &report);
 
     own->has_file = outcome == DONE && !found.entry.is_directory;
-    own->is_sound &=
+    own->is_intact &=
         own->has_file && fingerprint_fits(&wanted, found.entry.size, found.entry.mtime_ns);
-    if (own->is_sound && self->offer.checks)
-        own->is_sound =
+    if (own->is_intact && self->offer.checks)
+        own->is_intact =
             !is_wrong_copy(verify_copy(self->place, &own->file, &wanted, &report), &report);
     verification_fini(&own->file);
     own->file.entry = found.entry;
 }
 
 static enum outcome
-set_aside(struct mirror *self, const struct own *own, struct report *report)
+set_aside(struct mirror *self, const struct own_file *own, struct report *report)
 {
     char *name = aside_name_of(&own->file);
     enum outcome outcome =
@@ -208,13 +208,13 @@ set_aside(struct mirror *self, const struct own *own, struct report *report)
 static bool
 has_former(struct mirror *self)
 {
-    struct own former;
+    struct own_file former;
 
     if (!self->other)
         return false;
     read_own_row(self, self->other, &former);
-    look(self, &former);
-    return former.is_sound && former.has_attributes && former.row.mode == self->item.row.mode;
+    check_own_file(self, &former);
+    return former.is_intact && former.has_attributes && former.row.mode == self->item.row.mode;
 }
 
 /* ---- the change ---------------------------------------------------------------------------- */
@@ -275,18 +275,18 @@ prepare_move(struct mirror *self, struct op *op, struct report *report)
 }
 
 static enum outcome
-prepare_file(struct mirror *self, struct op *op, const struct own *own, struct report *report)
+prepare_file(struct mirror *self, struct op *op, const struct own_file *own, struct report *report)
 {
     struct bytes content = { NULL, 0, 0 };
 
-    if (!self->offer.inlined && own->is_sound && own->has_content && !own->is_outdated) {
+    if (!self->offer.inlined && own->is_intact && own->has_content && !own->is_outdated) {
         op->kind = CHMOD;
         op->was_ns =
             own->has_attributes && !self->offer.checks ? 0 : copy_mtime_ns(own->row.mtime_ns);
         return DONE;
     }
     if (!self->offer.inlined && op->size > self->journal->conf->settings.journal_body_bytes) {
-        const bool has_head = own->is_sound && own->row.seq == self->offer.previous_seq;
+        const bool has_head = own->is_intact && own->row.seq == self->offer.previous_seq;
 
         op->is_tail = self->offer.awaited && self->offer.appended && has_head &&
             (self->place.kind->traits & EXTENDS);
@@ -298,13 +298,13 @@ prepare_file(struct mirror *self, struct op *op, const struct own *own, struct r
         body_clear(&self->body);
         body_take(&self->body, &content);
     }
-    if (!self->lack.text[0])
+    if (!self->failure.text[0])
         take_body(self, op);
     return DONE;
 }
 
 static bool
-has_row(const struct own *own, const struct op *op)
+has_row(const struct own_file *own, const struct op *op)
 {
     const bool has_stamp = own->row.position == op->stamp.position && own->row.seq == op->stamp.seq;
     const bool has_state = op->kind == REMOVE_TREE
@@ -313,18 +313,18 @@ has_row(const struct own *own, const struct op *op)
 
     if (op->stamp.position == UINT64_MAX)
         return own->row.position == 0;
-    return has_stamp && has_state && own->is_sound;
+    return has_stamp && has_state && own->is_intact;
 }
 
 static bool
-must_set_aside(const struct mirror *self, const struct op *op, const struct own *own)
+must_set_aside(const struct mirror *self, const struct op *op, const struct own_file *own)
 {
     return decide_standby_sets_aside((struct standby_file_facts){
-        .is_intact = own->is_sound,
+        .is_intact = own->is_intact,
         .has_same_content = own->has_content,
         .is_older = own->row.seq < op->stamp.seq,
         .is_removed = op->kind == REMOVE_TREE,
-        .lacks_new_content = self->lack.text[0] != '\0',
+        .lacks_new_content = self->failure.text[0] != '\0',
     });
 }
 
@@ -336,24 +336,24 @@ static enum outcome
 prepare(struct mirror *self, struct op *op, bool *is_needed, struct report *report)
 {
     enum outcome outcome = DONE;
-    struct own own;
+    struct own_file own;
 
     read_own_row(self, op->path, &own);
     *is_needed = !has_row(&own, op) || self->offer.checks;
     if (*is_needed && !self->offer.awaited && must_wait(self->journal->catalog, op)) {
         *is_needed = false;
-        return report_set(&self->lack, DONE, CAUSE_NONE, "waits for the row of another path");
+        return report_set(&self->failure, DONE, CAUSE_NONE, "waits for the row of another path");
     }
     if (!*is_needed)
         return DONE;
-    look(self, &own);
+    check_own_file(self, &own);
     if (op->kind == PUT)
         outcome = prepare_file(self, op, &own, report);
-    if (self->lack.text[0]) {
-        *report = self->lack;
-        *is_needed = self->is_last_attempt && self->lack.cause != CAUSE_NONE &&
+    if (self->failure.text[0]) {
+        *report = self->failure;
+        *is_needed = self->is_last_attempt && self->failure.cause != CAUSE_NONE &&
             (own.has_file || own.row.position != op->stamp.position);
-        op->kind = own.is_sound && own.has_attributes ? CHMOD : REMOVE_TREE;
+        op->kind = own.is_intact && own.has_attributes ? CHMOD : REMOVE_TREE;
         outcome = self->offer.awaited ? RETRY : DONE;
     }
     if (outcome != DONE || !*is_needed || !own.has_file)

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FAILED_MS = 5000, LEADER_ROOM_BYTES = 1 << 20, SUCCESSOR_ROOM_BYTES = 16 << 20 };
+enum { FAILED_MS = 5000, LEADER_FREE_BYTES = 1 << 20, SUCCESSOR_FREE_BYTES = 16 << 20 };
 
 /*
  * Take the node's role. A node that has served alone, or was restored, has another past than its
@@ -31,7 +31,7 @@ node_open(struct journal *self, bool is_forced, struct report *report)
             "a cluster cannot have redirected files. First bring them back with knarr plan "
             "--apply, on a single server");
     if (leaves || (role != AS_SINGLE && (!has_token || journal_passed_seq(self->catalog) > 0))) {
-        catalog_note_number(self->catalog, NODE_TOKEN, leaves ? 0 : node_draw_token());
+        catalog_note_number(self->catalog, NODE_TOKEN, leaves ? 0 : leader_draw_token());
         catalog_note_number(self->catalog, NODE_BASE, 0);
         catalog_note_number(self->catalog, NODE_WAS_MEMBER, 0);
     }
@@ -39,7 +39,7 @@ node_open(struct journal *self, bool is_forced, struct report *report)
     self->leader = role == AS_LEADER ? leader_new() : NULL;
     self->standby = role == AS_STANDBY ? standby_new(self) : NULL;
     if (self->leader) { /* the last leader may have had the same epoch */
-        const uint64_t first = node_draw_token() >> 33;
+        const uint64_t first = leader_draw_token() >> 33;
 
         feeds_number_from(self, first);
         scans_number_from(self, first);
@@ -67,7 +67,7 @@ fault_of(const struct journal *self)
     const uint64_t failed_ms = changes_disk_failed_ms(self);
 
     if (changes_log_is_full(self) ||
-        journal_has_less_room(self, self->leader ? LEADER_ROOM_BYTES : SUCCESSOR_ROOM_BYTES))
+        journal_has_less_space(self, self->leader ? LEADER_FREE_BYTES : SUCCESSOR_FREE_BYTES))
         return "the disk is full";
     if (failed_ms > 0 && clock_ms() < failed_ms + FAILED_MS)
         return "the disk refuses changes";
@@ -77,8 +77,8 @@ fault_of(const struct journal *self)
 static void
 send_facts(struct journal *self)
 {
-    static const uint64_t no_wish[NODES_MAX];
-    const uint64_t *members = self->leader ? leader_wanted_members(self->leader) : no_wish;
+    static const uint64_t no_members[NODES_MAX];
+    const uint64_t *members = self->leader ? leader_wanted_members(self->leader) : no_members;
 
     host_post(self->host, "election",
         &(struct message){ .tag = NODE,
@@ -90,7 +90,7 @@ send_facts(struct journal *self)
                 .left = self->node->left,
                 .fault = view_of(fault_of(self)),
                 .thread_clock = clock_of_thread(),
-                .members = { (const char *) members, sizeof no_wish } } },
+                .members = { (const char *) members, sizeof no_members } } },
         NULL);
 }
 
@@ -145,7 +145,7 @@ admit_standbys(struct journal *self)
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
         if (leader_admit(self, b, &message.feed)) {
             feed_post(self, b, message, NULL);
-            node_share(self, b);
+            shared_send(self, b);
         }
 }
 
@@ -175,7 +175,7 @@ node_save(struct journal *self)
     leader_save_stable(self);
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
         if (leader_has_admitted(self, b))
-            node_share(self, b);
+            shared_send(self, b);
 }
 
 /* ---- each turn ------------------------------------------------------------------------------- */

@@ -30,17 +30,17 @@ struct mirror {
     struct message_progress floor; /* the cursor stays here until the end */
     uint64_t moved_ms;             /* the last progress on the disk; 0: not begun */
     bool is_last_attempt;          /* take the row even without its content */
-    struct report lack;            /* why the row must come again; or an empty text */
+    struct report failure;         /* why the row must come again; or an empty text */
 
     /* The PULL. */
     struct blocking place;
     struct bytes received;
-    bool has_news;
+    bool is_woken;
 };
 
 /* shared.c */
-void node_share(struct journal *, unsigned backup);
-void node_take_shared(struct journal *, const struct message_shared *, struct view facts);
+void shared_send(struct journal *, unsigned backup);
+void shared_take(struct journal *, const struct message_shared *, struct view facts);
 
 /* standby.c */
 struct standby *standby_new(struct journal *);

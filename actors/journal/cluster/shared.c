@@ -69,7 +69,7 @@ stop_before(void *position, const struct catalog_row *tombstone)
 
 /* Send a SHARED. A standby does not know the failed paths, which keep their tombstones. */
 void
-node_share(struct journal *self, unsigned b)
+shared_send(struct journal *self, unsigned b)
 {
     struct message_shared m = { .session = feed_of(self, b)->session.number,
         .counter = catalog_counter(self->catalog),
@@ -109,7 +109,7 @@ take_shared_backup(struct catalog *catalog, const struct message_shared_backup *
 }
 
 void
-node_take_shared(struct journal *self, const struct message_shared *m, struct view facts)
+shared_take(struct journal *self, const struct message_shared *m, struct view facts)
 {
     const uint64_t cluster = catalog_number(self->catalog, CLUSTER_ID);
     struct message message;
@@ -128,6 +128,6 @@ node_take_shared(struct journal *self, const struct message_shared *m, struct vi
         catalog_set_counter(self->catalog, m->counter);
     if (m->passed <= catalog_number(self->catalog, NODE_BASE))
         catalog_forget_passed(self->catalog, m->passed);
-    scan_open(self);
+    rows_load(self);
     journal_touch(self);
 }

@@ -34,13 +34,13 @@ enum {
     ATTEMPTS = 8,
     AGAIN_MS = 100,
     LOST_AGAIN_MS = 10000,
-    REST_MS = 5000,   /* after a failure. Meanwhile, a leader without standbys hands over */
-    STUCK_MS = 10000, /* then the leader hears no more beats */
+    BACKOFF_MS = 5000, /* after a failure. Meanwhile, a leader without standbys hands over */
+    STUCK_MS = 10000,  /* then the leader hears no more beats */
     RESULTS_BYTES = 64 << 10,
 };
 
 /* A path whose row must come again. */
-struct lack {
+struct retry {
     UT_hash_handle hh;
     uint64_t position, attempts, due_ms; /* for the content of that row */
     char path[];
@@ -57,12 +57,12 @@ struct standby {
     struct path_locks *locks;
     struct fibers small, large;
 
-    struct lack *lacks;
+    struct retry *retries;
     uint64_t obstacles;     /* lacks with attempts left */
     uint64_t asked, ask_ms; /* RESENDs whose rows have not ended; the next look at the lacks */
     uint64_t own, own_end;  /* the own rows between these positions are not asked about yet */
     uint64_t stable, base;  /* as in node.h */
-    struct message_progress read, told; /* by the last OFFERED; in the last PROGRESS */
+    struct message_progress read, reported; /* by the last OFFERED; in the last PROGRESS */
     struct bytes results;
 };
 
@@ -81,7 +81,8 @@ send_progress(struct journal *journal)
     struct body results;
 
     body_take(&results, &self->results);
-    standby_post(journal, (struct message){ .tag = PROGRESS, .progress = self->told }, &results);
+    standby_post(journal, (struct message){ .tag = PROGRESS, .progress = self->reported },
+        &results);
 }
 
 static void
@@ -106,23 +107,24 @@ static bool
 advance(struct standby *self)
 {
     const struct message_progress *floor = self->mirrors ? &self->mirrors->floor : &self->read;
-    const struct message_progress before = self->told;
+    const struct message_progress before = self->reported;
 
     if (self->own >= self->own_end || floor->cursor < self->feed.since)
-        self->told.cursor = floor->cursor;
+        self->reported.cursor = floor->cursor;
     if (self->own >= self->own_end && self->obstacles == 0 && self->asked == 0) {
-        self->told = *floor;
-        self->told.saved = before.saved;
+        self->reported = *floor;
+        self->reported.saved = before.saved;
     }
-    return self->told.cursor != before.cursor || self->told.complete != before.complete ||
-        self->told.complete_ms != before.complete_ms;
+    return self->reported.cursor != before.cursor || self->reported.complete != before.complete ||
+        self->reported.complete_ms != before.complete_ms;
 }
 
 static void
 advance_base(struct journal *journal)
 {
     struct standby *self = journal->standby;
-    const uint64_t base = self->told.complete < self->stable ? self->told.complete : self->stable;
+    const uint64_t base =
+        self->reported.complete < self->stable ? self->reported.complete : self->stable;
 
     if (base <= self->base)
         return;
@@ -133,44 +135,44 @@ advance_base(struct journal *journal)
 
 /* ---- rows that must come again ------------------------------------------------------------- */
 
-static struct lack *
-lack_at(const struct standby *self, const char *path)
+static struct retry *
+retry_at(const struct standby *self, const char *path)
 {
-    struct lack *lack;
+    struct retry *retry;
 
-    HASH_FIND_STR(self->lacks, path, lack);
-    return lack;
+    HASH_FIND_STR(self->retries, path, retry);
+    return retry;
 }
 
 static void
-lack_free(struct standby *self, struct lack *lack)
+retry_free(struct standby *self, struct retry *retry)
 {
-    if (!lack)
+    if (!retry)
         return;
-    self->obstacles -= lack->attempts < ATTEMPTS;
-    HASH_DEL(self->lacks, lack);
-    free(lack);
+    self->obstacles -= retry->attempts < ATTEMPTS;
+    HASH_DEL(self->retries, retry);
+    free(retry);
 }
 
 static void
-add_lack(struct standby *self, const char *path, uint64_t position, uint64_t attempts)
+add_retry(struct standby *self, const char *path, uint64_t position, uint64_t attempts)
 {
-    struct lack *lack = memory_new(sizeof *lack + strlen(path) + 1);
+    struct retry *retry = memory_new(sizeof *retry + strlen(path) + 1);
 
-    *lack = (struct lack){ .position = position,
+    *retry = (struct retry){ .position = position,
         .attempts = attempts,
         .due_ms = attempts < ATTEMPTS ? 0 : clock_ms() + LOST_AGAIN_MS };
-    strcpy(lack->path, path);
-    HASH_ADD_KEYPTR(hh, self->lacks, lack->path, strlen(path), lack);
+    strcpy(retry->path, path);
+    HASH_ADD_KEYPTR(hh, self->retries, retry->path, strlen(path), retry);
     self->obstacles += attempts < ATTEMPTS;
 }
 
 static uint64_t
 attempts_of(const struct standby *self, const struct mirror *mirror)
 {
-    const struct lack *lack = lack_at(self, mirror->item.path);
+    const struct retry *retry = retry_at(self, mirror->item.path);
 
-    return lack && lack->position == mirror->item.row.position ? lack->attempts : 0;
+    return retry && retry->position == mirror->item.row.position ? retry->attempts : 0;
 }
 
 static void
@@ -210,11 +212,12 @@ ask_again(struct journal *journal)
     if (self->own < self->own_end && self->read.cursor >= self->feed.since) {
         catalog_outline_after(journal->catalog, self->own, ask_about_own, journal);
         self->own = self->asked < ASKED_MAX ? self->own_end : self->own;
-    } else if (self->lacks && clock_ms() >= self->ask_ms) {
+    } else if (self->retries && clock_ms() >= self->ask_ms) {
         self->ask_ms = clock_ms() + AGAIN_MS;
-        for (struct lack *lack = self->lacks; lack && self->asked < ASKED_MAX; lack = lack->hh.next)
-            if (lack->due_ms <= clock_ms())
-                ask(journal, lack->path);
+        for (struct retry *retry = self->retries; retry && self->asked < ASKED_MAX;
+             retry = retry->hh.next)
+            if (retry->due_ms <= clock_ms())
+                ask(journal, retry->path);
     }
 }
 
@@ -260,13 +263,13 @@ fail(struct journal *journal, const struct report *report)
 
     LOG(WARN, "standby_failed", "reason=%s", log_quote(report->text));
     self->phase = CLOSED;
-    self->open_ms = clock_ms() + REST_MS;
+    self->open_ms = clock_ms() + BACKOFF_MS;
     standby_post(journal,
         (struct message){ .tag = PROGRESS,
             .progress = { .session = self->session,
                 .state = PLACE_CLOSED,
                 .reason = view_of(report->text),
-                .probe_ms = REST_MS } },
+                .probe_ms = BACKOFF_MS } },
         NULL);
 }
 
@@ -339,14 +342,14 @@ standby_end_row(struct journal *journal, uint64_t number, enum outcome outcome,
         fail(journal, report);
     if (!mirror || outcome != DONE)
         return;
-    attempts = mirror->lack.cause != CAUSE_NONE ? attempts_of(self, mirror) + 1 : 0;
-    lack_free(self, lack_at(self, mirror->item.path));
-    if (mirror->lack.text[0])
-        add_lack(self, mirror->item.path, mirror->item.row.position, attempts);
+    attempts = mirror->failure.cause != CAUSE_NONE ? attempts_of(self, mirror) + 1 : 0;
+    retry_free(self, retry_at(self, mirror->item.path));
+    if (mirror->failure.text[0])
+        add_retry(self, mirror->item.path, mirror->item.row.position, attempts);
     add_result(journal,
         (struct message_result){ RESULT_ROW, mirror->item.row.path, mirror->item.row.position,
-            .outcome = mirror->lack.text[0] ? RETRY : DONE, .cause = mirror->lack.cause,
-            .reason = view_of(mirror->lack.text), .failures = attempts });
+            .outcome = mirror->failure.text[0] ? RETRY : DONE, .cause = mirror->failure.cause,
+            .reason = view_of(mirror->failure.text), .failures = attempts });
     self->asked -= mirror->offer.resent;
     mirror_free(self, mirror);
 }
@@ -382,8 +385,8 @@ close_session(struct standby *self)
     fibers_cancel(&self->large);
     for (self->granted = NULL; self->mirrors; self->granted = NULL)
         mirror_free(self, self->mirrors);
-    while (self->lacks)
-        lack_free(self, self->lacks);
+    while (self->retries)
+        retry_free(self, self->retries);
     bytes_free(&self->results);
     self->asked = self->stable = 0;
 }
@@ -421,10 +424,10 @@ begin_saving(struct journal *journal)
 }
 
 static void
-add_unsettled(void *standby, const struct catalog_row *row)
+add_uncertain(void *standby, const struct catalog_row *row)
 {
     if (row->is_doubted)
-        add_lack(standby, row->path, 0, 0);
+        add_retry(standby, row->path, 0, 0);
 }
 
 static void
@@ -438,16 +441,16 @@ open_session(struct journal *journal)
     self->phase = OPEN;
     self->own = self->base;
     self->own_end = catalog_head(journal->catalog);
-    self->told = self->read = (struct message_progress){ .session = self->session,
+    self->reported = self->read = (struct message_progress){ .session = self->session,
         .state = PLACE_OPEN,
         .cursor = self->base };
     send_progress(journal);
-    catalog_rows_unsettled(journal->catalog, "", INT64_MAX, add_unsettled, self);
+    catalog_rows_unsettled(journal->catalog, "", INT64_MAX, add_uncertain, self);
     while (catalog_finding_next(journal->catalog, 0, &finding))
         if (finding.kind == FINDING_ASIDE)
             standby_note_aside(journal, finding.path, finding.size);
         else if (catalog_row_get(journal->catalog, finding.path, &row) && !row.is_doubted)
-            add_lack(self, finding.path, row.position, ATTEMPTS);
+            add_retry(self, finding.path, row.position, ATTEMPTS);
 }
 
 void
@@ -457,7 +460,7 @@ standby_committed(struct journal *journal)
 
     if (self->phase == SAVING)
         open_session(journal);
-    self->told.saved = self->base;
+    self->reported.saved = self->base;
 }
 
 static void
@@ -503,7 +506,7 @@ on_leader_message(void *arg, struct envelope *envelope)
     if (m->tag == FEED)
         self->feed = m->feed;
     else if (m->tag == SHARED)
-        node_take_shared(journal, &m->shared, body_view(body));
+        shared_take(journal, &m->shared, body_view(body));
     else if (m->tag == OFFER)
         take_offer(journal, &m->offer, body);
     else if (m->tag == OFFERED)

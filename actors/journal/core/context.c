@@ -36,7 +36,7 @@ journal_is_serving(const struct journal *self)
 }
 
 bool
-journal_has_less_room(const struct journal *self, uint64_t bytes)
+journal_has_less_space(const struct journal *self, uint64_t bytes)
 {
     struct statvfs space;
 
@@ -118,7 +118,7 @@ place_find(const struct journal *self, struct view name, unsigned *place)
 }
 
 const char *
-scan_skipped_by(const struct journal *self, unsigned place)
+place_unscanned_reason(const struct journal *self, unsigned place)
 {
     if (place > 0 ? self->backups[place - 1].is_fresh
                   : !(self->primary_kind->traits & IS_PERSISTENT))
@@ -128,7 +128,7 @@ scan_skipped_by(const struct journal *self, unsigned place)
 }
 
 size_t
-journal_ids(const struct journal *self, uint64_t targets, char *ids)
+journal_ids_of_set(const struct journal *self, uint64_t targets, char *ids)
 {
     size_t length = 0;
 
@@ -141,7 +141,7 @@ journal_ids(const struct journal *self, uint64_t targets, char *ids)
 }
 
 uint64_t
-journal_targets(const struct journal *self, struct view ids)
+journal_set_of_ids(const struct journal *self, struct view ids)
 {
     uint64_t targets = 0;
 
@@ -158,7 +158,7 @@ journal_targets(const struct journal *self, struct view ids)
 }
 
 uint64_t
-reload_renumber(const struct journal *self, const unsigned old_index[], uint64_t set)
+journal_renumber(const struct journal *self, const unsigned old_index[], uint64_t set)
 {
     uint64_t renumbered = 0;
 

@@ -54,7 +54,7 @@ struct journal {
 
     /* The private state of the parts, from the bottom up. */
     struct findings *findings;
-    struct settling *settling;
+    struct inspection *inspection;
     struct primary *primary;
     struct feeds *feeds;
     struct leader *leader; /* NULL unless this server leads a cluster */
@@ -74,11 +74,11 @@ struct journal {
 void journal_break(struct journal *, const struct report *);
 /* Note that the catalog has changed. A checkpoint follows within checkpoint_interval_ms. */
 void journal_touch(struct journal *);
-/* Make a checkpoint due now. No row is completed before its end (rows/settle.c). */
+/* Make a checkpoint due now. No row is completed before its end (rows/inspection.c). */
 void journal_commit_soon(struct journal *);
 /* Return true if background work may begin: the journal does not recover, stop or fail. */
 bool journal_is_serving(const struct journal *);
-bool journal_has_less_room(const struct journal *, uint64_t bytes); /* on the log's disk */
+bool journal_has_less_space(const struct journal *, uint64_t bytes); /* on the log's disk */
 
 /* Return the seq up to which the primary has every change. */
 uint64_t journal_done_seq(const struct journal *);
@@ -95,12 +95,12 @@ uint32_t place_id(const struct journal *, unsigned place); /* in the catalog */
 const char *place_name(const struct journal *, unsigned place);
 bool place_find(const struct journal *, struct view name, unsigned *place);
 /* Return why the place has no scans and no findings about its copies; or NULL. */
-const char *scan_skipped_by(const struct journal *, unsigned place);
+const char *place_unscanned_reason(const struct journal *, unsigned place);
 /* Write the ids of a set of backups, 4 bytes each, little-endian. Return the number of bytes. */
-size_t journal_ids(const struct journal *, uint64_t targets, char *ids);
+size_t journal_ids_of_set(const struct journal *, uint64_t targets, char *ids);
 /* Convert such ids to a set. Ids that are not configured are ignored. */
-uint64_t journal_targets(const struct journal *, struct view ids);
+uint64_t journal_set_of_ids(const struct journal *, struct view ids);
 /* Convert a set from before a reload. The old index of a new backup is BACKUPS_MAX. */
-uint64_t reload_renumber(const struct journal *, const unsigned old_index[], uint64_t set);
+uint64_t journal_renumber(const struct journal *, const unsigned old_index[], uint64_t set);
 
 #endif

@@ -19,14 +19,14 @@ decide_base(struct base_facts f)
     return f.is_edited ? BASE_IS_EDITED : BASE_IS_DAMAGED;
 }
 
-enum settle_action
-decide_settle(struct settle_facts f)
+enum inspection_action
+decide_inspection(struct inspection_facts f)
 {
     if (!f.is_uncertain)
-        return f.is_file ? SETTLE_COMPLETE : SETTLE_KEEP_ROW;
+        return f.is_file ? INSPECTION_COMPLETE : INSPECTION_KEEP_ROW;
     if (!f.is_file && f.is_adoption)
-        return SETTLE_REPORT_MISSING;
-    return f.differs ? SETTLE_NEW_VERSION : SETTLE_COMPLETE;
+        return INSPECTION_REPORT_MISSING;
+    return f.differs ? INSPECTION_NEW_VERSION : INSPECTION_COMPLETE;
 }
 
 enum repair_action

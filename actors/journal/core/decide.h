@@ -36,23 +36,23 @@ enum base_state { BASE_IS_USABLE, BASE_IS_DAMAGED, BASE_IS_EDITED };
 
 enum base_state decide_base(struct base_facts f);
 
-/* ---- an incomplete row: rows/settle.c -------------------------------------------------------- */
+/* ---- an incomplete row: rows/inspection.c -------------------------------------------------------- */
 
-struct settle_facts {
+struct inspection_facts {
     bool is_uncertain; /* false: the row only lacks its hash */
     bool is_file;      /* the primary has a file at the path */
     bool is_adoption;  /* of a file that another program has changed */
     bool differs;      /* from the row */
 };
 
-enum settle_action {
-    SETTLE_KEEP_ROW,
-    SETTLE_REPORT_MISSING, /* and keep the row */
-    SETTLE_COMPLETE,       /* at the same position */
-    SETTLE_NEW_VERSION,    /* the backups replace or remove their copies */
+enum inspection_action {
+    INSPECTION_KEEP_ROW,
+    INSPECTION_REPORT_MISSING, /* and keep the row */
+    INSPECTION_COMPLETE,       /* at the same position */
+    INSPECTION_NEW_VERSION,    /* the backups replace or remove their copies */
 };
 
-enum settle_action decide_settle(struct settle_facts f);
+enum inspection_action decide_inspection(struct inspection_facts f);
 
 /* ---- a repair: primary/repair.c -------------------------------------------------------------- */
 
@@ -145,7 +145,7 @@ struct standby_file_facts {
 
 bool decide_standby_sets_aside(struct standby_file_facts f);
 
-/* ---- a start: recovery/recovery_open.c and import_maps.c ------------------------------------- */
+/* ---- a start: recovery/start.c and import_maps.c ------------------------------------- */
 
 struct start_facts {
     bool is_all_in_memory; /* the primary and all backups */

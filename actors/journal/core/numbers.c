@@ -20,7 +20,7 @@ journal_note_restore(struct catalog *catalog)
 }
 
 void
-journal_note_judged(struct catalog *catalog, const char *place_id)
+journal_note_left_out(struct catalog *catalog, const char *place_id)
 {
     char name[ACCEPTED_NAME_BYTES];
 
@@ -61,7 +61,7 @@ journal_expect_scan(struct catalog *catalog, enum scan scan, struct report *repo
 }
 
 bool
-scan_is_incomplete(struct catalog *catalog)
+journal_has_unlisted_directories(struct catalog *catalog)
 {
     return catalog_number(catalog, NEXT_SCAN) != SCAN_NONE;
 }

@@ -27,6 +27,6 @@
 /* Return true if no restore has happened since this backup, or this place id, was accepted. */
 bool journal_is_accepted(struct journal *, const char *backup_or_place);
 /* Return true if the last start could not list some directories of the primary. */
-bool scan_is_incomplete(struct catalog *);
+bool journal_has_unlisted_directories(struct catalog *);
 
 #endif

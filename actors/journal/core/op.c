@@ -102,7 +102,7 @@ recorded_directory_version(const struct op *op)
 }
 
 enum outcome
-append_promise(struct journal *self, const struct op *op, struct report *report)
+op_append_promise(struct journal *self, const struct op *op, struct report *report)
 {
     char header[RECORD_HEADER_BYTES];
     struct message message = {
@@ -168,7 +168,7 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
 }
 
 void
-journal_append_abort(struct journal *self, const struct op *op)
+op_append_abort(struct journal *self, const struct op *op)
 {
     char header[RECORD_HEADER_BYTES];
     const size_t length = message_pack(&(struct message){ .tag = ABORT, .abort = { op->seq } },

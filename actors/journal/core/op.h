@@ -64,7 +64,7 @@ void op_decrypt_attributes(const struct journal *, const struct op *, struct att
 bool op_renames_directory(const struct op *);
 
 /* Append a record. The next wal_commit() makes the record durable. */
-enum outcome append_promise(struct journal *, const struct op *, struct report *);
-void journal_append_abort(struct journal *, const struct op *); /* a failure breaks the journal */
+enum outcome op_append_promise(struct journal *, const struct op *, struct report *);
+void op_append_abort(struct journal *, const struct op *); /* a failure breaks the journal */
 
 #endif

@@ -18,63 +18,63 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { KNOWNS_BYTES_MAX = 512 << 10 };
+enum { NAMES_BYTES_MAX = 512 << 10 };
 
-struct knowns {
+struct place_names {
     struct bytes packed;
     const char *backup;
     char after[PATH_BYTES_MAX + 2];
 };
 
 static void
-add_known(struct knowns *knowns, enum known_kind kind, struct view name, const char *place)
+add_name(struct place_names *names, enum known_kind kind, struct view name, const char *place)
 {
     message_append(
         &(struct message){ .tag = PLACE_FACT, .place_fact = { kind, name, view_of(place) } },
-        &knowns->packed);
+        &names->packed);
 }
 
 static void
 add_disk(void *context, const struct catalog_backup *row)
 {
-    struct knowns *knowns = context;
+    struct place_names *names = context;
 
-    if (feed_is_disk_of(row, knowns->backup))
-        add_known(knowns, KNOWN_DISK, view_of(""), row->place_id);
+    if (feed_is_disk_of(row, names->backup))
+        add_name(names, KNOWN_DISK, view_of(""), row->place_id);
 }
 
 /* Add the row if it is an account, and move `after` behind all paths of that account. */
 static void
 add_account(void *context, const struct catalog_row *row)
 {
-    struct knowns *knowns = context;
+    struct place_names *names = context;
     const size_t length = 1 + strcspn(row->path + 1, "/");
 
-    strcpy(knowns->after, row->path);
+    strcpy(names->after, row->path);
     if (row->path[length] && row->path[length + 1] != '\xff')
-        strcpy(knowns->after + length, "/\xff");
+        strcpy(names->after + length, "/\xff");
     if (!row->path[length] && row->kind == MKDIR)
-        add_known(knowns, KNOWN_ACCOUNT, view_of(row->path + 1), "");
+        add_name(names, KNOWN_ACCOUNT, view_of(row->path + 1), "");
 }
 
 /* Pack the names that the backup must recognise: all backups, its other disks, and the accounts. */
 static void
-pack_knowns(struct journal *self, unsigned backup, struct body *body)
+pack_names(struct journal *self, unsigned backup, struct body *body)
 {
-    struct knowns knowns = { .backup = self->backups[backup].name };
+    struct place_names names = { .backup = self->backups[backup].name };
 
     for (unsigned b = 0; b < self->backup_count; b++) {
         struct catalog_backup row = { .place_id = "" };
 
         catalog_backup_find(self->catalog, self->backups[b].name, &row);
-        add_known(&knowns, self->backups[b].is_marked ? KNOWN_OLDER_BACKUP : KNOWN_BACKUP,
+        add_name(&names, self->backups[b].is_marked ? KNOWN_OLDER_BACKUP : KNOWN_BACKUP,
             view_of(self->backups[b].name), row.place_id);
     }
-    catalog_backups(self->catalog, add_disk, &knowns);
-    while (knowns.packed.length < KNOWNS_BYTES_MAX &&
-        catalog_rows(self->catalog, "/", knowns.after, 1, add_account, &knowns) > 0)
+    catalog_backups(self->catalog, add_disk, &names);
+    while (names.packed.length < NAMES_BYTES_MAX &&
+        catalog_rows(self->catalog, "/", names.after, 1, add_account, &names) > 0)
         ;
-    body_take(body, &knowns.packed);
+    body_take(body, &names.packed);
 }
 
 void
@@ -85,14 +85,14 @@ feed_assign(struct journal *self, unsigned b)
     const struct form form = form_of(self->conf, b);
     struct bytes guard = { NULL, 0, 0 };
     char marker[MARKER_TEXT_BYTES];
-    struct body knowns;
+    struct body names;
 
     assert(feed->session.number == 0);
     feed->assignment = ((self->epoch << 16) + ++self->feeds->assignments) << SESSION_BITS | 1;
-    feed->heard_ms = clock_ms();
-    feed->is_unheard = backup->receives;
+    feed->received_ms = clock_ms();
+    feed->awaits_report = backup->receives;
     form_make_guard(&form, &guard);
-    pack_knowns(self, b, &knowns);
+    pack_names(self, b, &names);
     feed_post(self, b,
         (struct message){ .tag = ASSIGN,
             .assign = { .session = feed->assignment,
@@ -104,7 +104,7 @@ feed_assign(struct journal *self, unsigned b)
                 .marker = { marker,
                     self->marker && self->marker->id[0] ? marker_print(self->marker, marker)
                                                         : 0 } } },
-        &knowns);
+        &names);
     bytes_free(&guard);
     limits_send(self, b);
 }
@@ -145,7 +145,7 @@ void
 feed_end_session(struct journal *self, unsigned b)
 {
     if (self->feeds->at[b].session.is_open)
-        self->feeds->at[b].standing.seen_s = clock_wall_ns() / 1000000000;
+        self->feeds->at[b].record.seen_s = clock_wall_ns() / 1000000000;
     pins_end(self, b);
     forget_offers(&self->feeds->at[b]);
 }
@@ -209,11 +209,11 @@ feeds_renumber(struct journal *self, const struct conf *next, const unsigned old
 void
 feed_note_excludes(struct journal *self, unsigned b)
 {
-    self->feeds->at[b].standing.excludes = policies_digest(self->conf->backups[b].excludes);
+    self->feeds->at[b].record.excludes = policies_digest(self->conf->backups[b].excludes);
 }
 
 void
 feed_unassign(struct journal *self, unsigned b)
 {
-    self->feeds->at[b].assignment = self->feeds->at[b].heard_ms = 0;
+    self->feeds->at[b].assignment = self->feeds->at[b].received_ms = 0;
 }

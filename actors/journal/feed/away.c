@@ -22,7 +22,7 @@ away_note_seen(struct journal *self, unsigned b, bool is_leaving)
     const struct feed *feed = &self->feeds->at[b];
 
     if (self->conf->backups[b].away_days > 0 && feed->session.is_open && !self->is_finishing &&
-        (is_leaving || clock_wall_ns() / 1000000000 - feed->standing.seen_s >= SAVE_S))
+        (is_leaving || clock_wall_ns() / 1000000000 - feed->record.seen_s >= SAVE_S))
         journal_touch(self);
 }
 
@@ -41,16 +41,16 @@ away_is_absent(struct journal *self, unsigned b)
 {
     const struct feed *feed = &self->feeds->at[b];
 
-    if (self->conf->backups[b].away_days == 0 || feed->standing.seen_s == 0 ||
-        feed->session.is_open)
+    if (self->conf->backups[b].away_days == 0 || feed->record.seen_s == 0 || feed->session.is_open)
         return false;
-    return feed_down_by(self, b) ? feed->down.cause == CAUSE_NOT_FOUND : limits_is_paused(self, b);
+    return feed_down_reason(self, b) ? feed->down.cause == CAUSE_NOT_FOUND
+                                     : limits_is_paused(self, b);
 }
 
 static uint64_t
 due_s_of(const struct journal *self, unsigned b)
 {
-    return self->feeds->at[b].standing.seen_s + self->conf->backups[b].away_days * DAY_S;
+    return self->feeds->at[b].record.seen_s + self->conf->backups[b].away_days * DAY_S;
 }
 
 /*
@@ -62,7 +62,7 @@ away_is_overdue(const struct journal *self, unsigned b)
 {
     const uint64_t now_s = clock_wall_ns() / 1000000000;
 
-    return now_s >= due_s_of(self, b) || self->feeds->at[b].standing.seen_s > now_s + DAY_S;
+    return now_s >= due_s_of(self, b) || self->feeds->at[b].record.seen_s > now_s + DAY_S;
 }
 
 const char *
@@ -71,7 +71,7 @@ away_describe(const struct journal *self, unsigned b, struct report *report)
     char seen[DATE_BYTES], due[DATE_BYTES];
 
     report_set(report, RETRY, CAUSE_NONE, "away since %s, %s back by %s",
-        date_text(self->feeds->at[b].standing.seen_s, seen),
+        date_text(self->feeds->at[b].record.seen_s, seen),
         away_is_overdue(self, b) ? "was due" : "due", date_text(due_s_of(self, b), due));
     return report->text;
 }

@@ -37,7 +37,7 @@ is_following(const struct journal *self, unsigned b)
 static bool
 has_left_a_backup(struct journal *self, unsigned b, const struct catalog_row *row)
 {
-    const uint64_t applied_seq = self->feeds->at[b].standing.complete_seq;
+    const uint64_t applied_seq = self->feeds->at[b].record.complete_seq;
     char path[PATH_BYTES_MAX + 1];
     struct catalog_redirected redirected;
     uint64_t others, seq = row->seq + 1;
@@ -129,14 +129,14 @@ count_row(void *context, const struct catalog_row *row)
     struct catalog_failed failed;
     struct catalog_row whole;
 
-    if (!feed_counts(self, count->backup, row) || feed_is_ahead(feed, row->position) ||
+    if (!feed_is_counted(self, count->backup, row) || feed_is_ahead(feed, row->position) ||
         (feed->failed > 0 &&
             catalog_failed_get(self->catalog, self->ids[count->backup], row->path, &failed)))
         return true;
     if (feed->backlog.rows++ == 0) {
         catalog_row_get(self->catalog, row->path, &whole);
         note_oldest(&feed->backlog, row->path, whole.changed_ns);
-        feed->backlog.hides_change = whole.previous_seq > feed->standing.complete_seq;
+        feed->backlog.hides_change = whole.previous_seq > feed->record.complete_seq;
     }
     feed->backlog.bytes += row->kind == MKDIR ? 0 : row->size;
     count_if_unprotected(self, count->backup, row);
@@ -182,7 +182,7 @@ feed_backlog(struct journal *self, unsigned b)
     *backlog = (struct backlog){ .balance = balance };
     if (!self->backups[b].receives)
         return backlog;
-    catalog_outline_after(self->catalog, feed->standing.cursor, count_row, &count);
+    catalog_outline_after(self->catalog, feed->record.cursor, count_row, &count);
     if (feed->failed > 0)
         catalog_failed_each(self->catalog, self->ids[b], "/", count_failed, &count);
     backlog->rows += HASH_COUNT(feed->suspects);
@@ -218,7 +218,7 @@ feed_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->keep_days = feed->keep_days;
     lag->versions_bytes = feed->versions_bytes;
     lag->has_excludes = rules_has_excludes(self->conf, b);
-    lag->left_out = feed->standing.older_files;
+    lag->left_out = feed->record.older_files;
     lag->set_aside = catalog_finding_count(self->catalog, self->ids[b], FINDING_ASIDE);
     lag->missing = catalog_finding_count(self->catalog, self->ids[b], FINDING_LOST);
     lag->held = catalog_finding_count(self->catalog, self->ids[b], FINDING_HELD);

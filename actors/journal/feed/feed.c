@@ -39,7 +39,7 @@ feed_find(const struct journal *self, uint64_t serial, uint64_t session, unsigne
 bool
 feed_is_promoted(const struct journal *self, unsigned b)
 {
-    return self->marker && self->feeds->at[b].standing.promoted_s > self->marker->promoted_s;
+    return self->marker && self->feeds->at[b].record.promoted_s > self->marker->promoted_s;
 }
 
 enum outcome
@@ -88,14 +88,14 @@ feed_log_failure(struct journal *self, unsigned b, enum outcome outcome, struct 
     const uint64_t now = clock_ms();
     char *reason;
 
-    feed->log.untold++;
+    feed->log.unlogged++;
     if (now < feed->log.quiet_until_ms)
         return;
     reason = view_dup(why);
     LOG(WARN, "apply_failed", "backup=%s outcome=%s times=%" PRIu64 " reason=%s",
-        self->backups[b].name, outcome_name(outcome), feed->log.untold, log_quote(reason));
+        self->backups[b].name, outcome_name(outcome), feed->log.unlogged, log_quote(reason));
     free(reason);
-    feed->log.untold = 0;
+    feed->log.unlogged = 0;
     if (now > feed->log.quiet_until_ms + FAILURE_LOG_MAX_MS)
         feed->log.quiet_ms = FAILURE_LOG_MS;
     else if (feed->log.quiet_ms < FAILURE_LOG_MAX_MS)
@@ -117,7 +117,7 @@ feed_log_state(struct journal *self, unsigned b)
     }
     if (feed->down.text[0] || !feed->session.is_open) {
         feed->log.up_position = catalog_head(self->catalog);
-    } else if (feed->log.down_ms > 0 && feed->standing.complete >= feed->log.up_position) {
+    } else if (feed->log.down_ms > 0 && feed->record.complete >= feed->log.up_position) {
         LOG(INFO, "backup_up", "backup=%s after=%" PRIu64 "s caught_up=%" PRIu64,
             self->backups[b].name, (clock_ms() - feed->log.down_ms) / 1000,
             feed->counts.applied - feed->log.applied);

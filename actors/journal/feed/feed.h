@@ -51,7 +51,7 @@ void feeds_renumber(struct journal *, const struct conf *next, const unsigned ol
 void feed_note_excludes(struct journal *, unsigned backup); /* of a backup that outlives a reload */
 
 /* places.c */
-enum outcome feed_name(struct journal *, unsigned backup, struct report *); /* sets the id */
+enum outcome feed_register(struct journal *, unsigned backup, struct report *); /* sets the id */
 enum outcome feed_load(struct journal *, unsigned backup, bool has_lost_catalog, struct report *);
 enum outcome feeds_retire_others(struct journal *, struct report *);
 void feeds_compare_all(struct catalog *);       /* no cursor in any place is valid any longer */
@@ -91,7 +91,7 @@ bool feed_is_filling(const struct journal *, unsigned backup);
 bool feed_is_idle(struct journal *, unsigned backup);
 void feed_begin_prune(struct journal *, unsigned backup); /* not idle until feed_end_prune() */
 void feed_end_prune(struct journal *, unsigned backup);
-const char *feed_down_by(struct journal *, unsigned backup);
+const char *feed_down_reason(struct journal *, unsigned backup);
 
 /* backlog.c */
 const struct backlog *feed_backlog(struct journal *, unsigned backup);
@@ -102,7 +102,7 @@ void on_route(void *, struct envelope *);
 void on_bad_copy(void *, struct envelope *);
 size_t reads_for_damage(struct journal *, const char *path, bool has_hash, uint64_t serials[]);
 /* Like finding_note(), unless the backup's copy is pending or is not needed. */
-void finding_note_copy(struct journal *, unsigned backup, const char *path, enum finding_kind);
+void feed_note_bad_copy(struct journal *, unsigned backup, const char *path, enum finding_kind);
 
 /* pins.c */
 void pins_keep(struct journal *, struct step *); /* before a client's change */

@@ -39,8 +39,8 @@ feed_offer_at(const struct feed *feed, uint64_t position)
 }
 
 /* leader.c */
-void leader_hear_progress(struct journal *, unsigned backup, const struct message_progress *);
-enum outcome leader_judge(struct journal *, uint64_t position, bool with_all_earlier,
+void leader_take_progress(struct journal *, unsigned backup, const struct message_progress *);
+enum outcome leader_confirm(struct journal *, uint64_t position, bool with_all_earlier,
     struct report *);
 /* 0 without a cluster. */
 uint64_t leader_stable(const struct journal *);
@@ -59,7 +59,7 @@ void limits_close(struct journal *);
 /* pending.c */
 bool feed_rules_exclude(const struct journal *, unsigned backup, const struct catalog_row *);
 bool feed_is_ahead(const struct feed *, uint64_t position); /* applied before its turn */
-bool feed_counts(const struct journal *, unsigned backup, const struct catalog_row *);
+bool feed_is_counted(const struct journal *, unsigned backup, const struct catalog_row *);
 
 /* away.c */
 void away_note_seen(struct journal *, unsigned backup, bool is_leaving);

@@ -12,11 +12,11 @@
 #include <utlist.h>
 
 enum {
-    SILENT_MS = 2000,       /* then a standby is absent, if another standby answers */
-    LAST_SILENT_MS = 60000, /* the same for the last standby, which may be in a large move */
-    PATIENCE_MS = 4000,     /* changes wait this long for a member, and are then refused */
-    RELEASE_MS = 2000,      /* between two members that leave to catch up */
-    NEAR_MS = 500,          /* for a standby with this lag, changes pause */
+    SILENT_MS = 2000,         /* then a standby is absent, if another standby answers */
+    LAST_SILENT_MS = 60000,   /* the same for the last standby, which may be in a large move */
+    MEMBER_TIMEOUT_MS = 4000, /* changes wait this long for a member, and are then refused */
+    RELEASE_MS = 2000,        /* between two members that leave to catch up */
+    NEAR_MS = 500,            /* for a standby with this lag, changes pause */
     PAUSE_MS = 1000,
     PAUSE_AGAIN_MS = 5000,
 };
@@ -24,14 +24,14 @@ enum {
 struct peer {
     enum { ABSENT, ASKING, CATCHING_UP, IN_STEP } state;
     uint64_t session, token, base;
-    uint64_t heard_ms;
+    uint64_t received_ms;
     uint64_t goal, goal_ms; /* a recent end of the catalog */
     uint64_t paused_ms;     /* the end of the last pause for this standby */
 };
 
 /* A message for a backup, until its position is stable. */
-struct held {
-    struct held *prev, *next;
+struct queued {
+    struct queued *prev, *next;
     uint64_t position;
     struct envelope *envelope;
     char mailbox[MAILBOX_NAME_BYTES];
@@ -43,13 +43,13 @@ struct leader {
     uint64_t members[NODES_MAX], wanted[NODES_MAX];
     bool has_members, has_stable;
     bool is_writable, is_paused;
-    uint64_t stable, told_stable;
-    uint64_t writable_ms, heard_ms, released_ms; /* the last times */
-    struct held *held;
+    uint64_t stable, announced_stable;
+    uint64_t writable_ms, received_ms, released_ms; /* the last times */
+    struct queued *queued;
 };
 
 uint64_t
-node_draw_token(void)
+leader_draw_token(void)
 {
     uint64_t token;
 
@@ -65,20 +65,20 @@ leader_new(void)
 }
 
 static void
-drop_held(struct leader *self)
+drop_queued(struct leader *self)
 {
-    struct held *held = self->held;
+    struct queued *queued = self->queued;
 
-    DL_DELETE(self->held, held);
-    envelope_close(&held->envelope);
-    free(held);
+    DL_DELETE(self->queued, queued);
+    envelope_close(&queued->envelope);
+    free(queued);
 }
 
 void
 leader_free(struct leader **self)
 {
-    while (*self && (*self)->held)
-        drop_held(*self);
+    while (*self && (*self)->queued)
+        drop_queued(*self);
     free(*self);
     *self = NULL;
 }
@@ -134,17 +134,17 @@ leader_lacks(const struct journal *self, unsigned b)
 }
 
 void
-leader_hear_follow(struct journal *self, unsigned b, const struct message_follow *m)
+leader_take_follow(struct journal *self, unsigned b, const struct message_follow *m)
 {
     struct peer *peer = peer_of(self, b);
-    struct standing *standing = &self->feeds->at[b].standing;
+    struct place_record *record = &self->feeds->at[b].record;
     const bool is_valid = m->series == catalog_number(self->catalog, LINEAGE) &&
         m->cursor >= catalog_forgotten(self->catalog);
 
     *peer =
-        (struct peer){ ASKING, m->session, node_draw_token(), .base = is_valid ? m->cursor : 0 };
-    *standing = (struct standing){ .series = standing->series,
-        .listed = standing->series,
+        (struct peer){ ASKING, m->session, leader_draw_token(), .base = is_valid ? m->cursor : 0 };
+    *record = (struct place_record){ .series = record->series,
+        .listed = record->series,
         .cursor = peer->base };
     self->feeds->at[b].session =
         (struct feed_session){ .number = m->session, .offered = peer->base, .has_batch = true };
@@ -190,11 +190,11 @@ consider_pause(struct journal *self, struct peer *peer, uint64_t cursor)
 }
 
 void
-leader_hear_progress(struct journal *self, unsigned b, const struct message_progress *m)
+leader_take_progress(struct journal *self, unsigned b, const struct message_progress *m)
 {
     struct peer *peer = peer_of(self, b);
 
-    peer->heard_ms = clock_ms();
+    peer->received_ms = clock_ms();
     if (peer->state != CATCHING_UP)
         return;
     if (m->complete_ms > 0 && m->complete >= catalog_head(self->catalog))
@@ -209,16 +209,16 @@ leader_find_silent(struct journal *self)
     struct leader *leader = self->leader;
     uint64_t silent = 0;
 
-    if (leader->heard_ms == 0) /* the first call */
-        leader->heard_ms = leader->writable_ms = clock_ms();
+    if (leader->received_ms == 0) /* the first call */
+        leader->received_ms = leader->writable_ms = clock_ms();
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {
-        const uint64_t heard_ms = peer_of(self, b)->heard_ms;
+        const uint64_t received_ms = peer_of(self, b)->received_ms;
 
         if (!leader_awaits(self, b))
             continue;
-        leader->heard_ms = heard_ms > leader->heard_ms ? heard_ms : leader->heard_ms;
-        if (leader->heard_ms >= heard_ms + SILENT_MS ||
-            leader->writable_ms >= heard_ms + LAST_SILENT_MS)
+        leader->received_ms = received_ms > leader->received_ms ? received_ms : leader->received_ms;
+        if (leader->received_ms >= received_ms + SILENT_MS ||
+            leader->writable_ms >= received_ms + LAST_SILENT_MS)
             silent |= UINT64_C(1) << b;
     }
     return silent;
@@ -227,7 +227,7 @@ leader_find_silent(struct journal *self)
 bool
 leader_is_cut_off(const struct leader *self)
 {
-    return clock_ms() >= self->heard_ms + SILENT_MS;
+    return clock_ms() >= self->received_ms + SILENT_MS;
 }
 
 /* ---- the members --------------------------------------------------------------------------- */
@@ -299,7 +299,7 @@ is_writable(const struct journal *self)
 bool
 leader_is_alone(const struct leader *self)
 {
-    return clock_ms() >= self->writable_ms + PATIENCE_MS;
+    return clock_ms() >= self->writable_ms + MEMBER_TIMEOUT_MS;
 }
 
 bool
@@ -313,7 +313,8 @@ leader_defers(const struct journal *self)
  * over. A standby that has come into step after the change has the change, and no open offer.
  */
 enum outcome
-leader_judge(struct journal *self, uint64_t position, bool with_all_earlier, struct report *report)
+leader_confirm(struct journal *self, uint64_t position, bool with_all_earlier,
+    struct report *report)
 {
     if (!is_writable(self))
         return report_set(report, leader_is_alone(self->leader) ? REFUSED : RETRY, CAUSE_QUORUM,
@@ -361,16 +362,16 @@ leader_holds_back(struct journal *self, unsigned b, const struct message *messag
     struct body *take)
 {
     char name[MAILBOX_NAME_BYTES];
-    struct held *held;
+    struct queued *queued;
 
     if (!self->leader || self->conf->backups[b].is_standby)
         return false;
-    held = memory_new(sizeof *held);
-    held->position = catalog_head(self->catalog);
-    held->envelope = envelope_make(message, take);
-    strcpy(held->mailbox, backup_mailbox(&self->conf->backups[b], name));
-    DL_APPEND(self->leader->held, held);
-    if (self->leader->has_stable && held->position <= self->leader->stable)
+    queued = memory_new(sizeof *queued);
+    queued->position = catalog_head(self->catalog);
+    queued->envelope = envelope_make(message, take);
+    strcpy(queued->mailbox, backup_mailbox(&self->conf->backups[b], name));
+    DL_APPEND(self->leader->queued, queued);
+    if (self->leader->has_stable && queued->position <= self->leader->stable)
         host_wake_at(self->host, 0);
     return true;
 }
@@ -383,8 +384,8 @@ leader_advance_stable(struct journal *self)
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {
         if (!leader_awaits(self, b) && may_be_member(self, b))
             return;
-        if (leader_awaits(self, b) && self->feeds->at[b].standing.complete < stable)
-            stable = self->feeds->at[b].standing.complete;
+        if (leader_awaits(self, b) && self->feeds->at[b].record.complete < stable)
+            stable = self->feeds->at[b].record.complete;
     }
     self->leader->stable = stable;
     self->leader->has_stable = true;
@@ -396,8 +397,8 @@ leader_announce_stable(struct journal *self)
     struct leader *leader = self->leader;
 
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
-        self->feeds->at[b].session.has_batch |= leader->told_stable != leader->stable;
-    leader->told_stable = leader->stable;
+        self->feeds->at[b].session.has_batch |= leader->announced_stable != leader->stable;
+    leader->announced_stable = leader->stable;
 }
 
 void
@@ -412,8 +413,8 @@ leader_send_stable(struct journal *self)
 {
     struct leader *leader = self->leader;
 
-    for (; leader->has_stable && leader->held && leader->held->position <= leader->stable;
-         drop_held(leader))
-        host_post(self->host, leader->held->mailbox, envelope_message(leader->held->envelope),
-            envelope_body(leader->held->envelope));
+    for (; leader->has_stable && leader->queued && leader->queued->position <= leader->stable;
+         drop_queued(leader))
+        host_post(self->host, leader->queued->mailbox, envelope_message(leader->queued->envelope),
+            envelope_body(leader->queued->envelope));
 }

@@ -24,7 +24,7 @@
 #include "actors/journal/core/context.h"
 
 /* For any journal. */
-uint64_t node_draw_token(void);                              /* random, and not 0 */
+uint64_t leader_draw_token(void);                            /* random, and not 0 */
 bool leader_defers(const struct journal *);                  /* new changes must wait */
 bool leader_awaits(const struct journal *, unsigned backup); /* a standby in step */
 bool leader_lacks(const struct journal *, unsigned backup);  /* a standby that is no member */
@@ -33,7 +33,7 @@ bool leader_lacks(const struct journal *, unsigned backup);  /* a standby that i
 struct leader *leader_new(void);
 void leader_free(struct leader **);
 unsigned leader_first_standby(const struct journal *);
-void leader_hear_follow(struct journal *, unsigned backup, const struct message_follow *);
+void leader_take_follow(struct journal *, unsigned backup, const struct message_follow *);
 bool leader_has_admitted(const struct journal *, unsigned backup); /* the standby gets rows */
 void leader_take_members(struct journal *, const uint64_t tokens[NODES_MAX]); /* from etcd */
 const uint64_t *leader_wanted_members(const struct leader *);                 /* for etcd */

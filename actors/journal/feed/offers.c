@@ -122,7 +122,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
 
     pack_item(self, b, row, &item);
     note_offer(feed, row->position, is_in_turn, take ? body_view(take).length : 0)->counts =
-        feed_counts(self, b, row);
+        feed_is_counted(self, b, row);
     m.session = feed->session.number;
     m.item = bytes_view(&item);
     m.previous_seq = row->previous_seq;
@@ -134,7 +134,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     m.checks |= row->kind != REMOVE && !m.inlined &&
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
     m.moved = catalog_was_moved(self->catalog, row->path,
-        feed->failed > 0 ? 0 : feed->standing.complete_seq);
+        feed->failed > 0 ? 0 : feed->record.complete_seq);
     m.evicts = may_evict(self, b, row);
     feed_post(self, b, (struct message){ .tag = OFFER, .offer = m }, take);
     bytes_free(&item);
@@ -147,7 +147,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
  * rate.
  */
 static bool
-has_room_for(const struct journal *self, unsigned b, const struct op *op, bool is_awaited)
+may_inline(const struct journal *self, unsigned b, const struct op *op, bool is_awaited)
 {
     const uint64_t link_bytes = self->conf->settings.transfer_window_bytes / 2;
     const uint64_t bytes = self->feeds->at[b].session.bytes + body_view(&op->body).length;
@@ -170,11 +170,11 @@ feed_offer_now(struct journal *self, unsigned b, const struct catalog_row *row, 
         (!is_awaited && HASH_COUNT(session->offers) >= AHEAD_MAX);
     struct body content;
 
-    if (!session->is_open || settle_awaits_hash(self, row) || is_window_full)
+    if (!session->is_open || inspection_will_hash(self, row) || is_window_full)
         return false;
     body_init(&content);
     m.inlined = has_content && !feed_excludes(self, b, row) &&
-        has_room_for(self, b, op, is_awaited) &&
+        may_inline(self, b, op, is_awaited) &&
         form_content(&form, row->path, &op->body, op->is_encrypted, &content);
     send_offer(self, b, row, m, false, &content);
     return true;
@@ -197,7 +197,7 @@ on_resend(void *arg, struct envelope *envelope)
     path = view_dup(m->path);
     if (catalog_row_get(self->catalog, path, &row) && row.kind != MKDIR &&
         content_hash_view(row.hash).length == 0)
-        settle_soon(self);
+        inspection_soon(self);
     send_offer(self, b, &row, (struct message_offer){ .resent = true }, false, NULL);
     free(path);
 }
@@ -334,7 +334,7 @@ offer_in_turn(void *context, const struct catalog_row *row)
     struct feed *feed = &self->feeds->at[page->backup];
 
     page->is_last =
-        page->rows < PAGE_ROWS && has_window(self, feed) && !settle_awaits_hash(self, row);
+        page->rows < PAGE_ROWS && has_window(self, feed) && !inspection_will_hash(self, row);
     if (!page->is_last)
         return false;
     if (!feed_offer_at(feed, row->position))
@@ -375,7 +375,7 @@ feed_work(struct journal *self, unsigned b, bool is_disk_full)
                     .is_last = page.is_last,
                     .seq = seq,
                     .at_ms = clock_ms(),
-                    .wall_ns = self->feeds->at[b].standing.older_files > 0 ? 0 : clock_wall_ns(),
+                    .wall_ns = self->feeds->at[b].record.older_files > 0 ? 0 : clock_wall_ns(),
                     .pins = page.is_last && pins_begin(self, b),
                     .stable = leader_stable(self) } },
             NULL);

@@ -30,7 +30,7 @@ feed_rules_exclude(const struct journal *self, unsigned b, const struct catalog_
 bool
 feed_excludes(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
-    const bool is_older = row->seq < self->feeds->at[b].standing.older_seq &&
+    const bool is_older = row->seq < self->feeds->at[b].record.older_seq &&
         (self->backups[b].is_fresh || self->migration_phase == NO_MIGRATION);
 
     return row->kind != REMOVE &&
@@ -50,7 +50,7 @@ feed_lacks(struct journal *self, unsigned b, const struct catalog_row *row)
 {
     const struct feed *feed = &self->feeds->at[b];
     const bool is_unapplied =
-        row->position > feed->standing.cursor && !feed_is_ahead(feed, row->position);
+        row->position > feed->record.cursor && !feed_is_ahead(feed, row->position);
     struct catalog_failed failed;
     struct suspect *suspect;
 
@@ -72,11 +72,11 @@ feed_is_pending(struct journal *self, unsigned b, const char *path)
 bool
 feed_is_filling(const struct journal *self, unsigned b)
 {
-    const struct standing *standing = &self->feeds->at[b].standing;
+    const struct place_record *record = &self->feeds->at[b].record;
 
     return self->backups[b].receives &&
-        (standing->cursor < standing->since ||
-            (standing->listed != standing->series && !self->has_unknown_maps));
+        (record->cursor < record->since ||
+            (record->listed != record->series && !self->has_unknown_maps));
 }
 
 void
@@ -97,7 +97,7 @@ feed_is_idle(struct journal *self, unsigned b)
 {
     const struct feed *feed = &self->feeds->at[b];
     const bool has_all_rows =
-        feed->standing.cursor >= catalog_head(self->catalog) && feed->failed == 0;
+        feed->record.cursor >= catalog_head(self->catalog) && feed->failed == 0;
     const bool has_other_work = feed->suspects || self->feeds->prunes[b] > 0;
 
     if (!self->backups[b].receives)
@@ -113,12 +113,12 @@ feed_is_idle(struct journal *self, unsigned b)
  * cannot report.
  */
 const char *
-feed_down_by(struct journal *self, unsigned b)
+feed_down_reason(struct journal *self, unsigned b)
 {
     struct feed *feed = &self->feeds->at[b];
-    const uint64_t due_ms = feed->heard_ms + REPORT_MS;
+    const uint64_t due_ms = feed->received_ms + REPORT_MS;
 
-    if (feed->heard_ms > 0 && clock_ms() >= due_ms + SILENT_MS) {
+    if (feed->received_ms > 0 && clock_ms() >= due_ms + SILENT_MS) {
         report_set(&feed->down, RETRY, CAUSE_TIMEOUT, "%.200s does not answer since %" PRIu64 " s",
             self->backups[b].args.place, (clock_ms() - due_ms) / 1000);
         feed_log_state(self, b);
@@ -133,10 +133,9 @@ feed_down_by(struct journal *self, unsigned b)
  * a file has created is part of that change.
  */
 bool
-feed_counts(const struct journal *self, unsigned b, const struct catalog_row *row)
+feed_is_counted(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
-    if (row->kind == MKDIR && row->mtime_ns == 0 &&
-        row->position > self->feeds->at[b].standing.since)
+    if (row->kind == MKDIR && row->mtime_ns == 0 && row->position > self->feeds->at[b].record.since)
         return false;
     return (row->kind != REMOVE || row->seq > 0) && !feed_excludes(self, b, row);
 }

@@ -29,18 +29,18 @@ enum { PIN_AFTER_MS = 3000 };
 static bool
 is_present(struct journal *self, unsigned b)
 {
-    const struct standing *standing = &self->feeds->at[b].standing;
+    const struct place_record *record = &self->feeds->at[b].record;
 
-    return standing->whole_ns > 0 &&
-        (standing->whole_seq >= journal_done_seq(self) ||
-            (standing->whole_seq >= standing->complete_seq &&
-                standing->complete >= catalog_head(self->catalog)));
+    return record->whole_ns > 0 &&
+        (record->whole_seq >= journal_done_seq(self) ||
+            (record->whole_seq >= record->complete_seq &&
+                record->complete >= catalog_head(self->catalog)));
 }
 
 uint64_t
 feed_whole_age_ms(struct journal *self, unsigned b)
 {
-    const uint64_t whole_ns = self->feeds->at[b].standing.whole_ns, now_ns = clock_wall_ns();
+    const uint64_t whole_ns = self->feeds->at[b].record.whole_ns, now_ns = clock_wall_ns();
 
     if (whole_ns == 0)
         return UINT64_MAX;
@@ -60,7 +60,7 @@ pins_begin(struct journal *self, unsigned b)
 
     if (feed->session.pinned > 0 || self->backups[b].is_fresh ||
         self->conf->backups[b].is_standby ||
-        (clock_wall_ns() - feed->standing.whole_ns) / 1000000 < PIN_AFTER_MS)
+        (clock_wall_ns() - feed->record.whole_ns) / 1000000 < PIN_AFTER_MS)
         return false;
     feed->session.pinned = feed->session.offered;
     return true;
@@ -84,7 +84,7 @@ pins_review(struct journal *self, unsigned b, bool is_disk_full)
 {
     const struct feed *feed = &self->feeds->at[b];
 
-    if (feed->session.pinned > 0 && (feed->standing.cursor >= feed->session.pinned || is_disk_full))
+    if (feed->session.pinned > 0 && (feed->record.cursor >= feed->session.pinned || is_disk_full))
         pins_end(self, b);
 }
 
@@ -129,7 +129,7 @@ pin_tree(struct journal *self, struct pinning pinning, const char *path)
         return;
     pin_file(&pinning, &row);
     if (row.kind == MKDIR && (kind == RENAME || kind == REMOVE_TREE))
-        catalog_outline_below(self->catalog, path, self->feeds->at[pinning.backup].standing.cursor,
+        catalog_outline_below(self->catalog, path, self->feeds->at[pinning.backup].record.cursor,
             pin_file, &pinning);
 }
 
@@ -142,7 +142,7 @@ pins_keep(struct journal *self, struct step *step)
 {
     for (unsigned b = 0; b < self->backup_count && !self->recovery; b++) {
         if (is_present(self, b))
-            self->feeds->at[b].standing.whole_ns = clock_wall_ns();
+            self->feeds->at[b].record.whole_ns = clock_wall_ns();
         if (self->feeds->at[b].session.pinned == 0 ||
             !(self->primary_kind->traits & HAS_NO_NETWORK))
             continue;

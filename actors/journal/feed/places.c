@@ -33,9 +33,9 @@ enum {
     NAME_BYTES = 48,
     PASS_BITS = 20,           /* of a series: differ for each pass of one place */
     DISK_AWAY_S = 90 * 86400, /* another disk keeps tombstones this long */
-    SINCE = offsetof(struct standing, since) / sizeof(uint64_t),
-    CURSOR = offsetof(struct standing, cursor) / sizeof(uint64_t),
-    STANDING_NUMBERS = sizeof(struct standing) / sizeof(uint64_t),
+    SINCE = offsetof(struct place_record, since) / sizeof(uint64_t),
+    CURSOR = offsetof(struct place_record, cursor) / sizeof(uint64_t),
+    RECORD_NUMBERS = sizeof(struct place_record) / sizeof(uint64_t),
 };
 
 /* ---- numbers in the catalog ---------------------------------------------------------------- */
@@ -43,7 +43,7 @@ enum {
 static const char *
 number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
-    static const char *const names[STANDING_NUMBERS + 1] = { "series", "since", "cursor", "saved",
+    static const char *const names[RECORD_NUMBERS + 1] = { "series", "since", "cursor", "saved",
         "complete", "complete_seq", "whole_seq", "whole_ns", "listed", "seen", "older_seq",
         "older_files", "failed", "promoted", "excludes", "accepted" };
 
@@ -51,17 +51,17 @@ number_name(uint32_t id, size_t number, char name[NAME_BYTES])
     return name;
 }
 
-static struct standing
-load_standing(struct catalog *catalog, uint32_t id)
+static struct place_record
+load_record(struct catalog *catalog, uint32_t id)
 {
-    uint64_t numbers[STANDING_NUMBERS];
-    struct standing standing;
+    uint64_t numbers[RECORD_NUMBERS];
+    struct place_record record;
     char name[NAME_BYTES];
 
-    for (size_t i = 0; i < STANDING_NUMBERS; i++)
+    for (size_t i = 0; i < RECORD_NUMBERS; i++)
         numbers[i] = catalog_number(catalog, number_name(id, i, name));
-    memcpy(&standing, numbers, sizeof standing);
-    return standing;
+    memcpy(&record, numbers, sizeof record);
+    return record;
 }
 
 uint64_t
@@ -69,20 +69,20 @@ journal_cursor(struct catalog *catalog, const char *backup)
 {
     struct catalog_backup row;
 
-    return catalog_backup_find(catalog, backup, &row) ? load_standing(catalog, row.id).cursor : 0;
+    return catalog_backup_find(catalog, backup, &row) ? load_record(catalog, row.id).cursor : 0;
 }
 
 static void
-save_standing(struct journal *self, unsigned b)
+save_record(struct journal *self, unsigned b)
 {
-    uint64_t numbers[STANDING_NUMBERS];
+    uint64_t numbers[RECORD_NUMBERS];
     char name[NAME_BYTES];
 
     if (self->feeds->at[b].session.is_open)
-        self->feeds->at[b].standing.seen_s = clock_wall_ns() / 1000000000;
-    self->feeds->at[b].standing.failed = self->feeds->at[b].failed;
-    memcpy(numbers, &self->feeds->at[b].standing, sizeof numbers);
-    for (size_t i = 0; i < STANDING_NUMBERS; i++)
+        self->feeds->at[b].record.seen_s = clock_wall_ns() / 1000000000;
+    self->feeds->at[b].record.failed = self->feeds->at[b].failed;
+    memcpy(numbers, &self->feeds->at[b].record, sizeof numbers);
+    for (size_t i = 0; i < RECORD_NUMBERS; i++)
         catalog_note_number(self->catalog, number_name(self->ids[b], i, name), numbers[i]);
 }
 
@@ -108,7 +108,7 @@ series_of(struct journal *self, unsigned b)
     char name[NAME_BYTES];
 
     return (catalog_number(self->catalog, LINEAGE) +
-               catalog_number(self->catalog, number_name(self->ids[b], STANDING_NUMBERS, name)))
+               catalog_number(self->catalog, number_name(self->ids[b], RECORD_NUMBERS, name)))
         << PASS_BITS;
 }
 
@@ -160,17 +160,17 @@ count_row(void *context, const struct catalog_row *row)
 uint64_t
 journal_count_pending(struct catalog *catalog, uint32_t backup)
 {
-    const struct standing standing = load_standing(catalog, backup);
+    const struct place_record record = load_record(catalog, backup);
     uint64_t count = catalog_failed_keep(catalog, backup, EVERY_SESSION);
 
-    catalog_outline_after(catalog, standing.cursor, count_row, &count);
-    return count > 0 ? count : standing.listed != standing.series;
+    catalog_outline_after(catalog, record.cursor, count_row, &count);
+    return count > 0 ? count : record.listed != record.series;
 }
 
 /* ---- the table of backups ------------------------------------------------------------------ */
 
 enum outcome
-feed_name(struct journal *self, unsigned b, struct report *report)
+feed_register(struct journal *self, unsigned b, struct report *report)
 {
     struct catalog_backup row = { 0 };
     enum outcome outcome = DONE;
@@ -195,7 +195,7 @@ count_older(void *context, const struct catalog_row *row)
     const struct older *older = context;
     struct journal *self = older->journal;
 
-    self->feeds->at[older->backup].standing.older_files +=
+    self->feeds->at[older->backup].record.older_files +=
         row_is_file(row) && !rules_exclusion(self->conf, older->backup, row->path, row->size);
     return true;
 }
@@ -204,13 +204,13 @@ count_older(void *context, const struct catalog_row *row)
 static void
 begin_series(struct journal *self, unsigned b)
 {
-    struct standing *standing = &self->feeds->at[b].standing;
+    struct place_record *record = &self->feeds->at[b].record;
     const uint64_t pass =
-        (standing->series + 1 + clock_ns() / 1000 % (1 << (PASS_BITS - 1))) % (1 << PASS_BITS);
+        (record->series + 1 + clock_ns() / 1000 % (1 << (PASS_BITS - 1))) % (1 << PASS_BITS);
 
-    standing->series = series_of(self, b) | pass;
-    standing->since = catalog_head(self->catalog);
-    standing->cursor = standing->saved = standing->complete = standing->complete_seq = 0;
+    record->series = series_of(self, b) | pass;
+    record->since = catalog_head(self->catalog);
+    record->cursor = record->saved = record->complete = record->complete_seq = 0;
     self->feeds->at[b].behind_ms = self->feeds->at[b].counts.older =
         self->feeds->at[b].backlog.valid_ms = 0;
 }
@@ -219,15 +219,15 @@ begin_series(struct journal *self, unsigned b)
 static void
 begin_cache(struct journal *self, unsigned b)
 {
-    struct standing *standing = &self->feeds->at[b].standing;
+    struct place_record *record = &self->feeds->at[b].record;
 
     begin_series(self, b);
-    standing->listed = standing->series;
-    standing->older_files = standing->older_seq = 0;
+    record->listed = record->series;
+    record->older_files = record->older_seq = 0;
     if (self->backups[b].refills)
         return;
-    standing->cursor = standing->saved = standing->complete = standing->since;
-    standing->older_seq = journal_done_seq(self) + 1;
+    record->cursor = record->saved = record->complete = record->since;
+    record->older_seq = journal_done_seq(self) + 1;
 }
 
 /*
@@ -241,34 +241,34 @@ feed_load(struct journal *self, unsigned b, bool has_lost_catalog, struct report
     const bool leaves_older = !backup->has_history && !backup->serves_reads;
     const uint64_t excludes = policies_digest(self->conf->backups[b].excludes);
     struct feed *feed = &self->feeds->at[b];
-    struct standing *standing = &feed->standing;
+    struct place_record *record = &feed->record;
     struct catalog_backup row = { 0 };
     char name[NAME_BYTES];
     bool is_new, may_lack_files;
 
     catalog_backup_find(self->catalog, backup->name, &row);
-    *standing = load_standing(self->catalog, self->ids[b]);
-    is_new = row.retired || standing->series == 0;
+    *record = load_record(self->catalog, self->ids[b]);
+    is_new = row.retired || record->series == 0;
     if (row.retired)
-        standing->promoted_s = 0;
-    may_lack_files = (standing->older_seq > 0 && !leaves_older) ||
-        (standing->excludes != 0 && standing->excludes != excludes);
+        record->promoted_s = 0;
+    may_lack_files = (record->older_seq > 0 && !leaves_older) ||
+        (record->excludes != 0 && record->excludes != excludes);
     if (is_new || !backup->receives || may_lack_files)
-        renew(self->catalog, number_name(self->ids[b], STANDING_NUMBERS, name));
-    standing->excludes = excludes;
+        renew(self->catalog, number_name(self->ids[b], RECORD_NUMBERS, name));
+    record->excludes = excludes;
     if (is_new || !leaves_older)
-        standing->older_files = standing->older_seq = 0;
+        record->older_files = record->older_seq = 0;
     if (is_new && leaves_older && !has_lost_catalog) {
-        standing->older_seq = journal_done_seq(self) + 1;
+        record->older_seq = journal_done_seq(self) + 1;
         catalog_outline_after(self->catalog, 0, count_older, &(struct older){ self, b });
     }
     feed->failed = catalog_failed_keep(self->catalog, self->ids[b],
-        is_valid(self, b, standing->series) && !backup->is_fresh ? EVERY_SESSION : 0);
-    if (feed->failed < standing->failed) /* after a takeover, until the backup reports */
-        standing->cursor = standing->complete = standing->complete_seq = 0;
+        is_valid(self, b, record->series) && !backup->is_fresh ? EVERY_SESSION : 0);
+    if (feed->failed < record->failed) /* after a takeover, until the backup reports */
+        record->cursor = record->complete = record->complete_seq = 0;
     if (backup->is_fresh)
         begin_cache(self, b);
-    else if (!is_valid(self, b, standing->series))
+    else if (!is_valid(self, b, record->series))
         begin_series(self, b);
     limits_load(self, b);
     row.retired = false;
@@ -352,17 +352,17 @@ lower_horizon(void *context, const struct catalog_backup *row)
 
     for (unsigned b = 0; b < self->backup_count; b++) {
         const bool is_in_use = row->id == self->ids[b];
-        struct standing standing;
+        struct place_record record;
 
         if (!self->backups[b].receives ||
             (!is_in_use && !feed_is_disk_of(row, self->backups[b].name)))
             continue;
-        standing = load_standing(self->catalog, row->id);
-        if (standing.complete < standing.saved)
-            standing.saved = standing.complete;
-        if (standing.saved < horizon->position &&
-            (is_in_use || clock_wall_ns() / 1000000000 < standing.seen_s + DISK_AWAY_S))
-            horizon->position = standing.saved;
+        record = load_record(self->catalog, row->id);
+        if (record.complete < record.saved)
+            record.saved = record.complete;
+        if (record.saved < horizon->position &&
+            (is_in_use || clock_wall_ns() / 1000000000 < record.seen_s + DISK_AWAY_S))
+            horizon->position = record.saved;
     }
 }
 
@@ -380,7 +380,7 @@ feeds_save(struct journal *self)
     if (self->standby) /* the leader decides */
         return;
     for (unsigned b = 0; b < self->backup_count; b++)
-        save_standing(self, b);
+        save_record(self, b);
     catalog_backups(self->catalog, lower_horizon, &horizon);
     catalog_forget_passed(self->catalog, horizon.position);
 }
@@ -396,10 +396,10 @@ change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
     struct catalog_backup *other)
 {
     struct feed *feed = &self->feeds->at[b];
-    const uint64_t promoted_s = feed->standing.promoted_s;
+    const uint64_t promoted_s = feed->record.promoted_s;
     struct report report;
 
-    save_standing(self, b);
+    save_record(self, b);
     memcpy(other->name, row->name, sizeof other->name);
     other->retired = false;
     if (journal_retire_disk(self->catalog, row, &report) != DONE ||
@@ -412,7 +412,7 @@ change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
         limits_save(self, b);
     if (feed_load(self, b, false, &report) != DONE)
         journal_break(self, &report);
-    feed->standing.promoted_s = promoted_s;
+    feed->record.promoted_s = promoted_s;
     limits_send(self, b);
 }
 
@@ -443,48 +443,47 @@ feed_note_place(struct journal *self, unsigned b, struct view place)
 static void
 take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
 {
-    struct standing *standing = &self->feeds->at[b].standing;
+    struct place_record *record = &self->feeds->at[b].record;
     const uint64_t forgotten = catalog_forgotten(self->catalog);
 
-    if (is_valid(self, b, m->series) && m->cursor < standing->saved)
+    if (is_valid(self, b, m->series) && m->cursor < record->saved)
         LOG(WARN, "backup_set_back", "backup=%s", self->backups[b].name);
     if (!is_valid(self, b, m->series) || (m->cursor < forgotten && m->since < forgotten)) {
         const bool has_begun =
-            standing->saved == 0 && standing->since >= forgotten; /* at feed_load() */
-        const uint64_t since = standing->since;
+            record->saved == 0 && record->since >= forgotten; /* at feed_load() */
+        const uint64_t since = record->since;
 
-        standing->series = m->series;
+        record->series = m->series;
         begin_series(self, b);
-        standing->since = has_begun ? since : standing->since;
+        record->since = has_begun ? since : record->since;
         return;
     }
-    if (m->cursor < standing->complete)
-        standing->complete = standing->complete_seq = self->feeds->at[b].behind_ms = 0;
-    standing->series = m->series;
-    standing->since = m->since;
-    standing->saved = m->cursor;
-    if (m->cursor < standing->cursor) /* a higher cursor counts only with its failed paths */
-        standing->cursor = m->cursor;
+    if (m->cursor < record->complete)
+        record->complete = record->complete_seq = self->feeds->at[b].behind_ms = 0;
+    record->series = m->series;
+    record->since = m->since;
+    record->saved = m->cursor;
+    if (m->cursor < record->cursor) /* a higher cursor counts only with its failed paths */
+        record->cursor = m->cursor;
 }
 
 void
 feed_begin_session(struct journal *self, unsigned b, const struct message_follow *m)
 {
-    const struct standing *standing = &self->feeds->at[b].standing;
+    const struct place_record *record = &self->feeds->at[b].record;
 
     assert(!self->feeds->at[b].session.offers); /* the last session has ended */
     if (!self->backups[b].is_fresh)
         take_cursor(self, b, m);
     if (!self->is_finishing)
         journal_touch(self);
-    self->feeds->at[b].session = (struct feed_session){ .number = m->session,
-        .offered = standing->saved,
-        .has_batch = true };
+    self->feeds->at[b].session =
+        (struct feed_session){ .number = m->session, .offered = record->saved, .has_batch = true };
     feed_post(self, b,
         (struct message){ .tag = FEED,
             .feed = { .session = m->session,
-                .series = standing->series,
-                .since = standing->since,
-                .cursor = standing->saved } },
+                .series = record->series,
+                .since = record->since,
+                .cursor = record->saved } },
         NULL);
 }

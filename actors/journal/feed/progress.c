@@ -56,7 +56,7 @@ end_offer(struct feed *feed, const char *path, const struct message_result *m)
         free(suspect);
     }
     if (offer->unanswered == 0 &&
-        (m->position <= feed->standing.cursor || HASH_COUNT(session->offers) > AHEAD_MAX))
+        (m->position <= feed->record.cursor || HASH_COUNT(session->offers) > AHEAD_MAX))
         forget_offer(feed, offer);
     return true;
 }
@@ -75,7 +75,7 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
 
     if (m->kind == RESULT_ROW && feed->behind_ms > 0) {
         failed.since_ns = clock_wall_ns() - (clock_ms() - feed->behind_ms) * 1000000;
-        failed.since_seq = feed->standing.complete_seq + 1;
+        failed.since_seq = feed->record.complete_seq + 1;
     }
     feed->failed += !catalog_failed_get(self->catalog, self->ids[b], path, &failed);
     report_set(&why, RETRY, m->cause, "%.*s", VIEW(m->reason));
@@ -116,7 +116,7 @@ feed_note_filled(struct journal *self, unsigned b)
 {
     struct feed *feed = &self->feeds->at[b];
 
-    feed->standing.listed = feed->standing.series;
+    feed->record.listed = feed->record.series;
     LOG(INFO, "backup_filled",
         "backup=%s sent_bytes=%" PRIu64 " failed=%" PRIu64 " held=%" PRIu64 " missing=%" PRIu64,
         self->backups[b].name, feed->counts.bytes, feed->failed,
@@ -145,12 +145,12 @@ static void
 take_whole_point(struct journal *self, unsigned b, const struct message_progress *m)
 {
     struct feed *feed = &self->feeds->at[b];
-    struct standing *standing = &feed->standing;
+    struct place_record *record = &feed->record;
 
-    if (m->whole_seq != standing->whole_seq || m->whole_ns == 0 || m->whole_ns > standing->whole_ns)
-        standing->whole_ns = m->whole_ns;
-    standing->whole_seq = m->whole_seq;
-    if (m->whole_ns > 0 || standing->older_files > 0)
+    if (m->whole_seq != record->whole_seq || m->whole_ns == 0 || m->whole_ns > record->whole_ns)
+        record->whole_ns = m->whole_ns;
+    record->whole_seq = m->whole_seq;
+    if (m->whole_ns > 0 || record->older_files > 0)
         finding_clear(self, 1 + b, "/");
     else if (m->was_full && !self->backups[b].is_fresh)
         finding_note(self, 1 + b, "/", FINDING_NOT_WHOLE, 0);
@@ -161,7 +161,7 @@ void
 feed_take_cursor(struct journal *self, unsigned b, const struct message_progress *m)
 {
     struct feed *feed = &self->feeds->at[b];
-    struct standing *standing = &feed->standing;
+    struct place_record *record = &feed->record;
     struct offer *offer, *next;
 
     if (m->cursor > feed->session.offered || m->saved > m->cursor || m->complete > m->cursor)
@@ -169,25 +169,25 @@ feed_take_cursor(struct journal *self, unsigned b, const struct message_progress
     if (!feed->session.is_open)
         feed->failed = catalog_failed_keep(self->catalog, self->ids[b], feed->session.number);
     feed->session.is_open = true;
-    if (m->cursor != standing->cursor)
+    if (m->cursor != record->cursor)
         HASH_ITER(hh, feed->session.offers, offer, next)
         {
             if (offer->unanswered == 0 && offer->position <= m->cursor)
                 forget_offer(feed, offer);
         }
-    if (m->saved > standing->saved) {
-        standing->saved = m->saved;
+    if (m->saved > record->saved) {
+        record->saved = m->saved;
         if (!self->is_finishing)
             journal_touch(self);
     }
-    standing->cursor = m->cursor;
+    record->cursor = m->cursor;
     take_whole_point(self, b, m);
     if (self->conf->backups[b].is_standby)
-        leader_hear_progress(self, b, m);
+        leader_take_progress(self, b, m);
     if (m->complete_ms == 0)
         return;
-    standing->complete = m->complete;
-    standing->complete_seq = m->complete_seq;
+    record->complete = m->complete;
+    record->complete_seq = m->complete_seq;
     if (m->complete_ms > feed->behind_ms && m->complete_ms <= clock_ms())
         feed->behind_ms = m->complete_ms;
 }
@@ -201,7 +201,7 @@ note_promoted(struct journal *self, unsigned b)
 {
     if (!self->marker || feed_is_promoted(self, b))
         return;
-    self->feeds->at[b].standing.promoted_s = self->marker->promoted_s + 1;
+    self->feeds->at[b].record.promoted_s = self->marker->promoted_s + 1;
     journal_commit_soon(self);
     LOG(ERROR, "server_replaced", "reason=%s", log_quote(self->feeds->at[b].down.text));
 }
@@ -211,8 +211,8 @@ feed_begin_report(struct journal *self, unsigned b, const struct message_progres
 {
     struct feed *feed = &self->feeds->at[b];
 
-    feed->heard_ms = clock_ms();
-    feed->probe_ms = feed->heard_ms + m->probe_ms;
+    feed->received_ms = clock_ms();
+    feed->probe_ms = feed->received_ms + m->probe_ms;
     feed->keep_days = m->keep_days;
     feed->versions_bytes = m->versions_bytes;
     report_set(&feed->down, RETRY, m->state == PLACE_ABSENT ? CAUSE_NOT_FOUND : CAUSE_IO, "%.*s",
@@ -230,7 +230,7 @@ feed_end_report(struct journal *self, unsigned b, const struct message_progress 
 {
     struct feed *feed = &self->feeds->at[b];
 
-    feed->is_unheard &= !feed->session.is_open && m->reason.length == 0;
+    feed->awaits_report &= !feed->session.is_open && m->reason.length == 0;
     waits_review(self, b);
     feed_log_state(self, b);
     limits_follow_clock(self, b);
@@ -271,7 +271,7 @@ uint64_t
 feed_retry(struct journal *self, unsigned b, const char *path)
 {
     const uint64_t count =
-        feed_down_by(self, b) ? feed_backlog(self, b)->rows : forget_refusals(self, b, path);
+        feed_down_reason(self, b) ? feed_backlog(self, b)->rows : forget_refusals(self, b, path);
 
     feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) }, NULL);
     return count;

@@ -28,7 +28,7 @@ is_at_or_below(const char *path, const char *tree)
  * may show that change at any moment.
  */
 static uint64_t
-settled_seq(const struct journal *self, const char *path)
+applied_seq(const struct journal *self, const char *path)
 {
     for (const struct op *op = self->ops; op; op = op->hh.next) /* in seq order */
         if (is_at_or_below(path, op->path) || (op->to && is_at_or_below(path, op->to)))
@@ -37,7 +37,7 @@ settled_seq(const struct journal *self, const char *path)
 }
 
 static bool
-is_made(const struct journal *self, uint64_t seq)
+is_applied(const struct journal *self, uint64_t seq)
 {
     const struct op *op;
 
@@ -58,7 +58,7 @@ find_age(struct journal *self, unsigned b, const char *path, struct message_stal
                 failed.since_seq - 1 };
     } else if (feed->behind_ms > 0) {
         *stale = (struct message_stale){ b, 1 + clock_ms() - feed->behind_ms,
-            feed->standing.complete_seq };
+            feed->record.complete_seq };
     }
 }
 
@@ -85,7 +85,7 @@ may_serve(struct journal *self, unsigned b, const struct message_route *m,
     if (self->backups[b].receives) {
         if (limits_is_paused(self, b) || may_be_no_version(self, b, row))
             return false;
-        if (m->stale_ms == 0 && (!self->feeds->at[b].session.is_open || feed_down_by(self, b)))
+        if (m->stale_ms == 0 && (!self->feeds->at[b].session.is_open || feed_down_reason(self, b)))
             return false;
         if (!feed_lacks(self, b, row))
             return true;
@@ -107,9 +107,9 @@ on_route(void *arg, struct envelope *envelope)
     char *path = view_dup(m->path);
     struct message_routed routed = { .request = m->request,
         .read_ns = self->conf->read_ns,
-        .seq = settled_seq(self, path),
-        .ahead = m->min_seq > 0 && !is_made(self, m->min_seq) };
-    const bool is_settled = routed.seq == self->next_seq - 1;
+        .seq = applied_seq(self, path),
+        .ahead = m->min_seq > 0 && !is_applied(self, m->min_seq) };
+    const bool is_quiet = routed.seq == self->next_seq - 1;
     struct bytes stales = { NULL, 0, 0 };
     struct fingerprint wanted;
     struct catalog_row row;
@@ -117,11 +117,11 @@ on_route(void *arg, struct envelope *envelope)
 
     catalog_row_get(self->catalog, path, &row);
     wanted = row_fingerprint(&row);
-    routed.wanted = is_settled ? fingerprint_view(&wanted) : view_of("");
+    routed.wanted = is_quiet ? fingerprint_view(&wanted) : view_of("");
     for (unsigned b = 0; b < self->backup_count; b++) {
         if (!self->backups[b].serves_reads)
             continue;
-        if ((is_settled || m->stale_ms > 0 || !self->backups[b].receives) &&
+        if ((is_quiet || m->stale_ms > 0 || !self->backups[b].receives) &&
             may_serve(self, b, m, &row, &stales))
             routed.copies |= UINT64_C(1) << b;
         else
@@ -149,7 +149,7 @@ reads_for_damage(struct journal *self, const char *path, bool has_hash, uint64_t
     for (unsigned is_last_resort = 0; is_last_resort <= has_hash; is_last_resort++)
         for (unsigned b = 0; b < self->backup_count; b++) {
             const bool is_up = self->backups[b].receives && self->feeds->at[b].session.is_open &&
-                !feed_down_by(self, b);
+                !feed_down_reason(self, b);
             const bool is_only_scanned = !has_hash && row.seq == 0;
             const bool is_current = is_up && !journal_is_changing(self, path) &&
                 (is_only_scanned || !feed_lacks(self, b, &row));
@@ -161,12 +161,12 @@ reads_for_damage(struct journal *self, const char *path, bool has_hash, uint64_t
 }
 
 void
-finding_note_copy(struct journal *self, unsigned b, const char *path, enum finding_kind kind)
+feed_note_bad_copy(struct journal *self, unsigned b, const char *path, enum finding_kind kind)
 {
     char owner[PATH_BYTES_MAX + 1];
     struct catalog_row row;
 
-    if (!scan_skipped_by(self, 1 + b) && finding_owner(self, 1 + b, path, owner) &&
+    if (!place_unscanned_reason(self, 1 + b) && finding_owner(self, 1 + b, path, owner) &&
         catalog_row_get(self->catalog, owner, &row) && !journal_is_changing(self, path) &&
         !feed_is_pending(self, b, path))
         finding_note(self, 1 + b, path, kind, row.size);
@@ -182,7 +182,7 @@ on_bad_copy(void *arg, struct envelope *envelope)
     char *path = view_dup(m->path);
 
     if (backup < self->backup_count && self->feeds->at[backup].session.is_open)
-        finding_note_copy(self, backup, path, m->absent ? FINDING_MISSING : FINDING_DAMAGED);
+        feed_note_bad_copy(self, backup, path, m->absent ? FINDING_MISSING : FINDING_DAMAGED);
     if (backup < self->backup_count && !path_is_internal(m->path) &&
         HASH_COUNT(self->feeds->at[backup].suspects) < SUSPECTS_MAX)
         feed_suspect(self, backup, path);

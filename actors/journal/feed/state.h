@@ -21,7 +21,7 @@ struct suspect {
 };
 
 /* The catalog keeps these numbers for each place. */
-struct standing {
+struct place_record {
     uint64_t series;                                /* of the following numbers */
     uint64_t since;                                 /* as in SEGMENT */
     uint64_t cursor, saved, complete, complete_seq; /* as in PROGRESS */
@@ -70,14 +70,14 @@ enum { LIMIT_IS_PAUSED, LIMIT_BYTES, LIMIT_TIMED_BYTES, LIMIT_FROM, LIMIT_TO, LI
 struct feed {
     uint64_t assignment; /* the first session of the last ASSIGN */
     struct feed_session session;
-    struct standing standing;
+    struct place_record record;
     uint64_t failed; /* paths in the catalog */
     struct suspect *suspects;
     uint64_t behind_ms; /* the backup had all rows until this clock_ms(); 0: unknown */
-    uint64_t heard_ms, probe_ms;
+    uint64_t received_ms, probe_ms;
     char address[48];                     /* as in LAG */
     uint64_t keep_days, versions_bytes;   /* as in PROGRESS */
-    bool is_unheard;                      /* since the ASSIGN: the place may have another cursor */
+    bool awaits_report;                   /* since the ASSIGN: the place may have another cursor */
     struct report down;                   /* an empty text: the backup has reported no fault */
     uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */
     struct backlog backlog;
@@ -85,7 +85,7 @@ struct feed {
         uint64_t changes, applied, bytes, superseded, excluded, failures, older;
     } counts;
     struct {
-        uint64_t untold, quiet_ms, quiet_until_ms, down_ms, up_position, applied;
+        uint64_t unlogged, quiet_ms, quiet_until_ms, down_ms, up_position, applied;
     } log;
 };
 

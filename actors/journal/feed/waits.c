@@ -15,8 +15,8 @@
 
 enum { NARROW_ROWS = 64, TREES_MAX = 16 };
 
-struct need {
-    struct need *next;
+struct awaited_path {
+    struct awaited_path *next;
     uint64_t position;
     uint64_t pending; /* backups */
     char path[];
@@ -25,7 +25,7 @@ struct need {
 struct wait {
     struct wait *prev, *next;
     uint64_t request, seq;
-    uint64_t targets, excluded, pending, hopeless; /* sets of backups */
+    uint64_t targets, excluded, pending, refusing; /* sets of backups */
     uint64_t awaited;                              /* the targets that count for `required` */
     uint64_t whole_seq;                            /* OF_TREE: the last change before the wait */
     uint64_t required, deadline_ms;
@@ -33,7 +33,7 @@ struct wait {
         unconfirmed; /* the last row, until the standbys of a cluster have the change; else 0 */
     char *file;      /* after the change, for the policies; or NULL */
     uint64_t size;
-    struct need *rows, *trees;
+    struct awaited_path *rows, *trees;
     size_t row_count, tree_count;
     bool is_wide, removes_directory;
     enum { OF_CHANGE, OF_NUMBER, OF_TREE } kind; /* a COMMIT, or an AWAIT with or without a seq */
@@ -57,26 +57,26 @@ required_of(uint64_t acks, uint64_t targets)
 }
 
 static void
-add_need(struct need **list, const char *path, uint64_t position, uint64_t pending)
+add_awaited(struct awaited_path **list, const char *path, uint64_t position, uint64_t pending)
 {
-    struct need *need = memory_new(sizeof *need + strlen(path) + 1);
+    struct awaited_path *entry = memory_new(sizeof *entry + strlen(path) + 1);
 
-    strcpy(need->path, path);
-    need->position = position;
-    need->pending = pending;
-    LL_APPEND(*list, need);
+    strcpy(entry->path, path);
+    entry->position = position;
+    entry->pending = pending;
+    LL_APPEND(*list, entry);
 }
 
 static void
 wait_free(struct journal *self, struct wait *wait)
 {
-    struct need *need, *next;
+    struct awaited_path *entry, *next;
 
     DL_DELETE(self->feeds->waits, wait);
     LL_CONCAT(wait->rows, wait->trees);
-    LL_FOREACH_SAFE(wait->rows, need, next)
+    LL_FOREACH_SAFE(wait->rows, entry, next)
     {
-        free(need);
+        free(entry);
     }
     free(wait->file);
     free(wait);
@@ -145,10 +145,10 @@ find_obstacle(struct journal *self, const struct wait *wait, unsigned b)
 
     if (self->feeds->at[b].failed == 0)
         return obstacle;
-    for (const struct need *row = wait->rows; row; row = row->next)
+    for (const struct awaited_path *row = wait->rows; row; row = row->next)
         if (catalog_failed_get(self->catalog, self->ids[b], row->path, &failed))
             note_obstacle(&obstacle, &failed);
-    for (const struct need *tree = wait->trees; tree && wait->is_wide; tree = tree->next)
+    for (const struct awaited_path *tree = wait->trees; tree && wait->is_wide; tree = tree->next)
         catalog_failed_each(self->catalog, self->ids[b], tree->path, note_obstacle, &obstacle);
     return obstacle;
 }
@@ -158,14 +158,14 @@ static bool
 has_passed(struct journal *self, const struct wait *wait, unsigned b)
 {
     const struct feed *feed = &self->feeds->at[b];
-    const bool is_cursor_known = !feed->is_unheard || limits_is_paused(self, b);
+    const bool is_cursor_known = !feed->awaits_report || limits_is_paused(self, b);
     const bool has_other_work =
         feed->suspects || feed_is_filling(self, b) || self->feeds->prunes[b] > 0;
 
-    if (feed->standing.complete < wait->position)
+    if (feed->record.complete < wait->position)
         return false;
     if (wait->kind == OF_NUMBER)
-        return feed->standing.complete_seq >= wait->seq;
+        return feed->record.complete_seq >= wait->seq;
     return wait->kind == OF_CHANGE ||
         (is_cursor_known && !has_other_work && !catalog_has_doubts(self->catalog));
 }
@@ -175,7 +175,7 @@ has_passed(struct journal *self, const struct wait *wait, unsigned b)
  * help.
  */
 static bool
-is_for_good(enum cause cause)
+is_permanent(enum cause cause)
 {
     return cause == CAUSE_INVALID_PATH || cause == CAUSE_TOO_LARGE || cause == CAUSE_UNSUPPORTED;
 }
@@ -190,7 +190,7 @@ awaits_whole_point(struct journal *self, const struct wait *wait, unsigned b)
     const struct feed *feed = &self->feeds->at[b];
 
     if (wait->kind != OF_TREE || !feed->session.has_newer ||
-        (feed->standing.whole_seq >= wait->whole_seq && feed->standing.saved >= wait->position))
+        (feed->record.whole_seq >= wait->whole_seq && feed->record.saved >= wait->position))
         return false;
     feed_post(self, b, (struct message){ .tag = RETRY_NOW }, NULL);
     return true;
@@ -203,14 +203,14 @@ review(struct journal *self, struct wait *wait, unsigned b)
     const uint64_t backup = UINT64_C(1) << b;
     uint64_t lacking = wait->is_wide ? backup : 0;
 
-    for (const struct need *row = wait->rows; row; row = row->next)
+    for (const struct awaited_path *row = wait->rows; row; row = row->next)
         lacking |= row->pending & backup;
-    wait->hopeless &= ~backup;
+    wait->refusing &= ~backup;
     if (lacking && (wait->pending & backup) && has_passed(self, wait, b)) {
         const struct obstacle obstacle = find_obstacle(self, wait, b);
 
         lacking = obstacle.is_found || awaits_whole_point(self, wait, b);
-        wait->hopeless |= is_for_good(obstacle.report.cause) ? backup : 0;
+        wait->refusing |= is_permanent(obstacle.report.cause) ? backup : 0;
     }
     if (!lacking)
         wait->pending &= ~backup;
@@ -227,7 +227,7 @@ void
 waits_note_applied(struct journal *self, unsigned b, const char *path, uint64_t position)
 {
     for (struct wait *wait = self->feeds->waits; wait; wait = wait->next)
-        for (struct need *row = wait->rows; row; row = row->next)
+        for (struct awaited_path *row = wait->rows; row; row = row->next)
             if ((row->pending >> b & 1) && position >= row->position &&
                 strcmp(row->path, path) == 0) {
                 row->pending &= ~(UINT64_C(1) << b);
@@ -238,7 +238,7 @@ waits_note_applied(struct journal *self, unsigned b, const char *path, uint64_t 
 static bool
 concerns(const struct wait *wait, const char *path)
 {
-    for (const struct need *tree = wait->trees; tree; tree = tree->next)
+    for (const struct awaited_path *tree = wait->trees; tree; tree = tree->next)
         if (path_overlaps(view_of(tree->path), view_of(path)))
             return true;
     return false;
@@ -259,7 +259,7 @@ follow_rename(struct journal *self, const struct op *op)
     for (struct wait *wait = self->feeds->waits; wait; wait = wait->next)
         if (concerns(wait, op->path) && wait->tree_count <= TREES_MAX) {
             wait->is_wide = true;
-            add_need(&wait->trees, ++wait->tree_count > TREES_MAX ? "/" : op->to, 0, 0);
+            add_awaited(&wait->trees, ++wait->tree_count > TREES_MAX ? "/" : op->to, 0, 0);
         }
 }
 
@@ -282,7 +282,7 @@ describe_copy(struct journal *self, const struct wait *wait, unsigned b, struct 
         limits_reason(self, b, report);
         return "paused";
     }
-    if (feed_down_by(self, b))
+    if (feed_down_reason(self, b))
         *report = self->feeds->at[b].down;
     else
         *report = find_obstacle(self, wait, b).report;
@@ -367,7 +367,7 @@ confirm(struct journal *self, struct wait *wait)
 {
     struct report report;
     const enum outcome outcome =
-        leader_judge(self, wait->unconfirmed, wait->kind == OF_TREE, &report);
+        leader_confirm(self, wait->unconfirmed, wait->kind == OF_TREE, &report);
 
     if (outcome == REFUSED) {
         journal_answer(self, wait->request, RETRY, &report);
@@ -395,7 +395,7 @@ waits_answer(struct journal *self)
         paused |= (uint64_t) limits_is_paused(self, b) << b;
     DL_FOREACH_SAFE(self->feeds->waits, wait, next)
     {
-        const uint64_t possible = wait->awaited & ~(wait->pending & (wait->hopeless | paused));
+        const uint64_t possible = wait->awaited & ~(wait->pending & (wait->refusing | paused));
 
         if (wait->unconfirmed > 0 && !confirm(self, wait))
             continue;
@@ -431,7 +431,7 @@ offer_new_row(void *context, const struct catalog_row *row)
         return false;
     wait->removes_directory |= row->kind == REMOVE && !wait->file;
     if (wait->required > 0)
-        add_need(&wait->rows, row->path, row->position, wait->targets);
+        add_awaited(&wait->rows, row->path, row->position, wait->targets);
     for (unsigned b = 0; b < self->backup_count; b++) {
         if (leader_awaits(self, b) ||
             !feed_offer_now(self, b, row, beginning->op,
@@ -448,7 +448,7 @@ count_change(struct journal *self, struct wait *wait, const struct op *op, unsig
 {
     struct feed *feed = &self->feeds->at[b];
 
-    if (feed->standing.complete >= wait->after && !feed_is_filling(self, b))
+    if (feed->record.complete >= wait->after && !feed_is_filling(self, b))
         feed->behind_ms = clock_ms();
     if ((op->targets >> b & 1) || self->conf->backups[b].is_standby) {
         feed->counts.changes++;
@@ -491,9 +491,9 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
         return;
     }
     wait->is_wide |= wait->row_count == 0; /* the catalog has failed */
-    add_need(&wait->trees, op->path, 0, 0);
+    add_awaited(&wait->trees, op->path, 0, 0);
     if (op->to)
-        add_need(&wait->trees, op->to, 0, 0);
+        add_awaited(&wait->trees, op->to, 0, 0);
     if (!self->leader)
         send_unlock(self, wait);
 }
@@ -514,7 +514,7 @@ await_file(struct journal *self, struct wait *wait, const struct catalog_row *ro
             !feed_offer_at(&self->feeds->at[b], row->position))
             feed_offer_now(self, b, row, NULL, true);
     }
-    add_need(&wait->rows, row->path, row->position, lacking);
+    add_awaited(&wait->rows, row->path, row->position, lacking);
 }
 
 static bool
@@ -536,8 +536,8 @@ lacks_tree(struct journal *self, const struct wait *wait, unsigned b, const stru
     bool lacks = !top->path[1] || feed->suspects || feed_lacks(self, b, top) ||
         find_obstacle(self, wait, b).is_found;
 
-    if (!lacks && feed->standing.cursor < wait->position)
-        catalog_outline_below(self->catalog, top->path, feed->standing.cursor, note_any, &lacks);
+    if (!lacks && feed->record.cursor < wait->position)
+        catalog_outline_below(self->catalog, top->path, feed->record.cursor, note_any, &lacks);
     return lacks;
 }
 
@@ -552,7 +552,7 @@ await_path(struct journal *self, struct wait *wait, const char *path)
     wait->whole_seq = journal_done_seq(self);
     wait->is_wide =
         !catalog_row_get(self->catalog, path, &row) || row.kind == MKDIR || row.is_doubted;
-    add_need(&wait->trees, path, 0, 0);
+    add_awaited(&wait->trees, path, 0, 0);
     if (!wait->is_wide)
         await_file(self, wait, &row);
     for (unsigned b = 0; b < self->backup_count; b++)
@@ -620,7 +620,7 @@ on_await(void *arg, struct envelope *envelope)
 
 /* Make the wait expire now. */
 void
-on_give_up(void *arg, struct envelope *envelope)
+on_cancel_wait(void *arg, struct envelope *envelope)
 {
     const struct message_cancel *m = &envelope_message(envelope)->cancel;
     struct journal *self = arg;
@@ -641,17 +641,17 @@ void
 waits_renumber(struct journal *self, const unsigned old_index[])
 {
     for (struct wait *wait = self->feeds->waits; wait; wait = wait->next) {
-        wait->targets = reload_renumber(self, old_index, wait->targets);
-        wait->excluded = reload_renumber(self, old_index, wait->excluded);
-        wait->pending = reload_renumber(self, old_index, wait->pending);
-        wait->hopeless = reload_renumber(self, old_index, wait->hopeless);
-        for (struct need *row = wait->rows; row; row = row->next)
-            row->pending = reload_renumber(self, old_index, row->pending);
+        wait->targets = journal_renumber(self, old_index, wait->targets);
+        wait->excluded = journal_renumber(self, old_index, wait->excluded);
+        wait->pending = journal_renumber(self, old_index, wait->pending);
+        wait->refusing = journal_renumber(self, old_index, wait->refusing);
+        for (struct awaited_path *row = wait->rows; row; row = row->next)
+            row->pending = journal_renumber(self, old_index, row->pending);
         for (unsigned b = 0; b < self->backup_count && wait->file; b++)
             if ((wait->targets >> b & 1) && rules_exclusion(self->conf, b, wait->file, wait->size))
                 wait->excluded |= UINT64_C(1) << b;
         wait->targets &= ~wait->excluded;
-        wait->awaited = reload_renumber(self, old_index, wait->awaited) & wait->targets;
+        wait->awaited = journal_renumber(self, old_index, wait->awaited) & wait->targets;
         wait->required = required_of(wait->required, wait->awaited);
     }
 }

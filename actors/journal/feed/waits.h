@@ -30,6 +30,6 @@ void waits_review(struct journal *, unsigned backup); /* the backup's state has 
 uint64_t waits_answer(struct journal *);              /* returns the next deadline */
 void waits_renumber(struct journal *, const unsigned old_index[]); /* after a reload */
 void on_await(void *, struct envelope *);
-void on_give_up(void *, struct envelope *);
+void on_cancel_wait(void *, struct envelope *);
 
 #endif

@@ -61,7 +61,7 @@ may_leave_out(const struct journal *self)
     for (unsigned b = 0; b < self->backup_count; b++) {
         if (!(backups >> b & 1))
             continue;
-        if (feed_of(self, b)->standing.older_files > 0)
+        if (feed_of(self, b)->record.older_files > 0)
             has_older_files = true;
         else if (!rules_has_excludes(self->conf, b))
             return false;

@@ -51,12 +51,12 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     const struct backlog *backlog = feed_backlog(self, b);
     struct backup_facts *backup = &all->backups[b];
 
-    backup->state = feed_state(self, b, backlog, &all->reasons[b]);
+    backup->state = status_state(self, b, backlog, &all->reasons[b]);
     backup->reason = all->reasons[b].text;
     if (backup->state == STATE_AWAY)
         backup->absence = away_describe(self, b, &all->absences[b]);
     backup->pending = backlog->rows;
-    backup->lag_ms = feed_lag_ms(self, b, backlog);
+    backup->lag_ms = status_lag_ms(self, b, backlog);
     backup->failing = backlog->quarantined + backlog->dead;
     backup->unprotected =
         (struct file_facts){ backlog->unprotected.count, backlog->unprotected.example };
@@ -74,7 +74,7 @@ collect_files(struct journal *self, struct collection *all)
     struct health_facts *facts = &all->facts;
     unsigned b;
 
-    facts->has_unlisted_directories = scan_is_incomplete(self->catalog);
+    facts->has_unlisted_directories = journal_has_unlisted_directories(self->catalog);
     facts->has_unknown_redirects = self->has_unknown_maps;
     if (redirected_find_unreachable(self, &all->unreachable)) {
         facts->unreachable.example = all->unreachable.uri;
@@ -170,7 +170,7 @@ on_assess(void *arg, struct envelope *envelope)
     assessment->request = envelope_message(envelope)->assess;
     assessment->deadline_ms = clock_ms() + PROBE_MS;
     LL_APPEND(self->health->waiting, assessment);
-    writable_probe(self);
+    primary_probe(self);
 }
 
 uint64_t

@@ -21,7 +21,7 @@
 #define WELL_PREFIX "folder-was-well:"
 
 enum { FOLDERS_MAX = 1024 };
-enum folder_standing { FORGOTTEN, EXPECTED, HOLDING };
+enum folder_record { FORGOTTEN, EXPECTED, HOLDING };
 
 struct watched_folder {
     struct watched_folder *next;
@@ -113,13 +113,13 @@ code_of(struct view name)
 }
 
 static struct message_known_folder
-take_news(struct journal *self, struct watched_folder *folder, const struct message_folder *m)
+take_report(struct journal *self, struct watched_folder *folder, const struct message_folder *m)
 {
     const uint64_t was = catalog_number(self->catalog, folder->key);
     const struct message_known_folder known = { clock_ms() < folder->alive_until_ms,
         folder->alive_until_ms == 0, was == HOLDING, folder->is_confirmed,
         note_first(self, folder, m) };
-    enum folder_standing standing =
+    enum folder_record record =
         m->action >= FOLDER_ENDS || is_configured(self, folder) ? FORGOTTEN : EXPECTED;
 
     folder->is_confirmed = m->action == FOLDER_CONFIRM && known.is_alive && *folder->trouble;
@@ -127,19 +127,19 @@ take_news(struct journal *self, struct watched_folder *folder, const struct mess
         return known;
     if (m->action == FOLDER_HOLDS ||
         (known.is_held && (m->action == FOLDER_BEGINS || m->action == FOLDER_ENDS)))
-        standing = HOLDING;
+        record = HOLDING;
     folder->alive_until_ms = m->action < FOLDER_ENDS ? clock_ms() + FOLDER_SILENCE_MS : 0;
     snprintf(folder->trouble, sizeof folder->trouble, "%.*s", VIEW(m->trouble));
     folder->code = code_of(m->code);
-    if (standing != was) {
-        catalog_note_number(self->catalog, folder->key, standing);
+    if (record != was) {
+        catalog_note_number(self->catalog, folder->key, record);
         findings_mark_unsaved(self);
     }
     return known;
 }
 
 void
-on_folder_news(void *arg, struct envelope *envelope)
+on_folder_report(void *arg, struct envelope *envelope)
 {
     const struct message_folder *m = &envelope_message(envelope)->folder;
     struct journal *self = arg;
@@ -158,7 +158,7 @@ on_folder_news(void *arg, struct envelope *envelope)
     } else {
         page = (struct message_page_response){ .request = m->id, .count = 1 };
         message_append(
-            &(struct message){ .tag = KNOWN_FOLDER, .known_folder = take_news(self, folder, m) },
+            &(struct message){ .tag = KNOWN_FOLDER, .known_folder = take_report(self, folder, m) },
             &packed);
     }
     body_take(&body, &packed);

@@ -23,9 +23,9 @@ void metrics_note_checkpoint(struct journal *, uint64_t duration_ns);
 uint64_t assessments_answer(struct journal *); /* returns the next due time */
 
 void on_status_request(void *, struct envelope *);
-void on_gather(void *, struct envelope *);
+void on_measure_journal(void *, struct envelope *);
 void on_assess(void *, struct envelope *);
 void on_etcd_state(void *, struct envelope *);
-void on_folder_news(void *, struct envelope *);
+void on_folder_report(void *, struct envelope *);
 
 #endif

@@ -30,10 +30,10 @@ struct journal_health {
 void assessments_free(struct journal *);
 
 /* state.c */
-enum backup_state feed_state(struct journal *, unsigned backup, const struct backlog *,
+enum backup_state status_state(struct journal *, unsigned backup, const struct backlog *,
     struct report *reason);
-uint64_t feed_lag_ms(struct journal *, unsigned backup, const struct backlog *);
-const char *feed_gap(struct journal *, unsigned backup); /* as in LAG */
+uint64_t status_lag_ms(struct journal *, unsigned backup, const struct backlog *);
+const char *status_gap(struct journal *, unsigned backup); /* as in LAG */
 
 /* coverage.c */
 /* Find a file that every backup excludes. */

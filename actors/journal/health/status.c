@@ -25,7 +25,7 @@ enum {
 struct packing {
     struct journal *journal;
     char *at;
-    size_t used, room;
+    size_t used, capacity;
     uint64_t count;
     unsigned backup; /* for the TARGETs of removed paths */
     size_t left;
@@ -36,7 +36,7 @@ struct packing {
 static bool
 pack(struct packing *p, const struct message *message)
 {
-    size_t length = message_pack(message, p->at + p->used, p->room - p->used);
+    size_t length = message_pack(message, p->at + p->used, p->capacity - p->used);
 
     p->used += length;
     p->count += length > 0;
@@ -63,7 +63,7 @@ pack_lag(struct packing *p, unsigned b)
     const struct message_reads reads = reads_of(p->reads, self->backups[b].name);
     const struct backlog *backlog = feed_backlog(self, b);
     struct report reason;
-    const enum backup_state state = feed_state(self, b, backlog, &reason);
+    const enum backup_state state = status_state(self, b, backlog, &reason);
     char uri[URI_BYTES_MAX + 1] = "";
     struct message message = { .tag = LAG,
         .lag = { .backup = view_of(self->backups[b].name),
@@ -72,7 +72,7 @@ pack_lag(struct packing *p, unsigned b)
             .state = view_of(backup_state_name(state)),
             .pending = backlog->rows,
             .pending_bytes = backlog->bytes,
-            .lag_ms = feed_lag_ms(self, b, backlog),
+            .lag_ms = status_lag_ms(self, b, backlog),
             .oldest_uri =
                 view_of(backlog->oldest[0] ? path_to_uri_or_path(backlog->oldest, uri) : ""),
             .reason = view_of(reason.text),
@@ -83,7 +83,7 @@ pack_lag(struct packing *p, unsigned b)
             .read_failures = reads.failures,
             .read_stale = reads.stale,
             .read_rested = reads.skipped,
-            .gap = view_of(feed_gap(self, b)),
+            .gap = view_of(status_gap(self, b)),
             .is_paused = limits_is_paused(self, b) } };
 
     feed_add_counts(self, b, &message.lag);
@@ -117,7 +117,7 @@ rule_of(const struct journal *self, unsigned b, const struct catalog_row *row)
     if (row->kind == MKDIR || row->kind == REMOVE)
         return "";
     return rule ? rule
-        : !self->backups[b].is_fresh && row->seq < feed_of(self, b)->standing.older_seq
+        : !self->backups[b].is_fresh && row->seq < feed_of(self, b)->record.older_seq
         ? "\"history\": false"
         : "";
 }
@@ -130,7 +130,7 @@ pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
     const bool is_wrong =
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
     const bool lacks =
-        is_wrong || (row->seq >= feed_of(self, b)->standing.older_seq && feed_lacks(self, b, row));
+        is_wrong || (row->seq >= feed_of(self, b)->record.older_seq && feed_lacks(self, b, row));
     struct catalog_failed failed = { .reason = is_wrong
             ? "the copy is missing or wrong; see knarr verify"
             : lacks ? feed_of(self, b)->down.text
@@ -214,19 +214,19 @@ static bool
 pack_paths(struct packing *p, const char *path, const char *after, size_t limit)
 {
     struct version_rows rows = { NULL, 0 };
-    bool has_room = true;
+    bool fits = true;
 
     catalog_rows(p->journal->catalog, path, after, limit, keep_version, &rows);
     while (rows.first) {
         struct version_row *row = rows.first;
 
-        has_room = has_room && (!is_listed(&row->version) || pack_path(p, &row->version));
-        if (has_room)
+        fits = fits && (!is_listed(&row->version) || pack_path(p, &row->version));
+        if (fits)
             snprintf(p->last, sizeof p->last, "%s", row->path);
         rows.first = row->next;
         free(row);
     }
-    return !has_room || rows.count == limit;
+    return !fits || rows.count == limit;
 }
 
 /* Pack a pending tombstone. Half of the page stays free for other paths. */
@@ -238,7 +238,7 @@ pack_gone(void *context, const struct catalog_row *row)
     if (row->kind == REMOVE && row->seq > 0 && p->left > 0 &&
         feed_lacks(p->journal, p->backup, row))
         p->left -= pack_target(p, p->backup, row);
-    return p->left > 0 && p->used < p->room / 2;
+    return p->left > 0 && p->used < p->capacity / 2;
 }
 
 static void
@@ -280,10 +280,10 @@ pack_counter(struct packing *p, const char *name, const char *subject, uint64_t 
 }
 
 void
-on_gather(void *arg, struct envelope *envelope)
+on_measure_journal(void *arg, struct envelope *envelope)
 {
     struct journal *self = arg;
-    struct packing p = { .journal = self, .at = memory_new(PACKED_MAX), .room = PACKED_MAX };
+    struct packing p = { .journal = self, .at = memory_new(PACKED_MAX), .capacity = PACKED_MAX };
     struct bytes packed = { NULL, 0, 0 };
     struct message counter;
     struct body body;
@@ -321,7 +321,7 @@ on_status_request(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     struct packing p = { .journal = self,
         .at = memory_new(PACKED_MAX),
-        .room = PACKED_MAX,
+        .capacity = PACKED_MAX,
         .reads = body_view(envelope_body(envelope)) };
     bool has_more = false;
     struct body body;

@@ -52,7 +52,7 @@ static bool
 is_log_full(const struct journal *self)
 {
     return changes_log_is_full(self) &&
-        journal_has_less_room(self, self->conf->settings.journal_segment_bytes);
+        journal_has_less_space(self, self->conf->settings.journal_segment_bytes);
 }
 
 void
@@ -61,7 +61,7 @@ writable_add_facts(struct journal *self, struct health_facts *facts)
     const struct report *failure = &primary_failure(self)->report;
     const int *primary = self->health->primary_directory;
 
-    facts->is_full = journal_has_less_room(self, ROOM_LEFT_BYTES) || is_log_full(self) ||
+    facts->is_full = journal_has_less_space(self, RESERVED_BYTES) || is_log_full(self) ||
         failure->cause == CAUSE_NO_SPACE;
     if (self->is_broken)
         facts->write_error = "the journal cannot be written";

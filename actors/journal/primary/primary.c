@@ -169,7 +169,7 @@ primary_resume(struct journal *self)
 /* ---- common steps --------------------------------------------------------------------------- */
 
 enum outcome
-step_look(struct step *step, const char *path)
+step_lookup(struct step *step, const char *path)
 {
     struct lookup lookup = { .path = path };
     const enum outcome outcome = blocking_lookup(step->place, &lookup, &step->report);
@@ -187,7 +187,7 @@ step_check_parents(struct step *step, const char *absent)
     strcpy(path, absent);
     do {
         path[path_parent(view_of(path)).length] = '\0';
-        outcome = step_look(step, path);
+        outcome = step_lookup(step, path);
     } while (is_absent(outcome, &step->report) && path[1]);
     if (outcome == DONE && !step->entry.is_directory)
         return report_set(&step->report, REFUSED, CAUSE_INVALID_OPERATION,

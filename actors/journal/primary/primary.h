@@ -68,7 +68,7 @@ void primary_remove(struct journal *, const char *path);
 enum outcome step_flush(struct journal *, struct step *);
 enum outcome step_remove(struct journal *, struct step *);
 enum outcome step_change(struct step *, struct change change, const void *content);
-enum outcome step_look(struct step *, const char *path); /* sets `entry` */
+enum outcome step_lookup(struct step *, const char *path); /* sets `entry` */
 /* Refuse if a parent of the absent path is a file. A change would remove that file. */
 enum outcome step_check_parents(struct step *, const char *absent);
 
@@ -76,9 +76,9 @@ enum outcome step_check_parents(struct step *, const char *absent);
 /*
  * DAMAGED: the bytes are wrong, and are set aside. CONFLICT: another program has edited the file.
  */
-enum outcome step_prove(struct journal *, struct step *);
+enum outcome step_verify(struct journal *, struct step *);
 /* Before a released path is used. */
-enum outcome step_keep_unknown(struct journal *, struct step *);
+enum outcome step_set_unknown_aside(struct journal *, struct step *);
 enum outcome step_recall(struct journal *, struct step *); /* of released content */
 /* Repair the file from a backup. ALREADY_EXISTS: the file is not damaged. */
 enum outcome step_repair(struct journal *, struct step *);
@@ -91,9 +91,9 @@ void on_stage_data(void *, struct envelope *);
 void on_unstage(void *, struct envelope *);
 
 /* probe.c */
-void writable_note_failure(struct journal *, const char *path, const struct report *);
+void primary_note_failure(struct journal *, const char *path, const struct report *);
 const struct write_failure *primary_failure(const struct journal *);
-void writable_probe(struct journal *); /* starts a test write, if a write has failed */
+void primary_probe(struct journal *); /* starts a test write, if a write has failed */
 
 /* rollback.c */
 void rollback_note_primary(struct journal *); /* before the flush of a checkpoint */

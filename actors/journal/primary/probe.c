@@ -17,7 +17,7 @@
 enum { PROBE_BYTES = 4096 }; /* a shorter file may fit into its inode, and need no block */
 
 void
-writable_note_failure(struct journal *self, const char *path, const struct report *report)
+primary_note_failure(struct journal *self, const char *path, const struct report *report)
 {
     self->primary->failure.report = *report;
     snprintf(self->primary->failure.path, sizeof self->primary->failure.path, "%s", path);
@@ -34,7 +34,7 @@ static void
 find_directory(struct step *step, char *path)
 {
     for (*strrchr(path, '/') = '\0'; *path; *strrchr(path, '/') = '\0')
-        if (strlen(path) + sizeof PROBE_NAME <= PATH_BYTES_MAX && step_look(step, path) == DONE &&
+        if (strlen(path) + sizeof PROBE_NAME <= PATH_BYTES_MAX && step_lookup(step, path) == DONE &&
             step->entry.is_directory)
             return;
 }
@@ -68,7 +68,7 @@ on_probed(struct journal *self, struct step *step)
 }
 
 void
-writable_probe(struct journal *self)
+primary_probe(struct journal *self)
 {
     struct write_failure *failure = &self->primary->failure;
 

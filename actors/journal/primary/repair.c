@@ -196,7 +196,7 @@ write_again(struct journal *self, struct step *step, bool wants_copy,
  * client or another program wrote the file.
  */
 static enum outcome
-prove_primary(struct journal *self, struct step *step, struct verification *copy)
+verify_file(struct journal *self, struct step *step, struct verification *copy)
 {
     struct fingerprint wanted;
     struct catalog_row row;
@@ -216,10 +216,10 @@ prove_primary(struct journal *self, struct step *step, struct verification *copy
 }
 
 enum outcome
-step_prove(struct journal *self, struct step *step)
+step_verify(struct journal *self, struct step *step)
 {
     struct verification copy = { .path = step->path };
-    const enum outcome outcome = prove_primary(self, step, &copy);
+    const enum outcome outcome = verify_file(self, step, &copy);
 
     if (is_wrong_copy(outcome, &step->report))
         set_aside(self, step, &copy); /* a failure replaces the report */
@@ -232,9 +232,9 @@ step_prove(struct journal *self, struct step *step)
  * result of a failed write, and is not set aside.
  */
 enum outcome
-step_keep_unknown(struct journal *self, struct step *step)
+step_set_unknown_aside(struct journal *self, struct step *step)
 {
-    const struct fingerprint wanted = rows_wanted(self, step->path);
+    const struct fingerprint wanted = rows_fingerprint(self, step->path);
     struct verification copy = { .path = step->path };
     enum outcome outcome =
         primary_is_atomic(self) ? verify_copy(step->place, &copy, &wanted, &step->report) : DONE;
@@ -250,7 +250,7 @@ step_keep_unknown(struct journal *self, struct step *step)
 enum outcome
 step_recall(struct journal *self, struct step *step)
 {
-    const enum outcome outcome = step_keep_unknown(self, step);
+    const enum outcome outcome = step_set_unknown_aside(self, step);
 
     return outcome == DONE ? write_again(self, step, false, NULL) : outcome;
 }
@@ -294,7 +294,7 @@ enum outcome
 step_repair(struct journal *self, struct step *step)
 {
     struct verification copy = { .path = step->path };
-    enum outcome outcome = prove_primary(self, step, &copy);
+    enum outcome outcome = verify_file(self, step, &copy);
     const enum repair_action action = decide_repair((struct repair_facts){
         .is_right = outcome == DONE,
         .lacks_attributes = outcome == DONE && lacks_attributes(self, step),

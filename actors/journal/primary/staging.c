@@ -31,7 +31,7 @@ struct staging {
     struct blocking place;
     struct upload upload;
     struct piece *pieces;
-    bool has_news, has_all_pieces, is_dropped;
+    bool is_woken, has_all_pieces, is_dropped;
     bool has_failed; /* upload_end() tells the reason */
     uint64_t size;   /* so far */
     struct content_hash *hash;
@@ -45,7 +45,7 @@ goes_on(const struct staging *self)
 }
 
 static void
-send_room(const struct staging *self, uint64_t bytes)
+send_credit(const struct staging *self, uint64_t bytes)
 {
     if (goes_on(self))
         host_post(self->journal->host, "router",
@@ -100,9 +100,9 @@ static void
 skip_known_head(struct staging *self)
 {
     struct lookup base = { .path = self->base };
-    struct report untold;
+    struct report ignored;
 
-    if (blocking_lookup(self->place, &base, &untold) == DONE &&
+    if (blocking_lookup(self->place, &base, &ignored) == DONE &&
         base.entry.size == self->asked.head &&
         prefixes_get(&self->journal->primary->prefixes, self->base, &base.entry, self->hash))
         self->size = self->asked.head;
@@ -128,13 +128,13 @@ copy_pieces(struct staging *self)
     while (goes_on(self) && (self->pieces || !self->has_all_pieces)) {
         const uint64_t before = self->size;
 
-        self->has_news = self->pieces != NULL;
-        if (!fiber_wait(self->place.fiber, &self->has_news) || !self->pieces)
+        self->is_woken = self->pieces != NULL;
+        if (!fiber_wait(self->place.fiber, &self->is_woken) || !self->pieces)
             continue;
         add(self, &self->pieces->body, true);
         drop_piece(self);
         if (!self->has_all_pieces && self->size > before)
-            send_room(self, self->size - before);
+            send_credit(self, self->size - before);
         if (self->pieces)
             fiber_pause(self->place.fiber);
     }
@@ -151,7 +151,7 @@ write_stage(struct staging *self, struct report *report)
     outcome = copy_base(self, self->asked.head, report);
     content_hash_result(self->hash, self->head_hash);
     if (outcome == DONE && self->asked.head > 0)
-        send_room(self, 0);
+        send_credit(self, 0);
     if (outcome == DONE)
         copy_pieces(self);
     if (outcome == DONE && self->asked.tail)
@@ -209,7 +209,7 @@ stage_job(struct fiber *fiber, void *journal, void *arg, struct report *report)
     if (outcome != DONE)
         journal_touch(journal); /* a checkpoint shows whether the primary can still flush */
     if (outcome != DONE && !self->is_dropped && !fiber_is_cancelled(fiber))
-        writable_note_failure(journal, self->path, report);
+        primary_note_failure(journal, self->path, report);
     if (outcome == DONE && self->is_dropped)
         primary_remove(journal, self->path);
     if (!self->is_dropped && !fiber_is_cancelled(fiber))
@@ -257,7 +257,7 @@ wake(struct journal *journal, uint64_t request)
 
     HASH_FIND(hh, journal->primary->stagings, &request, sizeof request, self);
     if (self) {
-        self->has_news = true;
+        self->is_woken = true;
         fiber_wake_later(self->place.fiber);
     }
     return self;

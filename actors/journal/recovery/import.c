@@ -2,7 +2,7 @@
  * import - a start takes over files that the catalog does not know.
  *
  * The start lists every directory of the primary, and reads the redirected files from the maps
- * (takeover_map.c).  Then every backup is compared with the primary.  This happens
+ * (import_maps.c).  Then every backup is compared with the primary.  This happens
  *
  *     with a new catalog
  *     after `knarr export`
@@ -35,28 +35,28 @@
 #include <utlist.h>
 
 /* Numbers in the catalog. */
-#define TAKEN_OVER "adopted" /* 1: the last takeover was complete */
-#define FOREIGN "foreign"    /* 1: OpenViking may have run since the last complete takeover */
+#define IMPORTED "adopted" /* 1: the last takeover was complete */
+#define FOREIGN "foreign"  /* 1: OpenViking may have run since the last complete takeover */
 
 struct folder {
     struct folder *next;
     char path[];
 };
 
-struct takeover {
+struct import {
     struct journal *journal;
     const struct metafile_home *primary;
     struct folder *left;
     const char *directory; /* that is being listed */
     unsigned found_maps;   /* in this directory: HAS_MAP, HAS_LOST */
-    struct maps *maps;
+    struct map_import *maps;
     uint64_t directories, files;
 };
 
 /* ---- one directory ------------------------------------------------------------------------- */
 
 static void
-push(struct takeover *self, const char *path)
+push(struct import *self, const char *path)
 {
     struct folder *folder = memory_new(sizeof *folder + strlen(path) + 1);
 
@@ -65,7 +65,7 @@ push(struct takeover *self, const char *path)
 }
 
 static void
-note(struct takeover *self, const char *name, bool is_directory)
+note(struct import *self, const char *name, bool is_directory)
 {
     char *path = memory_print("%s/%s", self->directory[1] ? self->directory : "", name);
 
@@ -97,7 +97,7 @@ is_directory(int directory, const char *name, unsigned char type)
 
 /* List a directory directly. The backend's listing would stat every file. */
 static enum outcome
-list_on_disk(struct takeover *self, struct report *report)
+list_on_disk(struct import *self, struct report *report)
 {
     const char *path = self->directory[1] ? self->directory + 1 : ".";
     int directory =
@@ -124,7 +124,7 @@ on_listed(void *context, const char *name, const struct entry *entry)
 
 /* Import one directory. RETRY: the bucket does not answer, and the next start tries again. */
 static enum outcome
-look_into(struct takeover *self, const char *path, struct report *report)
+import_directory(struct import *self, const char *path, struct report *report)
 {
     const struct metafile_home *primary = self->primary;
     enum outcome outcome;
@@ -138,7 +138,7 @@ look_into(struct takeover *self, const char *path, struct report *report)
         return RETRY;
     if (outcome == DONE) {
         self->directories++;
-        maps_take_over(self->maps, path, self->found_maps);
+        map_import_directory(self->maps, path, self->found_maps);
     } else {
         LOG(WARN, "not_adopted", "directory=%s reason=%s", log_quote(path),
             log_quote(report->text));
@@ -149,7 +149,7 @@ look_into(struct takeover *self, const char *path, struct report *report)
 /* ---- all directories ----------------------------------------------------------------------- */
 
 static enum outcome
-look_everywhere(struct takeover *self, struct report *report)
+import_tree(struct import *self, struct report *report)
 {
     enum outcome outcome = DONE;
 
@@ -159,7 +159,7 @@ look_everywhere(struct takeover *self, struct report *report)
 
         self->left = folder->next;
         if (outcome == DONE)
-            outcome = look_into(self, folder->path, report);
+            outcome = import_directory(self, folder->path, report);
         free(folder);
     }
     return outcome;
@@ -168,7 +168,7 @@ look_everywhere(struct takeover *self, struct report *report)
 static enum outcome
 commit(struct catalog *catalog, bool is_complete, bool is_foreign, struct report *report)
 {
-    enum outcome outcome = catalog_set_number(catalog, TAKEN_OVER, is_complete, report);
+    enum outcome outcome = catalog_set_number(catalog, IMPORTED, is_complete, report);
 
     if (outcome == DONE)
         outcome = catalog_set_number(catalog, FOREIGN, is_foreign, report);
@@ -180,7 +180,7 @@ commit(struct catalog *catalog, bool is_complete, bool is_foreign, struct report
  * Import all directories. The catalog knows of the takeover before OpenViking's state is removed.
  */
 static enum outcome
-run(struct takeover *self, bool is_foreign, struct report *report)
+run(struct import *self, bool is_foreign, struct report *report)
 {
     struct journal *journal = self->journal;
     enum outcome outcome = commit(journal->catalog, false, is_foreign, report);
@@ -190,9 +190,9 @@ run(struct takeover *self, bool is_foreign, struct report *report)
         return outcome;
     for (const char *const *path = openviking_state_paths; *path && is_foreign; path++)
         primary_remove(journal, *path);
-    self->maps = maps_take_over_begin(journal, self->primary, is_foreign);
-    outcome = look_everywhere(self, report);
-    is_complete = maps_take_over_end(&self->maps);
+    self->maps = map_import_begin(journal, self->primary, is_foreign);
+    outcome = import_tree(self, report);
+    is_complete = map_import_end(&self->maps);
     feeds_compare_all(journal->catalog);
     if (outcome != DONE)
         return outcome;
@@ -201,11 +201,11 @@ run(struct takeover *self, bool is_foreign, struct report *report)
 }
 
 enum outcome
-take_over(struct journal *journal, const struct metafile_home *primary, uint64_t since,
+import_files(struct journal *journal, const struct metafile_home *primary, uint64_t since,
     struct report *report)
 {
-    struct takeover self = { .journal = journal, .primary = primary };
-    const bool is_complete = takeover_is_complete(journal->catalog);
+    struct import self = { .journal = journal, .primary = primary };
+    const bool is_complete = journal_import_is_complete(journal->catalog);
     const bool is_foreign = catalog_number(journal->catalog, FOREIGN) > 0;
     bool has_run;
 
@@ -222,13 +222,13 @@ take_over(struct journal *journal, const struct metafile_home *primary, uint64_t
 }
 
 bool
-takeover_is_complete(struct catalog *catalog)
+journal_import_is_complete(struct catalog *catalog)
 {
-    return catalog_number(catalog, TAKEN_OVER) > 0;
+    return catalog_number(catalog, IMPORTED) > 0;
 }
 
 enum outcome
-takeover_expect(struct catalog *catalog, struct report *report)
+journal_expect_import(struct catalog *catalog, struct report *report)
 {
-    return commit(catalog, takeover_is_complete(catalog), true, report);
+    return commit(catalog, journal_import_is_complete(catalog), true, report);
 }

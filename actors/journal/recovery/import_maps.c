@@ -44,7 +44,7 @@
 
 enum { MAP_BYTES_MAX = 64 << 20, COPY_BYTES = 1 << 20 };
 
-struct maps {
+struct map_import {
     struct journal *journal;
     const struct metafile_home *primary;
     struct backend *backups[BACKUPS_MAX]; /* opened on first use */
@@ -52,28 +52,28 @@ struct maps {
     struct backend *formers[BACKUPS_MAX]; /* WORKSPACE/_backups/NAME, or NULL */
     bool is_behind;                       /* the catalog is behind the journal */
     bool is_foreign;
-    uint64_t taken_over, unread, lost;
+    uint64_t imported, unread, lost;
 };
 
 static void
-open_former(struct maps *self, unsigned b)
+open_former(struct map_import *self, unsigned b)
 {
     const struct journal_backup *backup = &self->journal->backups[b];
     char *place = places_default_backup(self->journal->conf->workspace, backup->name);
     struct backend_args args = backup->args;
-    struct report untold;
+    struct report ignored;
 
     args.is_reader = true;
     args.place = place;
     if (self->journal->conf->backups[b].has_former_place && strcmp(place, backup->args.place) != 0)
-        backup->kind->open(&self->formers[b], &args, &untold);
+        backup->kind->open(&self->formers[b], &args, &ignored);
     free(place);
 }
 
-struct maps *
-maps_take_over_begin(struct journal *journal, const struct metafile_home *primary, bool is_foreign)
+struct map_import *
+map_import_begin(struct journal *journal, const struct metafile_home *primary, bool is_foreign)
 {
-    struct maps *self = memory_new(sizeof *self);
+    struct map_import *self = memory_new(sizeof *self);
 
     self->journal = journal;
     self->primary = primary;
@@ -86,7 +86,7 @@ maps_take_over_begin(struct journal *journal, const struct metafile_home *primar
 
 /* ---- lookups ---------------------------------------------------------------------------- */
 
-struct looking {
+struct found_file {
     struct entry entry;
     struct attributes attributes;
     enum outcome outcome;
@@ -94,21 +94,20 @@ struct looking {
     unsigned backup; /* that was asked */
 };
 
-static struct looking
-look(const struct backend_kind *kind, struct backend *backend, const char *path)
+static struct found_file
+find_file(const struct backend_kind *kind, struct backend *backend, const char *path)
 {
-    struct looking looking = { .is_missing = false };
+    struct found_file found = { .is_missing = false };
     struct report report;
 
-    looking.outcome =
-        backend_describe(kind, backend, path, &looking.entry, &looking.attributes, &report);
-    if (looking.outcome != DONE)
-        looking.is_missing = cause_is_absent(report.cause);
-    if (looking.outcome == DONE && looking.entry.is_directory) {
-        looking.outcome = REFUSED;
-        looking.is_missing = true;
+    found.outcome = backend_describe(kind, backend, path, &found.entry, &found.attributes, &report);
+    if (found.outcome != DONE)
+        found.is_missing = cause_is_absent(report.cause);
+    if (found.outcome == DONE && found.entry.is_directory) {
+        found.outcome = REFUSED;
+        found.is_missing = true;
     }
-    return looking;
+    return found;
 }
 
 /*
@@ -133,8 +132,8 @@ open_backup(const struct journal_backup *backup, struct backend **backend)
  * Look the path up on a backup. If the catalog lists the path as pending, the backup's file does
  * not count.
  */
-static struct looking
-look_at_backup(struct maps *self, unsigned b, const char *path)
+static struct found_file
+find_on_backup(struct map_import *self, unsigned b, const char *path)
 {
     const struct journal_backup *backup = &self->journal->backups[b];
     const struct backend_kind *kind = backup->kind;
@@ -143,47 +142,47 @@ look_at_backup(struct maps *self, unsigned b, const char *path)
     if (!self->backups[b] && !self->is_down[b])
         self->is_down[b] = !open_backup(backup, &self->backups[b]);
     if (self->is_down[b])
-        return (struct looking){ .outcome = RETRY };
+        return (struct found_file){ .outcome = RETRY };
     if (journal_is_pending(self->journal->catalog, backup->name, path, &row))
-        return (struct looking){ .outcome = REFUSED, .is_missing = true };
-    return look(kind, self->backups[b], path);
+        return (struct found_file){ .outcome = REFUSED, .is_missing = true };
+    return find_file(kind, self->backups[b], path);
 }
 
 /*
  * Look the path up in OpenViking's directory for the backup. A client's file wins, even if the file
  * has an older time.
  */
-static struct looking
-look_at_former(struct maps *self, unsigned b, const char *path)
+static struct found_file
+find_on_former(struct map_import *self, unsigned b, const char *path)
 {
     struct catalog_row version;
 
     if (!self->formers[b] ||
         (catalog_row_get(self->journal->catalog, path, &version) && version.seq > 0))
-        return (struct looking){ .outcome = REFUSED, .is_missing = true };
-    return look(self->journal->backups[b].kind, self->formers[b], path);
+        return (struct found_file){ .outcome = REFUSED, .is_missing = true };
+    return find_file(self->journal->backups[b].kind, self->formers[b], path);
 }
 
 /*
  * Find the latest version: a target may have missed the last write. RETRY: not found, and a target
  * is unreachable.
  */
-static struct looking
-look_at_targets(struct maps *self, const json_t *targets, const char *path,
-    struct looking (*look_at)(struct maps *, unsigned b, const char *path))
+static struct found_file
+find_on_targets(struct map_import *self, const json_t *targets, const char *path,
+    struct found_file (*find_on)(struct map_import *, unsigned b, const char *path))
 {
-    struct looking best = { .outcome = REFUSED, .is_missing = true };
+    struct found_file best = { .outcome = REFUSED, .is_missing = true };
     const json_t *target;
     size_t i;
 
     json_array_foreach(targets, i, target)
     {
         for (unsigned b = 0; b < self->journal->backup_count; b++) {
-            struct looking found;
+            struct found_file found;
 
             if (strcmp(json_string_value(target), self->journal->backups[b].name) != 0)
                 continue;
-            found = look_at(self, b, path);
+            found = find_on(self, b, path);
             found.backup = b;
             if (best.outcome != DONE ? found.outcome == DONE || !found.is_missing
                                      : found.outcome == DONE &&
@@ -197,7 +196,7 @@ look_at_targets(struct maps *self, const json_t *targets, const char *path,
 /* ---- one file ----------------------------------------------------------------------------- */
 
 static void
-take_over_released(struct maps *self, const char *path, const struct looking *found)
+import_released(struct map_import *self, const char *path, const struct found_file *found)
 {
     const struct entry *entry = &found->entry;
     const struct catalog_redirected redirected = {
@@ -211,10 +210,10 @@ take_over_released(struct maps *self, const char *path, const struct looking *fo
     };
     struct report report;
 
-    self->taken_over++;
+    self->imported++;
     catalog_redirected_put(self->journal->catalog, &redirected,
         &report); /* a failure breaks the catalog */
-    scan_note_released(self->journal, &redirected, attributes_view(&found->attributes));
+    rebuild_released_row(self->journal, &redirected, attributes_view(&found->attributes));
 }
 
 static enum outcome
@@ -235,7 +234,7 @@ copy_content(const struct backend_kind *kind, struct backend *from, const char *
 }
 
 static bool
-copy_to_primary(struct maps *self, unsigned b, const char *path)
+copy_to_primary(struct map_import *self, unsigned b, const char *path)
 {
     const struct journal_backup *backup = &self->journal->backups[b];
     char *directory = view_dup(path_parent(view_of(path)));
@@ -256,7 +255,7 @@ copy_to_primary(struct maps *self, unsigned b, const char *path)
         return false;
     }
     LOG(INFO, "redirect_copied", "path=%s from=_backups/%s", log_quote(path), backup->name);
-    rows_doubt_path(self->journal, path);
+    rows_mark_uncertain(self->journal, path);
     catalog_redirected_forget(self->journal->catalog, path);
     return true;
 }
@@ -266,43 +265,43 @@ copy_to_primary(struct maps *self, unsigned b, const char *path)
  * False: failed.
  */
 static bool
-set_aside(struct maps *self, const char *path, const struct looking *here)
+set_aside(struct map_import *self, const char *path, const struct found_file *here)
 {
     const struct backend_kind *kind = self->journal->primary_kind;
     const struct change directory = { .kind = MKDIR, .path = ASIDE_DIRECTORY, .mode = ASIDE_MODE };
     struct change link = { .kind = LINK, .path = path, .mode = here->entry.mode };
     struct backend *primary = primary_place(self->journal, NULL).backend;
-    struct report untold;
-    bool is_kept;
+    struct report ignored;
+    bool is_aside;
     char *name;
 
     if (here->outcome != DONE)
         return true;
     link.to = name = aside_name(path, here->entry.version);
-    is_kept = backend_change(kind, primary, &directory, NULL, &untold) == DONE &&
-        backend_change(kind, primary, &link, NULL, &untold) == DONE &&
-        backend_flush(kind, primary, &untold) == DONE;
-    if (is_kept)
+    is_aside = backend_change(kind, primary, &directory, NULL, &ignored) == DONE &&
+        backend_change(kind, primary, &link, NULL, &ignored) == DONE &&
+        backend_flush(kind, primary, &ignored) == DONE;
+    if (is_aside)
         finding_note(self->journal, 0, name, FINDING_ASIDE, here->entry.size);
     free(name);
-    return is_kept;
+    return is_aside;
 }
 
 static bool
-is_newer(const struct looking *one, const struct looking *other)
+is_newer(const struct found_file *one, const struct found_file *other)
 {
     return one->outcome == DONE &&
         (other->outcome != DONE || mtime_is_before(other->entry.mtime_ns, one->entry.mtime_ns));
 }
 
-enum whereabouts { ON_TARGET, ON_PRIMARY, NOWHERE, UNDECIDED };
+enum content_place { ON_TARGET, ON_PRIMARY, NOWHERE, UNDECIDED };
 
-static enum whereabouts
-take_over_entry(struct maps *self, const char *path, const json_t *targets)
+static enum content_place
+import_entry(struct map_import *self, const char *path, const json_t *targets)
 {
-    const struct looking there = look_at_targets(self, targets, path, look_at_backup);
-    const struct looking former = look_at_targets(self, targets, path, look_at_former);
-    const struct looking here = look(self->primary->kind, self->primary->backend, path);
+    const struct found_file there = find_on_targets(self, targets, path, find_on_backup);
+    const struct found_file former = find_on_targets(self, targets, path, find_on_former);
+    const struct found_file here = find_file(self->primary->kind, self->primary->backend, path);
     struct catalog_redirected known;
     const bool is_known =
         catalog_redirected_get(self->journal->catalog, path, &known) && known.is_released;
@@ -326,7 +325,7 @@ take_over_entry(struct maps *self, const char *path, const json_t *targets)
     case IMPORT_RELEASE:
         if (!set_aside(self, path, &here))
             return UNDECIDED;
-        take_over_released(self, path, &there);
+        import_released(self, path, &there);
         return ON_TARGET;
     case IMPORT_KEEP_ROW: return ON_TARGET;
     case IMPORT_KEEP_FILE: return ON_PRIMARY;
@@ -371,7 +370,8 @@ forget(struct catalog *catalog, const char *path)
 
 /* Forget released files that the map lacks. If `is_partial`, only if the primary has the file. */
 static void
-forget_missing(struct maps *self, const char *directory, const json_t *entries, bool is_partial)
+forget_missing(struct map_import *self, const char *directory, const json_t *entries,
+    bool is_partial)
 {
     const struct metafile_home *primary = self->primary;
     struct missing missing = { entries, json_array() };
@@ -383,7 +383,7 @@ forget_missing(struct maps *self, const char *directory, const json_t *entries, 
     {
         char *path = memory_print("%s/%s", directory[1] ? directory : "", json_string_value(name));
 
-        if (!is_partial || look(primary->kind, primary->backend, path).outcome == DONE)
+        if (!is_partial || find_file(primary->kind, primary->backend, path).outcome == DONE)
             forget(self->journal->catalog, path);
         free(path);
     }
@@ -391,7 +391,7 @@ forget_missing(struct maps *self, const char *directory, const json_t *entries, 
 }
 
 static void
-leave_for_later(struct maps *self, const char *directory, const char *why)
+leave_for_later(struct map_import *self, const char *directory, const char *why)
 {
     self->unread++;
     self->journal->has_unknown_maps = true;
@@ -404,7 +404,7 @@ leave_for_later(struct maps *self, const char *directory, const char *why)
  * in the catalog. But an outdated map is not trusted.
  */
 static bool
-is_to_be_asked(const struct maps *self, enum map_state state, const char *path)
+is_to_be_asked(const struct map_import *self, enum map_state state, const char *path)
 {
     struct catalog_redirected redirected;
 
@@ -414,7 +414,7 @@ is_to_be_asked(const struct maps *self, enum map_state state, const char *path)
 
 /* Import the entries of a map. Add the entries without content to `lost`. */
 static void
-take_over_entries(struct maps *self, const char *directory, json_t *entries, json_t *lost)
+import_entries(struct map_import *self, const char *directory, json_t *entries, json_t *lost)
 {
     const enum map_state state = map_state(self->journal, directory);
     /* Otherwise, a client of knarr may have removed a file that the map still names. */
@@ -427,8 +427,8 @@ take_over_entries(struct maps *self, const char *directory, json_t *entries, jso
     json_object_foreach(entries, name, targets)
     {
         char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
-        const enum whereabouts found =
-            is_to_be_asked(self, state, path) ? take_over_entry(self, path, targets) : ON_TARGET;
+        const enum content_place found =
+            is_to_be_asked(self, state, path) ? import_entry(self, path, targets) : ON_TARGET;
 
         if (is_trusted && (found == NOWHERE || found == UNDECIDED))
             json_object_set(lost, name, targets);
@@ -462,7 +462,7 @@ read_map(const struct metafile *map, bool is_there, struct report *report)
 
 /* Remove the entries whose content is back, and report the others. */
 static void
-look_for_lost(struct maps *self, const char *directory, json_t *lost)
+retry_lost(struct map_import *self, const char *directory, json_t *lost)
 {
     const char *name;
     json_t *targets;
@@ -472,7 +472,7 @@ look_for_lost(struct maps *self, const char *directory, json_t *lost)
     {
         char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
         char *names = json_dumps(targets, JSON_COMPACT);
-        const enum whereabouts found = take_over_entry(self, path, targets);
+        const enum content_place found = import_entry(self, path, targets);
 
         if (found == ON_TARGET)
             map_write_later(self->journal, directory);
@@ -494,7 +494,7 @@ look_for_lost(struct maps *self, const char *directory, json_t *lost)
  * the catalog has the file.
  */
 static enum outcome
-save_lost(struct maps *self, const struct metafile *file, json_t *lost, struct report *report)
+save_lost(struct map_import *self, const struct metafile *file, json_t *lost, struct report *report)
 {
     char *text = redirectmap_print(json_incref(lost));
     enum outcome outcome =
@@ -507,7 +507,7 @@ save_lost(struct maps *self, const struct metafile *file, json_t *lost, struct r
 }
 
 void
-maps_take_over(struct maps *self, const char *directory, unsigned found)
+map_import_directory(struct map_import *self, const char *directory, unsigned found)
 {
     const struct metafile map = { self->primary, directory, MAP_NAME };
     const struct metafile lost_map = { self->primary, directory, LOST_MAP_NAME };
@@ -516,13 +516,13 @@ maps_take_over(struct maps *self, const char *directory, unsigned found)
     json_t *entries = lost ? read_map(&map, found & HAS_MAP, &report) : NULL;
 
     if (entries)
-        take_over_entries(self, directory, entries, lost);
+        import_entries(self, directory, entries, lost);
     if (!entries && (!lost || report.cause != CAUSE_DAMAGED))
         leave_for_later(self, directory, report.text);
     else if ((found & HAS_MAP) && json_object_size(entries) == 0)
         map_write_later(self->journal, directory);
     if (json_object_size(lost) > 0) {
-        look_for_lost(self, directory, lost);
+        retry_lost(self, directory, lost);
         if (save_lost(self, &lost_map, lost, &report) != DONE)
             leave_for_later(self, directory, report.text);
     }
@@ -532,13 +532,13 @@ maps_take_over(struct maps *self, const char *directory, unsigned found)
 
 /* End the import. Return true if no work is left for the next start. */
 bool
-maps_take_over_end(struct maps **maps)
+map_import_end(struct map_import **maps)
 {
-    struct maps *self = *maps;
+    struct map_import *self = *maps;
     bool is_whole = self->unread == 0 && self->lost == 0;
 
     LOG(INFO, "redirects_adopted",
-        "files=%" PRIu64 " lost=%" PRIu64 " unknown_directories=%" PRIu64, self->taken_over,
+        "files=%" PRIu64 " lost=%" PRIu64 " unknown_directories=%" PRIu64, self->imported,
         self->lost, self->unread);
     for (unsigned b = 0; b < self->journal->backup_count; b++) {
         if (self->backups[b])

@@ -1,12 +1,12 @@
 /*
  * rebuild - gives a row to each path of the primary that no recorded change explains.
  *
- * The scan runs at the end of a recovery, before the first client, and reads no content. settle.c
+ * The scan runs at the end of a recovery, before the first client, and reads no content. inspection.c
  * adds the hashes later. A row without a file always stays: the file is missing, not removed.
  *
  *     after                                         a file with another size or time than its row
  *     ------------------------------------------    ---------------------------------------------
- *     a takeover (takeover.c)                       keeps the row
+ *     a takeover (import.c)                       keeps the row
  *     a restore; a crash with durability "process"  gets a new row
  */
 
@@ -35,13 +35,13 @@ static bool
 fits_row(struct walk *walk, const struct catalog_row *row)
 {
     const struct fingerprint recorded = row_fingerprint(row);
-    struct report untold;
+    struct report ignored;
     struct entry exact;
 
     if (walk->entry.is_directory || row->kind == MKDIR)
         return walk->entry.is_directory && row->kind == MKDIR;
     if (walk->entry.is_dated_late &&
-        backend_lookup(walk->kind, walk->backend, walk->path, &exact, &untold) == DONE)
+        backend_lookup(walk->kind, walk->backend, walk->path, &exact, &ignored) == DONE)
         walk->entry = exact;
     if (walk->entry.mtime_ns == row->mtime_ns) /* a shorter file is then damaged, not older */
         return fingerprint_covers(&recorded, walk->entry.size, walk->entry.mtime_ns);
@@ -72,7 +72,7 @@ note_entry(struct journal *self, struct walk *walk, enum scan scan)
 }
 
 void
-scan_note_released(struct journal *self, const struct catalog_redirected *file,
+rebuild_released_row(struct journal *self, const struct catalog_redirected *file,
     struct view attributes)
 {
     struct catalog_row row;
@@ -92,7 +92,7 @@ static void
 note_redirected(void *journal, const struct catalog_redirected *file)
 {
     if (file->is_released)
-        scan_note_released(journal, file, view_of(""));
+        rebuild_released_row(journal, file, view_of(""));
 }
 
 /*
@@ -102,31 +102,31 @@ note_redirected(void *journal, const struct catalog_redirected *file)
 static enum outcome
 walk_primary(struct journal *self, struct walk *walk, enum scan scan, struct report *report)
 {
-    uint64_t paths = 0, closed = 0, told_ms = clock_ms();
+    uint64_t paths = 0, denied = 0, logged_ms = clock_ms();
     enum walk_step step;
 
     for (step = walk_next(walk); step == WALK_ENTRY || step == WALK_DENIED;
          step = walk_next(walk)) {
         if (step == WALK_ENTRY && openviking_is_leftover(walk->path))
-            walk_prune(walk); /* takeover.c removes the path */
+            walk_prune(walk); /* import.c removes the path */
         else if (step == WALK_ENTRY)
             note_entry(self, walk, scan);
         paths += step == WALK_ENTRY;
-        closed += step == WALK_DENIED;
-        if (clock_ms() - told_ms >= PROGRESS_MS) {
-            told_ms = clock_ms();
+        denied += step == WALK_DENIED;
+        if (clock_ms() - logged_ms >= PROGRESS_MS) {
+            logged_ms = clock_ms();
             LOG(INFO, "scanning", "paths=%" PRIu64 " at=%s", paths, log_quote(walk->path));
         }
     }
     if (step == WALK_FAILED)
         return report_set(report, RETRY, walk->report.cause, "cannot scan the primary: %.400s",
             walk->report.text);
-    LOG(INFO, "scanned", "paths=%" PRIu64 " not_listed=%" PRIu64, paths, closed);
-    return catalog_set_number(self->catalog, NEXT_SCAN, closed > 0 ? SCAN_ADDS : SCAN_NONE, report);
+    LOG(INFO, "scanned", "paths=%" PRIu64 " not_listed=%" PRIu64, paths, denied);
+    return catalog_set_number(self->catalog, NEXT_SCAN, denied > 0 ? SCAN_ADDS : SCAN_NONE, report);
 }
 
 enum outcome
-scan_primary(struct journal *self, struct report *report)
+rebuild_rows(struct journal *self, struct report *report)
 {
     const enum scan scan = (enum scan) catalog_number(self->catalog, NEXT_SCAN);
     enum outcome outcome;
@@ -136,7 +136,7 @@ scan_primary(struct journal *self, struct report *report)
         catalog_note_number(self->catalog, LOST, catalog_head(self->catalog));
     if (scan == SCAN_REPLACES) /* a backup may be ahead of the primary */
         feeds_compare_all(self->catalog);
-    scan_open(self);
+    rows_load(self);
     if (scan == SCAN_NONE)
         return DONE;
     walk_init(&walk, self->primary_kind, primary_place(self, NULL).backend, "/");

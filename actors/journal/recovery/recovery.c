@@ -48,7 +48,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct again {         /* a change found in the journal */
+struct logged_change { /* a change found in the journal */
     UT_hash_handle hh; /* by seq */
     uint64_t seq;
     struct op *op;
@@ -58,27 +58,27 @@ struct again {         /* a change found in the journal */
 
 /* ---- reading -------------------------------------------------------------------- */
 
-static struct again *
+static struct logged_change *
 find(struct recovery *recovery, uint64_t seq)
 {
-    struct again *again;
+    struct logged_change *logged;
 
-    HASH_FIND(hh, recovery->found, &seq, sizeof seq, again);
-    return again;
+    HASH_FIND(hh, recovery->found, &seq, sizeof seq, logged);
+    return logged;
 }
 
 static void
-again_free(struct again *again)
+logged_free(struct logged_change *logged)
 {
-    op_free(&again->op);
-    free(again);
+    op_free(&logged->op);
+    free(logged);
 }
 
 static void
-forget(struct recovery *recovery, struct again *again)
+forget(struct recovery *recovery, struct logged_change *logged)
 {
-    HASH_DEL(recovery->found, again);
-    again_free(again);
+    HASH_DEL(recovery->found, logged);
+    logged_free(logged);
 }
 
 static enum outcome
@@ -86,7 +86,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     struct view body, struct report *report)
 {
     struct recovery *recovery = self->recovery;
-    struct again *again;
+    struct logged_change *logged;
 
     if ((m->promise.kind & ~KIND_FLAGS) > RELEASE || path_flaw(m->promise.path) ||
         (m->promise.to.length > 0 && path_flaw(m->promise.to)))
@@ -95,11 +95,11 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
             record->segment);
     if (record->seq <= self->checkpoint_seq)
         return DONE;
-    again = memory_new(sizeof *again);
-    again->op = op_of_promise(self, &m->promise, record->seq, body);
-    again->seq = record->seq;
-    HASH_ADD(hh, recovery->found, seq, sizeof again->seq, again);
-    if (again->op->kind == RELEASE)
+    logged = memory_new(sizeof *logged);
+    logged->op = op_of_promise(self, &m->promise, record->seq, body);
+    logged->seq = record->seq;
+    HASH_ADD(hh, recovery->found, seq, sizeof logged->seq, logged);
+    if (logged->op->kind == RELEASE)
         redirects_mark_used(self);
     return DONE;
 }
@@ -110,7 +110,7 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
     struct journal *self = context;
     struct view data = record->data;
     struct message message;
-    struct again *again;
+    struct logged_change *logged;
 
     if (!message_next(&data, &message))
         return report_set(report, REFUSED, CAUSE_DAMAGED,
@@ -120,9 +120,9 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
     switch ((enum record_type) record->type) {
     case RECORD_PROMISE: return read_promise(self, record, &message, data, report);
     case RECORD_ABORT:
-        again = find(self->recovery, message.abort.seq);
-        if (again)
-            again->is_aborted = true;
+        logged = find(self->recovery, message.abort.seq);
+        if (logged)
+            logged->is_aborted = true;
         return DONE;
     }
     return DONE;
@@ -137,11 +137,11 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
 static void
 note_all_again(struct journal *self)
 {
-    for (struct again *again = self->recovery->found; again; again = again->hh.next) {
-        const struct op *op = again->op;
+    for (struct logged_change *logged = self->recovery->found; logged; logged = logged->hh.next) {
+        const struct op *op = logged->op;
 
-        if (again->is_aborted) {
-            rows_doubt(self, op);
+        if (logged->is_aborted) {
+            rows_note_refused(self, op);
         } else if (!rows_have(self, op)) {
             rows_note(self, op);
             redirected_note(self, op);
@@ -154,7 +154,8 @@ note_all_again(struct journal *self)
 /* ---- the primary -------------------------------------------------------------------- */
 
 static enum outcome
-look_at_primary(struct journal *self, const char *path, struct entry *entry, struct report *report)
+lookup_on_primary(struct journal *self, const char *path, struct entry *entry,
+    struct report *report)
 {
     return backend_lookup(self->primary_kind, primary_place(self, NULL).backend, path, entry,
         report);
@@ -189,17 +190,17 @@ static enum outcome
 find_begin(struct journal *self, struct report *report)
 {
     struct recovery *recovery = self->recovery;
-    struct again *rename = NULL;
+    struct logged_change *rename = NULL;
     enum outcome outcome;
     struct entry old;
     bool is_unmoved;
 
-    for (struct again *again = recovery->found; again; again = again->hh.next)
-        if (op_renames_directory(again->op) && !again->is_aborted)
-            rename = again;
+    for (struct logged_change *logged = recovery->found; logged; logged = logged->hh.next)
+        if (op_renames_directory(logged->op) && !logged->is_aborted)
+            rename = logged;
     if (!rename)
         return DONE;
-    outcome = look_at_primary(self, rename->op->path, &old, report);
+    outcome = lookup_on_primary(self, rename->op->path, &old, report);
     is_unmoved =
         outcome == DONE && old.is_directory && old.version == rename->op->directory_version;
     recovery->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
@@ -236,7 +237,7 @@ apply_again(struct journal *self, struct op *op)
     const bool renames_file = op->kind == RENAME && !op->is_directory && op->content_id == 0;
 
     if (op->stage)
-        journal_keep_stage(self, op->seq, op->stage);
+        changes_keep_stage(self, op->seq, op->stage);
     if (op->kind == REMOVE)
         op->kind = REMOVE_TREE; /* may be a directory now; later records restore its files */
     primary_start(self,
@@ -278,17 +279,17 @@ is_taken(struct taken *all, struct view path)
 static void
 find_void_appends(struct recovery *recovery)
 {
-    struct again *again = recovery->found, *last = NULL;
+    struct logged_change *logged = recovery->found, *last = NULL;
     struct taken *all = NULL, *taken, *next;
 
-    for (; again; again = again->hh.next)
-        last = again;
-    for (again = last; again; again = again->hh.prev) {
-        const struct op *op = again->op;
+    for (; logged; logged = logged->hh.next)
+        last = logged;
+    for (logged = last; logged; logged = logged->hh.prev) {
+        const struct op *op = logged->op;
 
         if (op->is_tail)
-            again->is_void = is_taken(all, view_of(op->path));
-        if (op->is_tail || again->is_aborted || op->kind == CHMOD || op->kind == MKDIR)
+            logged->is_void = is_taken(all, view_of(op->path));
+        if (op->is_tail || logged->is_aborted || op->kind == CHMOD || op->kind == MKDIR)
             continue;
         if (!is_taken(all, view_of(op->path)))
             take(&all, op->path);
@@ -339,7 +340,7 @@ on_checkpointed(struct journal *self)
 
 /* Scan the primary if necessary, load the backups, and begin the checkpoint. */
 static void
-end_redo(struct journal *self, struct step *step)
+end_replay(struct journal *self, struct step *step)
 {
     struct report report;
     enum outcome outcome;
@@ -347,10 +348,10 @@ end_redo(struct journal *self, struct step *step)
     (void) step;
     if (self->is_broken)
         return;
-    outcome = scan_primary(self, &report);
+    outcome = rebuild_rows(self, &report);
 
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
-        outcome = feed_load(self, b, self->recovery->forgot, &report);
+        outcome = feed_load(self, b, self->recovery->has_lost_catalog, &report);
     if (outcome == DONE && feeds_retire_others(self, &report) == DONE)
         checkpoint_begin(self, on_checkpointed);
     else
@@ -361,13 +362,13 @@ static void
 apply_all_again(struct journal *self)
 {
     struct recovery *recovery = self->recovery;
-    struct again *again;
+    struct logged_change *logged;
 
     find_void_appends(recovery);
-    for (again = recovery->found; again; again = again->hh.next)
-        if (again->seq >= recovery->begin_seq && !again->is_aborted && !again->is_void)
-            apply_again(self, again->op);
-    primary_start(self, (struct step){ .ended = end_redo });
+    for (logged = recovery->found; logged; logged = logged->hh.next)
+        if (logged->seq >= recovery->begin_seq && !logged->is_aborted && !logged->is_void)
+            apply_again(self, logged->op);
+    primary_start(self, (struct step){ .ended = end_replay });
 }
 
 enum outcome
@@ -385,13 +386,13 @@ recovery_begin(struct journal *self, struct report *report)
 void
 recovery_close(struct journal *self)
 {
-    struct again *again, *next;
+    struct logged_change *logged, *next;
 
     if (!self->recovery)
         return;
-    HASH_ITER(hh, self->recovery->found, again, next)
+    HASH_ITER(hh, self->recovery->found, logged, next)
     {
-        forget(self->recovery, again);
+        forget(self->recovery, logged);
     }
     free(self->recovery);
     self->recovery = NULL;
@@ -437,28 +438,28 @@ journal_salvage(const struct conf *conf, const char *directory, struct catalog *
     self->primary_args.encrypted.keys = conf->keys;
     self->checkpoint_seq = catalog_checkpoint_seq(catalog);
     findings_open(self);
-    settle_open(self);
+    inspection_open(self);
     redirects_open(self);
     redirects_mark_used(self);
     self->recovery = memory_new(sizeof *self->recovery);
-    scan_open(self);
+    rows_load(self);
     if (log >= 0) {
         outcome = wal_read(log, recovery_read, self, &(struct wal_found){ 0 }, report);
         disk->close(log);
     }
-    for (struct again *again = self->recovery->found; again; again = again->hh.next) {
-        const struct op *op = again->op;
+    for (struct logged_change *logged = self->recovery->found; logged; logged = logged->hh.next) {
+        const struct op *op = logged->op;
 
-        if (!again->is_aborted && !rows_have(self, op)) {
+        if (!logged->is_aborted && !rows_have(self, op)) {
             rows_note(self, op);
             redirected_note(self, op);
         }
-        if (!again->is_aborted && (op->kind == PUT || (op->kind == RENAME && !op->is_directory)))
+        if (!logged->is_aborted && (op->kind == PUT || (op->kind == RENAME && !op->is_directory)))
             salvage_content(self, op, each, context);
     }
-    maps_commit(self);
+    maps_save(self);
     redirects_close(self);
-    settle_close(self);
+    inspection_close(self);
     findings_close(self);
     recovery_close(self);
     free(self);

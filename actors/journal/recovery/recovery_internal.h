@@ -8,14 +8,14 @@
 #include "actors/journal/recovery/recovery.h"
 #include "backends/openviking/metafile.h"
 
-struct again;
+struct logged_change;
 
 struct recovery {
-    struct again *found; /* PROMISE records, in seq order */
-    uint64_t begin_seq;  /* the first change to repeat on the primary */
+    struct logged_change *found; /* PROMISE records, in seq order */
+    uint64_t begin_seq;          /* the first change to repeat on the primary */
     uint64_t redone;
-    bool forgot;       /* the catalog is new, but the journal is not */
-    uint64_t last_seq; /* in the journal; the catalog may be older */
+    bool has_lost_catalog; /* the catalog is new, but the journal is not */
+    uint64_t last_seq;     /* in the journal; the catalog may be older */
 };
 
 /* A wal_open visitor that keeps a record. The context is the journal. */
@@ -24,24 +24,24 @@ enum outcome recovery_read(void *context, const struct wal_record *, struct repo
 enum outcome recovery_begin(struct journal *, struct report *);
 
 /* After the repeated changes: scan the primary, if a scan is expected. */
-enum outcome scan_primary(struct journal *, struct report *);
+enum outcome rebuild_rows(struct journal *, struct report *);
 
 /* Give the released file a row with these plain attributes, unless its row fits. */
-void scan_note_released(struct journal *, const struct catalog_redirected *file,
+void rebuild_released_row(struct journal *, const struct catalog_redirected *file,
     struct view attributes);
 
 /* The backups must have ids.  `since` as in journal_args. */
-enum outcome take_over(struct journal *, const struct metafile_home *primary, uint64_t since,
+enum outcome import_files(struct journal *, const struct metafile_home *primary, uint64_t since,
     struct report *);
 /*
  * Take over the maps, directory by directory, also for directories without a map.
  * is_foreign: OpenViking may have written the maps.
  */
-struct maps;
-struct maps *maps_take_over_begin(struct journal *, const struct metafile_home *primary,
+struct map_import;
+struct map_import *map_import_begin(struct journal *, const struct metafile_home *primary,
     bool is_foreign);
 enum { HAS_MAP = 1, HAS_LOST = 2 }; /* the directory has MAP_NAME, LOST_MAP_NAME */
-void maps_take_over(struct maps *, const char *directory, unsigned found);
-bool maps_take_over_end(struct maps **); /* false: the next start must try again */
+void map_import_directory(struct map_import *, const char *directory, unsigned found);
+bool map_import_end(struct map_import **); /* false: the next start must try again */
 
 #endif

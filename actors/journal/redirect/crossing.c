@@ -37,7 +37,7 @@ may_cross(const struct journal *self, const struct op *op)
 }
 
 static void
-find_unkept(void *context, const struct catalog_redirected *file)
+find_without_holder(void *context, const struct catalog_redirected *file)
 {
     struct crossing *crossing = context;
 
@@ -56,7 +56,7 @@ crossing_check(struct journal *self, const struct op *op, struct report *report)
     struct crossing crossing = { self, op, "" };
 
     if (may_cross(self, op))
-        catalog_redirected_files(self->catalog, true, 0, INT32_MAX, find_unkept, &crossing);
+        catalog_redirected_files(self->catalog, true, 0, INT32_MAX, find_without_holder, &crossing);
     if (!crossing.last[0])
         return DONE;
     return report_set(report, RETRY, CAUSE_BUSY,
@@ -72,7 +72,7 @@ follow_row(void *context, const struct catalog_row *row)
     char *former = memory_print("%s%s", crossing->op->path, row->path + strlen(crossing->op->to));
     const uint64_t former_targets = rules_redirect_targets(self->conf, former, row->size);
     struct catalog_redirected file;
-    struct report untold; /* a failure breaks the catalog */
+    struct report ignored; /* a failure breaks the catalog */
 
     free(former);
     strcpy(crossing->last, row->path);
@@ -81,9 +81,9 @@ follow_row(void *context, const struct catalog_row *row)
         return;
     if (catalog_redirected_get(self->catalog, row->path, &file) && file.is_released) {
         file.is_open = file.is_moved = true;
-        catalog_redirected_put(self->catalog, &file, &untold);
+        catalog_redirected_put(self->catalog, &file, &ignored);
     } else {
-        migrate_redirect(self, row->path, row->size, row->mtime_ns, row->mode);
+        redirected_add(self, row->path, row->size, row->mtime_ns, row->mode);
     }
 }
 

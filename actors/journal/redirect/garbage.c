@@ -43,7 +43,7 @@ find_garbage(void *context, uint64_t content_id, struct view holders)
     struct sweep *sweep = context;
 
     sweep->found[sweep->count] = content_id;
-    sweep->sets[sweep->count++] = journal_targets(sweep->journal, holders);
+    sweep->sets[sweep->count++] = journal_set_of_ids(sweep->journal, holders);
 }
 
 /*
@@ -63,7 +63,7 @@ static enum outcome
 remove_remainder(struct journal *self, struct step *step)
 {
     const enum outcome outcome =
-        is_still_released(self, step) ? step_keep_unknown(self, step) : DONE;
+        is_still_released(self, step) ? step_set_unknown_aside(self, step) : DONE;
 
     if (outcome != DONE || !is_still_released(self, step))
         return outcome;
@@ -71,55 +71,55 @@ remove_remainder(struct journal *self, struct step *step)
 }
 
 void
-garbage_tidy(struct journal *self, const char *path, uint64_t content_id)
+garbage_clear_path(struct journal *self, const char *path, uint64_t content_id)
 {
-    offload_task_start(self, TIDYING,
+    offload_task_start(self, CLEARING_PATH,
         (struct step){ .run = remove_remainder, .path = path, .content_id = content_id });
 }
 
 void
-redirected_doubt(struct journal *self, const char *path)
+garbage_note_refused(struct journal *self, const char *path)
 {
     struct catalog_redirected redirected;
 
     if (self->redirects->are_used && catalog_redirected_get(self->catalog, path, &redirected) &&
         redirected.is_released)
-        garbage_tidy(self, path, redirected.content_id);
+        garbage_clear_path(self, path, redirected.content_id);
 }
 
 /* Remove content that was recalled before a crash, if the file counts as released again. */
 static void
-tidy(void *context, const struct catalog_redirected *redirected)
+clear_if_released(void *context, const struct catalog_redirected *redirected)
 {
     struct journal *self = context;
 
-    self->redirects->tidy_after = redirected->content_id;
+    self->redirects->clear_after = redirected->content_id;
     if (redirected->is_released)
-        garbage_tidy(self, redirected->path, redirected->content_id);
+        garbage_clear_path(self, redirected->path, redirected->content_id);
 }
 
 static bool
-tidy_some(struct journal *self)
+clear_some(struct journal *self)
 {
-    if (self->redirects->tidy_after == UINT64_MAX ||
+    if (self->redirects->clear_after == UINT64_MAX ||
         HASH_COUNT(self->redirects->tasks) >= TASKS_MAX)
-        return self->redirects->tidy_after != UINT64_MAX;
-    if (catalog_redirected_files(self->catalog, false, self->redirects->tidy_after, BATCH, tidy,
-            self) == BATCH)
+        return self->redirects->clear_after != UINT64_MAX;
+    if (catalog_redirected_files(self->catalog, false, self->redirects->clear_after, BATCH,
+            clear_if_released, self) == BATCH)
         return true;
-    self->redirects->tidy_after = UINT64_MAX;
+    self->redirects->clear_after = UINT64_MAX;
     return false;
 }
 
 bool
-garbage_lies(const struct journal *self)
+garbage_is_on_primary(const struct journal *self)
 {
     if (!self->redirects->are_used)
         return false;
     for (const struct offload_task *task = self->redirects->tasks; task; task = task->hh.next)
-        if (task->kind == TIDYING)
+        if (task->kind == CLEARING_PATH)
             return true;
-    return self->redirects->tidy_after != UINT64_MAX;
+    return self->redirects->clear_after != UINT64_MAX;
 }
 
 bool
@@ -137,7 +137,7 @@ garbage_work(struct journal *self)
     }
     if (sweep.count < BATCH)
         self->redirects->garbage_after = 0;
-    return tidy_some(self) || sweep.count == BATCH;
+    return clear_some(self) || sweep.count == BATCH;
 }
 
 /* A sweep finds the content on backups that the catalog forgot in a crash. */
@@ -145,7 +145,7 @@ struct wanted {
     const struct journal *journal;
     unsigned backup;
     uint64_t *ids;
-    size_t count, room;
+    size_t count, capacity;
 };
 
 /*
@@ -155,7 +155,7 @@ struct wanted {
 static bool
 has_left(const struct journal *self, struct view holders)
 {
-    return (size_t) __builtin_popcountll(journal_targets(self, holders)) < holders.length / 4;
+    return (size_t) __builtin_popcountll(journal_set_of_ids(self, holders)) < holders.length / 4;
 }
 
 static void
@@ -165,11 +165,11 @@ add_wanted(void *context, const struct catalog_redirected *redirected)
 
     /* While a file is open, the backup may be a keeper whose answer is still in transit. */
     if (!redirected->is_open && !has_left(wanted->journal, redirected->holders) &&
-        !(journal_targets(wanted->journal, redirected->holders) >> wanted->backup & 1))
+        !(journal_set_of_ids(wanted->journal, redirected->holders) >> wanted->backup & 1))
         return;
-    if (wanted->count == wanted->room) {
-        wanted->room = wanted->room ? 2 * wanted->room : 1024;
-        wanted->ids = memory_resize(wanted->ids, wanted->room * sizeof *wanted->ids);
+    if (wanted->count == wanted->capacity) {
+        wanted->capacity = wanted->capacity ? 2 * wanted->capacity : 1024;
+        wanted->ids = memory_resize(wanted->ids, wanted->capacity * sizeof *wanted->ids);
     }
     wanted->ids[wanted->count++] = redirected->content_id;
 }
@@ -205,12 +205,12 @@ sweep(struct journal *self, unsigned backup)
 
 /* Return true if all files with a possibly unknown holder are closed or changed. */
 static bool
-is_settled(struct journal *self)
+are_holders_known(struct journal *self)
 {
     uint64_t first = UINT64_MAX;
 
     catalog_redirected_files(self->catalog, true, 0, 1, redirected_note_id, &first);
-    return first > self->redirects->doubted;
+    return first > self->redirects->uncertain_id;
 }
 
 /*
@@ -234,8 +234,8 @@ garbage_sweep(struct journal *self)
 {
     uint64_t passed;
 
-    if (self->redirects->doubted > 0 && is_settled(self)) {
-        self->redirects->doubted = 0;
+    if (self->redirects->uncertain_id > 0 && are_holders_known(self)) {
+        self->redirects->uncertain_id = 0;
         self->redirects->swept = 0;
     }
     passed = self->redirects->swept | self->redirects->unswept;
@@ -259,7 +259,7 @@ keep_others(void *context, uint64_t content_id, struct view holders)
 
     r->is_found = content_id == r->content_id;
     for (size_t i = 0; i + 4 <= holders.length && r->length + 4 <= sizeof r->ids; i += 4)
-        if (journal_targets(r->journal, (struct view){ holders.at + i, 4 }) != r->without) {
+        if (journal_set_of_ids(r->journal, (struct view){ holders.at + i, 4 }) != r->without) {
             memcpy(r->ids + r->length, holders.at + i, 4);
             r->length += 4;
         }

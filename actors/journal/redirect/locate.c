@@ -34,7 +34,7 @@ name_absent(void *context, const struct catalog_backup *row)
             row->name);
 }
 
-struct search {
+struct holder_search {
     struct journal *journal;
     struct unreachable *found;
     bool has_retired, is_found;
@@ -43,19 +43,19 @@ struct search {
 static void
 see_backup(void *context, const struct catalog_backup *row)
 {
-    ((struct search *) context)->has_retired |= row->retired;
+    ((struct holder_search *) context)->has_retired |= row->retired;
 }
 
 static void
 see_file(void *context, const struct catalog_redirected *redirected)
 {
-    struct search *search = context;
+    struct holder_search *search = context;
     struct naming naming = { .holders = redirected->holders };
 
     if (search->is_found)
         return;
     search->is_found = redirected->is_released && redirected->holders.length > 0 &&
-        !journal_targets(search->journal, redirected->holders);
+        !journal_set_of_ids(search->journal, redirected->holders);
     if (!search->is_found) {
         search->journal->redirects->reachable = redirected->content_id;
         return;
@@ -73,7 +73,7 @@ bool
 redirected_find_unreachable(struct journal *self, struct unreachable *found)
 {
     enum { AT_ONCE = 256 };
-    struct search search = { .journal = self, .found = found };
+    struct holder_search search = { .journal = self, .found = found };
 
     if (self->redirects->are_used && !self->standby)
         catalog_backups(self->catalog, see_backup, &search);
@@ -89,13 +89,13 @@ redirected_find_unreachable(struct journal *self, struct unreachable *found)
  * order of the targets.
  */
 static size_t
-order_keepers(struct journal *self, struct view holders, uint64_t order[BACKUPS_MAX])
+order_holders(struct journal *self, struct view holders, uint64_t order[BACKUPS_MAX])
 {
     size_t count = 0;
 
     for (unsigned down = 0; down < 2; down++)
         for (size_t i = 0; i + 4 <= holders.length; i += 4) {
-            uint64_t set = journal_targets(self, (struct view){ holders.at + i, 4 });
+            uint64_t set = journal_set_of_ids(self, (struct view){ holders.at + i, 4 });
             unsigned b = set ? (unsigned) __builtin_ctzll(set) : 0;
 
             if (set && feed_of(self, b)->session.is_open != down && count < BACKUPS_MAX)
@@ -136,15 +136,15 @@ send_located(struct journal *self, const struct message_locate *m)
     size_t count = 0;
 
     if (m->content_id == 0)
-        wanted = rows_wanted(self, path);
+        wanted = rows_fingerprint(self, path);
     if (m->damaged) {
         count = reads_for_damage(self, path, fingerprint_is_known(&wanted), order);
     } else if (m->content_id &&
         catalog_redirected_find(self->catalog, m->content_id, &redirected)) {
         redirected.path = path;
-        wanted = redirected_wanted(self, &redirected);
+        wanted = redirected_fingerprint(self, &redirected);
         naming.holders = redirected.holders;
-        count = order_keepers(self, redirected.holders, order);
+        count = order_holders(self, redirected.holders, order);
         if (count == 0) /* no keeper is configured */
             catalog_backups(self->catalog, name_absent, &naming);
     }

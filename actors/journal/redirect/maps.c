@@ -121,7 +121,7 @@ maps_open(struct journal *self)
 }
 
 void
-maps_commit(struct journal *self)
+maps_save(struct journal *self)
 {
     for (const struct map *map = self->redirects->maps; map; map = map->hh.next)
         set_state(self->catalog, map->directory, map->is_frozen ? MAP_IS_FROZEN : MAP_IS_OLD);
@@ -150,7 +150,7 @@ make_old(void *context, const struct catalog_redirected *redirected)
 }
 
 void
-redirectmaps_are_old(struct catalog *catalog)
+journal_outdate_maps(struct catalog *catalog)
 {
     catalog_kept(catalog, make_old, catalog);
 }
@@ -198,7 +198,7 @@ maps_moved(struct journal *self, const char *path, const char *to)
 
 /* ---- the text of a map ---------------------------------------------------------------- */
 
-struct drawing {
+struct map_text {
     struct journal *journal;
     json_t *entries;
 };
@@ -206,28 +206,28 @@ struct drawing {
 static void
 add_entry(void *context, const struct catalog_redirected *redirected)
 {
-    struct drawing *drawing = context;
-    struct journal *self = drawing->journal;
+    struct map_text *map_text = context;
+    struct journal *self = map_text->journal;
     struct view name = path_name(view_of(redirected->path));
     json_t *targets = json_array();
 
     for (size_t i = 0; i + 4 <= redirected->holders.length; i += 4) {
-        uint64_t set = journal_targets(self, (struct view){ redirected->holders.at + i, 4 });
+        uint64_t set = journal_set_of_ids(self, (struct view){ redirected->holders.at + i, 4 });
 
         if (set)
             json_array_append_new(targets, json_string(self->backups[__builtin_ctzll(set)].name));
     }
-    json_object_set_new(drawing->entries, name.at, targets);
+    json_object_set_new(map_text->entries, name.at, targets);
 }
 
 /* Return the text of a directory's map. NULL: the map has no entries. */
 static char *
-draw(struct journal *self, const char *directory)
+print_map(struct journal *self, const char *directory)
 {
-    struct drawing drawing = { .journal = self, .entries = json_object() };
+    struct map_text map_text = { .journal = self, .entries = json_object() };
 
-    catalog_redirected_in(self->catalog, directory, add_entry, &drawing);
-    return redirectmap_print(drawing.entries);
+    catalog_redirected_in(self->catalog, directory, add_entry, &map_text);
+    return redirectmap_print(map_text.entries);
 }
 
 /* ---- writing a map ------------------------------------------------------------------------ */
@@ -240,7 +240,7 @@ static enum outcome
 store_map(struct journal *self, struct step *step)
 {
     char *directory = view_dup(path_parent(view_of(step->path)));
-    enum outcome outcome = step->text ? step_look(step, directory) : DONE;
+    enum outcome outcome = step->text ? step_lookup(step, directory) : DONE;
 
     if (!step->text)
         outcome = step_change(step, (struct change){ .kind = REMOVE, .path = step->path }, NULL);
@@ -266,7 +266,7 @@ write_map(struct journal *self, const char *directory)
 
     if (strlen(path) <= PATH_BYTES_MAX)
         primary_start(self,
-            (struct step){ .run = store_map, .path = path, .text = draw(self, directory) });
+            (struct step){ .run = store_map, .path = path, .text = print_map(self, directory) });
     free(path);
 }
 

@@ -47,13 +47,13 @@ enum {
     BACKOFF_MAX_MS = 10 * 60 * 1000,
 };
 
-#define WISH "arrange" /* a number in the catalog: 1 until the migration is complete */
+#define REQUESTED "arrange" /* a number in the catalog: 1 until the migration is complete */
 
 /* The progress of a migration. Its phase is in struct journal. */
 struct migration {
-    bool is_through; /* the last page has arrived */
-    bool is_right;   /* this pass has found no wrong file so far */
-    bool is_over;    /* the last pass is done; the next checkpoint ends the migration */
+    bool is_at_end; /* the last page has arrived */
+    bool is_right;  /* this pass has found no wrong file so far */
+    bool is_over;   /* the last pass is done; the next checkpoint ends the migration */
     char after[PATH_BYTES_MAX + 1]; /* the last path of the last page */
     size_t checks;                  /* checks of backups in progress */
     uint64_t moved;
@@ -62,8 +62,8 @@ struct migration {
     uint64_t since;    /* the last change before this pass */
     uint64_t renewed;  /* rows up to here have new positions; UINT64_MAX: all rows have */
     uint64_t position; /* the end of the catalog before that work, and then after it */
-    uint64_t closed;   /* files that this pass may not look at */
-    char *closed_last; /* the last such file, or NULL */
+    uint64_t denied;   /* files that this pass may not look at */
+    char *denied_last; /* the last such file, or NULL */
     uint64_t edited;   /* skipped files, edited by another program */
 };
 
@@ -88,28 +88,28 @@ begin(struct journal *self, uint64_t request)
     reset(self);
     self->migration_phase = request > 0 ? MIGRATION_REQUESTED : MIGRATION_RUNS;
     self->migration->request = request;
-    catalog_set_number(self->catalog, WISH, 1, &report);
+    catalog_set_number(self->catalog, REQUESTED, 1, &report);
     journal_touch(self); /* a client waits, so a checkpoint is due */
 }
 
 bool
-migrate_is_wished(struct catalog *catalog)
+migrate_is_requested(struct catalog *catalog)
 {
-    return catalog_number(catalog, WISH) > 0;
+    return catalog_number(catalog, REQUESTED) > 0;
 }
 
 void
 migrate_open(struct journal *self)
 {
     reset(self);
-    self->migration_phase = migrate_is_wished(self->catalog) ? MIGRATION_RUNS : NO_MIGRATION;
+    self->migration_phase = migrate_is_requested(self->catalog) ? MIGRATION_RUNS : NO_MIGRATION;
 }
 
 void
 migrate_close(struct journal *self)
 {
     if (self->migration)
-        free(self->migration->closed_last);
+        free(self->migration->denied_last);
     free(self->migration);
     self->migration = NULL;
 }
@@ -131,11 +131,11 @@ send_answer(struct journal *self, uint64_t request)
 {
     const struct migration *migration = self->migration;
     const bool is_partial =
-        self->migration_phase == NO_MIGRATION && migration->closed + migration->edited > 0;
+        self->migration_phase == NO_MIGRATION && migration->denied + migration->edited > 0;
     struct report report = { .cause = CAUSE_NONE };
     char uri[URI_BYTES_MAX + 1];
 
-    if (is_partial && migration->closed == 0)
+    if (is_partial && migration->denied == 0)
         report_set(&report, REFUSED, CAUSE_CONFLICT,
             "%" PRIu64 " files stay as they are, because they differ from their recorded versions. "
             "knarr verify --repair names these files",
@@ -144,8 +144,8 @@ send_answer(struct journal *self, uint64_t request)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%" PRIu64 " files and copies were not where the rules put them, and are moved; but "
             "the server may not look at %" PRIu64 " files, the last one is %s",
-            migration->moved, migration->closed,
-            path_to_uri(view_of(migration->closed_last), uri) ? uri : migration->closed_last);
+            migration->moved, migration->denied,
+            path_to_uri(view_of(migration->denied_last), uri) ? uri : migration->denied_last);
     host_post(self->host, "router",
         &(struct message){
             .tag = ADMIN_RESPONSE,
@@ -179,12 +179,12 @@ on_migrate(void *arg, struct envelope *envelope)
 
 /* Clear the request of a complete migration. The same checkpoint makes the results durable. */
 void
-migrate_commits(struct journal *self)
+migrate_save(struct journal *self)
 {
     struct report report;
 
-    if (self->migration->is_over && self->migration->is_right && self->migration->closed == 0)
-        catalog_set_number(self->catalog, WISH, 0, &report);
+    if (self->migration->is_over && self->migration->is_right && self->migration->denied == 0)
+        catalog_set_number(self->catalog, REQUESTED, 0, &report);
 }
 
 void
@@ -194,7 +194,7 @@ migrate_committed(struct journal *self)
         self->migration_phase = NO_MIGRATION;
         self->migration->is_over = false;
         LOG(INFO, "arranged", "moved=%" PRIu64 " not_listed=%" PRIu64, self->migration->moved,
-            self->migration->closed);
+            self->migration->denied);
     }
     if (self->migration_phase == MIGRATION_REQUESTED) {
         self->migration_phase = MIGRATION_RUNS;
@@ -223,7 +223,7 @@ redirect(struct journal *self, const char *path, const struct entry *entry)
 
     note_wrong(self);
     if (!catalog_redirected_get(self->catalog, path, &redirected) || !redirected.is_open)
-        migrate_redirect(self, path, entry->size, entry->mtime_ns, entry->mode);
+        redirected_add(self, path, entry->size, entry->mtime_ns, entry->mode);
 }
 
 /* Write the file again with the current settings, from the keepers or from the primary. */
@@ -241,7 +241,7 @@ copy_wanted(struct journal *self, struct view holders, uint64_t wanted, char *id
     size_t length = 0;
 
     for (size_t i = 0; i + 4 <= holders.length && length < 4 * BACKUPS_MAX; i += 4)
-        if (journal_targets(self, (struct view){ holders.at + i, 4 }) & wanted) {
+        if (journal_set_of_ids(self, (struct view){ holders.at + i, 4 }) & wanted) {
             memcpy(ids + length, holders.at + i, 4);
             length += 4;
         }
@@ -256,9 +256,9 @@ end_check(struct journal *self)
 }
 
 static void
-prove(struct journal *self, uint64_t store, const char *path, uint64_t content_id)
+verify(struct journal *self, uint64_t place, const char *path, uint64_t content_id)
 {
-    offload_task_prove(self, PROVING, store, path, content_id);
+    offload_task_verify(self, VERIFYING, place, path, content_id);
     self->migration->checks++;
 }
 
@@ -267,10 +267,10 @@ prove(struct journal *self, uint64_t store, const char *path, uint64_t content_i
  * target has the content, and one copy is verified again.
  */
 static void
-change_keepers(struct journal *self, struct catalog_redirected *redirected, uint64_t wanted)
+change_holders(struct journal *self, struct catalog_redirected *redirected, uint64_t wanted)
 {
-    const struct fingerprint version = redirected_wanted(self, redirected);
-    const uint64_t holders = journal_targets(self, redirected->holders);
+    const struct fingerprint version = redirected_fingerprint(self, redirected);
+    const uint64_t holders = journal_set_of_ids(self, redirected->holders);
     const unsigned first = (unsigned) __builtin_ctzll(wanted);
 
     if (wanted != holders)
@@ -280,12 +280,12 @@ change_keepers(struct journal *self, struct catalog_redirected *redirected, uint
         redirected_put(self, redirected);
     } else if (wanted != holders && fingerprint_is_known(&version) &&
         offload_task_may_start(self, first)) {
-        prove(self, first + 1, redirected->path, redirected->content_id);
+        verify(self, first + 1, redirected->path, redirected->content_id);
     }
 }
 
 static void
-release_former_keepers(struct journal *self, const struct offload_task *task)
+release_former_holders(struct journal *self, const struct offload_task *task)
 {
     const struct conf_targets *targets;
     struct catalog_redirected redirected;
@@ -295,7 +295,7 @@ release_former_keepers(struct journal *self, const struct offload_task *task)
         redirected.content_id != task->content_id ||
         !rules_redirect(self->conf, task->path, redirected.size, &targets))
         return;
-    self->redirects->unswept |= journal_targets(self, redirected.holders) & ~targets->set;
+    self->redirects->unswept |= journal_set_of_ids(self, redirected.holders) & ~targets->set;
     redirected.holders =
         (struct view){ ids, copy_wanted(self, redirected.holders, targets->set, ids) };
     redirected_put(self, &redirected);
@@ -307,15 +307,15 @@ release_former_keepers(struct journal *self, const struct offload_task *task)
  * Take the verification of a holder that stays, or of a primary's file with another size or time.
  */
 void
-migrate_proved(struct journal *self, const struct offload_task *task,
+migrate_verified(struct journal *self, const struct offload_task *task,
     const struct message_result *m)
 {
     end_check(self);
-    if (task->store > 0 && m->outcome == DONE)
-        release_former_keepers(self, task);
-    if (m->cause == CAUSE_DAMAGED || (task->store > 0 && cause_is_absent(m->cause)))
+    if (task->place > 0 && m->outcome == DONE)
+        release_former_holders(self, task);
+    if (m->cause == CAUSE_DAMAGED || (task->place > 0 && cause_is_absent(m->cause)))
         journal_repair_primary(self, task->path);
-    if (task->store > 0 || m->outcome != REFUSED || cause_is_absent(m->cause)) {
+    if (task->place > 0 || m->outcome != REFUSED || cause_is_absent(m->cause)) {
         self->migration->is_right = false;
         return;
     }
@@ -327,9 +327,9 @@ migrate_proved(struct journal *self, const struct offload_task *task,
 
 /* Ask each holder whether its content has the current form. That content has no row of its own. */
 static void
-check_keepers(struct journal *self, const struct catalog_redirected *redirected)
+check_holders(struct journal *self, const struct catalog_redirected *redirected)
 {
-    const uint64_t holders = journal_targets(self, redirected->holders);
+    const uint64_t holders = journal_set_of_ids(self, redirected->holders);
     struct catalog_row row;
 
     catalog_row_get(self->catalog, redirected->path, &row);
@@ -366,14 +366,14 @@ migrate_checked(struct journal *self, const struct offload_task *task,
     end_check(self);
     if (m->outcome == RETRY)
         self->migration->is_right = false;
-    else if (m->outcome == REFUSED && (task->store == 0 || m->cause == CAUSE_CONFLICT))
+    else if (m->outcome == REFUSED && (task->place == 0 || m->cause == CAUSE_CONFLICT))
         write_again(self, task->path);
 }
 
 /* ---- the whole tree ------------------------------------------------------------------------ */
 
 static void
-look_at_released(struct journal *self, struct catalog_redirected *redirected)
+check_released(struct journal *self, struct catalog_redirected *redirected)
 {
     if (form_may_be_outdated(self->conf))
         map_changes(self, redirected->path); /* rewrite the map, so it needs no retired key */
@@ -383,8 +383,8 @@ look_at_released(struct journal *self, struct catalog_redirected *redirected)
         return;
     }
     if (self->conf->keys)
-        check_keepers(self, redirected);
-    change_keepers(self, redirected,
+        check_holders(self, redirected);
+    change_holders(self, redirected,
         rules_redirect_targets(self->conf, redirected->path, redirected->size));
 }
 
@@ -403,12 +403,12 @@ is_edited(struct journal *self, const char *path, const struct entry *entry)
     if (row.seq > self->migration->since || journal_is_changing(self, path))
         self->migration->is_right = false; /* the walk may be older than a client's change */
     else
-        prove(self, 0, path, 0);
+        verify(self, 0, path, 0);
     return true;
 }
 
 static void
-look_at_stored(struct journal *self, const char *path, const struct entry *entry, bool is_outdated)
+check_stored(struct journal *self, const char *path, const struct entry *entry, bool is_outdated)
 {
     if (entry->is_directory || is_edited(self, path, entry))
         return;
@@ -419,16 +419,16 @@ look_at_stored(struct journal *self, const char *path, const struct entry *entry
 }
 
 static void
-note_closed(struct migration *self, const char *path)
+note_denied(struct migration *self, const char *path)
 {
-    free(self->closed_last);
-    self->closed_last = view_dup(view_of(path));
-    if (self->closed++ == 0 && self->backoff_ms == 0) /* log only in the first pass */
+    free(self->denied_last);
+    self->denied_last = view_dup(view_of(path));
+    if (self->denied++ == 0 && self->backoff_ms == 0) /* log only in the first pass */
         LOG(WARN, "not_arranged", "path=%s", log_quote(path));
 }
 
 static enum outcome
-look_closely(struct journal *self, struct step *step)
+examine_file(struct journal *self, struct step *step)
 {
     struct lookup lookup = { .path = step->path };
     const enum outcome outcome =
@@ -440,7 +440,7 @@ look_closely(struct journal *self, struct step *step)
 }
 
 static void
-on_looked(struct journal *self, struct step *step)
+on_examined(struct journal *self, struct step *step)
 {
     struct catalog_redirected redirected;
 
@@ -448,17 +448,17 @@ on_looked(struct journal *self, struct step *step)
         return; /* the step began before a reload */
     end_check(self);
     if (catalog_redirected_get(self->catalog, step->path, &redirected) && redirected.is_released)
-        look_at_released(self, &redirected);
+        check_released(self, &redirected);
     else if (step->outcome == DONE)
-        look_at_stored(self, step->path, &step->entry, step->is_outdated);
+        check_stored(self, step->path, &step->entry, step->is_outdated);
     else if (step->report.cause == CAUSE_PERMISSION_DENIED)
-        note_closed(self->migration, step->path);
+        note_denied(self->migration, step->path);
     else if (!cause_is_absent(step->report.cause) && step->report.cause != CAUSE_INVALID_PATH)
         self->migration->is_right = false;
 }
 
 static void
-look_at_row(void *journal, const struct catalog_row *row)
+check_row(void *journal, const struct catalog_row *row)
 {
     struct journal *self = journal;
 
@@ -467,21 +467,21 @@ look_at_row(void *journal, const struct catalog_row *row)
         return;
     self->migration->checks++;
     primary_start(self,
-        (struct step){ .run = look_closely,
-            .ended = on_looked,
+        (struct step){ .run = examine_file,
+            .ended = on_examined,
             .path = row->path,
             .number = self->epoch });
 }
 
 static void
-look_at_page(struct journal *self)
+check_page(struct journal *self)
 {
     const size_t limit = 1 + CHECKS_MAX / (self->backup_count + 1);
     struct migration *migration = self->migration;
 
-    migration->is_through =
-        catalog_rows(self->catalog, "/", migration->after, limit, look_at_row, self) < limit;
-    if (migration->is_through)
+    migration->is_at_end =
+        catalog_rows(self->catalog, "/", migration->after, limit, check_row, self) < limit;
+    if (migration->is_at_end)
         migration->after[0] = '\0';
 }
 
@@ -491,14 +491,14 @@ conclude(struct journal *self)
 {
     struct migration *migration = self->migration;
 
-    if (migration->is_right && !garbage_lies(self)) {
+    if (migration->is_right && !garbage_is_on_primary(self)) {
         migration->is_over = true;
         journal_touch(self);
         return;
     }
-    migration->is_through = migration->is_over = false;
+    migration->is_at_end = migration->is_over = false;
     migration->is_right = true;
-    migration->closed = migration->edited = 0;
+    migration->denied = migration->edited = 0;
     migration->since = self->next_seq - 1;
     migration->backoff_ms = migration->backoff_ms ? 2 * migration->backoff_ms : BACKOFF_MIN_MS;
     if (migration->backoff_ms > BACKOFF_MAX_MS)
@@ -571,11 +571,11 @@ awaits_backups(struct journal *self)
     bool awaits = false;
 
     for (unsigned b = 0; b < self->backup_count && !awaits; b++) {
-        const struct standing *standing = &feed_of(self, b)->standing;
+        const struct place_record *record = &feed_of(self, b)->record;
 
         awaits = self->backups[b].receives &&
-            (standing->saved < self->migration->position ||
-                standing->complete < self->migration->position);
+            (record->saved < self->migration->position ||
+                record->complete < self->migration->position);
         if (!awaits && feed_of(self, b)->failed > 0)
             catalog_failed_each(self->catalog, self->ids[b], "/", note_transient, &awaits);
     }
@@ -594,16 +594,16 @@ migrate_work(struct journal *self)
         return UINT64_MAX; /* the wish must be durable first */
     if (renew_rows(self))
         return clock_ms();
-    if (migration->is_through && migration->is_right && awaits_backups(self))
+    if (migration->is_at_end && migration->is_right && awaits_backups(self))
         return UINT64_MAX;
-    if (migration->is_through && self->is_checkpointing)
+    if (migration->is_at_end && self->is_checkpointing)
         return UINT64_MAX; /* only a new checkpoint covers the whole pass */
-    if (migration->is_through)
+    if (migration->is_at_end)
         conclude(self);
     if (migration->is_over)
         return UINT64_MAX;
     if (clock_ms() < migration->due_ms)
         return migration->due_ms;
-    look_at_page(self);
+    check_page(self);
     return clock_ms();
 }

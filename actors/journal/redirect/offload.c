@@ -38,7 +38,7 @@ enum {
     BACKOFF_MAX_MS = 5000,
     FAILED_BACKOFF_MS = 500, /* backoff of a backup after a failed task */
     ASK_AGAIN_MS = 10000,    /* repeat a request, because the router need not answer */
-    TIDY_AGAIN_MS = 5000,
+    CLEAR_AGAIN_MS = 5000,
 };
 
 /* Ask the router to lock the path for a release or a recall, unless that request is open. */
@@ -62,14 +62,14 @@ ask_router(struct journal *self, const char *path, uint64_t content_id, bool rec
 static void
 release(struct journal *self, const struct catalog_redirected *redirected)
 {
-    const struct fingerprint wanted = redirected_wanted(self, redirected);
+    const struct fingerprint wanted = redirected_fingerprint(self, redirected);
 
     if (redirected->is_released || !fingerprint_is_known(&wanted))
         return;
     if (!offload_task_find(self, redirected->content_id) &&
         !offload_task_is_under_way(self, RELEASING, 0, redirected->content_id) &&
         !journal_is_changing(self, redirected->path))
-        offload_task_prove(self, RELEASING, 0, redirected->path, redirected->content_id);
+        offload_task_verify(self, RELEASING, 0, redirected->path, redirected->content_id);
 }
 
 /* ---- keeping ------------------------------------------------------------------------- */
@@ -77,7 +77,7 @@ release(struct journal *self, const struct catalog_redirected *redirected)
 static void
 ask_to_keep(struct journal *self, unsigned backup, const struct catalog_redirected *redirected)
 {
-    const struct fingerprint wanted = redirected_wanted(self, redirected);
+    const struct fingerprint wanted = redirected_fingerprint(self, redirected);
     struct catalog_row row = { .path = redirected->path,
         .size = redirected->size,
         .mtime_ns = redirected->mtime_ns };
@@ -99,7 +99,7 @@ rank(const struct conf_targets *targets, uint64_t backup)
 
 /* Write the holders with one more backup, in the order in which readers ask. Return the length. */
 static size_t
-add_keeper(struct journal *self, const struct catalog_redirected *redirected, unsigned backup,
+add_holder(struct journal *self, const struct catalog_redirected *redirected, unsigned backup,
     char *holders)
 {
     const uint64_t added = UINT64_C(1) << backup;
@@ -110,18 +110,18 @@ add_keeper(struct journal *self, const struct catalog_redirected *redirected, un
 
     rules_redirect(self->conf, redirected->path, redirected->size, &targets);
     while (at < length &&
-        rank(targets, journal_targets(self, (struct view){ redirected->holders.at + at, 4 })) <=
+        rank(targets, journal_set_of_ids(self, (struct view){ redirected->holders.at + at, 4 })) <=
             rank(targets, added))
         at += 4;
     memcpy(holders, redirected->holders.at, at);
-    journal_ids(self, added, holders + at);
+    journal_ids_of_set(self, added, holders + at);
     memcpy(holders + at + 4, redirected->holders.at + at, length - at);
     return length + 4;
 }
 
 /* Record the backup as a holder, or remove its content if that is obsolete. */
 static void
-note_keeper(struct journal *self, const struct offload_task *task)
+note_holder(struct journal *self, const struct offload_task *task)
 {
     char holders[4 * (BACKUPS_MAX + 1)];
     struct catalog_redirected redirected;
@@ -133,10 +133,10 @@ note_keeper(struct journal *self, const struct offload_task *task)
         garbage_clean(self, task->backup, task->content_id);
         return;
     }
-    if (journal_targets(self, redirected.holders) >> task->backup & 1)
+    if (journal_set_of_ids(self, redirected.holders) >> task->backup & 1)
         return;
     redirected.holders =
-        (struct view){ holders, add_keeper(self, &redirected, task->backup, holders) };
+        (struct view){ holders, add_holder(self, &redirected, task->backup, holders) };
     redirected.is_open = true;
     catalog_redirected_put(self->catalog, &redirected, &report);
     if (redirected.is_released)
@@ -145,7 +145,7 @@ note_keeper(struct journal *self, const struct offload_task *task)
 
 /* Return true for a file from a map: backups have the file, but no backup is a keeper yet. */
 static bool
-is_taken_over(const struct catalog_redirected *redirected)
+is_imported(const struct catalog_redirected *redirected)
 {
     return redirected->is_released && redirected->holders.length == 0;
 }
@@ -156,16 +156,16 @@ keeping_ended(struct journal *self, const struct offload_task *task, const struc
     struct catalog_redirected redirected;
 
     if (m->outcome == DONE) {
-        note_keeper(self, task);
-        forget_asked(self, task->content_id); /* a release without a keeper was refused */
+        note_holder(self, task);
+        offload_forget_request(self, task->content_id); /* a release without a keeper was refused */
         return;
     }
-    if (m->outcome == RETRY && task->content_id > self->redirects->doubted)
-        self->redirects->doubted = task->content_id;
+    if (m->outcome == RETRY && task->content_id > self->redirects->uncertain_id)
+        self->redirects->uncertain_id = task->content_id;
     if (m->cause != CAUSE_CONFLICT && m->cause != CAUSE_NOT_FOUND)
         return;
     if (!catalog_redirected_get(self->catalog, task->path, &redirected) ||
-        redirected.content_id != task->content_id || is_taken_over(&redirected))
+        redirected.content_id != task->content_id || is_imported(&redirected))
         return;
     feed_suspect(self, task->backup, task->path);
     release(self, &redirected); /* or the primary has a different version */
@@ -181,14 +181,14 @@ close_row(struct journal *self, const struct catalog_redirected *redirected)
 
     closed.is_open = closed.is_moved = false;
     catalog_redirected_put(self->catalog, &closed, &report);
-    forget_asked(self, redirected->content_id);
+    offload_forget_request(self, redirected->content_id);
 }
 
 /* Forget a file that stays on the primary, and so needs no holder. */
 static void
 forget_row(struct journal *self, const struct catalog_redirected *redirected)
 {
-    forget_asked(self, redirected->content_id);
+    offload_forget_request(self, redirected->content_id);
     catalog_redirected_forget(self->catalog, redirected->path);
 }
 
@@ -200,13 +200,13 @@ ask_missing(struct journal *self, const struct catalog_redirected *redirected, u
     for (unsigned b = 0; b < self->backup_count; b++)
         if ((missing >> b & 1) && offload_task_may_start(self, b) &&
             !offload_task_is_under_way(self, KEEPING, b, redirected->content_id) &&
-            (is_taken_over(redirected) || !feed_is_pending(self, b, redirected->path)))
+            (is_imported(redirected) || !feed_is_pending(self, b, redirected->path)))
             ask_to_keep(self, b, redirected);
 }
 
 /* A copy of a row. A change of the catalog invalidates the catalog's own row. */
-struct row {
-    struct row *next;
+struct row_copy {
+    struct row_copy *next;
     struct catalog_redirected redirected;
     char holders[4 * BACKUPS_MAX];
     char path[];
@@ -244,15 +244,15 @@ bring_back(struct journal *self, const struct catalog_redirected *redirected, ui
 static void
 consider(struct journal *self, const struct catalog_redirected *redirected)
 {
-    const struct fingerprint version = redirected_wanted(self, redirected);
-    const uint64_t holders = journal_targets(self, redirected->holders);
-    const uint64_t wanted = is_taken_over(redirected)
+    const struct fingerprint version = redirected_fingerprint(self, redirected);
+    const uint64_t holders = journal_set_of_ids(self, redirected->holders);
+    const uint64_t wanted = is_imported(redirected)
         ? UINT64_MAX
         : rules_redirect_targets(self->conf, redirected->path, redirected->size);
     const enum placement placement = rules_placement(self->conf, redirected->path, redirected->size,
         holders != 0, redirected->is_released);
 
-    if (!fingerprint_is_known(&version) && !is_taken_over(redirected)) {
+    if (!fingerprint_is_known(&version) && !is_imported(redirected)) {
         await_hash(self, redirected);
         return;
     }
@@ -271,19 +271,19 @@ consider(struct journal *self, const struct catalog_redirected *redirected)
 static void
 take_row(void *context, const struct catalog_redirected *redirected)
 {
-    struct row ***end = context;
+    struct row_copy ***end = context;
     size_t length = strlen(redirected->path);
-    struct row *row = memory_new(sizeof *row + length + 1);
-    size_t keeper_bytes = redirected->holders.length < sizeof row->holders
+    struct row_copy *row = memory_new(sizeof *row + length + 1);
+    size_t holder_bytes = redirected->holders.length < sizeof row->holders
         ? redirected->holders.length
         : sizeof row->holders;
 
     memcpy(row->path, redirected->path, length);
-    if (keeper_bytes > 0)
-        memcpy(row->holders, redirected->holders.at, keeper_bytes);
+    if (holder_bytes > 0)
+        memcpy(row->holders, redirected->holders.at, holder_bytes);
     row->redirected = *redirected;
     row->redirected.path = row->path;
-    row->redirected.holders = (struct view){ row->holders, keeper_bytes };
+    row->redirected.holders = (struct view){ row->holders, holder_bytes };
     **end = row;
     *end = &row->next;
 }
@@ -292,12 +292,12 @@ take_row(void *context, const struct catalog_redirected *redirected)
 static bool
 consider_some(struct journal *self)
 {
-    struct row *rows = NULL, **end = &rows;
+    struct row_copy *rows = NULL, **end = &rows;
     size_t count = catalog_redirected_files(self->catalog, true, self->redirects->after, BATCH,
         take_row, &end);
 
     while (rows) {
-        struct row *row = rows;
+        struct row_copy *row = rows;
 
         rows = row->next;
         self->redirects->after = row->redirected.content_id;
@@ -322,11 +322,11 @@ offload_change_disk(struct journal *self, unsigned backup)
 
     self->redirects->swept &= ~(UINT64_C(1) << backup);
     do {
-        struct row *rows = NULL, **end = &rows;
+        struct row_copy *rows = NULL, **end = &rows;
 
         count = catalog_redirected_files(self->catalog, false, after, BATCH, take_row, &end);
         while (rows) {
-            struct row *row = rows;
+            struct row_copy *row = rows;
 
             rows = row->next;
             after = row->redirected.content_id;
@@ -346,7 +346,7 @@ offload_change_disk(struct journal *self, unsigned backup)
 static void
 task_failed(struct journal *self, const struct offload_task *task, const struct message_result *m)
 {
-    unsigned backup = (unsigned) task->store - 1;
+    unsigned backup = (unsigned) task->place - 1;
 
     if (m->outcome == RETRY)
         self->redirects->backoff_until_ms[backup] = clock_ms() + FAILED_BACKOFF_MS;
@@ -362,14 +362,14 @@ is_gone_or_other(enum cause cause)
 }
 
 bool
-offload_answered(struct journal *self, uint64_t store, const struct message_result *m)
+offload_answered(struct journal *self, uint64_t place, const struct message_result *m)
 {
     struct offload_task *task =
         m->position & OWN_NUMBER ? offload_task_find(self, m->position) : NULL;
 
-    if (!task || task->store != store)
+    if (!task || task->place != place)
         return false;
-    if (task->store > 0 && m->outcome != DONE)
+    if (task->place > 0 && m->outcome != DONE)
         task_failed(self, task, m);
     switch (task->kind) {
     case KEEPING: keeping_ended(self, task, m); break;
@@ -377,23 +377,23 @@ offload_answered(struct journal *self, uint64_t store, const struct message_resu
     case RECALLING: recall_ended(self, task, m); break;
     case SWEEPING:
         if (m->outcome != DONE)
-            self->redirects->swept &= ~(UINT64_C(1) << (task->store - 1));
+            self->redirects->swept &= ~(UINT64_C(1) << (task->place - 1));
         break;
     case CHECKING: migrate_checked(self, task, m); break;
-    case TIDYING:
+    case CLEARING_PATH:
         if (m->outcome == RETRY) {
-            task->until_ms = clock_ms() + TIDY_AGAIN_MS;
+            task->until_ms = clock_ms() + CLEAR_AGAIN_MS;
             return true;
         }
         break;
-    case PROVING: migrate_proved(self, task, m); break;
+    case VERIFYING: migrate_verified(self, task, m); break;
     case RELEASING: /* the router notices a file that is gone or replaced */
         if (m->outcome == DONE || is_gone_or_other(m->cause))
             ask_router(self, task->path, task->content_id, false);
         break;
     case PRUNING:
         if (m->outcome == DONE)
-            finding_clear(self, (unsigned) task->store, task->path);
+            finding_clear(self, (unsigned) task->place, task->path);
         break;
     case SETTING_ASIDE:
     case ASKED: break;

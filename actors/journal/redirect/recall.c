@@ -75,17 +75,17 @@ send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
  * restore gets a new position, because the backups have skipped that row.
  */
 static void
-note_mended(struct journal *self, const char *path, uint64_t content_id)
+note_repaired(struct journal *self, const char *path, uint64_t content_id)
 {
-    char kept[REDIRECTED_PATH_BYTES];
+    char content_path[REDIRECTED_PATH_BYTES];
     struct catalog_row row;
 
-    redirected_path(kept, content_id);
+    redirected_path(content_path, content_id);
 
     if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position)
         rows_renew(self, row);
     for (unsigned b = 0; b < self->backup_count; b++) {
-        finding_clear(self, 1 + b, kept);
+        finding_clear(self, 1 + b, content_path);
         if (catalog_finding_at(self->catalog, self->ids[b], path) == FINDING_LOST)
             finding_clear(self, 1 + b, path);
         feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
@@ -113,16 +113,15 @@ recall_ended(struct journal *self, const struct offload_task *task, const struct
         redirected.is_open = true;
         catalog_redirected_put(self->catalog, &redirected, &report);
         map_loses(self, task->path);
-        forget_asked(self, task->content_id);
+        offload_forget_request(self, task->content_id);
         if (task->rewrites)
-            migrate_redirect(self, task->path, redirected.size, redirected.mtime_ns,
-                redirected.mode);
+            redirected_add(self, task->path, redirected.size, redirected.mtime_ns, redirected.mode);
         for (unsigned b = 0; b < self->backup_count && task->rewrites; b++)
             feed_suspect(self, b, task->path); /* a copy may have the old encryption */
     }
-    if (task->is_mend && m->outcome == DONE)
-        note_mended(self, task->path, task->content_id);
-    if (task->is_mend)
+    if (task->is_repair && m->outcome == DONE)
+        note_repaired(self, task->path, task->content_id);
+    if (task->is_repair)
         findings_end_remedy(self, task->path);
     send_recalled(self, task->request, m->outcome, m->cause, m->reason);
 }
@@ -146,7 +145,7 @@ start_recall(struct journal *self, const struct recall *recall)
     for (unsigned b = 0; b < self->backup_count && is_released && recall->is_damaged; b++)
         if (catalog_is_holder(redirected.holders, self->ids[b]) &&
             feed_of(self, b)->session.is_open)
-            offload_task_prove(self, SETTING_ASIDE, b + 1, recall->path, redirected.content_id);
+            offload_task_verify(self, SETTING_ASIDE, b + 1, recall->path, redirected.content_id);
     task = offload_task_start(self, RECALLING,
         (struct step){ .run = is_released ? step_recall
                 : recall->is_damaged      ? step_repair
@@ -157,11 +156,11 @@ start_recall(struct journal *self, const struct recall *recall)
     self->redirects->recalls++;
     task->request = recall->request;
     task->rewrites = recall->rewrites;
-    task->is_mend = recall->is_damaged;
+    task->is_repair = recall->is_damaged;
 }
 
 void
-redirected_catch_up(struct journal *self)
+recalls_resume(struct journal *self)
 {
     struct recall *recall, *next;
 
@@ -191,5 +190,5 @@ on_recall(void *arg, struct envelope *envelope)
     recall->is_damaged = m->damaged;
     DL_APPEND(self->redirects->later, recall);
     if (!self->is_checkpointing || self->redirects->released_seq <= self->pending_seq)
-        redirected_catch_up(self);
+        recalls_resume(self);
 }

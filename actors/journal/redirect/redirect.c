@@ -28,7 +28,7 @@ redirects_close(struct journal *self)
  * have an unknown keeper. Generated ids are above all seqs.
  */
 void
-redirected_open(struct journal *self)
+redirects_configure(struct journal *self)
 {
     self->redirects->are_used |= self->conf->redirects || catalog_has_redirected(self->catalog) ||
         catalog_number(self->catalog, WERE_USED) > 0;
@@ -36,9 +36,9 @@ redirected_open(struct journal *self)
         catalog_note_number(self->catalog, WERE_USED, 1);
     self->redirects->due_ms = self->redirects->are_used ? 0 : UINT64_MAX;
     self->redirects->reachable = 0;
-    self->redirects->doubted = self->next_seq - 1;
-    catalog_redirected_files(self->catalog, true, self->redirects->doubted, INT32_MAX,
-        redirected_note_id, &self->redirects->doubted);
+    self->redirects->uncertain_id = self->next_seq - 1;
+    catalog_redirected_files(self->catalog, true, self->redirects->uncertain_id, INT32_MAX,
+        redirected_note_id, &self->redirects->uncertain_id);
 }
 
 bool

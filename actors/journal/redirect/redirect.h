@@ -24,7 +24,7 @@
 /* redirect.c */
 void redirects_open(struct journal *);
 void redirects_close(struct journal *);
-void redirected_open(struct journal *);          /* at a start, and after a reload */
+void redirects_configure(struct journal *);      /* at a start, and after a reload */
 bool redirects_are_used(const struct journal *); /* now or in the past */
 void redirects_mark_used(struct journal *);
 
@@ -41,7 +41,7 @@ void redirected_note(struct journal *, const struct op *); /* the primary has ap
 /* offload.c and tasks.c */
 uint64_t offload_work(struct journal *); /* returns the next due time */
 /* Take the result of a task. False: the place has no task with that number. */
-bool offload_answered(struct journal *, uint64_t store, const struct message_result *);
+bool offload_answered(struct journal *, uint64_t place, const struct message_result *);
 void offload_lose_backup(struct journal *, unsigned backup); /* its tasks fail */
 void offload_forget_backups(struct journal *);               /* after a reload */
 void offload_change_disk(struct journal *, unsigned backup);
@@ -52,23 +52,23 @@ void offload_prune_primary(struct journal *, struct step step);
 
 /* recall.c */
 void on_recall(void *, struct envelope *);
-void redirected_catch_up(struct journal *); /* after a checkpoint */
+void recalls_resume(struct journal *); /* after a checkpoint */
 bool recalls_are_running(const struct journal *);
 
 /* garbage.c */
 /* Remove the primary's file at a released path. Retry as often as necessary. */
-void garbage_tidy(struct journal *, const char *path, uint64_t content_id);
+void garbage_clear_path(struct journal *, const char *path, uint64_t content_id);
 /* The same after a failed change, if the path is released. */
-void redirected_doubt(struct journal *, const char *path);
+void garbage_note_refused(struct journal *, const char *path);
 void garbage_committed(struct journal *);
 
 /* migrate.c */
 void migrate_open(struct journal *); /* at a start, and after a reload */
 void migrate_close(struct journal *);
-bool migrate_is_wished(struct catalog *);   /* and is not complete */
-void migrate_count_moved(struct journal *); /* a backup has changed a copy */
+bool migrate_is_requested(struct catalog *); /* and is not complete */
+void migrate_count_moved(struct journal *);  /* a backup has changed a copy */
 bool migrate_awaits_checkpoint(const struct journal *);
-void migrate_commits(struct journal *); /* before a checkpoint commits */
+void migrate_save(struct journal *); /* before a checkpoint commits */
 void migrate_committed(struct journal *);
 uint64_t migrate_work(struct journal *); /* returns the next due time */
 void on_migrate(void *, struct envelope *);
@@ -95,8 +95,8 @@ void map_freeze(struct journal *, const char *directory); /* keep the map unchan
 bool map_is_frozen(const struct journal *, const char *directory);
 enum map_state map_state(struct journal *, const char *directory); /* at the last checkpoint */
 bool maps_are_current(struct catalog *);
-bool maps_write(struct journal *);  /* before the last flush of a checkpoint; false: no map */
-void maps_commit(struct journal *); /* before the commit: record the outdated maps */
+bool maps_write(struct journal *); /* before the last flush of a checkpoint; false: no map */
+void maps_save(struct journal *);  /* before the commit: record the outdated maps */
 void maps_committed(struct journal *);
 
 #endif

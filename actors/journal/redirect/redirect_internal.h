@@ -19,14 +19,14 @@ enum offload_task_kind {
     KEEPING,
     CLEANING,
     SWEEPING,
-    TIDYING,
+    CLEARING_PATH,
     RECALLING,
     ASKED,
     CHECKING,
     PRUNING,       /* a file that is held or set aside */
     RELEASING,     /* the proof of the primary's file, before its content leaves */
     SETTING_ASIDE, /* the proof of kept content, before a mend replaces the content */
-    PROVING,       /* the proofs of a migration: see migrate_proved() */
+    VERIFYING,     /* the proofs of a migration: see migrate_verified() */
 };
 
 struct offload_task {
@@ -37,9 +37,9 @@ struct offload_task {
     uint64_t content_id;
     uint64_t request;  /* the router's RECALL */
     bool rewrites;     /* from the RECALL: replace the content that backups keep */
-    bool is_mend;      /* from the RECALL: the file is damaged */
-    uint64_t until_ms; /* ASKED, or a failed TIDYING: when to repeat the request */
-    uint64_t store;    /* 0: the primary; else 1 + the index of the backup */
+    bool is_repair;    /* from the RECALL: the file is damaged */
+    uint64_t until_ms; /* ASKED, or a failed CLEARING_PATH: when to repeat the request */
+    uint64_t place;    /* 0: the primary; else 1 + the index of the backup */
     char path[];
 };
 
@@ -49,14 +49,14 @@ struct redirects {
     uint64_t unswept;      /* backups that need the list again after the next checkpoint */
     uint64_t generated_id; /* the last generated content id */
     uint64_t reachable;    /* the released files up to this content id have a configured keeper */
-    uint64_t doubted;      /* an open file up to this change may have an unknown keeper */
+    uint64_t uncertain_id; /* an open file up to this change may have an unknown keeper */
     struct offload_task *tasks;
     size_t recalls;                         /* tasks that bring a file back */
     uint64_t backoff_until_ms[BACKUPS_MAX]; /* backoff after a failed task */
     uint64_t due_ms;               /* time of the next check; UINT64_MAX: no file is open */
     uint64_t backoff_ms;           /* the last delay between checks */
     uint64_t after, garbage_after; /* where to continue */
-    uint64_t tidy_after;           /* where to continue; UINT64_MAX: nothing to tidy up */
+    uint64_t clear_after;          /* where to continue; UINT64_MAX: nothing to tidy up */
     struct map *maps;              /* directories whose map is out of date */
     uint64_t released_seq;         /* the last change that took content from a path */
     struct recall *later;          /* wait for the end of a checkpoint; see recall.c */
@@ -67,10 +67,10 @@ struct redirects {
 uint64_t content_id_now(void); /* above every id generated so far */
 void redirected_put(struct journal *, const struct catalog_redirected *redirected);
 /* Start to offload a file from the primary, without a change of the file. */
-void migrate_redirect(struct journal *, const char *path, uint64_t size, uint64_t mtime_ns,
+void redirected_add(struct journal *, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode);
 /* The recorded version of the content. Unknown if the row has no hash, or is of another version. */
-struct fingerprint redirected_wanted(struct journal *, const struct catalog_redirected *);
+struct fingerprint redirected_fingerprint(struct journal *, const struct catalog_redirected *);
 /* A callback for catalog_redirected_files: store the content id in the uint64_t at `context`. */
 void redirected_note_id(void *context, const struct catalog_redirected *);
 
@@ -88,13 +88,13 @@ void offload_task_order(struct journal *, enum offload_task_kind, unsigned backu
 void offload_task_post(struct journal *, enum offload_task_kind, unsigned backup,
     struct message_task, struct catalog_row, struct body *take_body);
 /* Ask for a proof: of the primary's file, or of the content that a backup keeps. */
-void offload_task_prove(struct journal *, enum offload_task_kind, uint64_t store, const char *path,
+void offload_task_verify(struct journal *, enum offload_task_kind, uint64_t place, const char *path,
     uint64_t content_id);
 bool offload_task_may_start(const struct journal *,
     unsigned backup); /* another task may start now */
 bool offload_task_is_under_way(const struct journal *, enum offload_task_kind, unsigned backup,
     uint64_t content_id);
-void forget_asked(struct journal *, uint64_t content_id);
+void offload_forget_request(struct journal *, uint64_t content_id);
 void offload_free(struct journal *);
 
 /* garbage.c */
@@ -104,14 +104,14 @@ void garbage_cleaned(struct journal *, const struct offload_task *, const struct
  * Return true if the primary has a file at a released path, or if the check after the start is not
  * complete.
  */
-bool garbage_lies(const struct journal *);
+bool garbage_is_on_primary(const struct journal *);
 /* Process one batch of the garbage in the catalog. True if more remains. */
 bool garbage_work(struct journal *);
 /* Once after a start, each backup removes all content that it need not keep. */
 void garbage_sweep(struct journal *);
 
 /* migrate.c */
-void migrate_proved(struct journal *, const struct offload_task *task,
+void migrate_verified(struct journal *, const struct offload_task *task,
     const struct message_result *);
 void migrate_checked(struct journal *, const struct offload_task *task,
     const struct message_result *);

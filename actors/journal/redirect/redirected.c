@@ -139,7 +139,7 @@ release_facts_of(struct journal *self, const struct op *op, struct catalog_redir
         .is_gone = op->size == SIZE_UNKNOWN,
         .differs = file->size != op->size || !mtime_is_near(op->mtime_ns, file->mtime_ns),
         .has_target = rules_redirect_targets(self->conf, op->path, op->size) != 0,
-        .has_holder = journal_targets(self, file->holders) != 0,
+        .has_holder = journal_set_of_ids(self, file->holders) != 0,
     };
 }
 
@@ -162,7 +162,7 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
         forget(self, op->path, false);
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no %s", op->path);
     case RELEASE_HAS_OTHER_FILE:
-        migrate_redirect(self, op->path, op->size, op->mtime_ns, op->mode);
+        redirected_add(self, op->path, op->size, op->mtime_ns, op->mode);
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is not what it was to be", op->path);
     case RELEASE_HAS_NO_TARGET:
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);

@@ -40,7 +40,7 @@ redirected_note_id(void *context, const struct catalog_redirected *redirected)
 }
 
 struct fingerprint
-redirected_wanted(struct journal *self, const struct catalog_redirected *redirected)
+redirected_fingerprint(struct journal *self, const struct catalog_redirected *redirected)
 {
     struct fingerprint wanted;
     struct catalog_row row;
@@ -67,7 +67,7 @@ redirected_put(struct journal *self, const struct catalog_redirected *redirected
 }
 
 void
-migrate_redirect(struct journal *self, const char *path, uint64_t size, uint64_t mtime_ns,
+redirected_add(struct journal *self, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode)
 {
     const struct conf_targets *targets;
@@ -76,7 +76,7 @@ migrate_redirect(struct journal *self, const char *path, uint64_t size, uint64_t
     if (!rules_redirect(self->conf, path, size, &targets))
         return;
     if (!catalog_row_get(self->catalog, path, &row) && !row.is_doubted)
-        rows_doubt_path(self, path); /* another program has added the file */
+        rows_mark_uncertain(self, path); /* another program has added the file */
     redirected_put(self,
         &(struct catalog_redirected){ .path = path,
             .content_id = content_id_generate(self),

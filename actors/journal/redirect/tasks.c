@@ -38,14 +38,14 @@ offload_task_find(struct journal *self, uint64_t number)
 void
 offload_task_end(struct journal *self, struct offload_task *task)
 {
-    if (task->kind == PRUNING && task->store > 0)
+    if (task->kind == PRUNING && task->place > 0)
         feed_end_prune(self, task->backup);
     HASH_DEL(self->redirects->tasks, task);
     free(task);
 }
 
 void
-forget_asked(struct journal *self, uint64_t content_id)
+offload_forget_request(struct journal *self, uint64_t content_id)
 {
     struct offload_task *task = offload_task_find(self, content_id);
 
@@ -75,7 +75,7 @@ offload_forget_backups(struct journal *self)
 
     HASH_ITER(hh, self->redirects->tasks, task, next)
     {
-        if (task->store > 0 || task->kind == CHECKING || task->kind == PROVING)
+        if (task->place > 0 || task->kind == CHECKING || task->kind == VERIFYING)
             offload_task_end(self, task);
     }
     self->redirects->swept = 0;
@@ -128,7 +128,7 @@ offload_task_post(struct journal *self, enum offload_task_kind kind, unsigned ba
 {
     struct offload_task *task = offload_task_new(self, kind, primary_number(self), row.path);
 
-    task->store = 1 + backup;
+    task->place = 1 + backup;
     task->backup = backup;
     task->content_id = m.content_id;
     row.position = task->number;
@@ -152,8 +152,8 @@ offload_lose_backup(struct journal *self, unsigned backup)
 
     HASH_ITER(hh, self->redirects->tasks, task, next)
     {
-        if (task->store == 1 + backup)
-            offload_answered(self, task->store,
+        if (task->place == 1 + backup)
+            offload_answered(self, task->place,
                 &(struct message_result){ .position = task->number,
                     .outcome = RETRY,
                     .cause = CAUSE_BUSY,
@@ -162,17 +162,17 @@ offload_lose_backup(struct journal *self, unsigned backup)
 }
 
 void
-offload_task_prove(struct journal *self, enum offload_task_kind kind, uint64_t store,
+offload_task_verify(struct journal *self, enum offload_task_kind kind, uint64_t place,
     const char *path, uint64_t content_id)
 {
     struct catalog_row row;
 
     catalog_row_get(self->catalog, path, &row);
-    if (store > 0)
-        offload_task_order(self, kind, (unsigned) store - 1, TASK_VERIFY, &row, content_id);
+    if (place > 0)
+        offload_task_order(self, kind, (unsigned) place - 1, TASK_VERIFY, &row, content_id);
     else
         offload_task_start(self, kind,
-            (struct step){ .run = step_prove,
+            (struct step){ .run = step_verify,
                 .path = path,
                 .is_long = true,
                 .content_id = content_id });
@@ -188,8 +188,8 @@ offload_tasks_expire(struct journal *self)
     {
         if (task->until_ms == 0 || task->until_ms > now_ms)
             continue;
-        if (task->kind == TIDYING)
-            garbage_tidy(self, task->path, task->content_id);
+        if (task->kind == CLEARING_PATH)
+            garbage_clear_path(self, task->path, task->content_id);
         offload_task_end(self, task);
     }
 }

@@ -120,7 +120,7 @@ finding_clear(struct journal *self, unsigned place, const char *path)
 
 struct owner {
     uint64_t content_id;
-    uint32_t keeper;
+    uint32_t holder;
     char *path;
 };
 
@@ -129,7 +129,7 @@ note_owner(void *context, const struct catalog_redirected *file)
 {
     const struct owner *owner = context;
 
-    if (file->content_id == owner->content_id && catalog_is_holder(file->holders, owner->keeper))
+    if (file->content_id == owner->content_id && catalog_is_holder(file->holders, owner->holder))
         strcpy(owner->path, file->path);
 }
 
@@ -137,7 +137,7 @@ bool
 finding_owner(struct journal *self, unsigned place, const char *path,
     char found[PATH_BYTES_MAX + 1])
 {
-    struct owner owner = { .keeper = place_id(self, place), .path = strcpy(found, path) };
+    struct owner owner = { .holder = place_id(self, place), .path = strcpy(found, path) };
 
     if (!path_is_under(view_of(path), view_of(REDIRECTED_DIRECTORY)))
         return true;
@@ -218,7 +218,7 @@ findings_count_remedies(const struct journal *self)
 /* ---- for clients --------------------------------------------------------------------------- */
 
 bool
-findings_spoil_copy(struct journal *self, unsigned backup)
+findings_have_wrong_copy(struct journal *self, unsigned backup)
 {
     for (enum finding_kind kind = 0; finding_is_wrong_copy(kind); kind++)
         if (catalog_finding_count(self->catalog, self->ids[backup], kind) > 0)

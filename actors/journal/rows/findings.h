@@ -37,7 +37,7 @@ bool findings_begin_remedy(struct journal *, const char *path);
 void findings_end_remedy(struct journal *, const char *path);
 size_t findings_count_remedies(const struct journal *);
 
-bool findings_spoil_copy(struct journal *, unsigned backup);
+bool findings_have_wrong_copy(struct journal *, unsigned backup);
 uint64_t findings_count_faults(struct journal *, unsigned place); /* problems, not notes */
 struct place_facts findings_facts(struct journal *, unsigned place, bool is_scan_overdue);
 void on_list_findings(void *, struct envelope *);

@@ -7,7 +7,7 @@
  *     CHMOD           the mode; with new attributes, also these and the time
  *     RENAME          each path gets a row with the old facts, and leaves a tombstone
  *     REMOVE, _TREE   tombstones
- *     refused         doubted, until settle.c has looked at the primary
+ *     refused         doubted, until inspection.c has looked at the primary
  *
  * Only a write brings a new hash. So a rename of a damaged file does not make the damage right.
  *
@@ -25,7 +25,7 @@
 #include <string.h>
 
 void
-scan_open(struct journal *self)
+rows_load(struct journal *self)
 {
     self->lost_position = catalog_number(self->catalog, LOST);
     catalog_hide_lost(self->catalog, self->lost_position);
@@ -42,7 +42,7 @@ row_fingerprint(const struct catalog_row *row)
 }
 
 struct fingerprint
-rows_wanted(struct journal *self, const char *path)
+rows_fingerprint(struct journal *self, const char *path)
 {
     struct catalog_row row = { .size = 0 };
 
@@ -122,7 +122,7 @@ put_with_parents(struct journal *self, const struct op *op, struct catalog_row r
     }
     put(self, op, row);
     if (row.kind != MKDIR && content_hash_view(row.hash).length == 0)
-        settle_soon(self);
+        inspection_soon(self);
 }
 
 void
@@ -162,7 +162,7 @@ changed_row(struct journal *self, const struct op *op, struct view attributes)
         row.attributes = attributes;
     }
     if (row.is_doubted)
-        settle_soon(self);
+        inspection_soon(self);
     return row;
 }
 
@@ -178,7 +178,7 @@ takes_tree(const struct op *op)
 
 /*
  * Complete the row of a released file from its record. A crash may have undone the work of
- * settle.c, which needs the file.
+ * inspection.c, which needs the file.
  */
 static void
 complete_released(struct journal *self, const struct op *op)
@@ -210,7 +210,7 @@ rows_note(struct journal *self, const struct op *op)
 
     findings_follow(self, op);
     if (op->stamp.position > 0) {
-        mirror_note_rows(self, op);
+        rows_note_stamped(self, op);
         return;
     }
     if (op->kind == RELEASE) {
@@ -252,17 +252,17 @@ rows_note_touched(struct journal *self, const char *path, uint64_t seq, uint64_t
 /* ---- doubts ------------------------------------------------------------------------------ */
 
 void
-rows_doubt_path(struct journal *self, const char *doubted)
+rows_mark_uncertain(struct journal *self, const char *uncertain)
 {
     char path[PATH_BYTES_MAX + 1];
     struct catalog_row row;
 
-    catalog_row_get(self->catalog, strcpy(path, doubted), &row);
+    catalog_row_get(self->catalog, strcpy(path, uncertain), &row);
     do {
         row.is_doubted = true;
         catalog_row_put(self->catalog, &row);
     } while (find_new_parent(self, path, &row));
-    settle_soon(self);
+    inspection_soon(self);
 }
 
 /*
@@ -271,7 +271,7 @@ rows_doubt_path(struct journal *self, const char *doubted)
  * halfway; other changes leave only parents.
  */
 void
-rows_doubt(struct journal *self, const struct op *op)
+rows_note_refused(struct journal *self, const struct op *op)
 {
     const bool is_atomic = op->kind != REMOVE_TREE && primary_is_atomic(self);
     const char *const paths[] = { op->path, op->to, NULL };
@@ -279,10 +279,10 @@ rows_doubt(struct journal *self, const struct op *op)
 
     if (op->kind == RELEASE)
         return;
-    settle_note_refusal(self);
+    inspection_note_refusal(self);
     for (const char *const *path = paths; *path; path++)
         if (!is_atomic || !catalog_row_get(self->catalog, *path, &row))
-            rows_doubt_path(self, *path);
+            rows_mark_uncertain(self, *path);
     if (!is_atomic && takes_tree(op))
         catalog_tree_doubt(self->catalog, &(struct catalog_tree){ .path = op->path, .to = op->to });
 }
@@ -299,5 +299,5 @@ rows_expect(struct journal *self, const struct op *op)
     if ((op->kind == PUT || op->kind == RENAME) &&
         catalog_row_get(self->catalog, op->to ? op->to : op->path, &row) && row.size == op->size &&
         row.mtime_ns == op->mtime_ns && memcmp(row.hash, op->hash, sizeof row.hash) != 0)
-        rows_doubt_path(self, row.path);
+        rows_mark_uncertain(self, row.path);
 }

@@ -6,7 +6,7 @@
  *
  *     rows.c       the rows follow each change
  *     stamps.c     the same on a standby
- *     settle.c     completes rows that lack a hash, or are uncertain after a failed change
+ *     inspection.c     completes rows that lack a hash, or are uncertain after a failed change
  *     findings.c   the known faults of each place; see findings.h
  */
 
@@ -21,32 +21,33 @@ row_is_file(const struct catalog_row *row)
 }
 
 /* rows.c */
-void scan_open(struct journal *); /* sets `lost_position` */
+void rows_load(struct journal *); /* sets `lost_position` */
 /* Return the recorded version of a file: unknown if the row is uncertain, or has no hash. */
 struct fingerprint row_fingerprint(const struct catalog_row *);
 /* The same by path. The version is also unknown during a change of the path. */
-struct fingerprint rows_wanted(struct journal *, const char *path);
+struct fingerprint rows_fingerprint(struct journal *, const char *path);
 bool rows_is_current(struct journal *, const char *path, uint64_t position, struct catalog_row *);
 bool rows_have(struct journal *, const struct op *);   /* the rows already show the change */
 void rows_expect(struct journal *, const struct op *); /* before the primary gets the change */
 void rows_note(struct journal *, const struct op *);   /* the primary has applied the change */
-void rows_doubt(struct journal *, const struct op *);  /* the primary has refused the change */
+void rows_note_refused(struct journal *,
+    const struct op *); /* the primary has refused the change */
 /* Mark the row as uncertain. The row will take the state of the primary's file. */
-void rows_doubt_path(struct journal *, const char *doubted);
+void rows_mark_uncertain(struct journal *, const char *uncertain);
 void rows_note_touched(struct journal *, const char *path, uint64_t seq, uint64_t mtime_ns);
 void rows_renew(struct journal *, struct catalog_row row); /* a new position, after its parents */
 
 /* stamps.c */
-void mirror_note_rows(struct journal *, const struct op *); /* rows_note() for a stamped change */
+void rows_note_stamped(struct journal *, const struct op *); /* rows_note() for a stamped change */
 
-/* settle.c */
-void settle_open(struct journal *);
-void settle_close(struct journal *);
-void settle_soon(struct journal *);
-void settle_note_refusal(struct journal *); /* outdates an unanswered INSPECT */
-bool settle_awaits_hash(const struct journal *, const struct catalog_row *);
-uint64_t settle_backoff_ms(const struct journal *); /* grows while a file is unreadable */
-uint64_t settle_work(struct journal *);             /* returns the next due time */
-void settle_take_answer(struct journal *, const struct message_inspected *, struct view rows);
+/* inspection.c */
+void inspection_open(struct journal *);
+void inspection_close(struct journal *);
+void inspection_soon(struct journal *);
+void inspection_note_refusal(struct journal *); /* outdates an unanswered INSPECT */
+bool inspection_will_hash(const struct journal *, const struct catalog_row *);
+uint64_t inspection_backoff_ms(const struct journal *); /* grows while a file is unreadable */
+uint64_t inspection_work(struct journal *);             /* returns the next due time */
+void inspection_take_answer(struct journal *, const struct message_inspected *, struct view rows);
 
 #endif

@@ -34,7 +34,7 @@ note_tree(struct catalog *catalog, const struct op *op, struct catalog_row *row)
 }
 
 void
-mirror_note_rows(struct journal *self, const struct op *op)
+rows_note_stamped(struct journal *self, const struct op *op)
 {
     const struct stamp *stamp = &op->stamp;
     struct catalog_row row = { op->path, stamp->position, stamp->seq, stamp->changed_ns,

@@ -30,13 +30,13 @@
 static enum finding_kind
 classify(struct journal *self, unsigned backup, const char *path, bool has_row)
 {
-    const struct standing *standing = &feed_of(self, backup)->standing;
+    const struct place_record *record = &feed_of(self, backup)->record;
     struct extra_file_facts facts = {
         .has_row = has_row,
         .is_aside = strstr(strrchr(path, '/'), ASIDE_INFIX) ||
             catalog_finding_at(self->catalog, self->ids[backup], path) == FINDING_ASIDE,
         .is_accepted = journal_is_accepted(self, self->backups[backup].name),
-        .is_first_comparison = standing->listed != standing->series,
+        .is_first_comparison = record->listed != record->series,
     };
     struct catalog_backup row = { .place_id = "" };
 
@@ -79,7 +79,7 @@ extras_found(struct journal *self, unsigned backup, const char *path, uint64_t s
     if (is_aside(view_of(path)))
         finding_note(self, 1 + backup, path, FINDING_ASIDE, size);
     else if (catalog_row_get(self->catalog, path, &row) || feed_lacks(self, backup, &row) ||
-        scan_is_incomplete(self->catalog))
+        journal_has_unlisted_directories(self->catalog))
         return;
     else if (is_directory)
         offload_prune_backup(self, backup, TASK_REMOVE_EMPTY, &row);

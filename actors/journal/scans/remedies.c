@@ -3,10 +3,10 @@
  *
  *     a finding                  the remedy
  *     ------------------------   ----------------------------------------------------------------
- *     on the primary             a mend from any right copy; an edit stays (primary/mend.c)
+ *     on the primary             a mend from any right copy; an edit stays (primary/repair.c)
  *     of kept content            the same: the content returns to the primary, and leaves again
  *     of another copy            the backup compares the path; a failure joins its failed paths
- *     added or changed: adopt    the row is doubted, and so takes the primary's state (settle.c)
+ *     added or changed: adopt    the row is doubted, and so takes the primary's state (inspection.c)
  *
  * The pass only orders the work.  A finding goes when the work has succeeded.
  */
@@ -41,7 +41,7 @@ step_adopt(struct journal *self, struct step *step)
         LOG(WARN, "not_adopted", "path=%s reason=%s", log_quote(step->path),
             log_quote(step->report.text));
     } else if (decide_may_adopt(catalog_finding_at(self->catalog, 0, step->path))) {
-        rows_doubt_path(self, step->path);
+        rows_mark_uncertain(self, step->path);
         journal_commit_soon(self); /* no backup may get a row that a crash would undo */
     }
     findings_end_remedy(self, step->path);
@@ -111,7 +111,7 @@ is_usable(struct journal *self, unsigned place)
 {
     return place == 0 ||
         (place <= self->backup_count && feed_of(self, place - 1)->session.is_open &&
-            !feed_down_by(self, place - 1));
+            !feed_down_reason(self, place - 1));
 }
 
 /* Begin the next requested pass if possible. Return true if a pass or a remedy is in progress. */

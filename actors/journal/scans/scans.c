@@ -34,7 +34,7 @@ enum {
     SILENT_MS = 30000,
     AGAIN_MS = 60000, /* after a failure; the wall clock may also be set meanwhile */
     FIRST_AGAIN_MS = 1000,
-    FORSAKEN_MS = 60000, /* then the client of an asked scan is gone */
+    ABANDONED_MS = 60000, /* then the client of an asked scan is gone */
 };
 
 void
@@ -103,7 +103,7 @@ scan_is_overdue(struct journal *self, unsigned place)
     const uint64_t interval_s = self->conf->settings.scan_interval_s;
     struct catalog_scan saved;
 
-    return interval_s > 0 && !scan_skipped_by(self, place) &&
+    return interval_s > 0 && !place_unscanned_reason(self, place) &&
         load_schedule(self, place, &saved) >
         2 * interval_s + (place > 0 ? self->conf->backups[place - 1].away_days * 86400 : 0);
 }
@@ -133,7 +133,7 @@ send_order(struct journal *self, unsigned place)
 
     message.scan.ticket = scan->running ? scan->order.ticket : 0;
     message.scan.after = view_of(scan->after);
-    scan->heard_ms = clock_ms();
+    scan->received_ms = clock_ms();
     if (place > 0)
         feed_post(self, place - 1, message, NULL);
     else
@@ -144,7 +144,7 @@ static bool
 awaits_first_scan(const struct journal *self, unsigned place)
 {
     return place > 0 && feed_is_filling(self, place - 1) &&
-        feed_of(self, place - 1)->standing.cursor >= feed_of(self, place - 1)->standing.since;
+        feed_of(self, place - 1)->record.cursor >= feed_of(self, place - 1)->record.since;
 }
 
 static void
@@ -161,7 +161,7 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
             .depth = depth,
             .keys = self->conf->keys && depth >= SCAN_KEYS,
             .throttled = purpose == SCHEDULED_SCAN,
-            .rewrites = purpose == TAKEOVER_SCAN };
+            .rewrites = purpose == FAILOVER_SCAN };
     findings_set_ticket(self, place, scan->order.ticket);
     strcpy(scan->after, after);
     send_order(self, place);
@@ -221,24 +221,24 @@ follow_schedule(struct journal *self, unsigned place)
  * leader may still be in the network, and its signature is valid for 15 minutes.
  */
 static uint64_t
-follow_takeover(struct journal *self, unsigned place)
+follow_failover(struct journal *self, unsigned place)
 {
     const uint64_t delay_ms = 1000 * self->conf->settings.takeover_scan_s;
     struct scanning *scan = scanning_of(self, place);
 
-    if (self->conf->cluster.role != AS_LEADER || delay_ms == 0 || scan_skipped_by(self, place) ||
-        !self->backups[place - 1].args.bucket)
+    if (self->conf->cluster.role != AS_LEADER || delay_ms == 0 ||
+        place_unscanned_reason(self, place) || !self->backups[place - 1].args.bucket)
         return UINT64_MAX;
-    if (scan->takeover_ms == 0)
-        scan->takeover_ms = clock_ms() + delay_ms;
-    if (clock_ms() < scan->takeover_ms)
-        return scan->takeover_ms;
+    if (scan->failover_ms == 0)
+        scan->failover_ms = clock_ms() + delay_ms;
+    if (clock_ms() < scan->failover_ms)
+        return scan->failover_ms;
     if (!feed_of(self, place - 1)->session.is_open ||
         (scan->running && scan->running != SCHEDULED_SCAN))
         return UINT64_MAX;
-    begin(self, place, TAKEOVER_SCAN, SCAN_ENTRIES, "");
-    scan->takeover_ms = clock_ms() + MIN(delay_ms, AGAIN_MS); /* if the scan fails */
-    return scan->takeover_ms;
+    begin(self, place, FAILOVER_SCAN, SCAN_ENTRIES, "");
+    scan->failover_ms = clock_ms() + MIN(delay_ms, AGAIN_MS); /* if the scan fails */
+    return scan->failover_ms;
 }
 
 /* End a scan that cannot go on, or begin a scan that is due. Only a client's scan has a timeout. */
@@ -251,13 +251,13 @@ scan_work(struct journal *self, unsigned place)
     if (scan->running && feed && feed->session.number != scan->order.session) {
         scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the place was closed");
         scan->due_ms = 0;
-    } else if (scan->running == ASKED_SCAN && clock_ms() > scan->heard_ms + SILENT_MS) {
+    } else if (scan->running == ASKED_SCAN && clock_ms() > scan->received_ms + SILENT_MS) {
         scan_give_up(self, place, "the location does not answer");
     } else if (scan->running == ASKED_SCAN &&
-        clock_ms() > self->scans->verifying.asked_ms + FORSAKEN_MS) {
+        clock_ms() > self->scans->verifying.asked_ms + ABANDONED_MS) {
         scan_give_up(self, place, "the client has stopped asking");
     }
-    if (scan->running || scan_skipped_by(self, place) || (feed && !feed->session.is_open))
+    if (scan->running || place_unscanned_reason(self, place) || (feed && !feed->session.is_open))
         return UINT64_MAX;
     if (!feed || !feed_is_filling(self, place - 1))
         return follow_schedule(self, place);
@@ -277,9 +277,9 @@ scans_work(struct journal *self)
         return UINT64_MAX;
     for (unsigned place = 0; place <= self->backup_count; place++) {
         const uint64_t due_ms = scan_work(self, place);
-        const uint64_t takeover_ms = place > 0 ? follow_takeover(self, place) : UINT64_MAX;
+        const uint64_t failover_ms = place > 0 ? follow_failover(self, place) : UINT64_MAX;
 
-        first_ms = MIN(first_ms, MIN(due_ms, takeover_ms));
+        first_ms = MIN(first_ms, MIN(due_ms, failover_ms));
     }
     remedies_work(self);
     return first_ms;
@@ -315,7 +315,7 @@ count_key(struct journal *self, unsigned place, const char *path, struct view he
 }
 
 static bool
-is_unsettled(struct journal *self, unsigned place, const struct catalog_row *row)
+is_in_flux(struct journal *self, unsigned place, const struct catalog_row *row)
 {
     return row->is_doubted || journal_is_changing(self, row->path) ||
         (place > 0 && feed_lacks(self, place - 1, row));
@@ -354,13 +354,13 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
         return;
     catalog_row_get(self->catalog, path, &row);
     if (path_is_under(m->path, view_of(REDIRECTED_DIRECTORY)) && place > 0) {
-        finding_note_copy(self, place - 1, path, kind);
+        feed_note_bad_copy(self, place - 1, path, kind);
     } else if (path_is_internal(m->path) || (kind == FINDING_UNREAD && m->is_directory)) {
         finding_note(self, place, path, kind == FINDING_HELD ? FINDING_ASIDE : kind, m->size);
     } else if (kind == FINDING_HELD && place > 0) {
         if (!self->has_unknown_maps && (!m->is_directory || scan->ends_fill))
             extras_found(self, place - 1, path, m->size, m->is_directory);
-    } else if (row.position == m->position && !is_unsettled(self, place, &row)) {
+    } else if (row.position == m->position && !is_in_flux(self, place, &row)) {
         if (place > 0)
             finding_note(self, place, path, kind, m->size);
         else
@@ -377,7 +377,7 @@ would_have_seen(struct journal *self, unsigned place, const struct catalog_findi
     struct catalog_row row;
     const bool has_row = catalog_row_get(self->catalog, finding->path, &row);
 
-    if (is_unsettled(self, place, &row))
+    if (is_in_flux(self, place, &row))
         return false;
     if (!finding_owner(self, place, finding->path, owner))
         return true;
@@ -388,7 +388,8 @@ would_have_seen(struct journal *self, unsigned place, const struct catalog_findi
     case FINDING_NO_KEY: return order->depth == SCAN_CONTENT || order->keys;
     case FINDING_LOST:
     case FINDING_HELD:
-        return !has_row && !self->has_unknown_maps && !scan_is_incomplete(self->catalog);
+        return !has_row && !self->has_unknown_maps &&
+            !journal_has_unlisted_directories(self->catalog);
     default: return order->depth > SCAN_EXTRAS;
     }
 }
@@ -419,12 +420,12 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
         save_progress(self, place, NULL);
         LOG(INFO, "scan_done", "place=%s files=%" PRIu64, place_name(self, place), m->files);
     }
-    if (scan->running == TAKEOVER_SCAN) {
-        scan->takeover_ms = UINT64_MAX;
+    if (scan->running == FAILOVER_SCAN) {
+        scan->failover_ms = UINT64_MAX;
         LOG(INFO, "takeover_scan_done", "place=%s files=%" PRIu64, place_name(self, place),
             m->files);
     }
-    if (scan->running == SCHEDULED_SCAN || scan->running == TAKEOVER_SCAN)
+    if (scan->running == SCHEDULED_SCAN || scan->running == FAILOVER_SCAN)
         remedies_request(self, place);
     scan->asked.is_open &= scan->running != ASKED_SCAN;
     scan->running = NO_SCAN;

@@ -11,13 +11,13 @@
 
 /* The scans of one place. */
 struct scanning {
-    enum scan_purpose { NO_SCAN, FIRST_SCAN, SCHEDULED_SCAN, TAKEOVER_SCAN, ASKED_SCAN } running;
+    enum scan_purpose { NO_SCAN, FIRST_SCAN, SCHEDULED_SCAN, FAILOVER_SCAN, ASKED_SCAN } running;
     struct message_scan order; /* of the newest scan, without `after` */
     char after[PATH_BYTES_MAX + 1];
     bool ends_fill; /* the scan began after the first pass of the backup */
     enum { NO_REMEDIES, ASKED_REMEDIES, OWN_REMEDIES } wanted;
-    uint64_t heard_ms, failed_ms;
-    uint64_t takeover_ms;   /* when that scan is due; 0: not planned yet; UINT64_MAX: never */
+    uint64_t received_ms, failed_ms;
+    uint64_t failover_ms;   /* when that scan is due; 0: not planned yet; UINT64_MAX: never */
     uint64_t due_ms, epoch; /* for the next look at the schedule */
 
     struct asked_scan {

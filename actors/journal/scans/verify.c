@@ -26,7 +26,7 @@ enum {
 static bool
 has_caught_up(const struct journal *self, const struct feed *feed)
 {
-    return feed->session.is_open && feed->standing.cursor >= self->scans->verifying.position &&
+    return feed->session.is_open && feed->record.cursor >= self->scans->verifying.position &&
         !feed->suspects;
 }
 
@@ -36,7 +36,7 @@ begin_scan(struct journal *self, unsigned place)
     const uint64_t waited_ms = clock_ms() - self->scans->verifying.began_ms;
     const struct feed *feed = place > 0 ? feed_of(self, place - 1) : NULL;
     const bool is_paused = feed && limits_is_paused(self, place - 1);
-    const char *down = feed ? feed_down_by(self, place - 1) : NULL;
+    const char *down = feed ? feed_down_reason(self, place - 1) : NULL;
     struct asked_scan *asked = &scanning_of(self, place)->asked;
     const bool may_return = down && waited_ms < DOWN_MS;
     const bool may_catch_up =
@@ -68,9 +68,9 @@ is_busy(struct journal *self, unsigned place)
         return scanning_of(self, place)->asked.is_open;
     if (!feed)
         return remedies_are_busy(self) ||
-            (run->work == VERIFY_ADOPT && settle_backoff_ms(self) < DOWN_MS &&
+            (run->work == VERIFY_ADOPT && inspection_backoff_ms(self) < DOWN_MS &&
                 catalog_has_doubts(self->catalog));
-    if (run->work != VERIFY_REPAIR || !feed->session.is_open || feed_down_by(self, place - 1))
+    if (run->work != VERIFY_REPAIR || !feed->session.is_open || feed_down_reason(self, place - 1))
         return false;
     return feed->suspects || (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS);
 }
@@ -85,7 +85,7 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
         return;
     backlog = feed_backlog(self, place - 1);
     if (backlog->faults > 0 ||
-        feed_of(self, place - 1)->standing.cursor < self->scans->verifying.position)
+        feed_of(self, place - 1)->record.cursor < self->scans->verifying.position)
         report_set(unseen, RETRY, CAUSE_NONE, "%" PRIu64 " pending; see knarr sync status",
             backlog->rows);
 }
@@ -134,9 +134,9 @@ pack_keys(const struct journal *self, const struct asked_scan *asked, struct byt
 static char *
 describe_findings(struct journal *self, unsigned place)
 {
-    const struct place_facts location = findings_facts(self, place, scan_is_overdue(self, place));
+    const struct place_facts facts = findings_facts(self, place, scan_is_overdue(self, place));
     struct health health =
-        health_assess(&(struct health_facts){ .places = &location, .place_count = 1 });
+        health_assess(&(struct health_facts){ .places = &facts, .place_count = 1 });
     char *text = health_problems_text(&health);
 
     health_fini(&health);
@@ -148,7 +148,7 @@ static uint64_t
 pack_place(struct journal *self, unsigned place, struct bytes *packed)
 {
     const struct asked_scan *asked = &scanning_of(self, place)->asked;
-    const char *skipped = scan_skipped_by(self, place);
+    const char *skipped = place_unscanned_reason(self, place);
     const bool is_over = !self->scans->verifying.is_busy;
     struct report unseen = { CAUSE_NONE, "" }, advice = unseen;
     char *findings = describe_findings(self, place);
@@ -210,8 +210,8 @@ begin_run(struct journal *self, const struct message_verify *m, struct report *r
     for (unsigned place = 0; place <= self->backup_count; place++) {
         if (scanning_of(self, place)->running == ASKED_SCAN)
             scan_give_up(self, place, "another client has asked");
-        scanning_of(self, place)->asked =
-            (struct asked_scan){ .is_open = place < run->places && !scan_skipped_by(self, place) };
+        scanning_of(self, place)->asked = (struct asked_scan){ .is_open = place < run->places &&
+                !place_unscanned_reason(self, place) };
     }
     return DONE;
 }

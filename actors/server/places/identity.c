@@ -158,7 +158,7 @@ identity_rename(const struct conf *conf, const char *directory, const char *from
             report_set(report, REFUSED, CAUSE_ALREADY_EXISTS, "there is a backup '%s' already", to);
     if (outcome == DONE) {
         snprintf(row.name, sizeof row.name, "%s", to);
-        redirectmaps_are_old(catalog);
+        journal_outdate_maps(catalog);
         outcome = catalog_backup_update(catalog, &row, report);
     }
     catalog_close(&catalog);

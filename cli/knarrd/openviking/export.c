@@ -71,13 +71,14 @@ check_stop(struct exporting *self, struct report *report)
 
     if (openviking_has_run(&self->primary, &has_run, report) != DONE)
         return RETRY;
-    if (!has_run && !takeover_is_complete(self->catalog))
+    if (!has_run && !journal_import_is_complete(self->catalog))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the last start has not found the content of every redirected file; the log names the "
             "files. Start knarr while all backups are reachable, stop knarr, and run `knarr "
             "export` again. To give the files up, remove " LOST_MAP_NAME
             " from their directories before the start");
-    return has_run || !journal_is_at_rest(self->catalog) ? refuse_unfinished(report) : DONE;
+    return has_run || !journal_has_stopped_cleanly(self->catalog) ? refuse_unfinished(report)
+                                                                  : DONE;
 }
 
 static void
@@ -302,7 +303,7 @@ run(struct exporting *self, struct report *report)
     for (size_t b = 0; b < conf->backup_count && outcome == DONE; b++)
         outcome = check_idle(self->catalog, &conf->backups[b], report);
     if (outcome == DONE) /* the commit also reports a failed read of the catalog */
-        outcome = takeover_expect(self->catalog, report);
+        outcome = journal_expect_import(self->catalog, report);
     if (outcome == DONE)
         print_result(self);
     return outcome;

@@ -1,7 +1,7 @@
 /* The disk has no space for a new journal segment. Writes are refused, and succeed again later. */
 
 #include "base/fault/fault.h"
-#include "tests/actors/support/journal_place.h"
+#include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
 
 #include <stdlib.h>
@@ -28,7 +28,7 @@ commit(uint64_t request, enum change_kind kind, const char *path)
 
 /* A checkpoint may begin at any time. Its flush never ends, because that would free a segment. */
 static struct gate_call *
-hear_apply(void)
+await_change(void)
 {
     struct gate_call *call = gate_next(UINT16_MAX);
 
@@ -37,7 +37,7 @@ hear_apply(void)
 }
 
 static enum cause
-hear_answer(uint64_t request)
+await_answer(uint64_t request)
 {
     const struct message *m = journal_receive(to_router);
 
@@ -74,13 +74,13 @@ fill_journal(void)
 
     fault_plan("call=allocate do=ENOSPC");
     for (commit(request, PUT, "/f"); is_promised(); commit(++request, PUT, "/f")) {
-        check(hear_answer(request) == CAUSE_NONE);
+        check(await_answer(request) == CAUSE_NONE);
         check(request < 100 + PUTS_MAX);
     }
 }
 
 static void
-make_room(void)
+free_space(void)
 {
     fault_plan(NULL);
 }
@@ -91,24 +91,24 @@ writes_go_on_when_there_is_space_again(void)
     journal_begin();
     fill_journal();
     commit(1, MKDIR, "/refused");
-    check(hear_answer(1) == CAUSE_NO_SPACE);
-    make_room();
+    check(await_answer(1) == CAUSE_NO_SPACE);
+    free_space();
     commit(2, MKDIR, "/d");
-    gate_pass(hear_apply());
-    check(hear_answer(2) == CAUSE_NONE);
+    gate_pass(await_change());
+    check(await_answer(2) == CAUSE_NONE);
     check(!inbox_wait(to_supervisor, -1, 1)); /* the supervisor gets no report of an end */
     journal_end();
 }
 
 /* The primary refuses a change while the journal has no space to record the refusal. */
 static void
-begin_with_an_untold_refusal(void)
+begin_with_an_unlogged_refusal(void)
 {
     struct gate_call *attempt;
 
     journal_begin();
     commit(1, MKDIR, "/d");
-    attempt = hear_apply();
+    attempt = await_change();
     fill_journal();
     gate_refuse(attempt, CAUSE_NOT_A_DIRECTORY);
 }
@@ -117,10 +117,10 @@ begin_with_an_untold_refusal(void)
 static void
 what_the_primary_refused_is_told_when_that_is_durable(void)
 {
-    begin_with_an_untold_refusal();
+    begin_with_an_unlogged_refusal();
     check(!inbox_wait(to_router, -1, TRIES_MS));
-    make_room();
-    check(hear_answer(1) == CAUSE_NOT_A_DIRECTORY);
+    free_space();
+    check(await_answer(1) == CAUSE_NOT_A_DIRECTORY);
     journal_end();
 }
 
@@ -138,8 +138,8 @@ a_slow_checkpoint_limits_the_log(void)
         change = gate_next(TRIES_MS);
         gate_pass(change ? change : flush);
         if (!change)
-            gate_pass(hear_apply());
-        check(hear_answer(request) == CAUSE_NONE && ++request < 2 * PUTS_MAX);
+            gate_pass(await_change());
+        check(await_answer(request) == CAUSE_NONE && ++request < 2 * PUTS_MAX);
     } while (change);
     journal_end();
 }

@@ -72,24 +72,26 @@ only_an_uncertain_row_follows_the_primary(void)
 {
     static const struct {
         const char *why;
-        struct settle_facts facts;
-        enum settle_action expected;
+        struct inspection_facts facts;
+        enum inspection_action expected;
     } cases[] = {
-        { "a scanned file gets its hash", { .is_file = true, .differs = true }, SETTLE_COMPLETE },
-        { "a backup may have the last copy", { .differs = true }, SETTLE_KEEP_ROW },
+        { "a scanned file gets its hash", { .is_file = true, .differs = true },
+            INSPECTION_COMPLETE },
+        { "a backup may have the last copy", { .differs = true }, INSPECTION_KEEP_ROW },
         { "the failed change had no effect", { .is_uncertain = true, .is_file = true },
-            SETTLE_COMPLETE },
+            INSPECTION_COMPLETE },
         { "the failed removal had an effect", { .is_uncertain = true, .differs = true },
-            SETTLE_NEW_VERSION },
+            INSPECTION_NEW_VERSION },
         { "an edit is adopted",
             { .is_uncertain = true, .is_file = true, .is_adoption = true, .differs = true },
-            SETTLE_NEW_VERSION },
+            INSPECTION_NEW_VERSION },
         { "an adoption removes no copy",
-            { .is_uncertain = true, .is_adoption = true, .differs = true }, SETTLE_REPORT_MISSING },
+            { .is_uncertain = true, .is_adoption = true, .differs = true },
+            INSPECTION_REPORT_MISSING },
     };
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        check_row(decide_settle(cases[i].facts) == cases[i].expected, cases[i].why);
+        check_row(decide_inspection(cases[i].facts) == cases[i].expected, cases[i].why);
 }
 
 static void

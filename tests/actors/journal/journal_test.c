@@ -1,6 +1,6 @@
 /* The journal's messages to the primary, a backup and the router, and their order. */
 
-#include "tests/actors/support/journal_place.h"
+#include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
 #include "transport/commit.h"
 
@@ -95,7 +95,7 @@ applied(void)
 }
 
 static bool
-router_hears_the_end_of(uint64_t request, enum cause cause)
+request_ends(uint64_t request, enum cause cause)
 {
     const struct message *m = journal_receive(to_router);
 
@@ -115,16 +115,16 @@ who_gives_up_is_waited_for_no_longer(void)
             .acks = UINT64_MAX } });
     applied();
     check(journal_receive(to_router)->tag == COMMITTED &&
-        !envelope_message(journal_heard)->committed.is_final);
+        !envelope_message(journal_received)->committed.is_final);
     for (uint64_t request = 2; request < 4; request++)
         journal_send((struct message){ .tag = AWAIT, .await = { .request = request } });
     journal_send((struct message){ .tag = CANCEL, .cancel = { 1 } });
-    check(router_hears_the_end_of(1, CAUSE_QUORUM));
+    check(request_ends(1, CAUSE_QUORUM));
     journal_send((struct message){ .tag = CANCEL, .cancel = { 3 } });
-    check(router_hears_the_end_of(3, CAUSE_QUORUM));
+    check(request_ends(3, CAUSE_QUORUM));
     journal_send((struct message){ .tag = CANCEL, .cancel = { 3 } });
     backup_catch_up(to_backup);
-    check(router_hears_the_end_of(2, CAUSE_NONE));
+    check(request_ends(2, CAUSE_NONE));
     journal_end();
 }
 
@@ -137,7 +137,7 @@ a_last_checkpoint_covers_all(void)
     journal_begin();
     journal_send((struct message){ .tag = FINISH });
     check(journal_receive(to_supervisor)->tag == FINISHED &&
-        envelope_message(journal_heard)->finished.seq == 0);
+        envelope_message(journal_received)->finished.seq == 0);
     commit_mkdirs(1);
     applied();
     journal_send((struct message){ .tag = FINISH });
@@ -147,7 +147,7 @@ a_last_checkpoint_covers_all(void)
     gate_pass(flush);
     gate_pass(gate_flush());
     check(journal_receive(to_supervisor)->tag == FINISHED &&
-        envelope_message(journal_heard)->finished.seq == 2);
+        envelope_message(journal_received)->finished.seq == 2);
     journal_end();
 }
 
@@ -167,7 +167,7 @@ one_checkpoint_ends_before_the_next_begins(void)
     gate_pass(flush);
     gate_pass(gate_flush());
     check(journal_receive(to_supervisor)->tag == FINISHED &&
-        envelope_message(journal_heard)->finished.seq == 1);
+        envelope_message(journal_received)->finished.seq == 1);
     journal_end();
 }
 
@@ -189,14 +189,14 @@ page_response(void)
 {
     struct view page;
     struct message lag;
-    bool is_told = false;
+    bool is_found = false;
 
     journal_send((struct message){ .tag = STATUS_REQUEST, .status_request = { .request = 1 } });
     check(journal_receive(to_router)->tag == PAGE_RESPONSE);
-    page = body_view(envelope_body(journal_heard));
-    while (page.length > 0 && message_next(&page, &lag) && !is_told)
-        is_told = lag.tag == LAG;
-    check(is_told && view_is(lag.lag.backup, "b1"));
+    page = body_view(envelope_body(journal_received));
+    while (page.length > 0 && message_next(&page, &lag) && !is_found)
+        is_found = lag.tag == LAG;
+    check(is_found && view_is(lag.lag.backup, "b1"));
     return lag.lag;
 }
 
@@ -221,7 +221,7 @@ a_backup_is_down_by_its_own_place_only(void)
 
     journal_begin();
     check(journal_receive(to_backup)->tag == ASSIGN);
-    session = envelope_message(journal_heard)->assign.session;
+    session = envelope_message(journal_received)->assign.session;
     report_place(0, 1, "an earlier assignment");
     report_place(1, session, "not mounted");
     report_place(BACKUPS_MAX, session, "not mounted");
@@ -251,7 +251,7 @@ done_on_the_primary(enum change_kind kind, const char *path, const char *to)
 {
     commit_file(kind, path, to, 0);
     applied();
-    check(router_hears_the_end_of(1, CAUSE_NONE));
+    check(request_ends(1, CAUSE_NONE));
 }
 
 /* The file is the first change, and the backups have the file. */
@@ -265,7 +265,7 @@ begin_with_redirected_file(void)
     done_on_the_primary(PUT, "/default/resources/a.bin", "");
     backup_answer(backup_await_keep(to_backup), DONE, CAUSE_NONE);
     check(journal_receive(to_router)->tag == RELEASE_FILE &&
-        envelope_message(journal_heard)->release_file.content_id == 1);
+        envelope_message(journal_received)->release_file.content_id == 1);
 }
 
 /* After the renames, the content is named after a different change. */
@@ -278,7 +278,7 @@ a_file_that_was_away_and_came_back_stays(void)
     done_on_the_primary(RENAME, "/default/resources/a.bin", "/default/resources/b.bin");
     done_on_the_primary(RENAME, "/default/resources/b.bin", "/default/resources/a.bin");
     commit_file(RELEASE, "/default/resources/a.bin", "", 1);
-    check(router_hears_the_end_of(1, CAUSE_CONFLICT));
+    check(request_ends(1, CAUSE_CONFLICT));
     journal_end();
 }
 
@@ -293,7 +293,7 @@ a_file_stays_that_is_no_longer_redirected(void)
     journal_stop();
     journal_open();
     commit_file(RELEASE, "/default/resources/a.bin", "", 1);
-    check(router_hears_the_end_of(1, CAUSE_CONFLICT));
+    check(request_ends(1, CAUSE_CONFLICT));
     journal_end();
 }
 
@@ -313,7 +313,7 @@ a_file_stays_whose_keeper_a_reload_has_removed(void)
     journal_reload(&other, 1);
     journal_redirects = "";
     commit_file(RELEASE, "/default/resources/a.bin", "", 1);
-    check(router_hears_the_end_of(1, CAUSE_CONFLICT));
+    check(request_ends(1, CAUSE_CONFLICT));
     journal_end();
 }
 
@@ -335,7 +335,7 @@ a_number_is_never_used_twice(void)
     gate_pass(gate_flush());
     applied(); /* stages are removed */
     check(journal_receive(to_supervisor)->tag == SERVING);
-    check(last >= CHANGES && envelope_message(journal_heard)->serving.seq >= last);
+    check(last >= CHANGES && envelope_message(journal_received)->serving.seq >= last);
     journal_end();
 }
 
@@ -370,7 +370,7 @@ a_recall_waits_for_a_checkpoint_that_began_before_the_release(void)
     flush = gate_flush();
     commit_file(RELEASE, "/default/resources/a.bin", "", 1);
     applied();
-    check(router_hears_the_end_of(1, CAUSE_NONE));
+    check(request_ends(1, CAUSE_NONE));
     journal_send((struct message){ .tag = RECALL,
         .recall = { 2, view_of("/default/resources/a.bin"), .rewrite = true } });
     check(!journal_receive_soon(to_reader));
@@ -403,7 +403,7 @@ a_backup_gets_write_concurrency_as_its_limit(void)
 {
     journal_begin();
     check(journal_receive(to_backup)->tag == ASSIGN && journal_receive(to_backup)->tag == TUNE);
-    check(envelope_message(journal_heard)->tune.concurrency == JOURNAL_CONCURRENCY);
+    check(envelope_message(journal_received)->tune.concurrency == JOURNAL_CONCURRENCY);
     journal_end();
 }
 
@@ -419,7 +419,7 @@ offer_after_checkpoint(struct backup_work work)
     journal_send((struct message){ .tag = RESEND,
         .resend = { .session = work.session, .path = view_of(work.path) } });
     check(backup_await_offer(to_backup, work.path).position == work.position);
-    return envelope_message(journal_heard)->offer;
+    return envelope_message(journal_received)->offer;
 }
 
 /* A later change, or a migration, moves the rows of a rename behind the cursor. */
@@ -457,7 +457,7 @@ a_tombstone_is_kept_until_the_backup_has_reported_its_failed_paths(void)
     journal_send((struct message){ .tag = FOLLOW, .follow.session = ++work.session });
     while (journal_receive(to_backup)->tag != FEED)
         ;
-    feed = envelope_message(journal_heard)->feed;
+    feed = envelope_message(journal_received)->feed;
     journal_send((struct message){ .tag = FOLLOW,
         .follow = { .session = ++work.session, .series = feed.series, .cursor = work.position } });
     offer_after_checkpoint(work);
@@ -485,7 +485,7 @@ a_prune_forgets_a_held_file_that_has_got_a_row(void)
     journal_send((struct message){ .tag = PRUNE_FILES,
         .prune_files = { .request = 1, .place = view_of("b1") } });
     check(journal_receive(to_router)->tag == ADMIN_RESPONSE &&
-        envelope_message(journal_heard)->admin_response.outcome == DONE &&
+        envelope_message(journal_received)->admin_response.outcome == DONE &&
         page_response().held == 0);
     journal_end();
 }

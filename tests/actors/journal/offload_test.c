@@ -1,6 +1,6 @@
 /* Which backups are asked to keep a redirected file, and when the primary removes the content. */
 
-#include "tests/actors/support/journal_place.h"
+#include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
 
 static struct inbox *to_other;
@@ -43,7 +43,7 @@ a_target_that_can_keep_nothing_holds_up_no_other(void)
     backup_answer(backup_await_keep(to_backup), REFUSED, CAUSE_UNSUPPORTED);
     backup_answer(backup_await_keep(to_other), DONE, CAUSE_NONE);
     check(journal_receive(to_router)->tag == RELEASE_FILE &&
-        envelope_message(journal_heard)->release_file.content_id == 1);
+        envelope_message(journal_received)->release_file.content_id == 1);
     journal_end();
     inbox_close(&to_other);
 }

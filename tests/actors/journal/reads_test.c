@@ -1,6 +1,6 @@
 /* Which backups may answer a read. */
 
-#include "tests/actors/support/journal_place.h"
+#include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
 
 static struct message_routed routed;
@@ -43,7 +43,7 @@ may_answer(const char *path, uint64_t stale_ms, uint64_t min_seq)
     journal_send(
         (struct message){ .tag = ROUTE, .route = { 1, view_of(path), stale_ms, min_seq } });
     check(journal_receive(to_router)->tag == ROUTED);
-    routed = envelope_message(journal_heard)->routed;
+    routed = envelope_message(journal_received)->routed;
     check(routed.copies + routed.refused == 1);
     return routed.copies == 1;
 }
@@ -84,7 +84,7 @@ an_older_copy_tells_its_age_and_lacks_no_change_that_the_client_names(void)
     begin(true);
     finish(commit(PUT, "/f"));
     check(may_answer("/f", 60000, 0));
-    stales = body_view(envelope_body(journal_heard));
+    stales = body_view(envelope_body(journal_received));
     check(message_next(&stales, &m) && m.stale.stale_ms > 0 && m.stale.seq == 0);
     check(!may_answer("/f", 60000, 1) && !routed.ahead);
     check(!may_answer("/f", 60000, 2) && routed.ahead);

@@ -1,7 +1,7 @@
 /* The journal changes its configuration while changes and waiting clients are under way. */
 
 #include "conf/conf.h"
-#include "tests/actors/support/journal_place.h"
+#include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
 
 static struct journal_backup
@@ -34,7 +34,7 @@ begin_wait(struct gate_call *attempt)
 {
     gate_pass(attempt);
     check(journal_receive(to_router)->tag == COMMITTED &&
-        !envelope_message(journal_heard)->committed.is_final);
+        !envelope_message(journal_received)->committed.is_final);
 }
 
 static bool

@@ -9,15 +9,15 @@
 #include <czmq.h>
 #include <unistd.h>
 
-enum { PATIENCE_MS = 60000 };
+enum { TIMEOUT_MS = 60000 };
 
 static char directory[64], place[96], flaky_place[256], control[96];
 static struct conf *conf;
 static struct catalog *catalog;
 static struct actor *journal;
 static struct inbox *supervisor, *router;
-static zsock_t *mouth;
-static struct envelope *heard;
+static zsock_t *to_journal;
+static struct envelope *received;
 
 /* ---- a journal and its input ------------------------------------------------------------------- */
 
@@ -57,10 +57,10 @@ begin(const char *kind)
     router = inbox_open("router");
     journal = actor_start(&journal_actor, "journal", &args, &report);
     check(journal);
-    heard = inbox_wait(supervisor, -1, PATIENCE_MS);
-    check(heard && envelope_message(heard)->tag == SERVING);
-    mouth = zsock_new_push(">inproc://knarr/journal");
-    check(mouth);
+    received = inbox_wait(supervisor, -1, TIMEOUT_MS);
+    check(received && envelope_message(received)->tag == SERVING);
+    to_journal = zsock_new_push(">inproc://knarr/journal");
+    check(to_journal);
 }
 
 static void
@@ -71,8 +71,8 @@ stop(void)
     actor_stop(&journal);
     catalog_close(&catalog);
     conf_free(&conf);
-    zsock_destroy(&mouth);
-    envelope_close(&heard);
+    zsock_destroy(&to_journal);
+    envelope_close(&received);
     inbox_close(&supervisor);
     inbox_close(&router);
     snprintf(command, sizeof command, "rm -rf '%s'", directory);
@@ -80,13 +80,13 @@ stop(void)
 }
 
 static void
-say(const struct message *message, const char *content)
+send_message(const struct message *message, const char *content)
 {
     struct body body;
 
     body_init(&body);
     body_copy(&body, view_of(content));
-    check(message_send(zsock_resolve(mouth), view_of(""), message, content[0] ? &body : NULL));
+    check(message_send(zsock_resolve(to_journal), view_of(""), message, content[0] ? &body : NULL));
     body_clear(&body);
 }
 
@@ -100,7 +100,7 @@ put(uint64_t attempt, const char *path, const char *content)
         .mode = 0644,
         .hash = view_of("the 32 bytes of the file's hash.") };
 
-    say(&(struct message){ .tag = COMMIT, .commit = m }, content);
+    send_message(&(struct message){ .tag = COMMIT, .commit = m }, content);
 }
 
 /* Skips the result of a stage. */
@@ -108,17 +108,17 @@ static const struct message_committed *
 applied(uint64_t request)
 {
     do {
-        envelope_close(&heard);
-        heard = inbox_wait(router, -1, PATIENCE_MS);
-        check(heard);
-    } while (envelope_message(heard)->tag == STAGED);
-    check(envelope_message(heard)->tag == COMMITTED &&
-        envelope_message(heard)->committed.request == request);
-    return &envelope_message(heard)->committed;
+        envelope_close(&received);
+        received = inbox_wait(router, -1, TIMEOUT_MS);
+        check(received);
+    } while (envelope_message(received)->tag == STAGED);
+    check(envelope_message(received)->tag == COMMITTED &&
+        envelope_message(received)->committed.request == request);
+    return &envelope_message(received)->committed;
 }
 
 static bool
-stands(const char *path)
+exists(const char *path)
 {
     char full[256];
 
@@ -131,7 +131,7 @@ enum { SLICE = 1 << 20 };
 static void
 stage(const char *base, uint64_t head, uint64_t size)
 {
-    say(
+    send_message(
         &(struct message){
             .tag = STAGE,
             .stage = { .request = 7,
@@ -147,24 +147,24 @@ stage(const char *base, uint64_t head, uint64_t size)
 static void
 stage_data(const char *bytes)
 {
-    say(&(struct message){ .tag = DATA, .data = { .id = 7, .last = true } }, bytes);
+    send_message(&(struct message){ .tag = DATA, .data = { .id = 7, .last = true } }, bytes);
 }
 
 static const struct message *
-router_hears(void)
+router_receives(void)
 {
-    envelope_close(&heard);
-    heard = inbox_wait(router, -1, PATIENCE_MS);
-    check(heard);
-    return envelope_message(heard);
+    envelope_close(&received);
+    received = inbox_wait(router, -1, TIMEOUT_MS);
+    check(received);
+    return envelope_message(received);
 }
 
 static bool
-router_hears_nothing(void)
+router_receives_nothing(void)
 {
-    envelope_close(&heard);
-    heard = inbox_wait(router, -1, 0);
-    return !heard;
+    envelope_close(&received);
+    received = inbox_wait(router, -1, 0);
+    return !received;
 }
 
 /* A file of `size` bytes, extended with zeros. */
@@ -187,13 +187,14 @@ what_is_before_new_bytes_is_copied_in_steps(void)
     stage("/large", 100 * SLICE, 1);
     for (uint64_t attempt = 2; attempt < 5; attempt++) {
         put(attempt, "/small", "meanwhile");
-        check(applied(attempt)->outcome == DONE && router_hears_nothing());
+        check(applied(attempt)->outcome == DONE && router_receives_nothing());
     }
     order("");
-    check(router_hears()->tag == STAGE_CREDIT && envelope_message(heard)->stage_credit.bytes == 0);
+    check(router_receives()->tag == STAGE_CREDIT &&
+        envelope_message(received)->stage_credit.bytes == 0);
     stage_data("x");
-    check(router_hears()->tag == STAGED && envelope_message(heard)->staged.outcome == DONE);
-    check(envelope_message(heard)->staged.size == 100 * SLICE + 1);
+    check(router_receives()->tag == STAGED && envelope_message(received)->staged.outcome == DONE);
+    check(envelope_message(received)->staged.size == 100 * SLICE + 1);
     stop();
 }
 
@@ -207,20 +208,20 @@ a_stage_that_nobody_wants_goes(void)
         if (is_whole)
             stage_data("text");
         if (is_whole == 2) {
-            check(router_hears()->tag == STAGED);
-            check(stands("/.knarr-stage/7"));
+            check(router_receives()->tag == STAGED);
+            check(exists("/.knarr-stage/7"));
         }
-        say(
+        send_message(
             &(struct message){
                 .tag = UNSTAGE,
                 .unstage = { .request = 7, .path = view_of("/.knarr-stage/7") },
             },
             "");
-        for (int i = 0; i < 2 || stands("/.knarr-stage/7"); i++) {
+        for (int i = 0; i < 2 || exists("/.knarr-stage/7"); i++) {
             put(1, "/behind", "x");
             check(applied(1)->outcome == DONE && i < 1000);
         }
-        while (!router_hears_nothing())
+        while (!router_receives_nothing())
             ;
     }
     stop();
@@ -237,13 +238,13 @@ a_failed_flush_ends_the_server(void)
     order("flush fail retry io\n");
     stage("", 0, 3);
     stage_data("new");
-    while (router_hears()->tag == STAGE_CREDIT)
+    while (router_receives()->tag == STAGE_CREDIT)
         ;
-    check(
-        envelope_message(heard)->tag == STAGED && envelope_message(heard)->staged.outcome == RETRY);
-    envelope_close(&heard);
-    heard = inbox_wait(supervisor, -1, PATIENCE_MS);
-    check(heard && envelope_message(heard)->tag == FATAL);
+    check(envelope_message(received)->tag == STAGED &&
+        envelope_message(received)->staged.outcome == RETRY);
+    envelope_close(&received);
+    received = inbox_wait(supervisor, -1, TIMEOUT_MS);
+    check(received && envelope_message(received)->tag == FATAL);
     stop();
 }
 

@@ -1,5 +1,5 @@
 /*
- * state - the state and the lag of a backup, for the status and for the verdict.
+ * backup_state - the state and the lag of a backup, for the status and for the verdict.
  */
 
 #include "actors/journal/health/health_internal.h"
@@ -16,7 +16,7 @@ enum { BEHIND_MS = 5000 }; /* with a longer lag, a backup is "behind", not "sync
  * older change, so the rows alone may show too little lag.
  */
 uint64_t
-feed_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
+status_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
 {
     const struct feed *feed = feed_of(self, b);
     const uint64_t now_ns = clock_wall_ns();
@@ -33,15 +33,15 @@ feed_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
 }
 
 const char *
-feed_gap(struct journal *self, unsigned b)
+status_gap(struct journal *self, unsigned b)
 {
     if (!self->backups[b].receives)
         return "receives no writes";
     if (feed_is_filling(self, b))
         return "is not filled yet";
-    if (findings_spoil_copy(self, b))
+    if (findings_have_wrong_copy(self, b))
         return "has missing or wrong copies";
-    if (feed_of(self, b)->standing.older_files > 0)
+    if (feed_of(self, b)->record.older_files > 0)
         return "lacks older files (\"history\": false)";
     return "";
 }
@@ -50,7 +50,7 @@ feed_gap(struct journal *self, unsigned b)
 static enum backup_state
 absent_state(struct journal *self, unsigned b, struct report *reason)
 {
-    const char *gap = feed_gap(self, b);
+    const char *gap = status_gap(self, b);
     struct report dates, limited;
     const char *cause =
         limits_is_paused(self, b) ? limits_reason(self, b, &limited) : feed_of(self, b)->down.text;
@@ -69,18 +69,18 @@ static enum backup_state
 open_state(struct journal *self, unsigned b, const struct backlog *backlog)
 {
     if (feed_is_idle(self, b))
-        return findings_spoil_copy(self, b) ? STATE_STALLED : STATE_IDLE;
+        return findings_have_wrong_copy(self, b) ? STATE_STALLED : STATE_IDLE;
     if (backlog->faults > 0 && backlog->rows == feed_of(self, b)->failed)
         return STATE_STALLED;
     if (feed_is_filling(self, b) || leader_lacks(self, b))
         return STATE_FILLING;
-    return feed_lag_ms(self, b, backlog) < BEHIND_MS ? STATE_SYNCING : STATE_BEHIND;
+    return status_lag_ms(self, b, backlog) < BEHIND_MS ? STATE_SYNCING : STATE_BEHIND;
 }
 
 enum backup_state
-feed_state(struct journal *self, unsigned b, const struct backlog *backlog, struct report *reason)
+status_state(struct journal *self, unsigned b, const struct backlog *backlog, struct report *reason)
 {
-    const char *down = feed_down_by(self, b);
+    const char *down = feed_down_reason(self, b);
     const bool is_paused = limits_is_paused(self, b);
     struct report limited;
 

@@ -1,5 +1,5 @@
 /*
- * settle - completes rows in the background.
+ * inspection - completes rows in the background.
  *
  *     unsettled rows ──INSPECT──▶ the reader looks and hashes ──INSPECTED──▶ new rows
  *
@@ -30,7 +30,7 @@ enum {
 };
 
 /* A pass over the rows that lack a hash or are doubted. */
-struct settling {
+struct inspection {
     char after[PATH_BYTES_MAX + 1]; /* the last path that the pass has asked for */
     bool is_asked;
     uint64_t asked_seq; /* the primary had all changes up to this seq at the INSPECT */
@@ -38,37 +38,37 @@ struct settling {
         tried_position; /* the last row before this pass; before the last pass */
     uint64_t refusals;  /* the ticket: a refusal outdates the answer */
     uint64_t due_ms, backoff_ms;
-    uint64_t hashed, told_ms; /* for the log */
+    uint64_t hashed, logged_ms; /* for the log */
 };
 
 struct batch {
-    struct settling *settling;
+    struct inspection *inspection;
     struct bytes rows;
     uint64_t content_bytes;
 };
 
 void
-settle_open(struct journal *self)
+inspection_open(struct journal *self)
 {
-    self->settling = memory_new(sizeof *self->settling);
+    self->inspection = memory_new(sizeof *self->inspection);
 }
 
 void
-settle_close(struct journal *self)
+inspection_close(struct journal *self)
 {
-    free(self->settling);
+    free(self->inspection);
 }
 
 void
-settle_soon(struct journal *self)
+inspection_soon(struct journal *self)
 {
-    self->settling->due_ms = self->settling->backoff_ms = 0;
+    self->inspection->due_ms = self->inspection->backoff_ms = 0;
 }
 
 void
-settle_note_refusal(struct journal *self)
+inspection_note_refusal(struct journal *self)
 {
-    self->settling->refusals++;
+    self->inspection->refusals++;
 }
 
 /*
@@ -76,16 +76,16 @@ settle_note_refusal(struct journal *self)
  * backup fails and tells the reason.
  */
 bool
-settle_awaits_hash(const struct journal *self, const struct catalog_row *row)
+inspection_will_hash(const struct journal *self, const struct catalog_row *row)
 {
     return row_is_file(row) && content_hash_view(row->hash).length == 0 &&
-        row->position > self->settling->tried_position;
+        row->position > self->inspection->tried_position;
 }
 
 uint64_t
-settle_backoff_ms(const struct journal *self)
+inspection_backoff_ms(const struct journal *self)
 {
-    return self->settling->backoff_ms;
+    return self->inspection->backoff_ms;
 }
 
 /* ---- a pass ---------------------------------------------------------------------------------- */
@@ -104,12 +104,12 @@ add_row(void *context, const struct catalog_row *row)
             .row = { .path = view_of(row->path), .version = fingerprint_view(&version) } },
         bytes_more(&batch->rows, ROW_BYTES_MAX), ROW_BYTES_MAX);
     batch->content_bytes += row->size;
-    strcpy(batch->settling->after, row->path);
+    strcpy(batch->inspection->after, row->path);
 }
 
 /* Schedule the next pass, with backoff. Only a pass without rows shows that the work is done. */
 static void
-end_pass(struct settling *self)
+end_pass(struct inspection *self)
 {
     if (self->hashed > 0)
         LOG(INFO, "hashed", "files=%" PRIu64, self->hashed);
@@ -123,38 +123,39 @@ end_pass(struct settling *self)
 }
 
 uint64_t
-settle_work(struct journal *self)
+inspection_work(struct journal *self)
 {
-    struct settling *settling = self->settling;
-    struct batch batch = { .settling = settling };
+    struct inspection *inspection = self->inspection;
+    struct batch batch = { .inspection = inspection };
     struct body body;
 
-    if (settling->is_asked || self->awaits_commit || !journal_is_serving(self))
+    if (inspection->is_asked || self->awaits_commit || !journal_is_serving(self))
         return UINT64_MAX;
-    if (clock_ms() < settling->due_ms)
-        return settling->due_ms;
-    if (!settling->after[0])
-        settling->begun_position = catalog_head(self->catalog);
-    if (catalog_rows_unsettled(self->catalog, settling->after, BATCH_ROWS, add_row, &batch) == 0) {
-        end_pass(settling);
-        return settling->due_ms;
+    if (clock_ms() < inspection->due_ms)
+        return inspection->due_ms;
+    if (!inspection->after[0])
+        inspection->begun_position = catalog_head(self->catalog);
+    if (catalog_rows_unsettled(self->catalog, inspection->after, BATCH_ROWS, add_row, &batch) ==
+        0) {
+        end_pass(inspection);
+        return inspection->due_ms;
     }
-    settling->is_asked = true;
-    settling->asked_seq = journal_done_seq(self);
+    inspection->is_asked = true;
+    inspection->asked_seq = journal_done_seq(self);
     body_wrap(&body, batch.rows.at, batch.rows.length);
     host_post(self->host, "reader",
-        &(struct message){ .tag = INSPECT, .inspect = { settling->refusals } }, &body);
+        &(struct message){ .tag = INSPECT, .inspect = { inspection->refusals } }, &body);
     return UINT64_MAX;
 }
 
 static void
-count_hashed(struct settling *self)
+count_hashed(struct inspection *self)
 {
     if (self->hashed++ == 0)
-        self->told_ms = clock_ms();
-    if (clock_ms() - self->told_ms < PROGRESS_MS)
+        self->logged_ms = clock_ms();
+    if (clock_ms() - self->logged_ms < PROGRESS_MS)
         return;
-    self->told_ms = clock_ms();
+    self->logged_ms = clock_ms();
     LOG(INFO, "hashing", "files=%" PRIu64 " at=%s", self->hashed, log_quote(self->after));
 }
 
@@ -163,14 +164,14 @@ count_hashed(struct settling *self)
  * hash keeps its row: a backup may have the last copy.
  */
 static void
-settle_row(struct journal *self, struct catalog_row *row, const struct message_row *found)
+update_row(struct journal *self, struct catalog_row *row, const struct message_row *found)
 {
     const struct fingerprint version = fingerprint_from(found->version);
     const bool is_file = found->kind == PUT;
     const bool is_other =
         is_file ? memcmp(row->hash, version.hash, sizeof row->hash) != 0 : found->kind != row->kind;
     const bool has_other_time = is_file && !mtime_is_near(version.mtime_ns, row->mtime_ns);
-    const enum settle_action action = decide_settle((struct settle_facts){
+    const enum inspection_action action = decide_inspection((struct inspection_facts){
         .is_uncertain = row->is_doubted,
         .is_file = is_file,
         .is_adoption =
@@ -178,9 +179,9 @@ settle_row(struct journal *self, struct catalog_row *row, const struct message_r
         .differs = is_other || has_other_time || row->mode != found->mode,
     });
 
-    if (action == SETTLE_KEEP_ROW)
+    if (action == INSPECTION_KEEP_ROW)
         return;
-    if (action == SETTLE_REPORT_MISSING) {
+    if (action == INSPECTION_REPORT_MISSING) {
         row->is_doubted = false; /* an adoption removes no copy */
         catalog_row_put(self->catalog, row);
         finding_note(self, 0, row->path, FINDING_MISSING, row->size);
@@ -188,14 +189,14 @@ settle_row(struct journal *self, struct catalog_row *row, const struct message_r
     }
     if (is_other || row->mtime_ns != version.mtime_ns || !is_file)
         finding_clear(self, 0, row->path);
-    if (action == SETTLE_NEW_VERSION) {
-        row->seq = self->settling->asked_seq;
+    if (action == INSPECTION_NEW_VERSION) {
+        row->seq = self->inspection->asked_seq;
         row->position = 0;
         row->changed_ns = clock_wall_ns();
         row->kind = (enum change_kind) found->kind;
     }
     if (!row->is_doubted)
-        count_hashed(self->settling);
+        count_hashed(self->inspection);
     row->is_doubted = false;
     row->mode = (uint32_t) found->mode;
     row->size = version.size;
@@ -207,12 +208,12 @@ settle_row(struct journal *self, struct catalog_row *row, const struct message_r
 }
 
 void
-settle_take_answer(struct journal *self, const struct message_inspected *m, struct view rows)
+inspection_take_answer(struct journal *self, const struct message_inspected *m, struct view rows)
 {
-    const bool has_new_doubts = m->ticket != self->settling->refusals;
+    const bool has_new_refusals = m->ticket != self->inspection->refusals;
     struct message message;
 
-    self->settling->is_asked = false;
+    self->inspection->is_asked = false;
     while (!self->is_finishing && message_next(&rows, &message)) {
         char *path = view_dup(message.row.path);
         struct catalog_row row;
@@ -221,9 +222,9 @@ settle_take_answer(struct journal *self, const struct message_inspected *m, stru
         if (row.kind == MKDIR && message.row.kind == REMOVE &&
             catalog_has_certain_below(self->catalog, path)) /* such as a released file */
             message.row = (struct message_row){ .kind = MKDIR, .mode = row.mode };
-        if (row.seq <= self->settling->asked_seq && !journal_is_changing(self, path) &&
-            (row.is_doubted ? !has_new_doubts : row.kind != REMOVE))
-            settle_row(self, &row, &message.row);
+        if (row.seq <= self->inspection->asked_seq && !journal_is_changing(self, path) &&
+            (row.is_doubted ? !has_new_refusals : row.kind != REMOVE))
+            update_row(self, &row, &message.row);
         free(path);
     }
 }

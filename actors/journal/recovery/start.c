@@ -33,17 +33,17 @@ journal_expect_restored(struct catalog *catalog, uint64_t passed_seq, struct rep
 {
     catalog_note_number(catalog, RESTORED, passed_seq);
     catalog_note_number(catalog, PRIMARY_SEQ, 0);
-    redirectmaps_are_old(catalog);
+    journal_outdate_maps(catalog);
     return journal_expect_scan(catalog, SCAN_REPLACES, report);
 }
 
 bool
-journal_is_at_rest(struct catalog *catalog)
+journal_has_stopped_cleanly(struct catalog *catalog)
 {
     const uint64_t epoch = catalog_number(catalog, EPOCH);
 
     return epoch > 0 && catalog_number(catalog, STOPPED) == epoch &&
-        catalog_number(catalog, RESTORED) == 0 && !migrate_is_wished(catalog) &&
+        catalog_number(catalog, RESTORED) == 0 && !migrate_is_requested(catalog) &&
         maps_are_current(catalog);
 }
 
@@ -60,7 +60,7 @@ begin_epoch(struct journal *self, uint64_t *epoch, struct report *report)
     if (outcome != DONE)
         return outcome;
     *epoch = catalog_number(self->catalog, EPOCH);
-    self->recovery->forgot = *epoch == 0 && found.last_epoch > 0;
+    self->recovery->has_lost_catalog = *epoch == 0 && found.last_epoch > 0;
     *epoch = 1 + (*epoch > found.last_epoch ? *epoch : found.last_epoch);
     self->checkpoint_seq = catalog_checkpoint_seq(self->catalog);
     self->recovery->last_seq = found.last_seq;
@@ -101,7 +101,7 @@ open_directory(struct journal *self, const char *directory, struct report *repor
  * starts: the first start may be interrupted after it is counted, while the files still exist.
  */
 static bool
-must_forget(struct journal *self)
+must_not_recycle(struct journal *self)
 {
     enum { ENOUGH = 2 };
     const uint64_t starts =
@@ -127,7 +127,7 @@ read_journal(struct journal *self, uint64_t epoch, struct report *report)
             .segment_bytes = self->conf->settings.journal_segment_bytes,
             .epoch = (uint32_t) epoch,
             .skips_syncs = self->conf->durability == DURABILITY_PROCESS,
-            .never_recycles = must_forget(self),
+            .never_recycles = must_not_recycle(self),
         },
         recovery_read, self, &found, report);
 
@@ -149,7 +149,7 @@ open_primary(struct journal *self, const struct journal_args *args, struct repor
     enum outcome outcome = metafile_open(&primary, args->primary_kind, &args->primary, report);
 
     if (outcome == DONE)
-        outcome = take_over(self, &primary, args->since, report);
+        outcome = import_files(self, &primary, args->since, report);
     metafile_close(&primary);
     return outcome;
 }
@@ -160,8 +160,8 @@ open_backups(struct journal *self, const struct journal_args *args, struct repor
     enum outcome outcome = DONE;
 
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
-        outcome = feed_name(self, b, report);
-    if (outcome == DONE && args->takes_over)
+        outcome = feed_register(self, b, report);
+    if (outcome == DONE && args->imports)
         outcome = open_primary(self, args, report);
     return outcome;
 }
@@ -247,13 +247,13 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
         catalog_rows_unsettled(self->catalog, "", INT64_MAX, give_up_row, self->catalog);
     self->epoch = epoch;
     primary_begin_epoch(self);
-    scan_open(self);
+    rows_load(self);
     outcome = open_backups(self, args, report);
     if (outcome == DONE)
         outcome = read_journal(self, epoch, report);
     if (self->next_seq <= args->since)
         self->next_seq = args->since + 1;
-    redirected_open(self);
+    redirects_configure(self);
     maps_open(self);
     migrate_open(self);
     if (outcome == DONE) /* committed with the checkpoint at the end */

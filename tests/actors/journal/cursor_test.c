@@ -1,6 +1,6 @@
 /* The cursor from which a place follows the catalog. */
 
-#include "tests/actors/support/journal_place.h"
+#include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
 
 static struct message_feed
@@ -13,14 +13,14 @@ follow(uint64_t session, uint64_t series, uint64_t cursor)
             .cursor = cursor } });
     while (journal_receive(to_backup)->tag != FEED)
         ;
-    return envelope_message(journal_heard)->feed;
+    return envelope_message(journal_received)->feed;
 }
 
 static uint64_t
 assigned_session(void)
 {
     check(journal_receive(to_backup)->tag == ASSIGN);
-    return envelope_message(journal_heard)->assign.session;
+    return envelope_message(journal_received)->assign.session;
 }
 
 static void

@@ -1,4 +1,4 @@
-#include "tests/actors/support/journal_place.h"
+#include "tests/actors/support/journal_fixture.h"
 
 #include "actors/catalog/catalog.h"
 #include "base/memory.h"
@@ -6,45 +6,45 @@
 
 #include <czmq.h>
 
-enum { PATIENCE_MS = 60000, SOON_MS = 100 };
+enum { TIMEOUT_MS = 60000, SOON_MS = 100 };
 
-char journal_place[64];
+char journal_directory[64];
 const char *journal_redirects = "", *journal_excludes = "";
 static struct conf *conf;
 static struct catalog *catalog;
 struct inbox *to_supervisor, *to_router, *to_reader, *to_backup;
-static struct inbox *to_prover;
+static struct inbox *to_verifier;
 static struct actor *journal;
-static zsock_t *mouth; /* sends to the journal */
-struct envelope *journal_heard;
+static zsock_t *to_journal; /* sends to the journal */
+struct envelope *journal_received;
 
 static const struct message *
-hear(struct inbox *inbox, int patience_ms)
+receive(struct inbox *inbox, int timeout_ms)
 {
     do {
-        envelope_close(&journal_heard);
-        journal_heard = inbox_wait(inbox, -1, patience_ms);
-    } while (journal_heard && envelope_message(journal_heard)->tag == INSPECT);
-    return journal_heard ? envelope_message(journal_heard) : NULL;
+        envelope_close(&journal_received);
+        journal_received = inbox_wait(inbox, -1, timeout_ms);
+    } while (journal_received && envelope_message(journal_received)->tag == INSPECT);
+    return journal_received ? envelope_message(journal_received) : NULL;
 }
 
 const struct message *
 journal_receive(struct inbox *inbox)
 {
-    check(hear(inbox, PATIENCE_MS));
-    return envelope_message(journal_heard);
+    check(receive(inbox, TIMEOUT_MS));
+    return envelope_message(journal_received);
 }
 
 const struct message *
 journal_receive_soon(struct inbox *inbox)
 {
-    return hear(inbox, SOON_MS);
+    return receive(inbox, SOON_MS);
 }
 
 void
 journal_send_with(struct message message, struct body *take_body)
 {
-    check(message_send(zsock_resolve(mouth), view_of(""), &message, take_body));
+    check(message_send(zsock_resolve(to_journal), view_of(""), &message, take_body));
 }
 
 void
@@ -63,7 +63,7 @@ configure(struct conf **into, const struct journal_backup *backups, unsigned cou
                               "\"knarr\": {\"journal_segment_bytes\": 1048576, "
                               "\"checkpoint_interval_ms\": 3600000}, "
                               "\"backups\": {\"write_concurrency\": %u, \"items\": [",
-        journal_place, journal_redirects, concurrency);
+        journal_directory, journal_redirects, concurrency);
 
     for (unsigned b = 0; b < count; b++) {
         char *more =
@@ -109,9 +109,9 @@ describe(void *context, struct catalog *unused, uint64_t absent, struct journal_
 static void
 open_with(const struct journal_backup *backups, unsigned count, unsigned concurrency)
 {
-    struct journal_args args = { .directory = journal_place,
+    struct journal_args args = { .directory = journal_directory,
         .primary_kind = gate_kind(),
-        .primary = { .name = "primary", .place = journal_place },
+        .primary = { .name = "primary", .place = journal_directory },
         .backup_count = count,
         .describe = describe };
     struct report report = { CAUSE_NONE, "" };
@@ -121,14 +121,14 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
     args.conf = conf;
     to_supervisor = inbox_open("supervisor");
     to_router = inbox_open("router");
-    to_prover = inbox_open("verifier");
+    to_verifier = inbox_open("verifier");
     to_reader = inbox_open("reader");
-    check(catalog_open(&catalog, journal_place, &report) == DONE);
+    check(catalog_open(&catalog, journal_directory, &report) == DONE);
     args.catalog = catalog;
     to_backup = inbox_open("backup/0");
     journal = actor_start(&journal_actor, "journal", &args, &report);
     check(journal);
-    mouth = zsock_new_push(">inproc://knarr/journal");
+    to_journal = zsock_new_push(">inproc://knarr/journal");
 }
 
 static void
@@ -170,7 +170,7 @@ uint64_t
 journal_end_reload(struct gate_call *flush)
 {
     gate_pass(flush);
-    check(journal_receive(to_prover)->tag == RECONFIGURE);
+    check(journal_receive(to_verifier)->tag == RECONFIGURE);
     conf_follow(&conf);
     return conf->backups[0].serial;
 }
@@ -198,8 +198,8 @@ journal_start_with(const struct journal_backup *backups, unsigned count, unsigne
 static void
 make_place(void)
 {
-    strcpy(journal_place, "/tmp/knarr-journal-XXXXXX");
-    check(mkdtemp(journal_place));
+    strcpy(journal_directory, "/tmp/knarr-journal-XXXXXX");
+    check(mkdtemp(journal_directory));
 }
 
 void
@@ -219,7 +219,7 @@ journal_begin_with(const struct journal_backup *backups, unsigned count, unsigne
 void
 journal_run(const char *what)
 {
-    char *command = memory_print("cd '%s' && %s", journal_place, what);
+    char *command = memory_print("cd '%s' && %s", journal_directory, what);
 
     check(system(command) == 0);
     free(command);
@@ -228,12 +228,12 @@ journal_run(const char *what)
 void
 journal_stop(void)
 {
-    envelope_close(&journal_heard);
+    envelope_close(&journal_received);
     actor_stop(&journal);
-    zsock_destroy(&mouth);
+    zsock_destroy(&to_journal);
     inbox_close(&to_supervisor);
     inbox_close(&to_router);
-    inbox_close(&to_prover);
+    inbox_close(&to_verifier);
     inbox_close(&to_reader);
     catalog_close(&catalog);
     inbox_close(&to_backup);

@@ -1,8 +1,8 @@
-#ifndef TESTS_ACTORS_SUPPORT_JOURNAL_PLACE_H
-#define TESTS_ACTORS_SUPPORT_JOURNAL_PLACE_H
+#ifndef TESTS_ACTORS_SUPPORT_JOURNAL_FIXTURE_H
+#define TESTS_ACTORS_SUPPORT_JOURNAL_FIXTURE_H
 
 /*
- * journal_place - a journal in a directory, with one or more backups, and the mailboxes of its
+ * journal_fixture - a journal in a directory, with one or more backups, and the mailboxes of its
  * peers. The test acts as these peers.
  */
 
@@ -12,11 +12,11 @@
 
 enum { JOURNAL_CONCURRENCY = 3 };
 
-extern char journal_place[64];
+extern char journal_directory[64];
 /* Policies for the next journal, as in ov.conf. */
 extern const char *journal_redirects, *journal_excludes;
 extern struct inbox *to_supervisor, *to_router, *to_reader, *to_backup;
-extern struct envelope *journal_heard; /* the last received message */
+extern struct envelope *journal_received; /* the last received message */
 
 void journal_begin(void);
 void journal_begin_with(const struct journal_backup *, unsigned count, unsigned concurrency);
