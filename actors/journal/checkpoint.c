@@ -63,9 +63,7 @@ is_due(const struct journal *self)
         clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
 }
 
-/*
- * Record a clean stop, and save the cursors. The cursors may have moved since the last checkpoint.
- */
+/* Record a clean stop. Save the cursors, too: they may have moved since the last checkpoint. */
 static void
 note_clean_stop(struct journal *self)
 {
@@ -131,9 +129,9 @@ complete(struct journal *self, struct report *report)
     findings_committed(self);
     self->checkpoint_seq = self->pending_seq;
     outcome = wal_release(self->wal, self->pending_segment, report);
-    return outcome != DONE && changes_can_wait_for_space(self, report)
-        ? DONE
-        : outcome; /* release later */
+    if (outcome != DONE && changes_can_wait_for_space(self, report))
+        return DONE; /* a later checkpoint releases the segments */
+    return outcome;
 }
 
 /* Write the maps and flush again; or complete the checkpoint, and tell the parts that wait. */

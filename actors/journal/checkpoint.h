@@ -9,10 +9,10 @@
  *                          └─ maps ◀──┘
  *
  * The flush follows all earlier steps on the primary. So after the flush, all changes logged before
- * the flush are durable there. Only then is the content of
- * OpenViking's redirect maps known (redirect/maps.c). The maps are also made durable before the catalog
- * commits. One transaction saves the rows, the cursors and the checkpoint's seq. A crash
- * before the commit leaves the old checkpoint and all later records.
+ * the flush are durable there. Only then is the content of OpenViking's redirect maps known
+ * (redirect/maps.c). The maps are also made durable before the catalog commits. One transaction
+ * saves the rows, the cursors and the checkpoint's seq. A crash before the commit leaves the old
+ * checkpoint and all later records.
  *
  * A directory rename that waits for its own flush does not delay the checkpoint. With two renaming
  * clients, some rename always waits.

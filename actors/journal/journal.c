@@ -1,8 +1,8 @@
 /*
- * The journal - log changes in batches, and apply them when they are durable.
+ * journal - the actor: its messages, and the order of the work after each batch of messages.
  *
- * Handlers append records. journal_after_batch() makes the new records durable together and applies
- * the changes to the primary. Then each backup gets its next rows.
+ * Handlers only queue changes. journal_after_batch() logs these changes, makes their records durable
+ * together, and applies the changes to the primary. Then each backup gets its next rows.
  */
 
 #include "actors/journal/journal.h"

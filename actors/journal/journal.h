@@ -37,8 +37,9 @@
  * begins with the last directory rename, and repeats the rename only if the directory still has its
  * old name.
  *
- * The journal is one actor, because its parts share one transaction. Each part has private state, and
- * calls only the parts below it. core/upward.h has the one exception; tests/form/layers.sh checks.
+ * The journal is one actor, because its parts share one transaction. Each part has private state,
+ * and calls only the parts below it. core/upward.h has the one exception; tests/form/layers.sh
+ * checks.
  *
  *     journal.c      the table of messages, and the order of the work in each turn
  *     recovery/      a start: repeats changes, and imports unknown files
@@ -79,8 +80,8 @@ struct journal_args {
     const struct backend_kind *primary_kind;
     struct backend_args primary;
     struct catalog *catalog;      /* open; the caller closes the catalog after the actor */
-    const struct marker *marker;  /* of the primary, kept by the caller; or NULL */
-    const int *primary_directory; /* its open descriptor, kept by the caller; or NULL */
+    const struct marker *marker;  /* of the primary, owned by the caller; or NULL */
+    const int *primary_directory; /* its open descriptor, owned by the caller; or NULL */
     struct journal_backup {
         const char *name;
         const struct backend_kind *kind;
@@ -88,10 +89,11 @@ struct journal_args {
         bool is_marked;       /* a place without a marker is not this backup */
         bool receives;
         bool serves_reads;
-        bool has_history;         /* gets files that are older than the backup */
-        bool is_fresh;            /* known to be empty: a restart loses its files */
-        bool refills;             /* and is then filled again from the primary */
-        struct backend_args args; /* for lookups of kept files that the catalog does not know */
+        bool has_history; /* gets files that are older than the backup */
+        bool is_fresh;    /* known to be empty: a restart loses its files */
+        bool refills;     /* and is then filled again from the primary */
+        struct backend_args
+            args; /* for lookups of redirected files that the catalog does not know */
     } backups[BACKUPS_MAX];
     unsigned backup_count;
     uint64_t since; /* new change numbers start above this number */
@@ -102,8 +104,9 @@ struct journal_args {
 };
 
 /*
- * For a restore, without the actor: bring the rows up to the end of the log, without a commit. `each`
- * gets every file that a record has written: a stage on the primary, or else the plain content.
+ * For a restore, without the actor: bring the rows up to the end of the log, without a commit.
+ * `each` gets every file that a record has written: a stage on the primary, or else the plain
+ * content.
  */
 typedef void journal_content(void *context, const struct catalog_row *, const char *stage,
     struct view content);
@@ -116,9 +119,9 @@ enum outcome journal_salvage(const struct conf *, const char *directory, struct 
 enum outcome journal_expect_restored(struct catalog *, uint64_t passed_seq, struct report *);
 uint64_t journal_passed_seq(struct catalog *);
 /*
- * After a restore of the whole primary, a backup may have files of clients that the catalog does not
- * know. So extra files count as missing on the primary, and no prune removes them, until the operator
- * accepts the backup. The caller commits.
+ * After a restore of the whole primary, a backup may have files of clients that the catalog does
+ * not know. So extra files count as missing on the primary, and no prune removes them, until the
+ * operator accepts the backup. The caller commits.
  */
 void journal_note_restore(struct catalog *);
 /* The restore has left out the extra files of this place on purpose: they count as set aside. */
@@ -147,11 +150,11 @@ void journal_outdate_maps(struct catalog *);
 
 /* False if the catalog may lack a redirected file (import.c). */
 bool journal_import_is_complete(struct catalog *);
-/* Record that OpenViking may change the files.  The next start takes the files over again. */
+/* Record that OpenViking may change the files. The next start imports the files again. */
 enum outcome journal_expect_import(struct catalog *, struct report *);
 
-#define LEADER_MARKER \
-    "node/marker" /* in the catalog of a standby; the next start takes its lives */
+/* In the catalog of a standby: the marker of its leader. The next start takes its runs. */
+#define LEADER_MARKER "node/marker"
 
 extern const struct actor_kind journal_actor;
 

@@ -6,7 +6,8 @@
  *
  *     ASSIGN ──▶ FOLLOW ──▶ FEED ──▶ PROGRESS, PROGRESS, ... ──▶ the place closes
  *
- * A session carries rows (feed/), tasks (redirect/) and extra files (scans/). This file has no state.
+ * A session carries rows (feed/), tasks (redirect/) and extra files (scans/). This file has no
+ * state.
  */
 
 #include "actors/journal/core/context.h"

@@ -1,7 +1,8 @@
 /*
  * apply - makes a change on the primary, after its record is durable.
  *
- * A released file has nothing on the primary but its directory, which holds the map (redirect/maps.c).
+ * A released file has nothing on the primary but its directory, which holds the map
+ * (redirect/maps.c).
  */
 
 #include "actors/journal/changes/changes.h"

@@ -7,7 +7,7 @@
  *
  *     the primary has                                      result
  *     ---------------------------------------------------  -----------------------------------
- *     no file that the change builds on                    refused; the file is mended
+ *     no file that the change builds on                    refused; the file is repaired
  *     an edit of that file                                 refused, except for a large rename
  *     an unknown file or directory that would be removed   refused, except for a whole write
  *     no directory that the change names                   only the rows change

@@ -4,7 +4,7 @@
  *     the leader sends            this node has                 the change
  *     -------------------------   ---------------------------   --------------------------------
  *     any row                     the same row                  none
- *     a client's move or rm -r                                  the same, so a crash leaves it whole
+ *     a client's move or rm -r                                  the same, as one record
  *     a file                      the content at the path       CHMOD
  *                                 the content at a former path  PUT of a link
  *                                 the head of an append         PUT of the tail

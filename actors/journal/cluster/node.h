@@ -9,12 +9,12 @@
  *     standby.c   a session with the leader: rows arrive, and the cursor goes back
  *     mirror.c    one row becomes a change of this journal
  *
- * For the leader, a standby is a backup at a worker. But the standby passes each row through its own
- * journal, with the leader's numbers. So every node always has the files and the catalog of a
- * primary. A takeover is an ordinary start, and each backup goes on from its cursor.
+ * For the leader, a standby is a backup at a worker. But the standby passes each row through its
+ * own journal, with the leader's numbers. So every node always has the files and the catalog of a
+ * primary. A failover is an ordinary start, and each backup goes on from its cursor.
  *
- * The **stable** position is an end of the catalog that all members have reached. Every later leader
- * has these rows. Later rows may vanish with their leader, so no backup gets such a row.
+ * The **stable** position is an end of the catalog that all members have reached. Every later
+ * leader has these rows. Later rows may vanish with their leader, so no backup gets such a row.
  *
  * The **base** of a node is the last stable position that the node has reached itself. A session
  * begins there: the standby gets the leader's later rows, and asks about its own later rows.
@@ -32,7 +32,7 @@ void on_members(void *, struct envelope *);
 /* standby.c; only for a standby */
 void standby_start_rows(struct journal *); /* before the group commit */
 void standby_committed(struct journal *);
-void standby_post(struct journal *, struct message message, struct body *take); /* to the leader */
+void standby_post(struct journal *, struct message, struct body *take); /* to the leader */
 void on_leader_message(void *, struct envelope *);
 
 #endif

@@ -1,8 +1,8 @@
 /*
  * shared - the state that the next leader needs, apart from rows and files.
  *
- * The leader sends its table of backups and their numbers in a SHARED: at the start of a session, and
- * with each checkpoint. The standby replaces its own copy.
+ * The leader sends its table of backups and their numbers in a SHARED: at the start of a session,
+ * and with each checkpoint. The standby replaces its own copy.
  */
 
 #include "actors/journal/cluster/node_internal.h"

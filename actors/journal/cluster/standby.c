@@ -35,7 +35,7 @@ enum {
     AGAIN_MS = 100,
     LOST_AGAIN_MS = 10000,
     BACKOFF_MS = 5000, /* after a failure. Meanwhile, a leader without standbys hands over */
-    STUCK_MS = 10000,  /* then the leader hears no more beats */
+    STUCK_MS = 10000,  /* then the leader gets no more beats */
     RESULTS_BYTES = 64 << 10,
 };
 
@@ -58,8 +58,8 @@ struct standby {
     struct fibers small, large;
 
     struct retry *retries;
-    uint64_t obstacles;     /* lacks with attempts left */
-    uint64_t asked, ask_ms; /* RESENDs whose rows have not ended; the next look at the lacks */
+    uint64_t obstacles;     /* retries with attempts left */
+    uint64_t asked, ask_ms; /* RESENDs whose rows have not ended; the next check of the retries */
     uint64_t own, own_end;  /* the own rows between these positions are not asked about yet */
     uint64_t stable, base;  /* as in node.h */
     struct message_progress read, reported; /* by the last OFFERED; in the last PROGRESS */

@@ -30,7 +30,7 @@ struct journal {
     struct backend_args primary_args;
     const struct marker *marker; /* of the primary; or NULL */
     struct journal_backup backups[BACKUPS_MAX];
-    uint32_t ids[BACKUPS_MAX]; /* of the backups in the catalog; no reload changes an id */
+    uint32_t ids[BACKUPS_MAX]; /* of the backups in the catalog; stable, unlike the indexes */
     unsigned backup_count;
 
     /* The history. */

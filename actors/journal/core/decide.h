@@ -4,8 +4,8 @@
 /*
  * decide - the journal's choices between destroying, keeping and setting aside a user's data.
  *
- * Each function is pure. The file that its section names collects the facts, and acts on the answer.
- * tests/actors/journal/journal_decide_test.c has a table of cases for each function.
+ * Each function is pure. The file that its section names collects the facts, and acts on the
+ * answer. tests/actors/journal/journal_decide_test.c has a table of cases for each function.
  */
 
 #include "actors/catalog/catalog.h"
@@ -36,7 +36,10 @@ enum base_state { BASE_IS_USABLE, BASE_IS_DAMAGED, BASE_IS_EDITED };
 
 enum base_state decide_base(struct base_facts f);
 
-/* ---- an incomplete row: rows/inspection.c -------------------------------------------------------- */
+/*
+ * ---- an incomplete row: rows/inspection.c
+ * --------------------------------------------------------
+ */
 
 struct inspection_facts {
     bool is_uncertain; /* false: the row only lacks its hash */
@@ -107,11 +110,10 @@ enum release_answer decide_release(struct release_facts f);
 /* ---- a file that only a backup has: scans/extra_files.c -------------------------------------- */
 
 struct extra_file_facts {
-    bool has_row;     /* of a file */
-    bool is_aside;    /* by its name, or by an earlier finding */
-    bool is_accepted; /* the backup, since the last restore; or there was no restore */
-    bool
-        is_known_to_restore; /* the restore has left out the extra files of this place on purpose */
+    bool has_row;             /* of a file */
+    bool is_aside;            /* by its name, or by an earlier finding */
+    bool is_accepted;         /* the backup, since the last restore; or there was no restore */
+    bool is_known_to_restore; /* which has left out this place's extra files on purpose */
     bool is_first_comparison; /* of the backup's series */
 };
 

@@ -78,7 +78,7 @@ op_of_commit(const struct message_commit *m, struct body *take_body)
     op->was_ns = m->was_ns;
     op->lacks_base = m->lacks_base;
     op->creates = m->creates;
-    op->has_base = m->base.length > 0 || m->is_verified; /* a proof passes over an edit */
+    op->has_base = m->base.length > 0 || m->is_verified; /* a verification passes over an edit */
     op->base = fingerprint_from(m->base);
     op_set_attributes(op, m->attributes);
     content_hash_from(op->hash, m->hash);
@@ -104,11 +104,12 @@ recorded_directory_version(const struct op *op)
 enum outcome
 op_append_promise(struct journal *self, const struct op *op, struct report *report)
 {
+    const uint64_t flags = (op->is_encrypted ? BODY_IS_ENCRYPTED : 0) | (op->is_tail ? IS_TAIL : 0);
     char header[RECORD_HEADER_BYTES];
     struct message message = {
         .tag = PROMISE,
         .promise = {
-            .kind = op->kind | (op->is_encrypted ? BODY_IS_ENCRYPTED : 0) | (op->is_tail ? IS_TAIL : 0),
+            .kind = op->kind | flags,
             .path = view_of(op->path),
             .to = view_of(op->to ? op->to : ""),
             .stage = view_of(op->stage ? op->stage : ""),

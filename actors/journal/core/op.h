@@ -42,7 +42,7 @@ struct op {
     bool waits;                       /* for all targets, as in COMMIT */
     bool is_encrypted;                /* the body */
     bool is_tail;                     /* the stage has only the new bytes of an append */
-    struct body body;                 /* of a RELEASE: the keepers */
+    struct body body;                 /* of a RELEASE: the holders */
     char *attributes;                 /* as in COMMIT; or NULL */
     size_t attribute_bytes;
     uint64_t was_ns; /* as in COMMIT, like the next four */

@@ -17,8 +17,8 @@
  *     waits.h      clients that wait until a path is not pending
  *     leader.h     the standbys of a cluster, which are backups with further duties
  *
- * The journal remembers only the last report. The journal repeats no row by itself, and has no timer
- * for a backup (actors/backup/backup.h).
+ * The journal remembers only the last report. The journal repeats no row by itself, and has no
+ * timer for a backup (actors/backup/backup.h).
  */
 
 #include "actors/backup/backup.h"
@@ -30,7 +30,7 @@ struct step;
 /* feed.c */
 const struct feed *feed_of(const struct journal *, unsigned backup);
 /* Send a message to the backup, with its serial number. */
-void feed_post(struct journal *, unsigned backup, struct message message, struct body *take);
+void feed_post(struct journal *, unsigned backup, struct message, struct body *take);
 /* Find the index of a message's sender. False: an earlier ASSIGN, or a removed backup. */
 bool feed_find(const struct journal *, uint64_t serial, uint64_t session, unsigned *backup);
 bool feed_is_promoted(const struct journal *, unsigned backup); /* for another server */
@@ -67,7 +67,7 @@ void feed_begin_session(struct journal *, unsigned backup, const struct message_
 void feed_check(struct journal *, unsigned backup, const char *path);
 /* The same, unless pending. */
 void feed_suspect(struct journal *, unsigned backup, const char *path);
-void feed_send_task(struct journal *, unsigned backup, struct message_task task,
+void feed_send_task(struct journal *, unsigned backup, struct message_task,
     const struct catalog_row *, struct body *take_body);
 void feeds_work(struct journal *, bool is_disk_full); /* at the end of each turn */
 void on_resend(void *, struct envelope *);
@@ -95,7 +95,7 @@ const char *feed_down_reason(struct journal *, unsigned backup);
 
 /* backlog.c */
 const struct backlog *feed_backlog(struct journal *, unsigned backup);
-void feed_add_counts(struct journal *, unsigned backup, struct message_lag *lag);
+void feed_add_counts(struct journal *, unsigned backup, struct message_lag *);
 
 /* reads.c */
 void on_route(void *, struct envelope *);

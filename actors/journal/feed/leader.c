@@ -318,7 +318,7 @@ leader_confirm(struct journal *self, uint64_t position, bool with_all_earlier,
 {
     if (!is_writable(self))
         return report_set(report, leader_is_alone(self->leader) ? REFUSED : RETRY, CAUSE_QUORUM,
-            "no second node has confirmed the change, so a takeover may undo the change. See knarr "
+            "no second node has confirmed the change, so a failover may undo the change. See knarr "
             "cluster");
     if (with_all_earlier && self->leader->stable < position)
         return RETRY;

@@ -12,8 +12,8 @@
  * leaves the members first. A standby in step gets each change whole, and the change waits for the
  * standby. Only then does the standby enter the members.
  *
- * The router keeps the lock of a path during that wait. So the content stays until the standbys have
- * fetched the content, and a large file delays no other path.
+ * The router keeps the lock of a path during that wait. So the content stays until the standbys
+ * have fetched the content, and a large file delays no other path.
  *
  * An absent member stops all changes. That member leaves as soon as another standby is in step, and
  * not earlier: if the leader is the node in trouble, the member must be able to take over.

@@ -2,7 +2,7 @@
  * pending - a path is pending if its row is after the cursor, or if the path has failed.
  *
  * A row after the cursor is not pending if its result has already come. A suspect is pending until
- * its copy is proved. A doubted row is pending, because the primary may have another file.
+ * its copy is verified. An uncertain row is pending, because the primary may have another file.
  */
 #include "actors/journal/feed/feed_internal.h"
 

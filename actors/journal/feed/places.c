@@ -6,7 +6,7 @@
  *     event                                           the place
  *     --------------------------------------------    ----------------------------------------
  *     a restart, a pause, a snapshot, another disk    goes on from its own cursor
- *     a new catalog, a takeover, a restore            begins a new series: all rows again, as
+ *     a new catalog, an import, a restore             begins a new series: all rows again, as
  *     `knarr accept`; a damaged manifest                comparisons, and then a search for
  *     the catalog has dropped a missed tombstone        files without a row
  *     its excludes change, so it may lack files
@@ -264,7 +264,7 @@ feed_load(struct journal *self, unsigned b, bool has_lost_catalog, struct report
     }
     feed->failed = catalog_failed_keep(self->catalog, self->ids[b],
         is_valid(self, b, record->series) && !backup->is_fresh ? EVERY_SESSION : 0);
-    if (feed->failed < record->failed) /* after a takeover, until the backup reports */
+    if (feed->failed < record->failed) /* after a failover, until the backup reports */
         record->cursor = record->complete = record->complete_seq = 0;
     if (backup->is_fresh)
         begin_cache(self, b);

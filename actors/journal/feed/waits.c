@@ -29,9 +29,8 @@ struct wait {
     uint64_t awaited;                              /* the targets that count for `required` */
     uint64_t whole_seq;                            /* OF_TREE: the last change before the wait */
     uint64_t required, deadline_ms;
-    uint64_t
-        unconfirmed; /* the last row, until the standbys of a cluster have the change; else 0 */
-    char *file;      /* after the change, for the policies; or NULL */
+    uint64_t unconfirmed; /* the last row, until the standbys have the change; else 0 */
+    char *file;           /* after the change, for the policies; or NULL */
     uint64_t size;
     struct awaited_path *rows, *trees;
     size_t row_count, tree_count;

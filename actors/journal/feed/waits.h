@@ -11,7 +11,7 @@
  *     wide     The backup has applied the whole catalog as of the wait, or of a later moment. No
  *              path in the wait's trees has failed.
  *
- * The cursor alone proves nothing, because a later change moves a row behind the cursor. After a
+ * The cursor alone shows nothing, because a later change moves a row behind the cursor. After a
  * rename, a later row of the old name does not stand for the content. The wait then becomes wide.
  * The same holds for a later row of a removed directory: older tombstones below may be pending.
  *

@@ -1,9 +1,9 @@
 /*
  * coverage - finds files that no backup gets.
  *
- * With rules, every backup may be complete while some file has no copy. A search reads the rows in the
- * order of their positions. A change gives its row a new position. So a search continues where the
- * last search has ended, and reads each row once for each configuration.
+ * With rules, every backup may be complete while some file has no copy. A search reads the rows in
+ * the order of their positions. A change gives its row a new position. So a search continues where
+ * the last search has ended, and reads each row once for each configuration.
  */
 
 #include "actors/journal/health/health_internal.h"

@@ -2,14 +2,15 @@
 #define ACTORS_JOURNAL_HEALTH_HEALTH_H
 
 /*
- * health - the status of a running server, and its facts for health_assess() (base/health/assess.h).
+ * health - the status of a running server, and its facts for health_assess()
+ * (base/health/assess.h).
  *
- *     status.c     the status and the metrics
- *     facts.c      collects the facts, and answers ASSESS
- *     state.c      the state and the lag of a backup
- *     coverage.c   files that no backup gets
- *     writable.c   does the primary take writes?
- *     folders.c    the problems of watched folders
+ *     status.c         the status and the metrics
+ *     facts.c          collects the facts, and answers ASSESS
+ *     backup_state.c   the state and the lag of a backup
+ *     coverage.c       files that no backup gets
+ *     writable.c       does the primary take writes?
+ *     folders.c        the problems of watched folders
  *
  * All work follows a client's request. So an idle server writes nothing for its verdict.
  */

@@ -29,7 +29,7 @@ struct journal_health {
 /* facts.c */
 void assessments_free(struct journal *);
 
-/* state.c */
+/* backup_state.c */
 enum backup_state status_state(struct journal *, unsigned backup, const struct backlog *,
     struct report *reason);
 uint64_t status_lag_ms(struct journal *, unsigned backup, const struct backlog *);

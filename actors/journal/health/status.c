@@ -43,8 +43,6 @@ pack(struct packing *p, const struct message *message)
     return length > 0;
 }
 
-/* ---- status ----------------------------------------------------------------------- */
-
 static struct message_reads
 reads_of(struct view reads, const char *backup)
 {
@@ -122,7 +120,7 @@ rule_of(const struct journal *self, unsigned b, const struct catalog_row *row)
         : "";
 }
 
-/* Pack one path of one backup. false: no room. */
+/* Pack one path of one backup. False: the page is full. */
 static bool
 pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
 {
@@ -165,7 +163,7 @@ is_listed(const struct catalog_row *row)
     return row->kind != MKDIR || row->mtime_ns != 0;
 }
 
-/* Pack the state of one of the primary's paths on every backup. false: no room. */
+/* Pack the state of one of the primary's paths on every backup. False: the page is full. */
 static bool
 pack_path(struct packing *p, const struct catalog_row *version)
 {
@@ -183,7 +181,7 @@ pack_path(struct packing *p, const struct catalog_row *version)
     return true;
 }
 
-/* Rows are copied, because other lookups run while the rows are used. */
+/* A copy of a row, because other lookups run while the rows are used. */
 struct version_row {
     struct version_row *next;
     struct catalog_row version;

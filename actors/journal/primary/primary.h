@@ -52,10 +52,10 @@ struct write_failure {
 /* primary.c */
 enum outcome primary_open(struct journal *, struct report *);
 void primary_close(struct journal *);
-struct blocking primary_place(const struct journal *, struct fiber *fiber);
+struct blocking primary_place(const struct journal *, struct fiber *);
 void primary_begin_epoch(struct journal *); /* at a start, before primary_number() */
 uint64_t primary_number(struct journal *);  /* differs from every seq and content id */
-void primary_start(struct journal *, struct step given);
+void primary_start(struct journal *, struct step);
 void primary_work(struct journal *);
 bool primary_has_steps(const struct journal *); /* long steps do not count */
 bool primary_resume(struct journal *); /* one slice of the jobs; true: call again at once */

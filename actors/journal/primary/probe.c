@@ -1,8 +1,8 @@
 /*
  * probe - a test write, which shows whether the primary takes writes again.
  *
- * A single failure shows little: the file may have been too large, or the fault may be over. So after
- * a failure, each verdict first tries a small test write, until a test write succeeds.
+ * A single failure shows little: the file may have been too large, or the fault may be over. So
+ * after a failure, each verdict first tries a small test write, until a test write succeeds.
  */
 
 #include "actors/journal/primary/primary_internal.h"
@@ -29,7 +29,7 @@ primary_failure(const struct journal *self)
     return &self->primary->failure;
 }
 
-/* Cut the path to its nearest existing directory that has room for the probe's name. */
+/* Cut the path to its nearest existing directory that has space for the probe's name. */
 static void
 find_directory(struct step *step, char *path)
 {

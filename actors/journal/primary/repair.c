@@ -1,5 +1,5 @@
 /*
- * repair - proves a file of the primary, and writes a file again without a change of its row.
+ * repair - verifies a file of the primary, and writes a file again without a change of its row.
  *
  * The content comes through the reader. Bytes with the size and time of the recorded version must
  * have its hash, or the file never gets its last bytes. Wrong bytes are set aside first

@@ -1,13 +1,13 @@
 /*
  * rollback - notices that an older copy has replaced the files of the primary, or `.knarr`.
  *
- * Lives in the markers tell two runs of the server apart (backends/place/marker.h).  Within a run,
- * only the highest change tells.  Each checkpoint writes that number to
+ * The markers tell two runs of the server apart (backends/place/marker.h).  Within a run,
+ * only the highest change tells. Each checkpoint writes that number to
  * /.knarr-place-seq and to the catalog. A lower number in the file stops the start
  * (backends/place/ownership.c).
  *
  * The primary's number is durable in the journal before the file gets the number, and durable in
- * the file before the catalog gets the number.  So no crash looks like a rollback.  A number above
+ * the file before the catalog gets the number. So no crash looks like a rollback. A number above
  * the end of the journal shows an older `.knarr`.
  *
  * The primary's file is separate from the marker, because a power cut may leave the file empty.

@@ -1,16 +1,16 @@
 /*
- * import - a start takes over files that the catalog does not know.
+ * import - a start imports files that the catalog does not know.
  *
  * The start lists every directory of the primary, and reads the redirected files from the maps
- * (import_maps.c).  Then every backup is compared with the primary.  This happens
+ * (import_maps.c).  Then every backup is compared with the primary. This happens
  *
  *     with a new catalog
  *     after `knarr export`
  *     if OpenViking has run, which shows in its state files (backends/openviking/state.h)
  *     until the content of every redirected file is found
  *
- * knarr never reads OpenViking's record of pending changes.  The first change of knarr makes that
- * record wrong, and OpenViking would still trust it.  So the takeover removes the record.
+ * knarr never reads OpenViking's record of pending changes. The first change of knarr makes that
+ * record wrong, and OpenViking would still trust it. So the import removes the record.
  *
  * The listing takes about a second for a million cached files.
  */
@@ -35,8 +35,8 @@
 #include <utlist.h>
 
 /* Numbers in the catalog. */
-#define IMPORTED "adopted" /* 1: the last takeover was complete */
-#define FOREIGN "foreign"  /* 1: OpenViking may have run since the last complete takeover */
+#define IMPORTED "adopted" /* 1: the last import was complete */
+#define FOREIGN "foreign"  /* 1: OpenViking may have run since the last complete import */
 
 struct folder {
     struct folder *next;
@@ -177,7 +177,7 @@ commit(struct catalog *catalog, bool is_complete, bool is_foreign, struct report
 }
 
 /*
- * Import all directories. The catalog knows of the takeover before OpenViking's state is removed.
+ * Import all directories. The catalog knows of the import before OpenViking's state is removed.
  */
 static enum outcome
 run(struct import *self, bool is_foreign, struct report *report)

@@ -1,6 +1,7 @@
 /*
- * Import .redirect.json (a "map") at the start. A map lists the files of one directory that are
- * stored on backups (the "targets") instead of the primary.
+ * import_maps - imports each .redirect.json (a "map") at a start.
+ *
+ * A map lists the files of one directory that are on backups (the "targets"), not on the primary.
  *
  *     in the map    the target's file at that path      result
  *     ----------    --------------------------------    -------------------------------------

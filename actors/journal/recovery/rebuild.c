@@ -1,12 +1,13 @@
 /*
  * rebuild - gives a row to each path of the primary that no recorded change explains.
  *
- * The scan runs at the end of a recovery, before the first client, and reads no content. inspection.c
- * adds the hashes later. A row without a file always stays: the file is missing, not removed.
+ * The scan runs at the end of a recovery, before the first client, and reads no content.
+ * inspection.c adds the hashes later. A row without a file always stays: the file is missing, not
+ * removed.
  *
  *     after                                         a file with another size or time than its row
  *     ------------------------------------------    ---------------------------------------------
- *     a takeover (import.c)                       keeps the row
+ *     an import (import.c)                        keeps the row
  *     a restore; a crash with durability "process"  gets a new row
  */
 

@@ -7,7 +7,7 @@
  *     record                                 on the primary
  *     -----------------------------------    ---------------------------------------------------
  *     PROMISE up to the checkpoint           nothing
- *     PROMISE with an ABORT                  nothing; its rows are doubted
+ *     PROMISE with an ABORT                  nothing; its rows are uncertain
  *     PROMISE before the last RENAME of a    nothing: flushed before the RENAME was recorded
  *       directory
  *     that RENAME                            repeat if the directory still has its old name

@@ -4,7 +4,7 @@
 /*
  * recovery - a start, from the files on the disk to SERVING.
  *
- *     start.c   takes a new epoch, and reads the log
+ *     start.c           takes a new epoch, and reads the log
  *     import.c          imports files that the catalog does not know
  *     import_maps.c     imports OpenViking's redirected files
  *     recovery.c        repeats the changes after the last checkpoint

@@ -30,11 +30,11 @@ enum outcome rebuild_rows(struct journal *, struct report *);
 void rebuild_released_row(struct journal *, const struct catalog_redirected *file,
     struct view attributes);
 
-/* The backups must have ids.  `since` as in journal_args. */
+/* Import unknown files, if necessary. The backups must have ids. `since` as in journal_args. */
 enum outcome import_files(struct journal *, const struct metafile_home *primary, uint64_t since,
     struct report *);
 /*
- * Take over the maps, directory by directory, also for directories without a map.
+ * Import the maps, directory by directory, also for directories without a map.
  * is_foreign: OpenViking may have written the maps.
  */
 struct map_import;

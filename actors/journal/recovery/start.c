@@ -1,7 +1,6 @@
 /*
- * Before recovery, a start opens the journal's directory, and takes a new epoch.
- * Then the start opens the journal. Opening the journal
- * reads the records.
+ * start - the steps before the replay: open the directory, take a new epoch, import unknown files,
+ * and read the log.
  */
 
 #include "actors/journal/recovery/recovery_internal.h"

@@ -8,9 +8,9 @@
  *     -------------------------  -------------------  -------------------------------------------
  *     is on the primary          a new row, if any    treats the file like a new write
  *     is released                the mark `is_moved`  lets the new targets keep the content; then
- *                                                     recalls the file, if a keeper is no target
+ *                                                     recalls the file, if a holder is no target
  *
- * So the old keepers have the content until the primary and every new target have it. The mark
+ * So the old holders have the content until the primary and every new target have it. The mark
  * follows later renames.
  */
 #include "actors/journal/redirect/redirect_internal.h"
@@ -48,7 +48,7 @@ find_without_holder(void *context, const struct catalog_redirected *file)
 
 /*
  * Refuse to rename a directory with a released file that has no holder yet. After a restore, the
- * only copy of a file may lie at its path on a target, without a keeper.
+ * only copy of a file may lie at its path on a target, without a holder.
  */
 enum outcome
 crossing_check(struct journal *self, const struct op *op, struct report *report)

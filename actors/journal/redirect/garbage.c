@@ -1,14 +1,14 @@
 /*
  * garbage - content that a backup keeps, but no file needs any more.
  *
- * A keeper is a backup that keeps the content of a redirected file (offload.c). When the file is
- * changed or removed, the catalog lists the content as garbage until every keeper has deleted it. A
+ * A holder is a backup that keeps the content of a redirected file (offload.c). When the file is
+ * changed or removed, the catalog lists the content as garbage until every holder has deleted it. A
  * crash can lose such entries, so after a start a "sweep" checks the content on each backup. A
- * crash or a lost answer can also leave a file with an unknown keeper. The sweep runs again when no
+ * crash or a lost answer can also leave a file with an unknown holder. The sweep runs again when no
  * such file is open (unfinished) any more.
  *
  * A crash may also leave recalled content on the primary. The file then counts as released again,
- * and this remainder is removed ("tidied") after the start. And an object store may fail to remove
+ * and this remainder is removed after the start. And an object store may fail to remove
  * released content, or execute a failed write late at a released path.
  */
 
@@ -149,7 +149,7 @@ struct wanted {
 };
 
 /*
- * Return true if a keeper is no longer configured. The keeper may also still exist under a new
+ * Return true if a holder is no longer configured. The holder may also still exist under a new
  * name, if its place was down during the renaming.
  */
 static bool
@@ -163,7 +163,7 @@ add_wanted(void *context, const struct catalog_redirected *redirected)
 {
     struct wanted *wanted = context;
 
-    /* While a file is open, the backup may be a keeper whose answer is still in transit. */
+    /* While a file is open, the backup may be a holder whose answer is still in transit. */
     if (!redirected->is_open && !has_left(wanted->journal, redirected->holders) &&
         !(journal_set_of_ids(wanted->journal, redirected->holders) >> wanted->backup & 1))
         return;
@@ -176,7 +176,7 @@ add_wanted(void *context, const struct catalog_redirected *redirected)
 
 /*
  * Send the backup the ids of all content that must stay. The list includes garbage, which is
- * removed later. A message has room for a range of ids.
+ * removed later. A message has space for a range of ids.
  */
 static void
 sweep(struct journal *self, unsigned backup)
@@ -226,8 +226,8 @@ garbage_committed(struct journal *self)
 }
 
 /*
- * Sweep each backup that has had no sweep yet. A backup that has just stopped being a keeper must
- * wait. A crash would make the backup a keeper again, and possibly the only place with the content.
+ * Sweep each backup that has had no sweep yet. A backup that has just stopped being a holder must
+ * wait. A crash would make the backup a holder again, and possibly the only place with the content.
  */
 void
 garbage_sweep(struct journal *self)

@@ -1,8 +1,8 @@
 /*
  * locate - tells the reader which backups have the content of a released or damaged file.
  *
- * A LOCATE waits for the earlier changes of its path. The reader may have seen the primary's new file,
- * and must then get the new row.
+ * A LOCATE waits for the earlier changes of its path. The reader may have seen the primary's new
+ * file, and must then get the new row.
  */
 
 #include "actors/journal/redirect/redirect_internal.h"
@@ -145,7 +145,7 @@ send_located(struct journal *self, const struct message_locate *m)
         wanted = redirected_fingerprint(self, &redirected);
         naming.holders = redirected.holders;
         count = order_holders(self, redirected.holders, order);
-        if (count == 0) /* no keeper is configured */
+        if (count == 0) /* no holder is configured */
             catalog_backups(self->catalog, name_absent, &naming);
     }
     if (m->repairs || (m->edited && catalog_finding_at(self->catalog, 0, path) == FINDING_KINDS))

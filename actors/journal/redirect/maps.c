@@ -1,8 +1,8 @@
 /*
  * maps - the .redirect.json of each directory on the primary (backends/openviking/redirectmap.h).
  *
- * Each checkpoint writes the maps of the directories in which a released file came or went since the
- * last checkpoint. The maps become durable with the checkpoint, so they agree with the catalog.
+ * Each checkpoint writes the maps of the directories in which a released file came or went since
+ * the last checkpoint. The maps become durable with the checkpoint, so they agree with the catalog.
  * Recovery finds later changes again in the journal. A map moves with a renamed directory.
  *
  * A map cannot contain names that are not UTF-8. Only the catalog has these names.

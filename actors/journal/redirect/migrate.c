@@ -9,17 +9,17 @@
  *     on backups instead of     on the primary            redirect like a new write
  *       the primary             on some targets           the other targets keep it, too
  *                               also on other backups     the other backups release it
- *     on the primary            kept by backups           recall the content
+ *     on the primary            released                  recall the content
  *     encrypted, or not         the opposite, or with     write the file again
  *                                 a retired key or layout
  *
  * First each row gets a new position. So every backup gets all rows again, under the
  * current rules and keys, and makes its place equal to them. The request to migrate
- * (the "wish") is durable, too, until a pass finds nothing wrong. Recalled content is not in the
+ * is durable, too, until a pass finds nothing wrong. Recalled content is not in the
  * journal, and a crash can lose it. So the migration ends only with the next checkpoint.
  *
- * A file that the server may not look at does not block the migration. The answer to the client reports
- * the file, and the next start tries again. A file edited by another program stays
+ * A file that the server may not look at does not block the migration. The answer to the client
+ * reports the file, and the next start tries again. A file edited by another program stays
  * unchanged in every place, and the answer counts such files.
  */
 
@@ -57,7 +57,7 @@ struct migration {
     char after[PATH_BYTES_MAX + 1]; /* the last path of the last page */
     size_t checks;                  /* checks of backups in progress */
     uint64_t moved;
-    uint64_t request; /* the router's request, answered when the wish is durable; or 0 */
+    uint64_t request; /* of the router, answered after the next checkpoint; or 0 */
     uint64_t due_ms, backoff_ms;
     uint64_t since;    /* the last change before this pass */
     uint64_t renewed;  /* rows up to here have new positions; UINT64_MAX: all rows have */
@@ -226,7 +226,7 @@ redirect(struct journal *self, const char *path, const struct entry *entry)
         redirected_add(self, path, entry->size, entry->mtime_ns, entry->mode);
 }
 
-/* Write the file again with the current settings, from the keepers or from the primary. */
+/* Write the file again with the current settings, from the holders or from the primary. */
 static void
 write_again(struct journal *self, const char *path)
 {
@@ -591,7 +591,7 @@ migrate_work(struct journal *self)
         self->redirects->recalls >= RECALLS_MAX || !journal_is_serving(self))
         return UINT64_MAX;
     if (self->migration_phase == MIGRATION_REQUESTED)
-        return UINT64_MAX; /* the wish must be durable first */
+        return UINT64_MAX; /* the request must be durable first */
     if (renew_rows(self))
         return clock_ms();
     if (migration->is_at_end && migration->is_right && awaits_backups(self))

@@ -5,18 +5,18 @@
  *       │ a target has the file
  *     KEEP       if its copy has the recorded hash, the target links the content to a
  *       │          private name, which no rename, removal or comparison of paths touches
- *     VERIFY_COPY      if the primary's bytes have another hash, they are set aside
+ *     VERIFY     if the primary's bytes have another hash, they are set aside
  *       │
  *     lock       RELEASE_FILE: the router waits until no client changes the file
  *       │
- *     RELEASE       is logged like any change; the primary removes the content
+ *     RELEASE    is logged like any change; the primary removes the content
  *       │
  *     RECALL     a change needs the file: the content comes back, and leaves again
  *                  if the file stays unchanged
  *
- * A target with such a link is a "keeper". A failed target costs only space on the primary. The
- * primary has the content until a keeper has confirmed a complete and durable copy. Late targets
- * become keepers as soon as they have the file.
+ * A target with such a link is a "holder". A failed target costs only space on the primary. The
+ * primary has the content until a holder has confirmed a complete and durable copy. Late targets
+ * become holders as soon as they have the file.
  *
  * Rows in the catalog list the open (unfinished) files. The state in memory need not survive a
  * crash, because every step can be repeated.
@@ -143,7 +143,7 @@ note_holder(struct journal *self, const struct offload_task *task)
         map_changes(self, task->path);
 }
 
-/* Return true for a file from a map: backups have the file, but no backup is a keeper yet. */
+/* Return true for a file from a map: backups have the file, but no backup is a holder yet. */
 static bool
 is_imported(const struct catalog_redirected *redirected)
 {
@@ -157,7 +157,7 @@ keeping_ended(struct journal *self, const struct offload_task *task, const struc
 
     if (m->outcome == DONE) {
         note_holder(self, task);
-        offload_forget_request(self, task->content_id); /* a release without a keeper was refused */
+        offload_forget_request(self, task->content_id); /* a release without a holder was refused */
         return;
     }
     if (m->outcome == RETRY && task->content_id > self->redirects->uncertain_id)
@@ -264,7 +264,7 @@ consider(struct journal *self, const struct catalog_redirected *redirected)
         forget_row(self, redirected);
     else if (!(wanted & ~holders) && holders != wanted && redirected->is_moved)
         bring_back(self, redirected, holders);
-    else if (!(wanted & ~holders)) /* all targets are keepers */
+    else if (!(wanted & ~holders)) /* all targets are holders */
         close_row(self, redirected);
 }
 

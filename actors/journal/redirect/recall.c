@@ -96,7 +96,7 @@ note_repaired(struct journal *self, const char *path, uint64_t content_id)
 
 /*
  * Record the result of a recall, and answer the router. A recall is not logged. After a crash
- * before the next checkpoint, the file is released again, and the keepers still have the content.
+ * before the next checkpoint, the file is released again, and the holders still have the content.
  */
 void
 recall_ended(struct journal *self, const struct offload_task *task, const struct message_result *m)

@@ -25,7 +25,7 @@ redirects_close(struct journal *self)
 
 /*
  * Find out whether redirects are used, and which files are open. After a crash, each open file may
- * have an unknown keeper. Generated ids are above all seqs.
+ * have an unknown holder. Generated ids are above all seqs.
  */
 void
 redirects_configure(struct journal *self)

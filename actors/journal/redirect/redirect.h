@@ -48,7 +48,7 @@ void offload_change_disk(struct journal *, unsigned backup);
 /* Remove a file that is held or set aside. Its finding goes when the place has answered. */
 void offload_prune_backup(struct journal *, unsigned backup, enum task_kind order,
     const struct catalog_row *);
-void offload_prune_primary(struct journal *, struct step step);
+void offload_prune_primary(struct journal *, struct step);
 
 /* recall.c */
 void on_recall(void *, struct envelope *);

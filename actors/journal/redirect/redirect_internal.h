@@ -16,17 +16,17 @@ enum {
 };
 
 enum offload_task_kind {
-    KEEPING,
-    CLEANING,
-    SWEEPING,
-    CLEARING_PATH,
-    RECALLING,
-    ASKED,
-    CHECKING,
-    PRUNING,       /* a file that is held or set aside */
-    RELEASING,     /* the proof of the primary's file, before its content leaves */
-    SETTING_ASIDE, /* the proof of kept content, before a mend replaces the content */
-    VERIFYING,     /* the proofs of a migration: see migrate_verified() */
+    KEEPING,       /* a target becomes a holder */
+    CLEANING,      /* a backup removes one piece of garbage */
+    SWEEPING,      /* a backup removes all content that a list does not name */
+    CLEARING_PATH, /* the primary removes a file at a released path */
+    RECALLING,     /* see recall.c */
+    ASKED,         /* the router locks the path, for a release or a recall */
+    CHECKING,      /* a migration checks or renews the encryption */
+    PRUNING,       /* a place removes a file that is held or set aside */
+    RELEASING,     /* the primary verifies its file, before the content leaves */
+    SETTING_ASIDE, /* a holder verifies its content, before a repair replaces the content */
+    VERIFYING,     /* for a migration; see migrate_verified() */
 };
 
 struct offload_task {
@@ -48,15 +48,15 @@ struct redirects {
     uint64_t swept;        /* backups that got the list of content that is still needed */
     uint64_t unswept;      /* backups that need the list again after the next checkpoint */
     uint64_t generated_id; /* the last generated content id */
-    uint64_t reachable;    /* the released files up to this content id have a configured keeper */
-    uint64_t uncertain_id; /* an open file up to this change may have an unknown keeper */
+    uint64_t reachable;    /* the released files up to this content id have a configured holder */
+    uint64_t uncertain_id; /* an open file up to this change may have an unknown holder */
     struct offload_task *tasks;
     size_t recalls;                         /* tasks that bring a file back */
     uint64_t backoff_until_ms[BACKUPS_MAX]; /* backoff after a failed task */
     uint64_t due_ms;               /* time of the next check; UINT64_MAX: no file is open */
     uint64_t backoff_ms;           /* the last delay between checks */
     uint64_t after, garbage_after; /* where to continue */
-    uint64_t clear_after;          /* where to continue; UINT64_MAX: nothing to tidy up */
+    uint64_t clear_after;          /* where to continue; UINT64_MAX: all paths are cleared */
     struct map *maps;              /* directories whose map is out of date */
     uint64_t released_seq;         /* the last change that took content from a path */
     struct recall *later;          /* wait for the end of a checkpoint; see recall.c */
@@ -65,11 +65,11 @@ struct redirects {
 
 /* table.c */
 uint64_t content_id_now(void); /* above every id generated so far */
-void redirected_put(struct journal *, const struct catalog_redirected *redirected);
+void redirected_put(struct journal *, const struct catalog_redirected *);
 /* Start to offload a file from the primary, without a change of the file. */
 void redirected_add(struct journal *, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode);
-/* The recorded version of the content. Unknown if the row has no hash, or is of another version. */
+/* Return the content's recorded version; unknown if the row has no hash, or another version. */
 struct fingerprint redirected_fingerprint(struct journal *, const struct catalog_redirected *);
 /* A callback for catalog_redirected_files: store the content id in the uint64_t at `context`. */
 void redirected_note_id(void *context, const struct catalog_redirected *);
@@ -87,11 +87,10 @@ void offload_task_order(struct journal *, enum offload_task_kind, unsigned backu
     const struct catalog_row *, uint64_t content_id);
 void offload_task_post(struct journal *, enum offload_task_kind, unsigned backup,
     struct message_task, struct catalog_row, struct body *take_body);
-/* Ask for a proof: of the primary's file, or of the content that a backup keeps. */
+/* Verify the primary's file, or the content on a holder. */
 void offload_task_verify(struct journal *, enum offload_task_kind, uint64_t place, const char *path,
     uint64_t content_id);
-bool offload_task_may_start(const struct journal *,
-    unsigned backup); /* another task may start now */
+bool offload_task_may_start(const struct journal *, unsigned backup);
 bool offload_task_is_under_way(const struct journal *, enum offload_task_kind, unsigned backup,
     uint64_t content_id);
 void offload_forget_request(struct journal *, uint64_t content_id);
@@ -107,17 +106,15 @@ void garbage_cleaned(struct journal *, const struct offload_task *, const struct
 bool garbage_is_on_primary(const struct journal *);
 /* Process one batch of the garbage in the catalog. True if more remains. */
 bool garbage_work(struct journal *);
-/* Once after a start, each backup removes all content that it need not keep. */
+/* Have each backup remove all content that no file needs; once after a start. */
 void garbage_sweep(struct journal *);
 
 /* migrate.c */
-void migrate_verified(struct journal *, const struct offload_task *task,
-    const struct message_result *);
-void migrate_checked(struct journal *, const struct offload_task *task,
-    const struct message_result *);
+void migrate_verified(struct journal *, const struct offload_task *, const struct message_result *);
+void migrate_checked(struct journal *, const struct offload_task *, const struct message_result *);
 
 /* recall.c */
-void recall_ended(struct journal *, const struct offload_task *task, const struct message_result *);
+void recall_ended(struct journal *, const struct offload_task *, const struct message_result *);
 void recalls_free(struct journal *);
 
 /* crossing.c */

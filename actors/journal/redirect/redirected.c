@@ -1,7 +1,7 @@
 /*
  * redirected - the journal's records of redirected files.
  *
- * A redirected file has a row in the catalog's table `redirected`. Backups (the "keepers") store
+ * A redirected file has a row in the catalog's table `redirected`. Backups (the "holders") store
  * the content, and the primary releases its own copy.
  *
  *     change of the path               effect on the row
@@ -13,7 +13,7 @@
  *     or of a directory              (but see crossing.c)
  *     any other change                 the row is deleted
  *
- * The content id is the seq of the change that wrote the content. So the location of
+ * The content id is the seq of the change that wrote the content. So the name of
  * the content does not depend on the file name, and ids are unique.
  */
 
@@ -147,7 +147,7 @@ release_facts_of(struct journal *self, const struct op *op, struct catalog_redir
  * Check that the file has not changed since its RELEASE was requested, and add the holders to the
  * op. The op describes the file on the primary, and the path is locked. If the file differs or is
  * gone, the primary applied a change after reporting its failure, and the table has the previous
- * file. An equal file proves little: renames may have moved the file away and back, and then the
+ * file. An equal file shows little: renames may have moved the file away and back, and then the
  * file soon gets another row.
  */
 enum outcome
@@ -170,7 +170,7 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
         return report_set(report, REFUSED, CAUSE_CONFLICT, "nobody keeps %s yet", op->path);
     case RELEASE_IS_ALLOWED: break;
     }
-    op->mtime_ns = redirected.mtime_ns; /* not rounded, as on the keepers */
+    op->mtime_ns = redirected.mtime_ns; /* not rounded, as on the holders */
     body_copy(&op->body, redirected.holders);
     return DONE;
 }

@@ -1,5 +1,6 @@
 /*
- * table - reads and writes single rows of the catalog's table `redirected`, and generates their ids.
+ * table - reads and writes single rows of the catalog's table `redirected`, and generates their
+ * ids.
  */
 
 #include "actors/journal/redirect/redirect_internal.h"

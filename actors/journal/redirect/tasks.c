@@ -66,7 +66,7 @@ offload_free(struct journal *self)
 
 /*
  * Drop the tasks and backoffs of all backups, and the checks of a migration. Late answers find no
- * task. The work is repeated, and a sweep finds unknown keepers.
+ * task. The work is repeated, and a sweep finds unknown holders.
  */
 void
 offload_forget_backups(struct journal *self)

@@ -1,9 +1,9 @@
 /*
  * inspection - completes rows in the background.
  *
- *     unsettled rows ──INSPECT──▶ the reader looks and hashes ──INSPECTED──▶ new rows
+ *     incomplete rows ──INSPECT──▶ the reader looks and hashes ──INSPECTED──▶ new rows
  *
- * A row is unsettled if a scan has found the file and the hash is missing, or if a change of the
+ * A row is incomplete if a scan has found the file and the hash is missing, or if a change of the
  * path has failed. The catalog knows these rows, so the work continues after a restart. Passes
  * repeat with backoff while some file cannot be read.
  */
@@ -29,7 +29,7 @@ enum {
     PROGRESS_MS = 10000,
 };
 
-/* A pass over the rows that lack a hash or are doubted. */
+/* A pass over the rows that lack a hash or are uncertain. */
 struct inspection {
     char after[PATH_BYTES_MAX + 1]; /* the last path that the pass has asked for */
     bool is_asked;

@@ -7,7 +7,7 @@
  *     CHMOD           the mode; with new attributes, also these and the time
  *     RENAME          each path gets a row with the old facts, and leaves a tombstone
  *     REMOVE, _TREE   tombstones
- *     refused         doubted, until inspection.c has looked at the primary
+ *     refused         uncertain, until inspection.c has looked at the primary
  *
  * Only a write brings a new hash. So a rename of a damaged file does not make the damage right.
  *
@@ -249,7 +249,7 @@ rows_note_touched(struct journal *self, const char *path, uint64_t seq, uint64_t
     journal_touch(self);
 }
 
-/* ---- doubts ------------------------------------------------------------------------------ */
+/* ---- uncertain rows ---------------------------------------------------------------------- */
 
 void
 rows_mark_uncertain(struct journal *self, const char *uncertain)

@@ -4,10 +4,10 @@
 /*
  * rows - keeps the catalog's row of each path equal to the primary. This part touches no file.
  *
- *     rows.c       the rows follow each change
- *     stamps.c     the same on a standby
- *     inspection.c     completes rows that lack a hash, or are uncertain after a failed change
- *     findings.c   the known faults of each place; see findings.h
+ *     rows.c         the rows follow each change
+ *     stamps.c       the same on a standby
+ *     inspection.c   completes rows that lack a hash, or are uncertain after a failed change
+ *     findings.c     the known faults of each place; see findings.h
  */
 
 #include "actors/journal/core/context.h"
@@ -30,12 +30,11 @@ bool rows_is_current(struct journal *, const char *path, uint64_t position, stru
 bool rows_have(struct journal *, const struct op *);   /* the rows already show the change */
 void rows_expect(struct journal *, const struct op *); /* before the primary gets the change */
 void rows_note(struct journal *, const struct op *);   /* the primary has applied the change */
-void rows_note_refused(struct journal *,
-    const struct op *); /* the primary has refused the change */
+void rows_note_refused(struct journal *, const struct op *);
 /* Mark the row as uncertain. The row will take the state of the primary's file. */
-void rows_mark_uncertain(struct journal *, const char *uncertain);
+void rows_mark_uncertain(struct journal *, const char *path);
 void rows_note_touched(struct journal *, const char *path, uint64_t seq, uint64_t mtime_ns);
-void rows_renew(struct journal *, struct catalog_row row); /* a new position, after its parents */
+void rows_renew(struct journal *, struct catalog_row); /* a new position, after its parents */
 
 /* stamps.c */
 void rows_note_stamped(struct journal *, const struct op *); /* rows_note() for a stamped change */

@@ -10,7 +10,7 @@
 /*
  * Move or remove the rows of a tree, and turn `row` into the tombstone of its top. The stamp has
  * the last position of the change. With equal rows, the earlier positions come out as at the
- * leader. The leader offers all these rows afterwards, which mends any difference.
+ * leader. The leader offers all these rows afterwards, which repairs any difference.
  */
 static void
 note_tree(struct catalog *catalog, const struct op *op, struct catalog_row *row)

@@ -11,7 +11,8 @@
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  * Files in the root belong to no account, and are never held.
  *
- * PRUNE also removes the files that a repair has set aside (backends/place/aside.h), on the primary, too.
+ * PRUNE also removes the files that a repair has set aside (backends/place/aside.h), on the
+ * primary, too.
  */
 
 #include "actors/journal/core/decide.h"

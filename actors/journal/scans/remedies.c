@@ -1,14 +1,15 @@
 /*
- * remedies - one pass over the findings of a place.  The primary comes first: backups copy from there.
+ * remedies - one pass over the findings of a place. The primary comes first: backups copy from
+ * there.
  *
  *     a finding                  the remedy
  *     ------------------------   ----------------------------------------------------------------
- *     on the primary             a mend from any right copy; an edit stays (primary/repair.c)
- *     of kept content            the same: the content returns to the primary, and leaves again
+ *     on the primary             a repair from any right copy; an edit stays (primary/repair.c)
+ *     of redirected content      the same: the content returns to the primary, and leaves again
  *     of another copy            the backup compares the path; a failure joins its failed paths
- *     added or changed: adopt    the row is doubted, and so takes the primary's state (inspection.c)
+ *     added or changed: adopt    the row takes the primary's state (rows/inspection.c)
  *
- * The pass only orders the work.  A finding goes when the work has succeeded.
+ * The pass only orders the work. A finding goes when the work has succeeded.
  */
 #include "actors/journal/scans/scans_internal.h"
 

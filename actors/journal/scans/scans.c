@@ -5,7 +5,7 @@
  *     ---------   ------------------------------------   ----------------------   ----------------
  *     first       after the first pass of a backup       paths without a row      the fill is over
  *     scheduled   scan_interval_s after the last scan    all content, gently      remedies
- *     takeover    takeover_scan_s after an election      entries of a bucket      remedies
+ *     failover    takeover_scan_s after an election      entries of a bucket      remedies
  *     asked       at a VERIFY; interrupts other scans    as the client says
  *
  * The catalog has the progress of a scheduled scan, so that scan goes on after a restart. Downloads
@@ -252,7 +252,7 @@ scan_work(struct journal *self, unsigned place)
         scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the place was closed");
         scan->due_ms = 0;
     } else if (scan->running == ASKED_SCAN && clock_ms() > scan->received_ms + SILENT_MS) {
-        scan_give_up(self, place, "the location does not answer");
+        scan_give_up(self, place, "the place does not answer");
     } else if (scan->running == ASKED_SCAN &&
         clock_ms() > self->scans->verifying.asked_ms + ABANDONED_MS) {
         scan_give_up(self, place, "the client has stopped asking");
@@ -394,7 +394,7 @@ would_have_seen(struct journal *self, unsigned place, const struct catalog_findi
     }
 }
 
-/* End the findings that the scan has passed without a report.  NULL: up to the end. */
+/* End the findings that the scan has passed without a report. NULL: up to the end. */
 static void
 clear_passed(struct journal *self, unsigned place, const char *last)
 {

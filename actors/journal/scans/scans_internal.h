@@ -18,7 +18,7 @@ struct scanning {
     enum { NO_REMEDIES, ASKED_REMEDIES, OWN_REMEDIES } wanted;
     uint64_t received_ms, failed_ms;
     uint64_t failover_ms;   /* when that scan is due; 0: not planned yet; UINT64_MAX: never */
-    uint64_t due_ms, epoch; /* for the next look at the schedule */
+    uint64_t due_ms, epoch; /* for the next check of the schedule */
 
     struct asked_scan {
         bool is_open, is_bucket;

@@ -1,8 +1,8 @@
 /*
  * verify - one client at a time scans all places, and may then ask for remedies.
  *
- * The client repeats its VERIFY until no place is busy and the findings are durable.  A scan skips
- * pending paths.  So a backup gets a moment to catch up, and otherwise counts as not seen.
+ * The client repeats its VERIFY until no place is busy and the findings are durable. A scan skips
+ * pending paths. So a backup gets a moment to catch up, and otherwise counts as not seen.
  */
 #include "actors/journal/scans/scans_internal.h"
 
@@ -51,12 +51,12 @@ begin_scan(struct journal *self, unsigned place)
         report_set(&asked->unseen, RETRY, CAUSE_NONE, "%s",
             down            ? down
                 : is_paused ? "the backup is paused"
-                            : "the location does not answer");
+                            : "the place does not answer");
 }
 
 /*
- * Return true if the client must wait for the place. A mended file of the primary makes its failed
- * paths due, and these get a moment, too.
+ * Return true if the client must wait for the place. A repaired file of the primary makes its
+ * failed paths due, and these get a moment, too.
  */
 static bool
 is_busy(struct journal *self, unsigned place)

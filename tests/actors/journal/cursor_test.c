@@ -1,4 +1,4 @@
-/* The cursor from which a place follows the catalog. */
+/* cursor_test - the cursor from which a place follows the catalog. */
 
 #include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"

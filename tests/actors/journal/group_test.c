@@ -1,4 +1,7 @@
-/* The disk has no space for a new journal segment. Writes are refused, and succeed again later. */
+/*
+ * group_test - the disk has no space for a new journal segment. Writes are refused, and succeed
+ * again later.
+ */
 
 #include "base/fault/fault.h"
 #include "tests/actors/support/journal_fixture.h"
@@ -115,7 +118,7 @@ begin_with_an_unlogged_refusal(void)
 
 /* Otherwise, a start would repeat the refused change. */
 static void
-what_the_primary_refused_is_told_when_that_is_durable(void)
+a_refusal_is_answered_only_after_its_abort_is_durable(void)
 {
     begin_with_an_unlogged_refusal();
     check(!inbox_wait(to_router, -1, TRIES_MS));
@@ -147,8 +150,8 @@ a_slow_checkpoint_limits_the_log(void)
 static const struct test tests[] = {
     { "a slow checkpoint limits the log", a_slow_checkpoint_limits_the_log },
     { "writes go on when there is space again", writes_go_on_when_there_is_space_again },
-    { "what the primary refused is told when that is durable",
-        what_the_primary_refused_is_told_when_that_is_durable },
+    { "a refusal is answered only after its abort is durable",
+        a_refusal_is_answered_only_after_its_abort_is_durable },
 };
 
 TEST_MAIN(tests)

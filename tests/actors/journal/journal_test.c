@@ -1,4 +1,6 @@
-/* The journal's messages to the primary, a backup and the router, and their order. */
+/*
+ * journal_test - the journal's messages to the primary, a backup and the router, and their order.
+ */
 
 #include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
@@ -32,7 +34,9 @@ commit_rename(uint64_t request)
             .is_directory = true } });
 }
 
-/* A start does not repeat changes from before the rename. A flush must cover these changes first. */
+/*
+ * A start does not repeat changes from before the rename. A flush must cover these changes first.
+ */
 static void
 a_flush_follows_all_changes_before_the_rename_of_a_directory(void)
 {
@@ -52,7 +56,7 @@ a_flush_follows_all_changes_before_the_rename_of_a_directory(void)
 }
 
 static void
-what_comes_behind_the_rename_of_a_directory_waits_for_its_flush(void)
+changes_after_a_directory_rename_wait_for_its_flush(void)
 {
     struct gate_call *flush;
 
@@ -104,7 +108,7 @@ request_ends(uint64_t request, enum cause cause)
 }
 
 static void
-who_gives_up_is_waited_for_no_longer(void)
+a_cancelled_wait_ends_at_once(void)
 {
     journal_begin();
     journal_send((struct message){ .tag = COMMIT,
@@ -130,7 +134,7 @@ who_gives_up_is_waited_for_no_longer(void)
 
 /* A change that is committed during a checkpoint needs a further checkpoint. */
 static void
-a_last_checkpoint_covers_all(void)
+the_last_checkpoint_covers_every_change(void)
 {
     struct gate_call *flush;
 
@@ -173,7 +177,7 @@ one_checkpoint_ends_before_the_next_begins(void)
 
 /* The journal has the only copy of changes that the primary could not flush, and must keep them. */
 static void
-a_checkpoint_whose_flush_failed_is_none(void)
+a_failed_flush_of_a_checkpoint_ends_the_server(void)
 {
     journal_begin();
     commit_mkdirs(1);
@@ -215,7 +219,7 @@ report_place(uint64_t backup, uint64_t session, const char *reason)
 
 /* A hung actor may remain after a reload, although its backup was removed or has a new place. */
 static void
-a_backup_is_down_by_its_own_place_only(void)
+only_the_current_actor_can_report_a_backup_as_down(void)
 {
     uint64_t session;
 
@@ -270,7 +274,7 @@ begin_with_redirected_file(void)
 
 /* After the renames, the content is named after a different change. */
 static void
-a_file_that_was_away_and_came_back_stays(void)
+a_release_is_refused_after_a_rename_and_its_reversal(void)
 {
     begin_with_redirected_file();
     journal_send((struct message){ .tag = FINISH });
@@ -282,7 +286,7 @@ a_file_that_was_away_and_came_back_stays(void)
     journal_end();
 }
 
-/* The file is no longer redirected, so the backups will remove its kept content. */
+/* The file is no longer redirected, so the backups will remove its redirected content. */
 static void
 a_file_stays_that_is_no_longer_redirected(void)
 {
@@ -299,7 +303,7 @@ a_file_stays_that_is_no_longer_redirected(void)
 
 /* The rule still redirects the file, but the new target has no copy yet. */
 static void
-a_file_stays_whose_keeper_a_reload_has_removed(void)
+a_release_is_refused_after_a_reload_has_removed_the_holder(void)
 {
     const struct journal_backup other = { .name = "b2",
         .kind = backend_kind_find("memory"),
@@ -319,7 +323,7 @@ a_file_stays_whose_keeper_a_reload_has_removed(void)
 
 /* Otherwise, two changes would share a seq, and a backup would mistake the older for the newer. */
 static void
-a_number_is_never_used_twice(void)
+a_seq_is_never_used_twice(void)
 {
     enum { CHANGES = 3 };
     uint64_t last = 0;
@@ -359,7 +363,7 @@ a_checkpoint_has_the_maps_of_all_its_changes(void)
     journal_end();
 }
 
-/* Else recovery would remove the content again, after its keepers have dropped the content. */
+/* Else recovery would remove the content again, after its holders have dropped the content. */
 static void
 a_recall_waits_for_a_checkpoint_that_began_before_the_release(void)
 {
@@ -497,24 +501,26 @@ static const struct test tests[] = {
         a_recall_waits_for_a_checkpoint_that_began_before_the_release },
     { "a LOCATE is answered after the change in progress",
         a_locate_is_answered_after_the_change_in_progress },
-    { "a number is never used twice", a_number_is_never_used_twice },
+    { "a seq is never used twice", a_seq_is_never_used_twice },
     { "a checkpoint has the maps of all its changes",
         a_checkpoint_has_the_maps_of_all_its_changes },
-    { "a file that was away and came back is not let go for what it was",
-        a_file_that_was_away_and_came_back_stays },
+    { "a release is refused after a rename and its reversal",
+        a_release_is_refused_after_a_rename_and_its_reversal },
     { "a file stays that is no longer redirected", a_file_stays_that_is_no_longer_redirected },
-    { "a file stays whose keeper a reload has removed",
-        a_file_stays_whose_keeper_a_reload_has_removed },
-    { "a backup is down by its own place only", a_backup_is_down_by_its_own_place_only },
-    { "a last checkpoint covers all", a_last_checkpoint_covers_all },
+    { "a release is refused after a reload has removed the holder",
+        a_release_is_refused_after_a_reload_has_removed_the_holder },
+    { "only the current actor can report a backup as down",
+        only_the_current_actor_can_report_a_backup_as_down },
+    { "the last checkpoint covers every change", the_last_checkpoint_covers_every_change },
     { "one checkpoint ends before the next begins", one_checkpoint_ends_before_the_next_begins },
-    { "a checkpoint whose flush failed is none", a_checkpoint_whose_flush_failed_is_none },
-    { "who gives up is waited for no longer", who_gives_up_is_waited_for_no_longer },
+    { "a failed flush of a checkpoint ends the server",
+        a_failed_flush_of_a_checkpoint_ends_the_server },
+    { "a cancelled wait ends at once", a_cancelled_wait_ends_at_once },
     { "a flush follows all changes before the rename of a directory",
         a_flush_follows_all_changes_before_the_rename_of_a_directory },
     { "a rename that waits holds up no checkpoint", a_rename_that_waits_holds_up_no_checkpoint },
-    { "what comes behind the rename of a directory waits for its flush",
-        what_comes_behind_the_rename_of_a_directory_waits_for_its_flush },
+    { "changes after a directory rename wait for its flush",
+        changes_after_a_directory_rename_wait_for_its_flush },
     { "a rename is kept until the backup has all its rows",
         a_rename_is_kept_until_the_backup_has_all_its_rows },
     { "a tombstone is kept until the backup has reported its failed paths",

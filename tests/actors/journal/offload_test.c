@@ -1,4 +1,7 @@
-/* Which backups are asked to keep a redirected file, and when the primary removes the content. */
+/*
+ * offload_test - which backups are asked to keep a redirected file, and when the primary removes
+ * the content.
+ */
 
 #include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
@@ -36,7 +39,7 @@ write_redirected(void)
 }
 
 static void
-a_target_that_can_keep_nothing_holds_up_no_other(void)
+a_refusing_target_does_not_delay_the_release(void)
 {
     begin_with_two_targets();
     write_redirected();
@@ -49,8 +52,8 @@ a_target_that_can_keep_nothing_holds_up_no_other(void)
 }
 
 static const struct test tests[] = {
-    { "a target that can keep nothing holds up no other",
-        a_target_that_can_keep_nothing_holds_up_no_other },
+    { "a refusing target does not delay the release",
+        a_refusing_target_does_not_delay_the_release },
 };
 
 TEST_MAIN(tests)

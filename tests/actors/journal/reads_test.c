@@ -1,4 +1,4 @@
-/* Which backups may answer a read. */
+/* reads_test - which backups may answer a read. */
 
 #include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"

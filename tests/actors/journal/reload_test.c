@@ -1,4 +1,7 @@
-/* The journal changes its configuration while changes and waiting clients are under way. */
+/*
+ * reload_test - the journal changes its configuration while changes and waiting clients are under
+ * way.
+ */
 
 #include "conf/conf.h"
 #include "tests/actors/support/journal_fixture.h"
@@ -65,7 +68,7 @@ begin(void)
 
 /* The second write has replaced the first write's row. */
 static void
-a_file_that_was_written_again_is_waited_for_no_longer_where_it_may_not_be(void)
+a_new_exclude_ends_all_waits_for_the_file(void)
 {
     const struct journal_backup same = backup("b1", "here");
 
@@ -135,8 +138,7 @@ only_the_new_actor_acknowledges(void)
 }
 
 static const struct test tests[] = {
-    { "a file that was written again is waited for no longer where it may not be",
-        a_file_that_was_written_again_is_waited_for_no_longer_where_it_may_not_be },
+    { "a new exclude ends all waits for the file", a_new_exclude_ends_all_waits_for_the_file },
     { "changes follow their backup to another index, and reach a new backup",
         changes_follow_their_backup_to_another_index_and_reach_a_new_backup },
     { "only the new actor of a backup acknowledges", only_the_new_actor_acknowledges },

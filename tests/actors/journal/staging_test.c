@@ -1,4 +1,7 @@
-/* The journal stages new versions beside the tree. The test sends the router's messages. */
+/*
+ * staging_test - the journal stages new versions beside the tree. The test sends the router's
+ * messages.
+ */
 
 #include "tests/check.h"
 
@@ -19,7 +22,9 @@ static struct inbox *supervisor, *router;
 static zsock_t *to_journal;
 static struct envelope *received;
 
-/* ---- a journal and its input ------------------------------------------------------------------- */
+/*
+ * ---- a journal and its input -------------------------------------------------------------------
+ */
 
 /* The command applies to all later calls to the place. */
 static void
@@ -179,7 +184,7 @@ make_large(const char *path, off_t size)
 }
 
 static void
-what_is_before_new_bytes_is_copied_in_steps(void)
+copying_the_base_of_a_stage_blocks_no_other_write(void)
 {
     begin("flaky");
     make_large("/large", 100 * SLICE);
@@ -200,7 +205,7 @@ what_is_before_new_bytes_is_copied_in_steps(void)
 
 /* The stage may be complete or incomplete at that time. */
 static void
-a_stage_that_nobody_wants_goes(void)
+a_cancelled_stage_is_removed_at_any_step(void)
 {
     begin("local");
     for (int is_whole = 0; is_whole < 3; is_whole++) {
@@ -249,9 +254,9 @@ a_failed_flush_ends_the_server(void)
 }
 
 static const struct test tests[] = {
-    { "what is before new bytes is copied in steps, and others go on meanwhile",
-        what_is_before_new_bytes_is_copied_in_steps },
-    { "a stage that nobody wants goes, however far it came", a_stage_that_nobody_wants_goes },
+    { "copying the base of a stage blocks no other write",
+        copying_the_base_of_a_stage_blocks_no_other_write },
+    { "a cancelled stage is removed at any step", a_cancelled_stage_is_removed_at_any_step },
     { "a failed flush ends the server", a_failed_flush_ends_the_server },
 };
 
