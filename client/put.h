@@ -36,9 +36,9 @@ int put_descriptor(const struct put *);
 enum knarr_outcome put_end(struct put **, struct knarr_result *);
 
 /*
- * Begin a large write in pieces, without a thread between the calls.  The URI and the options must be valid
- * until the end.  Only put_close commits, and reads the attributes.  `size` is as in knarr_put, and
- * the pieces must not exceed it.  The server drops a write after 60 s of silence.
+ * Begin a large write in pieces, without a thread between the calls.  The URI and the options must
+ * be valid until the end.  Only put_close commits, and reads the attributes.  `size` is as in
+ * knarr_put, and the pieces must not exceed it.  The server drops a write after 60 s of silence.
  */
 struct put *put_open(struct knarr *, const char *uri, uint64_t size,
     const struct knarr_write_options *);

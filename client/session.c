@@ -365,8 +365,8 @@ session_is_answer(const struct message *message, uint64_t id)
 }
 
 /*
- * Filter a received message. Keep an expected answer, accept the answer to a PING as a sign of life,
- * and ignore answers to earlier requests.
+ * Filter a received message. Keep an expected answer, accept the answer to a PING as a sign of
+ * life, and ignore answers to earlier requests.
  */
 static enum outcome
 filter_message(struct knarr *self, struct span span, struct silence *silence,

@@ -9,8 +9,8 @@
  *                               └─ send, receive, send, ...
  *
  * Every wait for an answer is in session_receive_message. After two seconds without a sign of life,
- * session_receive_message sends a PING. Busy servers also answer PINGs, so a request may take any time.
- * Only expected answers count as signs of life.
+ * session_receive_message sends a PING. Busy servers also answer PINGs, so a request may take any
+ * time. Only expected answers count as signs of life.
  *
  * Before a clean stop, the server reports the last received request. If the open request is newer,
  * the client sends the request to the next server, and waits as long as for an answer. The caller

@@ -70,7 +70,7 @@ static const char schema[] =
     " position INTEGER NOT NULL, is_append INTEGER NOT NULL, previous_seq INTEGER) WITHOUT ROWID;"
     "CREATE INDEX file_positions ON file (position, seq, kind, size, mtime_ns);"
     "CREATE INDEX file_tombstones ON file (position) WHERE " IS_TOMBSTONE ";"
-    "CREATE INDEX file_unsettled ON file (path) WHERE " IS_UNSETTLED ";"
+    "CREATE INDEX file_unsettled ON file (path) WHERE " IS_INCOMPLETE ";"
     "CREATE TABLE renamed (seq INTEGER PRIMARY KEY, source BLOB NOT NULL, target BLOB NOT NULL,"
     " position INTEGER NOT NULL);"
     "CREATE INDEX renamed_by_source ON renamed (source);"

@@ -63,7 +63,7 @@ struct catalog_row {
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: not known yet */
     struct view attributes;           /* plain; valid until the next row is read */
     bool is_append;                   /* the change has only added bytes */
-    bool is_doubted; /* a change has failed, and may or may not have reached the primary */
+    bool is_uncertain; /* a change has failed, and may or may not have reached the primary */
 };
 
 /* A path that a backup could not apply. The strings are valid until the next such row is read. */
@@ -122,7 +122,9 @@ struct catalog_redirected {
 
 /* Open or create; `directory` is {workspace}/.knarr. DAMAGED: SQLite found corruption. */
 enum outcome catalog_open(struct catalog **, const char *directory, struct report *);
-/* Open an existing catalog for its numbers, and change no byte. An empty file gives DONE and NULL. */
+/*
+ * Open an existing catalog for its numbers, and change no byte. An empty file gives DONE and NULL.
+ */
 enum outcome catalog_open_read_only(struct catalog **, const char *directory, struct report *);
 /* Open a backup's index, without syncs. Directory NULL: in memory; "": a temporary file. */
 enum outcome catalog_open_index(struct catalog **, const char *directory, struct report *);
@@ -215,8 +217,8 @@ void catalog_outline_after(struct catalog *, uint64_t position, catalog_follow *
 void catalog_outline_below(struct catalog *, const char *path, uint64_t position,
     catalog_follow *each, void *context);
 void catalog_tombstones(struct catalog *, const char *below, catalog_follow *each, void *context);
-bool catalog_has_doubts(struct catalog *);
-/* True if a path below exists, whatever the doubts about the primary turn out to be. */
+bool catalog_has_uncertain(struct catalog *);
+/* Return true if a path below exists, whatever becomes of the uncertain rows. */
 bool catalog_has_certain_below(struct catalog *, const char *path);
 /* Return the number of rows below a path, and the bytes of their longest path. */
 uint64_t catalog_tree_size(struct catalog *, const char *path, size_t *longest);
@@ -228,8 +230,8 @@ bool catalog_row_get(struct catalog *, const char *path, struct catalog_row *);
 /* Visit files and directories at and below `path`, in path order, after `after` or "". */
 size_t catalog_rows(struct catalog *, const char *path, const char *after, size_t limit,
     catalog_visit *each, void *context);
-/* Like catalog_rows, for doubted rows and for files without a hash. */
-size_t catalog_rows_unsettled(struct catalog *, const char *after, size_t limit,
+/* Like catalog_rows, for uncertain rows and for files without a hash. */
+size_t catalog_rows_incomplete(struct catalog *, const char *after, size_t limit,
     catalog_visit *each, void *context);
 
 /* A change of all rows below `path`. The memory does not grow with the number of rows. */
@@ -239,8 +241,8 @@ struct catalog_tree {
 };
 /* Leave tombstones. With `to`, each file and directory first gets a row below `to`. */
 void catalog_tree_remove(struct catalog *, const struct catalog_tree *);
-/* Doubt the rows. With `to`, also doubt the paths that the rename would have made. */
-void catalog_tree_doubt(struct catalog *, const struct catalog_tree *);
+/* Mark the rows; with `to`, also the paths that the rename would have made. */
+void catalog_tree_mark_uncertain(struct catalog *, const struct catalog_tree *);
 /*
  * Delete the rows before a new scan of the primary. Released files keep their rows: no scan could
  * find their attributes. These rows lose seq and hash, unless they are pending: after the cursor,
@@ -347,7 +349,7 @@ void catalog_garbage_put(struct catalog *, uint64_t content_id, struct view hold
 size_t catalog_garbage(struct catalog *, uint64_t after, size_t limit,
     void (*each)(void *context, uint64_t content_id, struct view holders), void *context);
 /* Visit all content that a row refers to, now or after a crash, by id. Garbage has no path. */
-void catalog_kept(struct catalog *, void (*each)(void *context, const struct catalog_redirected *),
-    void *context);
+void catalog_referenced_content(struct catalog *,
+    void (*each)(void *context, const struct catalog_redirected *), void *context);
 
 #endif

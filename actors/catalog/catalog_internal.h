@@ -6,7 +6,10 @@
  * SQLite failures into reports.
  *
  * A path is bound as a BLOB, which SQLite orders like memcmp. Unsigned 64-bit numbers are stored as
- * signed integers and come back unchanged. The column `kept` is a content id.
+ * signed integers and come back unchanged.
+ *
+ * Some stored names differ from the code: `kept` is a content id, `is_doubted` means uncertain, and
+ * the index `file_unsettled` has the incomplete rows.
  */
 
 #include "actors/catalog/catalog.h"
@@ -25,7 +28,7 @@
 /* SQL for the table `file`. A partial index serves only a query that repeats its condition. */
 static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tombstone");
 #define IS_TOMBSTONE "kind = 2"
-#define IS_UNSETTLED "(is_doubted OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
+#define IS_INCOMPLETE "(is_doubted OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
 #define MAY_EXIST "(kind <> 2 OR is_doubted)"
 #define MAY_BE_SHOWN "((kind <> 2 AND position > ?7) OR is_doubted)"
 #define SHOWN \
@@ -64,9 +67,9 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(FILE_GET, "SELECT * FROM file WHERE path = ?1")                                      \
     STATEMENT(FILE_RANGE,                                                                          \
         "SELECT * FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE " ORDER BY path") \
-    STATEMENT(FILE_UNSETTLED,                                                                      \
+    STATEMENT(FILE_INCOMPLETE,                                                                     \
         "SELECT * FROM file INDEXED BY file_unsettled"                                             \
-        " WHERE path > ?1 AND " IS_UNSETTLED " ORDER BY path")                                     \
+        " WHERE path > ?1 AND " IS_INCOMPLETE " ORDER BY path")                                    \
     STATEMENT(FILE_CLEAR, "DELETE FROM file WHERE NOT " IS_RELEASED)                               \
     STATEMENT(FILE_UNHASH,                                                                         \
         "UPDATE file SET seq = 0, hash = NULL"                                                     \
@@ -88,8 +91,8 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
         " mode = 0, is_doubted = 0, hash = NULL, attributes = NULL,"                               \
         " previous_seq = seq, position = step(-1)" IN_BATCH " AND " MAY_BE_SHOWN)                  \
-    STATEMENT(BATCH_DOUBT, "UPDATE file SET is_doubted = 1" IN_BATCH)                              \
-    STATEMENT(BATCH_DOUBT_MOVED,                                                                   \
+    STATEMENT(BATCH_UNCERTAIN, "UPDATE file SET is_doubted = 1" IN_BATCH)                          \
+    STATEMENT(BATCH_UNCERTAIN_MOVED,                                                               \
         "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL, step(1), 0, 0"   \
         " FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_doubted = 1")                         \
     STATEMENT(BATCH_REKEY,                                                                         \
@@ -107,8 +110,8 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(RENAME_FROM, "SELECT 1 FROM renamed WHERE source = ?1 AND seq > ?2")                 \
     STATEMENT(RENAME_LAST, "SELECT max(seq) FROM renamed")                                         \
     STATEMENT(FILE_AFTER, "SELECT * FROM file WHERE position > ?1 ORDER BY position")              \
-    STATEMENT(FILE_DOUBTED,                                                                        \
-        "SELECT 1 FROM file INDEXED BY file_unsettled WHERE " IS_UNSETTLED " AND is_doubted")      \
+    STATEMENT(FILE_UNCERTAIN,                                                                      \
+        "SELECT 1 FROM file INDEXED BY file_unsettled WHERE " IS_INCOMPLETE " AND is_doubted")     \
     STATEMENT(FILE_SIZE,                                                                           \
         "SELECT count(*), max(length(path)) FROM file"                                             \
         " WHERE path > ?1 AND path < ?2 AND " MAY_EXIST)                                           \

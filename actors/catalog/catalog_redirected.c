@@ -274,8 +274,8 @@ catalog_garbage(struct catalog *self, uint64_t after, size_t limit,
 }
 
 void
-catalog_kept(struct catalog *self, void (*each)(void *context, const struct catalog_redirected *),
-    void *context)
+catalog_referenced_content(struct catalog *self,
+    void (*each)(void *context, const struct catalog_redirected *), void *context)
 {
     sqlite3_stmt *statement = catalog_begin(self, CONTENT_ALL);
     char stored[PATH_BYTES_MAX + 1];

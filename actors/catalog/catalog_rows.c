@@ -145,7 +145,7 @@ read_row(struct catalog *self, sqlite3_stmt *statement, const char *path, struct
         .size = catalog_column_number(statement, 4),
         .mtime_ns = catalog_column_number(statement, 5),
         .mode = (uint32_t) catalog_column_number(statement, 6),
-        .is_doubted = catalog_column_number(statement, 7),
+        .is_uncertain = catalog_column_number(statement, 7),
         .attributes = attributes_view(&self->attributes),
         .position = catalog_column_number(statement, 10),
         .is_append = catalog_column_number(statement, 11),
@@ -176,7 +176,7 @@ catalog_row_put(struct catalog *self, const struct catalog_row *row)
     catalog_bind_number(statement, 5, row->size);
     catalog_bind_number(statement, 6, row->mtime_ns);
     catalog_bind_number(statement, 7, row->mode);
-    catalog_bind_number(statement, 8, row->is_doubted);
+    catalog_bind_number(statement, 8, row->is_uncertain);
     bind_secret(self, statement, 9, content_hash_view(row->hash), &hash);
     bind_secret(self, statement, 10, row->attributes, &attributes);
     catalog_bind_number(statement, 11, row->position ? row->position : step_counter(self, 1));
@@ -243,10 +243,10 @@ catalog_rows(struct catalog *self, const char *path, const char *after, size_t l
 }
 
 size_t
-catalog_rows_unsettled(struct catalog *self, const char *after, size_t limit, catalog_visit *each,
+catalog_rows_incomplete(struct catalog *self, const char *after, size_t limit, catalog_visit *each,
     void *context)
 {
-    sqlite3_stmt *statement = catalog_begin(self, FILE_UNSETTLED);
+    sqlite3_stmt *statement = catalog_begin(self, FILE_INCOMPLETE);
 
     sqlite3_bind_blob(statement, 1, after, (int) strlen(after), SQLITE_TRANSIENT);
     return visit_rows(self, statement, limit, each, context);
@@ -314,9 +314,9 @@ catalog_tombstones(struct catalog *self, const char *below, catalog_follow *each
 }
 
 bool
-catalog_has_doubts(struct catalog *self)
+catalog_has_uncertain(struct catalog *self)
 {
-    sqlite3_stmt *statement = catalog_begin(self, FILE_DOUBTED);
+    sqlite3_stmt *statement = catalog_begin(self, FILE_UNCERTAIN);
     const bool is_found = catalog_step(statement);
 
     return catalog_end_or_break(self, statement) && is_found;
@@ -422,11 +422,11 @@ catalog_tree_remove(struct catalog *self, const struct catalog_tree *tree)
 }
 
 void
-catalog_tree_doubt(struct catalog *self, const struct catalog_tree *tree)
+catalog_tree_mark_uncertain(struct catalog *self, const struct catalog_tree *tree)
 {
     if (tree->to)
-        catalog_run_batches(self, BATCH_DOUBT_MOVED, tree);
-    catalog_run_batches(self, BATCH_DOUBT, tree);
+        catalog_run_batches(self, BATCH_UNCERTAIN_MOVED, tree);
+    catalog_run_batches(self, BATCH_UNCERTAIN, tree);
 }
 
 void

@@ -29,7 +29,7 @@ enum {
     MTIME,
     CHANGED,
     PERMISSIONS,
-    DOUBTED,
+    UNCERTAIN,
     HASH,
     ATTRIBUTES,
     CONTENT_ID
@@ -161,15 +161,16 @@ read_file(const struct catalog *self, sqlite3_stmt *row, struct file *file,
     struct attributes hash;
 
     file->position = catalog_column_number(row, POSITION);
-    file->is_doubted = catalog_column_number(row, DOUBTED);
+    file->is_uncertain = catalog_column_number(row, UNCERTAIN);
     if (!read_entry(self, row, &file->entry))
         return;
     file->is_redirected = sqlite3_column_type(row, CONTENT_ID) != SQLITE_NULL;
     file->content_id = catalog_column_number(row, CONTENT_ID);
-    file->is_doubted &= file->content_id == 0; /* no failure of the primary touches that content */
+    file->is_uncertain &=
+        file->content_id == 0; /* no failure of the primary touches that content */
     catalog_decrypt(self, catalog_column_bytes(row, HASH), &hash);
     version = (struct fingerprint){ .size = file->entry.size, .mtime_ns = file->entry.mtime_ns };
-    content_hash_from(version.hash, file->is_doubted ? view_of("") : attributes_view(&hash));
+    content_hash_from(version.hash, file->is_uncertain ? view_of("") : attributes_view(&hash));
     file->recorded = version;
     file->entry.version = fingerprint_is_known(&version)
         ? XXH3_64bits(&version, sizeof version) | 1
@@ -213,10 +214,10 @@ files_lookup(struct catalog *self, struct blocking primary, const char *path, st
     const bool lacks_hash = outcome == DONE && !file->entry.is_directory && file->content_id == 0 &&
         !fingerprint_is_known(&file->recorded);
 
-    if (!file->is_doubted && !lacks_hash)
+    if (!file->is_uncertain && !lacks_hash)
         return outcome;
     outcome = blocking_lookup(primary, &stored, report);
-    if (is_absent(outcome, report) && (!file->is_doubted || file->entry.is_directory))
+    if (is_absent(outcome, report) && (!file->is_uncertain || file->entry.is_directory))
         return DONE;
     stored.entry.version = read_version(stored.entry.size, stored.entry.mtime_ns);
     file->entry = outcome == DONE ? stored.entry : (struct entry){ .version = 0 };
@@ -227,7 +228,7 @@ bool
 file_fits(const struct file *self, const struct entry *stored)
 {
     const bool is_certain_file =
-        self->entry.version != 0 && !self->is_doubted && !self->entry.is_directory;
+        self->entry.version != 0 && !self->is_uncertain && !self->entry.is_directory;
 
     return is_certain_file && !stored->is_directory && stored->size == self->entry.size &&
         mtime_is_near(stored->mtime_ns, self->entry.mtime_ns);
@@ -261,7 +262,7 @@ add_child(const struct catalog *self, sqlite3_stmt *row, struct view name, struc
 
         catalog_decrypt(self, catalog_column_bytes(row, HASH), &hash);
         content_hash_from(child->hash, attributes_view(&hash));
-        child->is_settled = !catalog_column_number(row, DOUBTED) &&
+        child->is_complete = !catalog_column_number(row, UNCERTAIN) &&
             (child->entry.is_directory || catalog_column_bytes(row, HASH).length > 0);
         catalog_decrypt(self, catalog_column_bytes(row, ATTRIBUTES),
             &into->attributes[into->count]);

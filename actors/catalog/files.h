@@ -8,7 +8,7 @@
  * A call waits for such a change, and for a commit of the catalog. Only the calling job waits: the
  * job pauses, so its owner must call fibers_resume().
  *
- * The primary is asked only about an unsettled row: after a failed change, and between a scan and
+ * The primary is asked only about an incomplete row: after a failed change, and between a scan and
  * the first hash (actors/journal/rows/inspection.c).
  */
 
@@ -20,11 +20,11 @@ struct catalog;
 /* A file or a directory. */
 struct file {
     struct entry entry; /* equal content with an equal time has an equal version; never 0 */
-    struct fingerprint recorded; /* unknown if the row is unsettled */
+    struct fingerprint recorded; /* unknown if the row is incomplete */
     uint64_t position;           /* changes with every change of the path */
     uint64_t content_id; /* not 0: the primary has released the content, and backups keep it */
     bool is_redirected;  /* the content is released, or will be */
-    bool is_doubted;
+    bool is_uncertain;
 };
 
 /*
@@ -54,8 +54,8 @@ struct children {
     struct child {
         char name[NAME_BYTES_MAX + 1];
         struct entry entry;
-        bool is_settled;                  /* only with `attributes`; false: ask files_lookup() */
-        uint8_t hash[CONTENT_HASH_BYTES]; /* only if settled */
+        bool is_complete;                 /* only with `attributes`; false: ask files_lookup() */
+        uint8_t hash[CONTENT_HASH_BYTES]; /* only if complete */
     } at[CHILDREN_MAX];
     size_t count;
     bool has_more; /* also possible without a name */

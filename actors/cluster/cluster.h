@@ -81,7 +81,7 @@ unsigned cluster_successor(const struct cluster *);              /* NO_NODE: the
 void cluster_explain(const struct cluster *, const struct conf_cluster *, unsigned node,
     struct report *);
 
-/* ---- record.c: each call blocks for at most a second. After RETRY, a write may still happen. ---- */
+/* ---- record.c: each call blocks for at most a second. After RETRY, a write may still happen.  */
 
 struct etcd;
 

@@ -15,8 +15,8 @@ struct etcd *etcd_new(const struct conf_cluster *); /* the configuration must st
 void etcd_free(struct etcd **);
 
 /*
- * POST the request to /v3/METHOD of one member, and take the request. The caller releases the answer.
- * NULL after a failure; the next call then asks the next member.
+ * POST the request to /v3/METHOD of one member, and take the request. The caller releases the
+ * answer. NULL after a failure; the next call then asks the next member.
  */
 json_t *etcd_call(struct etcd *, const char *method, json_t *take_request, struct report *);
 

@@ -9,7 +9,9 @@
 #include "conf/conf.h"
 #include "transport/message.h"
 
-/* Append an EXPLAINED, and an EXPLAINED_BACKUP for each backup. A directory stands for its files. */
+/*
+ * Append an EXPLAINED, and an EXPLAINED_BACKUP for each backup. A directory stands for its files.
+ */
 void explain_path(const struct conf *, const struct message_evaluate *, struct bytes *page);
 
 #endif

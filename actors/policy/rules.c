@@ -118,7 +118,7 @@ rules_placement(const struct conf *conf, const char *path, uint64_t size, bool h
     if (rules_redirect_targets(conf, path, size) == 0)
         return is_released ? CONTENT_RETURNS : CONTENT_STAYS;
     if (is_released)
-        return CONTENT_IS_KEPT;
+        return CONTENT_IS_RELEASED;
     return has_holder ? CONTENT_LEAVES : CONTENT_WAITS;
 }
 

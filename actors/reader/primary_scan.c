@@ -31,7 +31,7 @@ expect(void *sources, struct fiber *fiber, const char *path, struct expected *ex
         (!strchr(path + 1, '/') && place_is_own_name(path + 1)))
         return DONE;
     outcome = files_find(self->catalog, fiber, path, &file, &expected->attributes, report);
-    if (file.is_doubted || file.content_id)
+    if (file.is_uncertain || file.content_id)
         expected->kind = EXPECT_ANYTHING;
     else if (outcome != DONE)
         expected->kind = EXPECT_NOTHING;

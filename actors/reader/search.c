@@ -238,7 +238,7 @@ visit_for_details(struct search *self, const struct child *child, struct attribu
     char uri[URI_BYTES_MAX + 1];
     struct message message;
     struct file file = { .entry = child->entry };
-    const enum outcome outcome = child->is_settled
+    const enum outcome outcome = child->is_complete
         ? DONE
         : files_lookup(self->sources->catalog, source_primary(self->sources, self->fiber),
               self->path, &file, attributes, self->report);
@@ -250,7 +250,7 @@ visit_for_details(struct search *self, const struct child *child, struct attribu
     message = entry_message(uri, &file.entry);
     entry_add_details(&message, self->path, &file.entry, attributes);
     message.entry.name = relative_path(self);
-    message.entry.hash = content_hash_view(child->is_settled ? child->hash : file.recorded.hash);
+    message.entry.hash = content_hash_view(child->is_complete ? child->hash : file.recorded.hash);
     if (!page_add(self, &message))
         return end_page_after(self);
     note_processed(self, relative_path(self));

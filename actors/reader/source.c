@@ -138,7 +138,7 @@ has_changed(struct job *job)
 
     files_find(job->all->catalog, job->fiber, job->reading->path, &job->file, NULL, &ignored);
     return job->file.position != old.position || job->file.content_id != old.content_id ||
-        job->file.is_doubted != old.is_doubted;
+        job->file.is_uncertain != old.is_uncertain;
 }
 
 /* ---- from backups --------------------------------------------------------------------------- */
@@ -390,7 +390,7 @@ read_instead(struct job *job, enum outcome outcome, bool was_read)
 
     if (outcome == DONE && !is_known)
         return take_as_stored(reading);
-    if ((job->choice == READ_STORED || job->file.is_doubted) && (!is_unreadable || is_edited))
+    if ((job->choice == READ_STORED || job->file.is_uncertain) && (!is_unreadable || is_edited))
         return outcome;
     if (is_edited && reading->offset == 0)
         LOG(WARN, "edited", "path=%s", log_quote(reading->path));
@@ -462,7 +462,7 @@ read_once(struct job *job)
         return read_backups(job,
             report_set(job->report, REFUSED, CAUSE_DAMAGED,
                 "no copy has the recorded hash: the file is damaged or lost"));
-    if (job->choice == READ_STORED || job->file.is_doubted)
+    if (job->choice == READ_STORED || job->file.is_uncertain)
         return read_primary(job, false);
     if (job->file.entry.is_directory)
         return report_set(job->report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s is a directory",

@@ -336,7 +336,7 @@ destination_put_directory(struct attempt *attempt)
 }
 
 /*
- * The row stays while some copy may exist, so no prune takes that copy. Any other row is doubted,
+ * The row stays while some copy may exist, so no prune takes that copy. Any other row is uncertain,
  * and stays only for a repeated restore. With --whole, another version must not pass for the file.
  */
 void
@@ -359,7 +359,7 @@ destination_put_missing(struct attempt *attempt)
         attempt_fill_row(attempt);
         row = attempt->row;
     }
-    row.is_doubted = !stays;
+    row.is_uncertain = !stays;
     catalog_row_put(catalog, &row);
 }
 

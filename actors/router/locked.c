@@ -193,7 +193,7 @@ replace_attributes(struct request *r)
     } else if (r->was_recalled || r->file.is_redirected) {
         upload_begin(r, r->path, r->old.size, 0, false);
     } else {
-        r->was_ns = copy_mtime_ns(r->old.mtime_ns);
+        r->old_mtime_ns = copy_mtime_ns(r->old.mtime_ns);
         r->result_size = r->old.size;
         change_commit(r, CHMOD);
     }

@@ -4,8 +4,8 @@
  *     request ──▶ may it begin? ──yes──▶ working ──▶ CONTENT or PAGE
  *                     └─no──▶ waiting ──an answer is sent──┘
  *
- * A session runs at most RUNNING_LOOKUPS_MAX lookups at a time. No lookup starts for a client that does
- * not read its answers (answers.c).
+ * A session runs at most RUNNING_LOOKUPS_MAX lookups at a time. No lookup starts for a client that
+ * does not read its answers (answers.c).
  */
 
 #include "actors/router/router_internal.h"

@@ -8,9 +8,9 @@
  * The router itself reads small files that are probably in the page cache, because a round trip to
  * the reader costs more than the read. The reader does all other reads.
  *
- * A client that reads in pieces names the version of the file. The version of a row covers the hash. If
- * backups may answer, the client therefore gets a version that is equal for all copies: a hash of
- * the file's size and time. The time is the time of the write, to the nanosecond.
+ * A client that reads in pieces names the version of the file. The version of a row covers the
+ * hash. If backups may answer, the client therefore gets a version that is equal for all copies: a
+ * hash of the file's size and time. The time is the time of the write, to the nanosecond.
  */
 
 #include "actors/router/router_internal.h"

@@ -14,8 +14,8 @@
  * lists every message that the actor accepts.
  *
  * A handler only changes the actor's state and posts messages. A handler never waits and never uses
- * a socket. The loop drains the mailbox (up to a limit), then calls after_batch() once. Use after_batch()
- * for work that serves many messages, such as one fsync.
+ * a socket. The loop drains the mailbox (up to a limit), then calls after_batch() once. Use
+ * after_batch() for work that serves many messages, such as one fsync.
  *
  * One batch is a turn. Each actor has its own thread.
  *

@@ -31,8 +31,8 @@ enum outcome curve_guard(zsock_t *socket, const char *directory, bool is_silent,
     struct report *);
 
 /*
- * Return a key pair for the gateways, so that they need not hold the server's secret key.  The guard of
- * the clients' socket makes the pair, and admits the pair until the process ends.
+ * Return a key pair for the gateways, so that they need not hold the server's secret key.  The
+ * guard of the clients' socket makes the pair, and admits the pair until the process ends.
  */
 const struct client_key *curve_gateway_key(void);
 

@@ -4,8 +4,9 @@
 /*
  * sender - tells an operator's command from a program that the server has started.
  *
- * An attacker may control a gateway.  So a gateway must not destroy the data that can undo an attack.
- * The CURVE key identifies a peer, or the process id from the kernel. Plain TCP has neither.
+ * An attacker may control a gateway.  So a gateway must not destroy the data that can undo an
+ * attack. The CURVE key identifies a peer, or the process id from the kernel. Plain TCP has
+ * neither.
  */
 
 #include "transport/message.h"

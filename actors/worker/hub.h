@@ -11,8 +11,8 @@
  * A session ends when its worker connects again, or after some seconds of silence. The hub then
  * answers in the backup's name that the place is down. A backup has one worker at a time.
  *
- * With a directory of keys, connections are encrypted (actors/runtime/curve.h).  A worker may then serve
- * only the backup after which its key file is named.
+ * With a directory of keys, connections are encrypted (actors/runtime/curve.h).  A worker may then
+ * serve only the backup after which its key file is named.
  */
 
 #include "base/outcome.h"

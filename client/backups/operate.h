@@ -10,7 +10,10 @@
 enum knarr_outcome operate_pause(struct knarr *, const char *backup, bool pauses,
     struct knarr_result *);
 
-/* VERIFY and VERIFIED of docs/reference/protocol.md.  A new scan replaces the scan of the same process. */
+/*
+ * VERIFY and VERIFIED of docs/reference/protocol.md.  A new scan replaces the scan of the same
+ * process.
+ */
 enum scan_step { SCAN_ONLY_REPORT, SCAN_BEGIN_QUICK, SCAN_BEGIN_FULL };
 struct scan_observer {
     void (

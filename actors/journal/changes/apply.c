@@ -73,10 +73,11 @@ is_new_in_known_directory(struct journal *self, const struct op *op)
 
     if (op->kind != PUT || self->recovery || primary_is_atomic(self))
         return false;
-    if (catalog_row_get(self->catalog, op->path, &row) || row.is_doubted)
+    if (catalog_row_get(self->catalog, op->path, &row) || row.is_uncertain)
         return false;
     parent = view_dup(path_parent(view_of(op->path)));
-    is_known = catalog_row_get(self->catalog, parent, &row) && row.kind == MKDIR && !row.is_doubted;
+    is_known =
+        catalog_row_get(self->catalog, parent, &row) && row.kind == MKDIR && !row.is_uncertain;
     free(parent);
     return is_known;
 }
@@ -91,7 +92,7 @@ apply_to_stored(struct journal *self, struct step *step, const struct op *op)
     const bool publishes = op->kind == PUT && op->stage;
     struct attributes plain;
 
-    if (op->was_ns)
+    if (op->old_mtime_ns)
         op_decrypt_attributes(self, op, &plain);
     return step_change(step,
         (struct change){ .kind = publishes ? LINK : op->kind,
@@ -104,8 +105,8 @@ apply_to_stored(struct journal *self, struct step *step, const struct op *op)
             .whole = op->is_tail ? op->size : 0,
             .as_of = op->seq,
             .is_path_ready = is_new_in_known_directory(self, op),
-            .attributes = op->was_ns ? attributes_view(&plain) : op_attributes(op),
-            .sets_attributes = op->kind == CHMOD && op->was_ns != 0 },
+            .attributes = op->old_mtime_ns ? attributes_view(&plain) : op_attributes(op),
+            .sets_attributes = op->kind == CHMOD && op->old_mtime_ns != 0 },
         body_view(&op->body).at);
 }
 

@@ -39,7 +39,7 @@ has_row(struct journal *self, const char *path)
 {
     struct catalog_row row;
 
-    return catalog_row_get(self->catalog, path, &row) || row.is_doubted;
+    return catalog_row_get(self->catalog, path, &row) || row.is_uncertain;
 }
 
 /*

@@ -164,7 +164,7 @@ read_own_row(struct mirror *self, const char *path, struct own_file *own)
     own->has_content = view_equal(content_hash_view(own->row.hash), row->hash);
     own->has_attributes = own->has_content && own->row.mtime_ns == row->mtime_ns &&
         view_equal(own->row.attributes, row->attributes);
-    own->is_intact = !own->row.is_doubted &&
+    own->is_intact = !own->row.is_uncertain &&
         catalog_finding_at(self->journal->catalog, 0, path) == FINDING_KINDS;
 }
 
@@ -281,7 +281,7 @@ prepare_file(struct mirror *self, struct op *op, const struct own_file *own, str
 
     if (!self->offer.inlined && own->is_intact && own->has_content && !own->is_outdated) {
         op->kind = CHMOD;
-        op->was_ns =
+        op->old_mtime_ns =
             own->has_attributes && !self->offer.checks ? 0 : copy_mtime_ns(own->row.mtime_ns);
         return DONE;
     }

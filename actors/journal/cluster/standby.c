@@ -426,7 +426,7 @@ begin_saving(struct journal *journal)
 static void
 add_uncertain(void *standby, const struct catalog_row *row)
 {
-    if (row->is_doubted)
+    if (row->is_uncertain)
         add_retry(standby, row->path, 0, 0);
 }
 
@@ -445,11 +445,11 @@ open_session(struct journal *journal)
         .state = PLACE_OPEN,
         .cursor = self->base };
     send_progress(journal);
-    catalog_rows_unsettled(journal->catalog, "", INT64_MAX, add_uncertain, self);
+    catalog_rows_incomplete(journal->catalog, "", INT64_MAX, add_uncertain, self);
     while (catalog_finding_next(journal->catalog, 0, &finding))
         if (finding.kind == FINDING_ASIDE)
             standby_note_aside(journal, finding.path, finding.size);
-        else if (catalog_row_get(journal->catalog, finding.path, &row) && !row.is_doubted)
+        else if (catalog_row_get(journal->catalog, finding.path, &row) && !row.is_uncertain)
             add_retry(self, finding.path, row.position, ATTEMPTS);
 }
 

@@ -75,7 +75,7 @@ op_of_commit(const struct message_commit *m, struct body *take_body)
     op->waits = m->waits;
     op->timeout_ms = m->timeout_ms;
     op->content_id = m->content_id;
-    op->was_ns = m->was_ns;
+    op->old_mtime_ns = m->old_mtime_ns;
     op->lacks_base = m->lacks_base;
     op->creates = m->creates;
     op->has_base = m->base.length > 0 || m->is_verified; /* a verification passes over an edit */
@@ -119,7 +119,7 @@ op_append_promise(struct journal *self, const struct op *op, struct report *repo
             .directory_version = recorded_directory_version(op),
             .content_id = op->content_id,
             .attributes = op_attributes(op),
-            .was_ns = op->was_ns,
+            .old_mtime_ns = op->old_mtime_ns,
             .position = op->stamp.position,
             .row_seq = op->stamp.seq,
             .changed_ns = op->stamp.changed_ns,
@@ -160,7 +160,7 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
     op->content_id = m->content_id;
     catalog_decrypt(self->catalog, m->hash, &hash);
     content_hash_from(op->hash, attributes_view(&hash));
-    op->was_ns = m->was_ns;
+    op->old_mtime_ns = m->old_mtime_ns;
     op->stamp = (struct stamp){ m->position, m->row_seq, m->changed_ns,
         (enum change_kind) m->row_kind, m->awaited };
     op_set_attributes(op, m->attributes);

@@ -45,7 +45,7 @@ struct op {
     struct body body;                 /* of a RELEASE: the holders */
     char *attributes;                 /* as in COMMIT; or NULL */
     size_t attribute_bytes;
-    uint64_t was_ns; /* as in COMMIT, like the next four */
+    uint64_t old_mtime_ns; /* as in COMMIT, like the next four */
     bool lacks_base, creates, has_base;
     struct fingerprint base;
     struct stamp stamp;   /* only at a standby */

@@ -55,7 +55,7 @@ feed_lacks(struct journal *self, unsigned b, const struct catalog_row *row)
     struct suspect *suspect;
 
     HASH_FIND_STR(feed->suspects, row->path, suspect);
-    if (suspect || row->is_doubted || is_unapplied)
+    if (suspect || row->is_uncertain || is_unapplied)
         return true;
     return feed->failed > 0 && catalog_failed_get(self->catalog, self->ids[b], row->path, &failed);
 }
@@ -105,7 +105,7 @@ feed_is_idle(struct journal *self, unsigned b)
     if (!has_all_rows || has_other_work || feed_is_filling(self, b) || leader_lacks(self, b))
         return false;
     return catalog_finding_at(self->catalog, self->ids[b], "/") != FINDING_NOT_WHOLE &&
-        !catalog_has_doubts(self->catalog);
+        !catalog_has_uncertain(self->catalog);
 }
 
 /*

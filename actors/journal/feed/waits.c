@@ -166,7 +166,7 @@ has_passed(struct journal *self, const struct wait *wait, unsigned b)
     if (wait->kind == OF_NUMBER)
         return feed->record.complete_seq >= wait->seq;
     return wait->kind == OF_CHANGE ||
-        (is_cursor_known && !has_other_work && !catalog_has_doubts(self->catalog));
+        (is_cursor_known && !has_other_work && !catalog_has_uncertain(self->catalog));
 }
 
 /*
@@ -550,7 +550,7 @@ await_path(struct journal *self, struct wait *wait, const char *path)
     wait->required = count_of(wait->targets);
     wait->whole_seq = journal_done_seq(self);
     wait->is_wide =
-        !catalog_row_get(self->catalog, path, &row) || row.kind == MKDIR || row.is_doubted;
+        !catalog_row_get(self->catalog, path, &row) || row.kind == MKDIR || row.is_uncertain;
     add_awaited(&wait->trees, path, 0, 0);
     if (!wait->is_wide)
         await_file(self, wait, &row);

@@ -285,8 +285,8 @@ note_fault(struct journal *self, const struct step *step)
 
     if (kind == FINDING_MISSING && !cause_is_absent(cause))
         return; /* the file could not be read */
-    if (catalog_row_get(self->catalog, step->path, &row) && row.kind != MKDIR && !row.is_doubted &&
-        row.position > self->lost_position)
+    if (catalog_row_get(self->catalog, step->path, &row) && row.kind != MKDIR &&
+        !row.is_uncertain && row.position > self->lost_position)
         finding_note(self, 0, step->path, kind, row.size);
 }
 

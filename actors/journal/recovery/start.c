@@ -219,7 +219,7 @@ open_rows(struct journal *self, struct report *report)
 static void
 give_up_row(void *catalog, const struct catalog_row *row)
 {
-    if (!row->is_doubted || row->kind == REMOVE)
+    if (!row->is_uncertain || row->kind == REMOVE)
         return;
     catalog_redirected_forget(catalog, row->path);
     catalog_row_put(catalog, &(struct catalog_row){ .path = row->path, .kind = REMOVE });
@@ -243,7 +243,7 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     if (outcome != DONE)
         return outcome;
     if (catalog_number(self->catalog, RESTORED) > 0)
-        catalog_rows_unsettled(self->catalog, "", INT64_MAX, give_up_row, self->catalog);
+        catalog_rows_incomplete(self->catalog, "", INT64_MAX, give_up_row, self->catalog);
     self->epoch = epoch;
     primary_begin_epoch(self);
     rows_load(self);

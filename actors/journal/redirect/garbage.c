@@ -188,7 +188,7 @@ sweep(struct journal *self, unsigned backup)
     struct wanted wanted = { .journal = self, .backup = backup, .ids = memory_new(1) };
     struct message_task task = { .kind = TASK_SWEEP };
 
-    catalog_kept(self->catalog, add_wanted, &wanted);
+    catalog_referenced_content(self->catalog, add_wanted, &wanted);
     self->redirects->swept |= UINT64_C(1) << backup;
     for (size_t at = 0; task.last_id != UINT64_MAX; at += IDS_MAX) {
         const size_t count = wanted.count - at < IDS_MAX ? wanted.count - at : IDS_MAX;

@@ -152,7 +152,7 @@ make_old(void *context, const struct catalog_redirected *redirected)
 void
 journal_outdate_maps(struct catalog *catalog)
 {
-    catalog_kept(catalog, make_old, catalog);
+    catalog_referenced_content(catalog, make_old, catalog);
 }
 
 static void

@@ -220,7 +220,7 @@ await_hash(struct journal *self, const struct catalog_redirected *redirected)
     const bool is_file =
         catalog_row_get(self->catalog, redirected->path, &row) && row.kind != MKDIR;
 
-    if (!row.is_doubted && !redirected->is_released &&
+    if (!row.is_uncertain && !redirected->is_released &&
         (!is_file || content_hash_view(row.hash).length > 0))
         forget_row(self, redirected);
 }

@@ -135,7 +135,7 @@ start_recall(struct journal *self, const struct recall *recall)
     struct offload_task *task;
     struct catalog_row row;
     const bool is_removed = recall->is_damaged && !is_released &&
-        !catalog_row_get(self->catalog, recall->path, &row) && !row.is_doubted;
+        !catalog_row_get(self->catalog, recall->path, &row) && !row.is_uncertain;
 
     if (!is_released && (!recall->rewrites || is_removed)) {
         findings_end_remedy(self, recall->path);

@@ -86,7 +86,7 @@ note_mode(struct journal *self, const struct op *op)
     if (!catalog_redirected_get(self->catalog, op->path, &redirected))
         return;
     redirected.mode = op->mode;
-    if (op->was_ns)
+    if (op->old_mtime_ns)
         redirected.mtime_ns = op->mtime_ns;
     redirected_put(self, &redirected);
 }

@@ -76,7 +76,7 @@ redirected_add(struct journal *self, const char *path, uint64_t size, uint64_t m
 
     if (!rules_redirect(self->conf, path, size, &targets))
         return;
-    if (!catalog_row_get(self->catalog, path, &row) && !row.is_doubted)
+    if (!catalog_row_get(self->catalog, path, &row) && !row.is_uncertain)
         rows_mark_uncertain(self, path); /* another program has added the file */
     redirected_put(self,
         &(struct catalog_redirected){ .path = path,

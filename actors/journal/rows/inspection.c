@@ -135,7 +135,7 @@ inspection_work(struct journal *self)
         return inspection->due_ms;
     if (!inspection->after[0])
         inspection->begun_position = catalog_head(self->catalog);
-    if (catalog_rows_unsettled(self->catalog, inspection->after, BATCH_ROWS, add_row, &batch) ==
+    if (catalog_rows_incomplete(self->catalog, inspection->after, BATCH_ROWS, add_row, &batch) ==
         0) {
         end_pass(inspection);
         return inspection->due_ms;
@@ -172,7 +172,7 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
         is_file ? memcmp(row->hash, version.hash, sizeof row->hash) != 0 : found->kind != row->kind;
     const bool has_other_time = is_file && !mtime_is_near(version.mtime_ns, row->mtime_ns);
     const enum inspection_action action = decide_inspection((struct inspection_facts){
-        .is_uncertain = row->is_doubted,
+        .is_uncertain = row->is_uncertain,
         .is_file = is_file,
         .is_adoption =
             !is_file && catalog_finding_at(self->catalog, 0, row->path) == FINDING_CHANGED,
@@ -182,7 +182,7 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
     if (action == INSPECTION_KEEP_ROW)
         return;
     if (action == INSPECTION_REPORT_MISSING) {
-        row->is_doubted = false; /* an adoption removes no copy */
+        row->is_uncertain = false; /* an adoption removes no copy */
         catalog_row_put(self->catalog, row);
         finding_note(self, 0, row->path, FINDING_MISSING, row->size);
         return;
@@ -195,9 +195,9 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
         row->changed_ns = clock_wall_ns();
         row->kind = (enum change_kind) found->kind;
     }
-    if (!row->is_doubted)
+    if (!row->is_uncertain)
         count_hashed(self->inspection);
-    row->is_doubted = false;
+    row->is_uncertain = false;
     row->mode = (uint32_t) found->mode;
     row->size = version.size;
     row->mtime_ns = version.mtime_ns;
@@ -223,7 +223,7 @@ inspection_take_answer(struct journal *self, const struct message_inspected *m, 
             catalog_has_certain_below(self->catalog, path)) /* such as a released file */
             message.row = (struct message_row){ .kind = MKDIR, .mode = row.mode };
         if (row.seq <= self->inspection->asked_seq && !journal_is_changing(self, path) &&
-            (row.is_doubted ? !has_new_refusals : row.kind != REMOVE))
+            (row.is_uncertain ? !has_new_refusals : row.kind != REMOVE))
             update_row(self, &row, &message.row);
         free(path);
     }

@@ -36,7 +36,7 @@ row_fingerprint(const struct catalog_row *row)
 {
     struct fingerprint fingerprint = { .size = row->size, .mtime_ns = row->mtime_ns };
 
-    if (!row->is_doubted)
+    if (!row->is_uncertain)
         memcpy(fingerprint.hash, row->hash, sizeof row->hash);
     return fingerprint;
 }
@@ -59,7 +59,7 @@ bool
 rows_is_current(struct journal *self, const char *path, uint64_t position, struct catalog_row *row)
 {
     catalog_row_get(self->catalog, path, row);
-    return row->position == position && !row->is_doubted && !journal_is_changing(self, path);
+    return row->position == position && !row->is_uncertain && !journal_is_changing(self, path);
 }
 
 bool
@@ -118,7 +118,7 @@ put_with_parents(struct journal *self, const struct op *op, struct catalog_row r
             (struct catalog_row){ .path = path,
                 .kind = MKDIR,
                 .mode = PARENT_MODE,
-                .is_doubted = old.is_doubted });
+                .is_uncertain = old.is_uncertain });
     }
     put(self, op, row);
     if (row.kind != MKDIR && content_hash_view(row.hash).length == 0)
@@ -149,7 +149,7 @@ changed_row(struct journal *self, const struct op *op, struct view attributes)
             .mtime_ns = op->mtime_ns,
             .mode = op->mode,
             .attributes = attributes,
-            .is_doubted = !is_new && is_directory };
+            .is_uncertain = !is_new && is_directory };
         memcpy(row.hash, op->hash, sizeof row.hash);
     }
     row.kind = is_directory ? MKDIR : op->kind;
@@ -157,11 +157,11 @@ changed_row(struct journal *self, const struct op *op, struct view attributes)
         row.mode = op->mode;
     if (is_directory)
         row.mtime_ns = op->mtime_ns ? op->mtime_ns : clock_wall_ns();
-    if (op->was_ns) {
+    if (op->old_mtime_ns) {
         row.mtime_ns = op->mtime_ns;
         row.attributes = attributes;
     }
-    if (row.is_doubted)
+    if (row.is_uncertain)
         inspection_soon(self);
     return row;
 }
@@ -186,12 +186,12 @@ complete_released(struct journal *self, const struct op *op)
     struct attributes attributes;
     struct catalog_row row;
 
-    if (catalog_row_get(self->catalog, op->path, &row) && !row.is_doubted &&
+    if (catalog_row_get(self->catalog, op->path, &row) && !row.is_uncertain &&
         content_hash_view(row.hash).length > 0)
         return;
     op_decrypt_attributes(self, op, &attributes);
     row = (struct catalog_row){ .path = op->path,
-        .seq = row.is_doubted ? op->seq : row.seq,
+        .seq = row.is_uncertain ? op->seq : row.seq,
         .kind = PUT,
         .size = op->size,
         .mtime_ns = op->mtime_ns,
@@ -259,7 +259,7 @@ rows_mark_uncertain(struct journal *self, const char *uncertain)
 
     catalog_row_get(self->catalog, strcpy(path, uncertain), &row);
     do {
-        row.is_doubted = true;
+        row.is_uncertain = true;
         catalog_row_put(self->catalog, &row);
     } while (find_new_parent(self, path, &row));
     inspection_soon(self);
@@ -284,7 +284,8 @@ rows_note_refused(struct journal *self, const struct op *op)
         if (!is_atomic || !catalog_row_get(self->catalog, *path, &row))
             rows_mark_uncertain(self, *path);
     if (!is_atomic && takes_tree(op))
-        catalog_tree_doubt(self->catalog, &(struct catalog_tree){ .path = op->path, .to = op->to });
+        catalog_tree_mark_uncertain(self->catalog,
+            &(struct catalog_tree){ .path = op->path, .to = op->to });
 }
 
 /*

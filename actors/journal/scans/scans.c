@@ -317,7 +317,7 @@ count_key(struct journal *self, unsigned place, const char *path, struct view he
 static bool
 is_in_flux(struct journal *self, unsigned place, const struct catalog_row *row)
 {
-    return row->is_doubted || journal_is_changing(self, row->path) ||
+    return row->is_uncertain || journal_is_changing(self, row->path) ||
         (place > 0 && feed_lacks(self, place - 1, row));
 }
 

@@ -69,7 +69,7 @@ is_busy(struct journal *self, unsigned place)
     if (!feed)
         return remedies_are_busy(self) ||
             (run->work == VERIFY_ADOPT && inspection_backoff_ms(self) < DOWN_MS &&
-                catalog_has_doubts(self->catalog));
+                catalog_has_uncertain(self->catalog));
     if (run->work != VERIFY_REPAIR || !feed->session.is_open || feed_down_reason(self, place - 1))
         return false;
     return feed->suspects || (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS);

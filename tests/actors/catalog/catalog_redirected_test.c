@@ -154,7 +154,7 @@ content_stays_referenced_while_a_crash_can_restore_its_row(void)
     check(catalog_checkpoint(catalog, 3, &report) == DONE);
     catalog_redirected_forget(catalog, "/b");
     listed[0] = '\0';
-    catalog_kept(catalog, list_redirected, NULL);
+    catalog_referenced_content(catalog, list_redirected, NULL);
     check(strcmp(listed, "/a=1 =2 /c=3 ") == 0);
     remove_all();
 }

@@ -99,7 +99,7 @@ lost_rows_are_hidden(void)
 }
 
 static void
-a_listing_has_attributes_and_marks_unsettled_rows(void)
+a_listing_has_attributes_and_marks_incomplete_rows(void)
 {
     struct catalog_row row = { .path = "/a",
         .kind = PUT,
@@ -110,13 +110,13 @@ a_listing_has_attributes_and_marks_unsettled_rows(void)
 
     begin_catalog();
     catalog_row_put(catalog, &row);
-    row.path = "/doubted";
-    row.is_doubted = true;
+    row.path = "/uncertain";
+    row.is_uncertain = true;
     catalog_row_put(catalog, &row);
     put("/unhashed", PUT);
     check(files_list(catalog, NULL, "/", &children, &catalog_report) == DONE);
     check(children.count == 3 && view_is(attributes_view(&attributes[0]), "x"));
-    check(children.at[0].is_settled && !children.at[1].is_settled && !children.at[2].is_settled);
+    check(children.at[0].is_complete && !children.at[1].is_complete && !children.at[2].is_complete);
     end_catalog();
 }
 
@@ -195,8 +195,8 @@ static const struct test tests[] = {
     { "pages of any size have each name once", pages_of_any_size_have_each_name_once },
     { "tombstones are skipped in several calls", tombstones_are_skipped_in_several_calls },
     { "lost rows are hidden", lost_rows_are_hidden },
-    { "a listing has attributes and marks unsettled rows",
-        a_listing_has_attributes_and_marks_unsettled_rows },
+    { "a listing has attributes and marks incomplete rows",
+        a_listing_has_attributes_and_marks_incomplete_rows },
     { "another thread sees a rename whole or not at all",
         another_thread_sees_a_rename_whole_or_not_at_all },
     { "the cost does not depend on other rows", the_cost_does_not_depend_on_other_rows },

@@ -166,7 +166,7 @@ content_leaves_the_primary_only_with_a_rule_and_a_holder(void)
         { "released under an earlier rule", "/a.txt", true, true, CONTENT_RETURNS },
         { "the primary has the only copy", "/a.zip", false, false, CONTENT_WAITS },
         { "a backup holds the content", "/a.zip", true, false, CONTENT_LEAVES },
-        { "nothing is left to do", "/a.zip", true, true, CONTENT_IS_KEPT },
+        { "nothing is left to do", "/a.zip", true, true, CONTENT_IS_RELEASED },
     };
     struct conf redirecting = with_two_redirects();
 

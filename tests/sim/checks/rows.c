@@ -14,7 +14,7 @@
 static void
 check_row(void *primary, const struct catalog_row *row)
 {
-    if (!row->is_doubted && !snapshot_find(primary, row->path) &&
+    if (!row->is_uncertain && !snapshot_find(primary, row->path) &&
         (row->kind != MKDIR || !settings_is_in_bucket(&world->settings, 0)))
         world_fail("rows", "%s has a row, but does not exist", row->path);
 }
@@ -27,7 +27,7 @@ check_path(struct catalog *catalog, struct keys *keys, const struct snapshot_ent
     struct catalog_row row;
     const bool has_row = catalog_row_get(catalog, found->path, &row);
 
-    if (row.is_doubted)
+    if (row.is_uncertain)
         return;
     if (!has_row || found->is_directory != (row.kind == MKDIR))
         world_fail("rows", "%s has no row of its kind", found->path);
