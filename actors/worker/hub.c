@@ -33,7 +33,7 @@ receive_some(struct hub *self)
         if (got == 0)
             break;
         if (got > 0 && envelope_message(envelope)->tag == FIND_WORKER)
-            history_answer(self, envelope);
+            hub_history_answer(self, envelope);
         else if (got > 0 && envelope_message(envelope)->tag == ACCESS &&
             !sender_may_be_gateway(envelope))
             relay_to_worker(self, &envelope);
@@ -78,7 +78,7 @@ thread_main(zsock_t *pipe, void *arg)
         relay_tick(self);
     }
     sessions_free(self);
-    history_free(self);
+    hub_history_free(self);
     relay_free(self);
     outlet_close(&self->journal);
     outlet_close(&self->reader);

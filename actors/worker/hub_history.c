@@ -48,7 +48,7 @@ past_free(struct hub *self, struct past_session *past)
 }
 
 void
-history_begin(struct hub *self, const struct session *session, const char *address,
+hub_history_begin(struct hub *self, const struct session *session, const char *address,
     struct view program)
 {
     struct past_session *past = find(self, view_of(session->backup), key_of(session));
@@ -68,7 +68,7 @@ history_begin(struct hub *self, const struct session *session, const char *addre
 }
 
 void
-history_end(struct hub *self, const struct session *session)
+hub_history_end(struct hub *self, const struct session *session)
 {
     struct past_session *past = find(self, view_of(session->backup), key_of(session));
 
@@ -77,7 +77,7 @@ history_end(struct hub *self, const struct session *session)
 }
 
 void
-history_answer(struct hub *self, const struct envelope *envelope)
+hub_history_answer(struct hub *self, const struct envelope *envelope)
 {
     const struct message_find_worker *m = &envelope_message(envelope)->find_worker;
     const struct past_session *past = find(self, m->backup, m->key);
@@ -98,7 +98,7 @@ history_answer(struct hub *self, const struct envelope *envelope)
 }
 
 void
-history_free(struct hub *self)
+hub_history_free(struct hub *self)
 {
     while (self->history)
         past_free(self, self->history);

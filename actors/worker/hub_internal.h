@@ -101,10 +101,11 @@ bool invitation_receive(struct hub *, const char *text, const char *address,
     const struct message_join *, struct report *);
 
 /* hub_history.c */
-void history_begin(struct hub *, const struct session *, const char *address, struct view program);
-void history_end(struct hub *, const struct session *);
-void history_answer(struct hub *, const struct envelope *); /* a FIND_WORKER */
-void history_free(struct hub *);
+void hub_history_begin(struct hub *, const struct session *, const char *address,
+    struct view program);
+void hub_history_end(struct hub *, const struct session *);
+void hub_history_answer(struct hub *, const struct envelope *); /* a FIND_WORKER */
+void hub_history_free(struct hub *);
 
 enum { VACANT_MS = 1500 };
 

@@ -65,7 +65,7 @@ vacancy_free(struct hub *self, struct vacancy *vacancy)
 static void
 session_free(struct hub *self, struct session *session)
 {
-    history_end(self, session);
+    hub_history_end(self, session);
     DL_DELETE(self->sessions, session);
     link_end(&session->link);
     body_clear(&session->peer);
@@ -156,7 +156,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     link_begin(&session->link, random_session_id(), m->rate);
     DL_APPEND(self->sessions, session);
     log_joined(session, parcel, m->program);
-    history_begin(self, session, address_of(parcel), m->program);
+    hub_history_begin(self, session, address_of(parcel), m->program);
     send_admit(self, parcel, session, "");
     message_send(zsock_resolve(self->journal.socket), view_of(""),
         &(struct message){ .tag = WORKER_CONNECTED,

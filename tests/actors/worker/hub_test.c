@@ -41,7 +41,7 @@ end(void)
 {
     sessions_free(&hub);
     relay_free(&hub);
-    history_free(&hub);
+    hub_history_free(&hub);
     /* Without the unbind, the endpoint becomes free only some time later. */
     check(zmq_unbind(zsock_resolve(hub.proxies), PROXIES) == 0);
     zsock_destroy(&hub.proxies);
