@@ -107,11 +107,11 @@ bool
 create_bucket(struct call *call)
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
-    char *location = memory_print("/%s", call->bucket.name);
+    char *path = memory_print("/%s", call->bucket.name);
     const bool is_new = !bucket_exists(call, &call->bucket);
 
-    reply_header(call, "Location", view_of(location));
-    free(location);
+    reply_header(call, "Location", view_of(path));
+    free(path);
     if (is_new && call->refusal.error != S3_NO_SUCH_BUCKET)
         return false;
     call->refusal.error = S3_NO_ERROR;

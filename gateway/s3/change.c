@@ -75,7 +75,7 @@ put_object(struct call *call)
 }
 
 static void
-add_location(struct bytes *into, const struct call *call, const char *redirect, const char *etag)
+add_link(struct bytes *into, const struct call *call, const char *redirect, const char *etag)
 {
     const char *host = head_header(&call->form->replaced, "host"), *path = call->request->path;
     const char *url = call->service->gateway->conf->s3.public_url;
@@ -98,7 +98,7 @@ post_object(struct call *call)
 {
     const char *redirect = call_header(call, "success_action_redirect");
     const char *status = call_header(call, "success_action_status");
-    struct bytes *document = &call->reply.body, location = { NULL, 0, 0 };
+    struct bytes *document = &call->reply.body, link = { NULL, 0, 0 };
     char etag[CHECKSUM_TEXT_BYTES];
 
     if (!form_end(call->form, call->payload.size, &call->refusal) || !put_object(call))
@@ -107,17 +107,17 @@ post_object(struct call *call)
         : status && is_among(status, "200 201") ? atoi(status)
                                                 : 204;
     checksum_hex(&call->payload.md5, etag);
-    add_location(&location, call, call->reply.status == 303 ? redirect : NULL, etag);
-    reply_header(call, "Location", bytes_view(&location));
+    add_link(&link, call, call->reply.status == 303 ? redirect : NULL, etag);
+    reply_header(call, "Location", bytes_view(&link));
     if (call->reply.status == 201) {
         document_open(document, "PostResponse");
-        document_text(document, "Location", bytes_text(&location));
+        document_text(document, "Location", bytes_text(&link));
         document_text(document, "Bucket", call->bucket.name);
         document_text(document, "Key", call->key);
         document_etag(document, etag);
         document_close(document, "PostResponse");
     }
-    bytes_free(&location);
+    bytes_free(&link);
     return true;
 }
 
