@@ -47,21 +47,21 @@ read_and_record(struct knarr *knarr, struct plan *plan, const struct recorder *r
 {
     struct bytes bytes = { NULL, 0 };
     struct knarr_result result;
-    struct glance glance = { 0 };
+    struct recorded_read record = { 0 };
     char path[PLAN_PATH_BYTES];
     const struct knarr_read_options options = pick(plan, last, seq, path);
     char *file = memory_print("%s%s", uri, path);
 
-    glance.begin_ns = clock_ns();
+    record.begin_ns = clock_ns();
     knarr_get(knarr, file, 0, UINT64_MAX, gather, &bytes, &options, &result);
-    glance.end_ns = clock_ns();
-    glance.min_seq = options.min_seq;
-    glance.source = result.outcome == KNARR_DONE ? result.source : NULL;
-    glance.found.path = path;
-    glance.found.size = bytes.length;
-    hash_print(bytes.at ? bytes.at : "", bytes.length, glance.found.hash);
-    if (glance.source || strcmp(result.cause, "not_found") == 0)
-        recorder_read(recorder, &glance);
+    record.end_ns = clock_ns();
+    record.min_seq = options.min_seq;
+    record.source = result.outcome == KNARR_DONE ? result.source : NULL;
+    record.found.path = path;
+    record.found.size = bytes.length;
+    hash_print(bytes.at ? bytes.at : "", bytes.length, record.found.hash);
+    if (record.source || strcmp(result.cause, "not_found") == 0)
+        recorder_read(recorder, &record);
     free(bytes.at);
     free(file);
     knarr_result_clear(&result);

@@ -42,13 +42,13 @@ recorder_end(const struct recorder *self, uint64_t id, const struct knarr_result
 }
 
 void
-recorder_read(const struct recorder *self, const struct glance *glance)
+recorder_read(const struct recorder *self, const struct recorded_read *record)
 {
     char line[512];
     const int length = snprintf(line, sizeof line,
-        "r %" PRIu64 " %" PRIu64 " %" PRIu64 " %s %" PRIu64 " %s %s%s\n", glance->begin_ns,
-        glance->end_ns, glance->min_seq, glance->source ? glance->source : "-", glance->found.size,
-        glance->source ? glance->found.hash : "-", self->prefix, glance->found.path);
+        "r %" PRIu64 " %" PRIu64 " %" PRIu64 " %s %" PRIu64 " %s %s%s\n", record->begin_ns,
+        record->end_ns, record->min_seq, record->source ? record->source : "-", record->found.size,
+        record->source ? record->found.hash : "-", self->prefix, record->found.path);
 
     put_line(self, line, length);
 }

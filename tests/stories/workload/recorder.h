@@ -16,6 +16,6 @@ struct recorder {
 
 void recorder_begin(const struct recorder *, uint64_t id, unsigned client, const struct step *);
 void recorder_end(const struct recorder *, uint64_t id, const struct knarr_result *);
-void recorder_read(const struct recorder *, const struct glance *);
+void recorder_read(const struct recorder *, const struct recorded_read *);
 
 #endif
