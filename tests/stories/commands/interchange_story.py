@@ -282,7 +282,7 @@ def hostile_maps_stop_nothing(site):
     site.start()
     for name in directories:
         same(site.knarr("read", "viking://resources/%s/b.zip" % name), "b")
-    has(site.run("doctor", name="knarrd").stdout.decode(), "nobody could read: 9")  # "number" is an empty map
+    has(site.run("doctor", name="knarrd").stdout.decode(), "files of OpenViking: 9")  # "number" is an empty map
 
 
 # ---- names ---------------------------------------------------------------------------------------------

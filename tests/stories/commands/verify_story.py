@@ -180,7 +180,7 @@ def left_uploads(site, service):
         for i in range(1001):  # one more than a page of the listing
             same(service.ask("POST", "/%s/openviking/theirs/%d" % (service.bucket, i), "uploads=")[0], 200)
         same(service.ask("POST", "/%s/elsewhere" % service.bucket, "uploads=")[0], 200)
-        has(site.knarr("doctor"), "1 unfinished, and 1001 that others began, or a crash")
+        has(site.knarr("doctor"), "1 unfinished, and 1001 from other programs or a crash")
 
 
 stories = [

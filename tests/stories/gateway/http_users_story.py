@@ -8,7 +8,6 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import zipfile
 
 import paths  # noqa: F401
