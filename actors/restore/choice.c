@@ -6,6 +6,7 @@
  */
 #include "actors/restore/restore_internal.h"
 
+#include "actors/restore/decide.h"
 #include "base/names/object.h"
 
 struct choice {
@@ -15,35 +16,15 @@ struct choice {
     bool was_removed;                /* by the newest row */
 };
 
-static bool
-is_wanted(const struct choice *self)
-{
-    const bool is_removed = self->all < self->end && self->all->row.kind == REMOVE &&
-        self->all->source == SOURCE_PRIMARY;
-
-    for (const struct candidate *candidate = self->all; candidate < self->end && !is_removed;
-         candidate++)
-        if (candidate->rank != RANK_OLDER && candidate->row.kind != REMOVE)
-            return true;
-    return false;
-}
-
 /* The catalog's hash of a change outranks the hash in a manifest. A row may also lack its hash. */
 static void
 complete_hash(const struct choice *self, struct message_item *row)
 {
-    for (const struct candidate *other = self->all; other < self->end; other++) {
-        const struct message_item *same = &other->row;
-
-        if (same->kind != PUT || same->seq != row->seq || same->hash.length == 0)
-            continue;
-        if (row->hash.length == 0 ? same->size == row->size && same->mtime_ns == row->mtime_ns
-                                  : other->source == SOURCE_PRIMARY && row->seq > 0 &&
-                    row->seq <= self->attempt.run->fork_seq) {
-            row->hash = same->hash;
-            row->size = same->size;
+    for (const struct candidate *other = self->all; other < self->end; other++)
+        if (restore_takes_hash(row, other, self->attempt.run->fork_seq)) {
+            row->hash = other->row.hash;
+            row->size = other->row.size;
         }
-    }
 }
 
 static bool
@@ -102,6 +83,15 @@ bring_newest(struct choice *self)
 
 /* ---- the result ---------------------------------------------------------------------------- */
 
+static bool
+is_on_its_way(const struct candidate *candidate)
+{
+    const struct message_item *row = &candidate->row;
+    const bool is_new_file = row->kind == PUT && candidate->rank == RANK_LATER && !row->excluded;
+
+    return is_new_file && row->state != ITEM_APPLIED && row->failures == 0;
+}
+
 /* A backup is about to copy the version, and no backup has recorded a copy yet. */
 static bool
 is_pending(struct choice *self)
@@ -109,10 +99,7 @@ is_pending(struct choice *self)
     bool is_announced = false;
 
     for (const struct candidate *candidate = self->all; candidate < self->end; candidate++)
-        is_announced |= candidate->row.seq == self->lacking->row.seq &&
-            candidate->row.kind == PUT && candidate->rank == RANK_LATER &&
-            !candidate->row.excluded && candidate->row.state != ITEM_APPLIED &&
-            candidate->row.failures == 0;
+        is_announced |= candidate->row.seq == self->lacking->row.seq && is_on_its_way(candidate);
     return is_announced && !has_recorded_copy(&self->attempt);
 }
 
@@ -124,6 +111,7 @@ note_lack(struct choice *self, const struct candidate *taken)
     struct restore_run *run = attempt->run;
     const uint64_t seq = self->lacking->row.seq;
 
+    assert(!taken || taken > self->lacking); /* only a worse candidate stands in */
     attempt->version = &self->lacking->row;
     if (self->was_removed || path_is_in_uploads(view_of(attempt->path))) {
         if (run->destination && !taken)
@@ -167,6 +155,7 @@ choose(struct choice *self)
     struct restore_run *run = self->attempt.run;
     const struct candidate *taken;
 
+    assert(self->all < self->end);
     if (run->stride > 1 && self->all->row.kind == PUT && run->turn++ % run->stride == 0) {
         inventory_add_later(run->inventory, self->attempt.path);
         return;
@@ -193,7 +182,7 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
     inventory_candidates(run->inventory, path, &found);
     self.end = (void *) bytes_more(&found, 1);
     self.all = (void *) found.at;
-    if (is_wanted(&self) &&
+    if (restore_wants_path(self.all, (size_t) (self.end - self.all)) &&
         (!run->is_recheck || inventory_has_suspect(run->inventory, path, self.all->row.seq)))
         choose(&self);
     else if (run->destination)

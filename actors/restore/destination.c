@@ -15,10 +15,10 @@
 
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
+#include "actors/restore/decide.h"
 #include "backends/place/aside.h"
 #include "backends/place/verification.h"
 #include "backends/place/walk.h"
-#include "base/mtime.h"
 
 #include <inttypes.h>
 
@@ -32,6 +32,7 @@ static enum outcome
 change_primary(struct restore_run *self, struct fiber *fiber, struct change change,
     struct report *report)
 {
+    assert(self->destination->catalog); /* no change precedes destination_begin() */
     change.seq = ++self->number;
     return blocking_change(primary_of(self, fiber), &change, NULL, report);
 }
@@ -53,30 +54,40 @@ lookup_primary(struct restore_run *self, struct fiber *fiber, struct lookup *her
     return false;
 }
 
+/* Return true if the primary has the files of another workspace than the sources. */
+static bool
+has_other_workspace(const struct restore_run *self)
+{
+    const struct place *place = &self->destination->place;
+    const char *found = place->marker.workspace, *wanted = self->line->marker.workspace;
+
+    return !place->is_empty && found[0] && wanted[0] && strcmp(found, wanted) != 0;
+}
+
 enum outcome
 destination_begin(struct restore_run *self, uint64_t needed_bytes, struct report *report)
 {
     struct restore_destination *destination = self->destination;
     struct restore_source *primary = &self->sources[SOURCE_PRIMARY];
     struct backend_args args = destination->args;
+    const bool is_empty_disk =
+        destination->place.is_empty && (destination->kind->traits & HAS_NO_NETWORK);
     struct space space;
     enum outcome outcome;
 
+    assert(!primary->place.backend && (self->base || !destination->is_whole));
     args.pool = host_pool(self->host);
     args.skips_syncs = false;
     primary->place.kind = destination->kind;
     primary->answers = true;
     self->number = clock_wall_ns() >> 2;
     destination->passed_seq = destination->is_whole ? self->base->whole_seq + 1 : INT64_MAX;
-    if (destination->place.marker.workspace[0] && !destination->place.is_empty &&
-        self->line->marker.workspace[0] &&
-        strcmp(destination->place.marker.workspace, self->line->marker.workspace) != 0)
+    if (has_other_workspace(self))
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "the files at %.200s belong to another workspace. Correct the path, or move them away",
             args.place);
     outcome = destination->kind->open(&primary->place.backend, &args, report);
-    if (outcome == DONE && destination->place.is_empty &&
-        (destination->kind->traits & HAS_NO_NETWORK) &&
+    if (outcome == DONE && is_empty_disk &&
         destination->kind->space(primary->place.backend, &space, report) == DONE &&
         space.free_bytes < needed_bytes)
         return report_set(report, REFUSED, CAUSE_NO_SPACE,
@@ -214,9 +225,13 @@ verify_at_target(struct attempt *attempt)
 
     for (size_t i = 0; i < count; free(found[i++].path)) {
         const struct restore_source *source = &run->sources[found[i].source];
+        const struct redirect_facts facts = { .is_recorded = found[i].is_recorded,
+            .is_at_own_path = strcmp(found[i].path, attempt->path) == 0,
+            .is_on_target =
+                source->backup && (targets >> (source->backup - run->conf->backups) & 1),
+            .has_forked = source_has_forked(source) };
 
-        if (!is_verified && found[i].is_recorded && strcmp(found[i].path, attempt->path) == 0 &&
-            source->limit == UINT64_MAX && (targets >> (source->backup - run->conf->backups) & 1))
+        if (!is_verified && restore_leaves_on_backup(&facts))
             is_verified = fetch_from(attempt,
                 &(struct copy_address){ found[i].source, found[i].path, false });
     }
@@ -231,6 +246,7 @@ note_redirect(struct attempt *attempt, bool stays_on_backup)
     const struct catalog_row *row = &attempt->row;
     struct report report;
 
+    assert(!stays_on_backup || !attempt->writes);
     catalog_redirected_forget(run->destination->catalog, attempt->path);
     if (rules_redirect_targets(run->conf, attempt->path, row->size))
         run_check(run,
@@ -274,16 +290,6 @@ keep_right_file(struct attempt *attempt, const struct lookup *here)
     return is_right;
 }
 
-/* Without the catalog, only the primary may have the last writes of clients. */
-static bool
-may_be_newer(const struct attempt *attempt, const struct entry *here)
-{
-    const struct restore_destination *destination = attempt->run->destination;
-
-    return !destination->is_described && !destination->is_whole && destination->place.has_seq &&
-        mtime_is_before(attempt->version->mtime_ns, here->mtime_ns);
-}
-
 bool
 destination_put_file(struct attempt *attempt)
 {
@@ -291,6 +297,7 @@ destination_put_file(struct attempt *attempt)
     struct lookup here = { .path = attempt->path, .attributes = &attributes };
     const bool is_occupied = lookup_primary(attempt->run, attempt->fiber, &here);
 
+    assert(attempt->run->stride <= 1 && !attempt->run->is_recheck); /* only a drill skips files */
     attempt->writes = false;
     if (!is_occupied && !clear_directory(attempt, path_parent(view_of(attempt->path))))
         return false;
@@ -298,7 +305,9 @@ destination_put_file(struct attempt *attempt)
         return true;
     if (is_occupied ? keep_right_file(attempt, &here) : verify_at_target(attempt)) {
         note_redirect(attempt, !is_occupied);
-    } else if (is_occupied && may_be_newer(attempt, &here.entry)) {
+    } else if (is_occupied &&
+        restore_keeps_other_file(attempt->run->destination, attempt->version->mtime_ns,
+            here.entry.mtime_ns)) {
         destination_remove_row(attempt->run, attempt->path);
         return true;
     } else {
@@ -346,11 +355,15 @@ destination_put_missing(struct attempt *attempt)
     struct catalog *catalog = run->destination->catalog;
     const bool is_occupied =
         lookup_primary(run, attempt->fiber, &(struct lookup){ .path = attempt->path });
-    const bool stays =
-        is_occupied || attempt->may_have_copy || run->summary.counts[NOTE_BACKUP] > 0;
+    const enum missing_action action =
+        restore_decide_missing(&(struct missing_facts){ .is_occupied = is_occupied,
+            .may_have_copy = attempt->may_have_copy,
+            .lacks_backup = run->summary.counts[NOTE_BACKUP] > 0,
+            .lacks_size = attempt->version->size > INT64_MAX,
+            .wants_whole = run->destination->is_whole });
     struct catalog_row row;
 
-    if ((is_occupied && run->destination->is_whole) || attempt->version->size > INT64_MAX) {
+    if (action == MISSING_DROP_ROW) {
         destination_remove_row(run, attempt->path);
         return;
     }
@@ -359,7 +372,7 @@ destination_put_missing(struct attempt *attempt)
         attempt_fill_row(attempt);
         row = attempt->row;
     }
-    row.is_uncertain = !stays;
+    row.is_doubted = action == MISSING_KEEP_UNCERTAIN_ROW;
     catalog_row_put(catalog, &row);
 }
 
@@ -384,16 +397,18 @@ static enum outcome
 handle_leftover(struct restore_run *self, struct walk *walk, struct report *report)
 {
     const struct restore_destination *destination = self->destination;
+    const enum leftover_rule rule = restore_leftover_rule(destination);
     struct catalog_row row;
     enum outcome outcome;
 
+    assert(self->job_count == 0); /* else the row could still come */
     if (catalog_row_get(destination->catalog, walk->path, &row) ||
         inventory_wants_below(self->inventory, walk->path, 0))
         return DONE;
     if (catalog_is_broken(destination->catalog, report) || self->outcome != DONE)
         return RETRY;
-    if (!destination->is_whole &&
-        !(destination->is_described && inventory_lists(self->inventory, walk->path))) {
+    if (rule == LEFTOVERS_STAY ||
+        (rule == LEFTOVERS_ASIDE_IF_LISTED && !inventory_lists(self->inventory, walk->path))) {
         if (!walk->entry.is_directory)
             summary_note(self, NOTE_UNKNOWN, walk->path, NULL);
         return DONE;
@@ -409,15 +424,11 @@ handle_leftover(struct restore_run *self, struct walk *walk, struct report *repo
 static void
 note_backups(struct restore_run *self)
 {
-    const uint64_t *counts = self->summary.counts;
-    const bool is_clear =
-        self->destination->is_complete && counts[NOTE_UNLISTED] + counts[NOTE_DISPLACED] == 0;
 
     journal_note_restore(self->destination->catalog);
-    for (unsigned i = SOURCE_BACKUPS; is_clear && i < self->source_count; i++)
-        if (self->sources[i].answers && self->sources[i].limit == UINT64_MAX &&
-            !self->sources[i].has_gap)
-            journal_note_left_out(self->destination->catalog, self->sources[i].marker.id);
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++)
+        if (restore_explains_extras(self->summary.counts, &self->sources[i]))
+            journal_note_judged(self->destination->catalog, self->sources[i].marker.id);
 }
 
 enum outcome
@@ -442,8 +453,7 @@ destination_finish(struct restore_run *self, struct fiber *fiber, struct report 
     if (outcome == DONE)
         outcome = change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ },
             report);
-    destination->is_complete =
-        self->summary.counts[NOTE_MISSING] + self->summary.counts[NOTE_OLDER] == 0;
+    destination->is_complete = restore_is_complete(self->summary.counts);
     history_conclude(self);
     note_backups(self);
     return outcome == DONE ? blocking_flush(primary_of(self, fiber), report) : outcome;

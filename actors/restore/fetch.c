@@ -9,7 +9,7 @@
 #include "actors/restore/restore_internal.h"
 
 #include "actors/encryption/stream.h"
-#include "base/mtime.h"
+#include "actors/restore/decide.h"
 #include "base/names/past.h"
 
 #include <sys/param.h>
@@ -92,19 +92,18 @@ open_copy(struct transfer *self, struct report *report)
     const struct conf_backend *backup = self->source->backup;
     const struct entry *entry = &self->reading.entry;
     struct catalog_row *row = &self->attempt->row;
+    const bool has_hash = self->attempt->version->hash.length > 0;
     uint64_t size = entry->size;
     bool is_encrypted = false;
 
     if (backup && !form_examine_copy(conf, backup, bytes_view(&self->piece), &is_encrypted, &size))
         return refuse(self, report);
-    if (self->attempt->version->hash.length == 0 && row->size == SIZE_UNKNOWN) {
+    if (!has_hash && row->size == SIZE_UNKNOWN) {
         row->mtime_ns = entry->mtime_ns;
         row->mode = entry->has_no_mode ? 0644 : entry->mode & 0777;
     }
     self->left = row->size = row->size == SIZE_UNKNOWN ? size : row->size;
-    if (size < row->size ||
-        (self->attempt->version->hash.length == 0 &&
-            (size != row->size || !mtime_is_near(entry->mtime_ns, row->mtime_ns))))
+    if (!restore_copy_may_fit(row, has_hash, size, entry->mtime_ns))
         return refuse(self, report);
     if (self->attempt->version->excluded)
         take_attributes(self->attempt, attributes_view(&self->attributes));
@@ -137,6 +136,7 @@ pass_piece(struct transfer *self, struct report *report)
 
     if (outcome != DONE)
         return outcome == REFUSED ? refuse(self, report) : outcome;
+    assert(self->piece.length <= self->left);
     self->left -= self->piece.length;
     self->attempt->run->summary.done.bytes += self->piece.length;
     if (is_last && self->left > 0) /* a shorter file has replaced the copy */
@@ -189,8 +189,11 @@ write_all(struct transfer *self, struct report *report)
     outcome = pass_all(self, report);
     if (outcome != DONE)
         return upload_end(&self->upload, outcome, report);
-    if (self->upload.outcome == DONE)
+    if (self->upload.outcome == DONE) {
+        assert(
+            self->upload.written == attempt->row.size); /* the old file yields only to all bytes */
         outcome = destination_make_way(run, attempt->fiber, attempt->path, report);
+    }
     outcome = upload_end(&self->upload, outcome, report);
     if (outcome != DONE && report->cause != CAUSE_INVALID_PATH)
         run_check(run, outcome, report);
@@ -202,15 +205,16 @@ note_failure(const struct transfer *self, bool is_recorded, const struct report 
 {
     struct attempt *attempt = self->attempt;
     struct restore_run *run = attempt->run;
+    const bool is_bad = report->cause == CAUSE_DAMAGED || cause_is_absent(report->cause);
 
-    attempt->may_have_copy |=
-        (is_recorded || report->cause != CAUSE_DAMAGED) && !cause_is_absent(report->cause);
-    if (is_recorded && run->is_beside_server && !run->is_recheck)
+    attempt->may_have_copy |= restore_copy_may_exist(is_recorded, report->cause);
+    if (!is_recorded)
+        return;
+    if (run->is_beside_server && !run->is_recheck)
         inventory_add_suspect(run->inventory, attempt->path, attempt->version->seq);
-    else if (is_recorded && self->source->answers)
+    else if (self->source->answers)
         summary_note(run, NOTE_DAMAGED, attempt->path, report->text);
-    if (is_recorded && run->is_recheck && self->source->answers && self->source->backup &&
-        (report->cause == CAUSE_DAMAGED || cause_is_absent(report->cause)))
+    if (run->is_recheck && self->source->answers && self->source->backup && is_bad)
         host_post(run->host, "journal",
             &(struct message){ .tag = BAD_COPY,
                 .bad_copy = { self->source->backup->serial, view_of(self->reading.path),
@@ -225,11 +229,13 @@ fetch_from(struct attempt *attempt, const struct copy_address *copy)
     const size_t length =
         (size_t) MIN(form_size_max(MIN(attempt->version->size, PIECE_BYTES)), PIECE_BYTES);
     struct transfer self = { .attempt = attempt, .source = &attempt->run->sources[copy->source] };
+    const bool needs_hash =
+        strcmp(copy->path, attempt->path) != 0 || source_has_forked(self.source);
     struct report report;
     enum outcome outcome;
 
-    if (!self.source->answers || attempt->run->outcome != DONE ||
-        (!has_hash && (strcmp(copy->path, attempt->path) != 0 || self.source->limit != UINT64_MAX)))
+    assert(!attempt->writes || attempt->run->destination); /* a drill changes nothing */
+    if (!self.source->answers || attempt->run->outcome != DONE || (!has_hash && needs_hash))
         return false;
     self.reading = (struct reading){ .path = copy->path,
         .owner = attempt->path,

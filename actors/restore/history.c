@@ -14,6 +14,7 @@
 #include "actors/restore/restore_internal.h"
 
 #include "actors/journal/journal.h"
+#include "actors/restore/decide.h"
 
 #include <sys/param.h>
 
@@ -83,11 +84,11 @@ trace_catalog(struct restore_run *self)
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct restore_source *source = &self->sources[i];
 
-        if (source->has_rows && !marker_find_run(own, known->run_id) &&
-            (marker_find_run(&source->marker, known->run_id) ||
-                (last_seq_of(source) >= top &&
-                    catalog_backup_by_place(self->destination->catalog, source->marker.id,
-                        &row)))) {
+        if (!source->has_rows || marker_find_run(own, known->run_id))
+            continue;
+        if (marker_find_run(&source->marker, known->run_id) ||
+            (last_seq_of(source) >= top &&
+                catalog_backup_by_place(self->destination->catalog, source->marker.id, &row))) {
             *own = source->marker;
             top = last_seq_of(source);
         }
@@ -112,10 +113,9 @@ find_line(const struct restore_run *self, bool *is_guess)
         line = NULL;
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct restore_source *source = &self->sources[i];
+        const bool is_later = !line || last_seq_of(source) > last_seq_of(line);
 
-        if (source->has_rows &&
-            (!line ||
-                (last_seq_of(source) > last_seq_of(line) && (*is_guess || includes(source, line)))))
+        if (source->has_rows && is_later && (*is_guess || includes(source, line)))
             line = source;
     }
     return line;
@@ -126,24 +126,29 @@ handle_fork(struct restore_run *self, struct restore_source *source, bool is_gue
     struct report *report)
 {
     const struct restore_source *line = self->line;
-    const bool is_related = are_related(line, source);
+    const enum fork_action action = restore_decide_fork(&(
+        struct fork_facts){ .is_named = source == self->named,
+        .has_catalog = self->sources[SOURCE_PRIMARY].has_rows,
+        .is_line_guessed = is_guess,
+        .is_related = are_related(line, source),
+        .has_same_epoch = last_seq_of(line) >> EPOCH_SHIFT == last_seq_of(source) >> EPOCH_SHIFT });
 
-    if (source == self->named && self->sources[SOURCE_PRIMARY].has_rows) {
+    if (action == FORK_MERGE) {
+        assert(self->fork_seq == UINT64_MAX); /* only one backup is named */
         self->fork_seq = shared_seq(&self->sources[SOURCE_PRIMARY], source);
         return DONE;
     }
-    if (is_guess &&
-        (!is_related || last_seq_of(line) >> EPOCH_SHIFT == last_seq_of(source) >> EPOCH_SHIFT))
+    if (action == FORK_REFUSE)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "different servers wrote to '%s' (%.100s) and to '%s' (%.100s). Name the backup that "
             "counts, for example: knarr %s %s",
             line->name, line->marker.used_by, source->name, source->marker.used_by,
             self->destination ? "restore" : "drill", line->name);
     source->limit = shared_seq(line, source);
-    source->has_rows = is_related;
+    source->has_rows = action == FORK_SKIP_CHANGES;
     if (self->is_recheck)
         return DONE;
-    if (is_related)
+    if (action == FORK_SKIP_CHANGES)
         summary_warn(self,
             "'%s' has changes of another server, or from before a snapshot or a restore. These are "
             "left out. To add them: knarr restore %s",
@@ -173,10 +178,12 @@ find_whole(const struct restore_run *self)
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct restore_source *source = &self->sources[i];
+        const bool has_point =
+            source->has_rows && source->whole_ns > 0 && source->whole_seq <= source->limit;
+        const bool suits_named = (self->fork_seq == UINT64_MAX || source == self->named) &&
+            !is_ahead_of_named(self, source);
 
-        if (source->has_rows && source->whole_ns > 0 && source->whole_seq <= source->limit &&
-            (self->fork_seq == UINT64_MAX || source == self->named) &&
-            !is_ahead_of_named(self, source) && (!best || source->whole_seq > best->whole_seq))
+        if (has_point && suits_named && (!best || source->whole_seq > best->whole_seq))
             best = source;
     }
     return best;
@@ -190,11 +197,10 @@ choose_base(struct restore_run *self)
                                 *whole = find_whole(self);
     const uint64_t passed_seq =
         catalog->has_rows ? journal_passed_seq(self->destination->catalog) : 0;
+    const bool is_catalog_behind =
+        whole && self->fork_seq == UINT64_MAX && whole->whole_seq > shared_seq(catalog, whole);
 
-    self->base = catalog;
-    if (!catalog->has_rows || run_is_whole(self) ||
-        (whole && self->fork_seq == UINT64_MAX && whole->whole_seq > shared_seq(catalog, whole)))
-        self->base = whole;
+    self->base = !catalog->has_rows || run_is_whole(self) || is_catalog_behind ? whole : catalog;
     for (struct restore_source *source = self->sources;
          self->base && source < self->sources + self->source_count; source++) {
         source->floor = self->base == whole ? whole->whole_seq : shared_seq(catalog, source);
@@ -210,16 +216,16 @@ static enum outcome
 check_sources(const struct restore_run *self, struct report *report)
 {
     const json_t *first = json_array_get(self->summary.names[NOTE_BACKUP], 0);
+    const bool needs_manifest =
+        !run_takes_unlisted(self) && !(self->destination && self->destination->catalog);
     bool is_seen = false;
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct restore_source *source = &self->sources[i];
+        const bool has_manifest = !source->has_gap || source->highest > 0;
 
         is_seen |= source->has_rows;
-        if (source->has_rows &&
-            (!source->has_gap || source->highest > 0 ||
-                (self->destination &&
-                    (self->destination->catalog || self->destination->takes_unlisted))))
+        if (source->has_rows && (has_manifest || !needs_manifest))
             return DONE;
     }
     return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: %.400s%s",
@@ -268,6 +274,7 @@ history_choose(struct restore_run *self, struct report *report)
     if (outcome != DONE)
         return outcome;
     choose_base(self);
+    assert(self->line && (!self->base || self->base->has_rows));
     if (run_is_whole(self) && !self->base)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "no backup that was seen has a whole point. Without --whole, every file that a backup "
@@ -284,18 +291,14 @@ history_rank(const struct restore_run *self, unsigned index, uint64_t seq, enum 
 {
     const bool is_recorded = index == SOURCE_JOURNAL && self->sources[SOURCE_PRIMARY].has_rows;
     const struct restore_source *source = &self->sources[is_recorded ? SOURCE_PRIMARY : index];
-    const enum rank plain = source == self->base && role == ROLE_WHOLE ? RANK_BASE : RANK_OLDER;
+    const struct rank_facts facts = { .role = role,
+        .is_left_out = !source->has_rows || seq > source->limit,
+        .is_from_base = source == self->base,
+        .is_new_to_base = !self->base || seq > source->floor || !are_related(self->base, source),
+        .is_own_fork = !source->backup && seq > self->fork_seq,
+        .wants_whole = run_is_whole(self) };
 
-    if (role == ROLE_NONE || !source->has_rows || seq > source->limit)
-        return RANK_NONE;
-    if (role == ROLE_UNLISTED)
-        return RANK_UNLISTED;
-    if (run_is_whole(self))
-        return plain;
-    if (!source->backup && seq > self->fork_seq)
-        return RANK_OWN;
-    return !self->base || seq > source->floor || !are_related(self->base, source) ? RANK_LATER
-                                                                                  : plain;
+    return restore_rank(&facts);
 }
 
 /* ---- the history of the restored primary --------------------------------------------------- */
@@ -349,7 +352,7 @@ history_conclude(struct restore_run *self)
     }
     for (const struct restore_source *source = self->sources;
          source < self->sources + self->source_count; source++)
-        if (source->has_rows && source->limit == UINT64_MAX && are_related(self->line, source)) {
+        if (source->has_rows && !source_has_forked(source) && are_related(self->line, source)) {
             add_server_runs(&destination->marker, source, restored_seq);
             destination->marker.promoted_s =
                 MAX(destination->marker.promoted_s, source->marker.promoted_s);

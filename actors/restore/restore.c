@@ -45,6 +45,7 @@ on_job_ended(void *owner, void *arg, enum outcome outcome, const struct report *
 
     (void) arg;
     run_check(self, outcome, report);
+    assert(self->job_count > 0);
     self->job_count--;
     pool_wake(&self->waiter);
 }
@@ -144,6 +145,7 @@ recheck(struct restore_run *self, struct report *report)
     if (!inventory_next_path(self->inventory, PATHS_SUSPECT, path) ||
         !pool_wait(&self->waiter, clock_ms() + RECHECK_MS))
         return;
+    assert(self->is_beside_server && self->job_count == 0); /* no job uses the old rows */
     self->is_recheck = true;
     inventory_forget_rows(self->inventory);
     if (make_inventory(self, report))
@@ -347,6 +349,8 @@ restore_open(void *arg, struct host *host, const void *args, struct report *repo
     (void) report;
     self->host = host;
     self->args = *(const struct restore_args *) args;
+    assert(
+        !self->args.destination || !self->args.is_beside_server); /* the primary has one writer */
     self->conf = conf_hold(self->args.conf);
     return DONE;
 }

@@ -1,15 +1,16 @@
 /*
- * One run of a restore or a drill, shared by
+ * restore_internal - one run of a restore or a drill, shared by
  *
- *     restore.c   the actor, and the order of the steps
- *     sources.c   reads markers, manifests, the catalog and the journal
- *     segments.c  reads a manifest ahead
- *     history.c   which sources belong together, and which rows count
- *     inventory.c      the rows and copies of all sources, by path
- *     choice.c    what happens to one path
- *     fetch.c     finds, decrypts and proves content
- *     target.c    writes the primary and its rows
- *     summary.c   what the operator reads
+ *     restore.c      the actor, and the order of the steps
+ *     sources.c      reads markers, manifests, the catalog and the journal
+ *     segments.c     reads a manifest ahead
+ *     history.c      which sources belong together, and which rows count
+ *     inventory.c    the rows and copies of all sources, by path
+ *     choice.c       what happens to one path
+ *     fetch.c        finds and verifies content
+ *     destination.c  writes the primary and its rows
+ *     decide.c       the decisions of these parts, as pure functions
+ *     summary.c      what the operator reads
  */
 #ifndef ACTORS_RESTORE_RESTORE_INTERNAL_H
 #define ACTORS_RESTORE_RESTORE_INTERNAL_H
@@ -24,6 +25,7 @@
 #include "base/system/pool.h"
 #include "conf/conf.h"
 
+#include <assert.h>
 #include <jansson.h>
 
 /* The backups follow, the preferred backup first. The rows of the catalog count as the primary's. */
@@ -157,6 +159,19 @@ static inline struct blocking
 source_place(const struct restore_source *source, struct fiber *fiber)
 {
     return (struct blocking){ source->place.kind, source->place.backend, fiber };
+}
+
+/* Return true if the source has changes of a fork, which are left out. */
+static inline bool
+source_has_forked(const struct restore_source *source)
+{
+    return source->limit != UINT64_MAX;
+}
+
+static inline bool
+run_takes_unlisted(const struct restore_run *self)
+{
+    return self->destination && self->destination->takes_unlisted;
 }
 
 static inline bool

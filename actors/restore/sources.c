@@ -42,6 +42,7 @@ add_backup(struct restore_run *self, const struct conf_backend *backup)
     char name[MAILBOX_NAME_BYTES];
     struct report ignored;
 
+    assert(self->source_count <= SOURCE_BACKUPS + BACKUPS_MAX);
     source->name = backup->name;
     source->backup = backup;
     source->answers = true;
@@ -80,9 +81,11 @@ sources_open(struct restore_run *self, struct view preferred, struct report *rep
     for (int has_network = 0; has_network < 2; has_network++)
         for (const struct conf_backend *backup = all; backup < end; backup++) {
             const unsigned traits = place_kind(backup->kind)->traits;
+            const bool has_manifest =
+                backup->receives && !backup->is_standby && (traits & IS_PERSISTENT);
 
-            if (!view_is(preferred, backup->name) && backup->receives && !backup->is_standby &&
-                (traits & IS_PERSISTENT) && has_network == !(traits & HAS_NO_NETWORK))
+            if (has_manifest && !view_is(preferred, backup->name) &&
+                has_network == !(traits & HAS_NO_NETWORK))
                 add_backup(self, backup);
         }
     return DONE;
@@ -111,6 +114,13 @@ give_up(struct restore_run *self, struct restore_source *source, const struct re
     source->answers = false;
 }
 
+/* Return true if the backup has answered before, or if its worker may not have found the run yet. */
+static bool
+may_reconnect(const struct restore_run *self, const struct restore_source *source)
+{
+    return source->has_rows || (!self->is_beside_server && backup_has_worker(source->backup));
+}
+
 bool
 source_await_retry(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
     uint64_t *until_ms, const struct report *why)
@@ -119,8 +129,7 @@ source_await_retry(struct restore_run *self, struct restore_source *source, stru
         return false;
     if (*until_ms == 0)
         *until_ms = clock_ms() + RECONNECT_MS;
-    if (why->cause == CAUSE_TIMEOUT || clock_ms() >= *until_ms ||
-        (!source->has_rows && (self->is_beside_server || !backup_has_worker(source->backup))))
+    if (why->cause == CAUSE_TIMEOUT || clock_ms() >= *until_ms || !may_reconnect(self, source))
         give_up(self, source, why);
     return source->answers &&
         pool_wait(&(struct waiter){ .pool = host_pool(self->host), .fiber = fiber },
@@ -139,6 +148,7 @@ add_row(struct restore_run *self, struct restore_source *source, struct message_
     struct attributes attributes;
     char *path;
 
+    assert(presence != COPY_RECORDED || source->backup); /* only a manifest records a copy */
     if (path_flaw(row.path) || row.path.length == 1 || row.seq > SEQ_MAX)
         return;
     path = view_dup(row.path);
@@ -238,7 +248,7 @@ read_marker(struct restore_run *self, struct restore_source *source, struct fibe
     if (marker->id[0] ||
         (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_DAMAGED))
         return outcome;
-    if (source == self->named && self->destination && self->destination->takes_unlisted)
+    if (source == self->named && run_takes_unlisted(self))
         return DONE;
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
         "%.200s has no marker of a backup. Is its disk mounted? If files are there: knarr restore "
@@ -292,7 +302,7 @@ warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fib
 {
     struct report ignored;
 
-    if (source->has_gap && !(self->destination && self->destination->takes_unlisted))
+    if (source->has_gap && !run_takes_unlisted(self))
         summary_warn(self, "the manifest of '%s' is missing or damaged", source->name);
     if (!self->is_beside_server &&
         blocking_lookup(source_place(source, fiber), &(struct lookup){ .path = "/" INTAKE_NAME },
@@ -347,7 +357,7 @@ is_foreign(const struct walk *walk)
 static bool
 handle_file(struct restore_run *self, struct restore_source *source, const char *path)
 {
-    const bool takes = self->destination && self->destination->takes_unlisted;
+    const bool takes = run_takes_unlisted(self);
     const bool is_listed = inventory_lists(self->inventory, path);
 
     if (takes && (!is_listed || source->has_gap))
@@ -371,8 +381,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
     struct walk walk;
 
     (void) report;
-    if (source->limit != UINT64_MAX ||
-        (!self->destination && (self->is_beside_server || !is_short)))
+    if (source_has_forked(source) || (!self->destination && (self->is_beside_server || !is_short)))
         return DONE;
     walk_init(&walk, source->place.kind, source->place.backend, "/");
     walk.fiber = fiber;

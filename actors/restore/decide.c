@@ -1,0 +1,133 @@
+#include "actors/restore/decide.h"
+
+#include "base/mtime.h"
+
+/* ---- which rows count ---------------------------------------------------------------------- */
+
+enum fork_action
+restore_decide_fork(const struct fork_facts *facts)
+{
+    const bool is_before_a_restore = facts->is_related && !facts->has_same_epoch;
+
+    if (facts->is_named && facts->has_catalog)
+        return FORK_MERGE;
+    if (facts->is_line_guessed && !is_before_a_restore)
+        return FORK_REFUSE;
+    return facts->is_related ? FORK_SKIP_CHANGES : FORK_SKIP_BACKUP;
+}
+
+enum rank
+restore_rank(const struct rank_facts *facts)
+{
+    const bool is_in_base = facts->is_from_base && facts->role == ROLE_WHOLE;
+
+    if (facts->role == ROLE_NONE || facts->is_left_out)
+        return RANK_NONE;
+    if (facts->role == ROLE_UNLISTED)
+        return RANK_UNLISTED;
+    if (facts->is_own_fork && !facts->wants_whole)
+        return RANK_OWN;
+    if (facts->is_new_to_base && !facts->wants_whole)
+        return RANK_LATER;
+    return is_in_base ? RANK_BASE : RANK_OLDER;
+}
+
+/* ---- one path ------------------------------------------------------------------------------ */
+
+bool
+restore_wants_path(const struct candidate *all, size_t count)
+{
+    const bool is_removed_in_catalog =
+        count > 0 && all[0].row.kind == REMOVE && all[0].source == SOURCE_PRIMARY;
+
+    for (size_t i = 0; i < count && !is_removed_in_catalog; i++)
+        if (all[i].rank != RANK_OLDER && all[i].row.kind != REMOVE)
+            return true;
+    return false;
+}
+
+bool
+restore_takes_hash(const struct message_item *row, const struct candidate *other, uint64_t fork_seq)
+{
+    const bool offers_hash = other->row.kind == PUT && other->row.hash.length > 0;
+    const bool looks_equal = other->row.size == row->size && other->row.mtime_ns == row->mtime_ns;
+    const bool is_seq_unique = row->seq > 0 && row->seq <= fork_seq;
+
+    if (!offers_hash || other->row.seq != row->seq)
+        return false;
+    if (row->hash.length == 0)
+        return looks_equal;
+    return other->source == SOURCE_PRIMARY && is_seq_unique; /* the catalog outranks a manifest */
+}
+
+bool
+restore_copy_may_fit(const struct catalog_row *row, bool has_hash, uint64_t size, uint64_t mtime_ns)
+{
+    if (has_hash) /* the version may be the head of a file that has grown */
+        return size >= row->size;
+    return size == row->size && mtime_is_near(mtime_ns, row->mtime_ns);
+}
+
+bool
+restore_copy_may_exist(bool is_recorded, enum cause cause)
+{
+    const bool is_wrong_guess = !is_recorded && cause == CAUSE_DAMAGED;
+
+    return !is_wrong_guess && !cause_is_absent(cause);
+}
+
+/* ---- the primary and its rows -------------------------------------------------------------- */
+
+bool
+restore_keeps_other_file(const struct restore_destination *destination, uint64_t version_mtime_ns,
+    uint64_t file_mtime_ns)
+{
+    const bool may_have_unknown_writes = !destination->is_described && destination->place.has_seq;
+    const bool is_newer = mtime_is_before(version_mtime_ns, file_mtime_ns);
+
+    return may_have_unknown_writes && is_newer && !destination->is_whole;
+}
+
+bool
+restore_leaves_on_backup(const struct redirect_facts *facts)
+{
+    const bool is_exact_copy = facts->is_recorded && facts->is_at_own_path;
+    const bool will_be_holder = facts->is_on_target && !facts->has_forked;
+
+    return is_exact_copy && will_be_holder;
+}
+
+enum missing_action
+restore_decide_missing(const struct missing_facts *facts)
+{
+    const bool would_spoil_whole_point = facts->wants_whole && facts->is_occupied;
+    const bool may_exist_somewhere =
+        facts->is_occupied || facts->may_have_copy || facts->lacks_backup;
+
+    if (would_spoil_whole_point || facts->lacks_size)
+        return MISSING_DROP_ROW;
+    return may_exist_somewhere ? MISSING_KEEP_ROW : MISSING_KEEP_UNCERTAIN_ROW;
+}
+
+enum leftover_rule
+restore_leftover_rule(const struct restore_destination *destination)
+{
+    if (destination->is_whole)
+        return LEFTOVERS_ASIDE;
+    return destination->is_described ? LEFTOVERS_ASIDE_IF_LISTED : LEFTOVERS_STAY;
+}
+
+bool
+restore_is_complete(const uint64_t notes[NOTE_KINDS])
+{
+    return notes[NOTE_MISSING] == 0 && notes[NOTE_OLDER] == 0;
+}
+
+bool
+restore_explains_extras(const uint64_t notes[NOTE_KINDS], const struct restore_source *backup)
+{
+    const bool has_skipped_files = notes[NOTE_UNLISTED] > 0 || notes[NOTE_DISPLACED] > 0;
+    const bool has_all_rows = backup->answers && !backup->has_gap && !source_has_forked(backup);
+
+    return restore_is_complete(notes) && !has_skipped_files && has_all_rows;
+}

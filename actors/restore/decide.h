@@ -1,0 +1,100 @@
+#ifndef ACTORS_RESTORE_DECIDE_H
+#define ACTORS_RESTORE_DECIDE_H
+/*
+ * decide - a restore's choices between bringing back, keeping, setting aside and dropping.
+ *
+ * All functions are pure: the caller collects the facts, and acts on the answer.
+ *
+ * A restore itself destroys no file. But its rows decide what the backups keep afterwards, so a
+ * dropped row can cost the last copy.
+ */
+#include "actors/restore/restore_internal.h"
+
+/* ---- which rows count (history.c) ---- */
+
+/* A backup has changes that the chosen line of history lacks. */
+struct fork_facts {
+    bool is_named;        /* the operator has named this backup */
+    bool has_catalog;     /* the catalog has survived */
+    bool is_line_guessed; /* neither the catalog nor the operator has chosen the line */
+    bool is_related;      /* the backup belongs to the workspace of the line */
+    bool has_same_epoch;  /* no restore lies between the two histories */
+};
+
+enum fork_action { FORK_MERGE, FORK_REFUSE, FORK_SKIP_CHANGES, FORK_SKIP_BACKUP };
+
+enum fork_action restore_decide_fork(const struct fork_facts *);
+
+struct rank_facts {
+    enum row_role role;
+    bool is_left_out;    /* the source is unread, or the row belongs to a skipped fork */
+    bool is_from_base;   /* the row's source is the base */
+    bool is_new_to_base; /* the base cannot know the change, or there is no base */
+    bool is_own_fork;    /* the primary has made the change after a merged fork */
+    bool wants_whole;    /* --whole */
+};
+
+enum rank restore_rank(const struct rank_facts *);
+
+/* ---- one path (choice.c, fetch.c) ---- */
+
+/* Return true if a path with these candidates, the best first, comes back. */
+bool restore_wants_path(const struct candidate *, size_t count);
+/* Return true if `row` takes the hash and the size of another row of its path. */
+bool restore_takes_hash(const struct message_item *row, const struct candidate *other,
+    uint64_t fork_seq);
+/* Return true if a copy with this plain size and this time is worth reading for the row. */
+bool restore_copy_may_fit(const struct catalog_row *, bool has_hash, uint64_t size,
+    uint64_t mtime_ns);
+/* Return true if a file may still be a copy of the version, although its read has failed. */
+bool restore_copy_may_exist(bool is_recorded, enum cause);
+
+/* ---- the primary and its rows (destination.c) ---- */
+
+/* Return true if the primary's file stays, although it is not the version. Else it is set aside. */
+bool restore_keeps_other_file(const struct restore_destination *, uint64_t version_mtime_ns,
+    uint64_t file_mtime_ns);
+
+/* A copy of a file that the rules redirect. */
+struct redirect_facts {
+    bool is_recorded;    /* the manifest has this very version */
+    bool is_at_own_path; /* not a prior, and not a file with another name */
+    bool is_on_target;
+    bool has_forked; /* so the backup will not follow the restored primary */
+};
+
+/* Return true if the primary needs no file, once this copy is verified. */
+bool restore_leaves_on_backup(const struct redirect_facts *);
+
+/* No version of a wanted file has come back. */
+struct missing_facts {
+    bool is_occupied; /* the primary has something else at the path */
+    bool may_have_copy;
+    bool lacks_backup; /* some backup was not read completely */
+    bool lacks_size;
+    bool wants_whole;
+};
+
+enum missing_action {
+    MISSING_KEEP_ROW,           /* so no prune takes a copy */
+    MISSING_KEEP_UNCERTAIN_ROW, /* only for a repeated restore */
+    MISSING_DROP_ROW,
+};
+
+enum missing_action restore_decide_missing(const struct missing_facts *);
+
+/* The files of the primary that have no row at the end. */
+enum leftover_rule {
+    LEFTOVERS_STAY,
+    LEFTOVERS_ASIDE_IF_LISTED, /* a source has a row of the path, so a client has removed the file */
+    LEFTOVERS_ASIDE,
+};
+
+enum leftover_rule restore_leftover_rule(const struct restore_destination *);
+
+/* Return true if every file has come back in its newest version. */
+bool restore_is_complete(const uint64_t notes[NOTE_KINDS]);
+/* Return true if each file of the backup that has no restored row is left out on purpose. */
+bool restore_explains_extras(const uint64_t notes[NOTE_KINDS], const struct restore_source *);
+
+#endif

@@ -1,0 +1,325 @@
+/* The decisions of a restore, as tables. */
+
+#include "actors/restore/decide.h"
+
+#include "tests/check.h"
+
+#define COUNT(rows) (sizeof(rows) / sizeof *(rows))
+#define NOON_NS UINT64_C(1700000000000000000)
+#define LATER_NS (NOON_NS + UINT64_C(60000000000))
+#define NO_FORK UINT64_MAX
+
+static void
+check_row(bool holds, const char *reason)
+{
+    if (!holds)
+        fprintf(stderr, "wrong: %s\n", reason);
+    check(holds);
+}
+
+static void
+a_fork_is_merged_only_on_request(void)
+{
+    static const struct {
+        const char *reason;
+        enum fork_action action;
+        struct fork_facts facts;
+    } rows[] = {
+        { "the operator adds the changes to the catalog", FORK_MERGE,
+            { .is_named = true, .has_catalog = true, .is_related = true } },
+        { "the operator adds another workspace", FORK_MERGE,
+            { .is_named = true, .has_catalog = true } },
+        { "a merge needs the catalog", FORK_SKIP_CHANGES,
+            { .is_named = true, .is_related = true } },
+        { "the catalog decides between two servers", FORK_SKIP_CHANGES,
+            { .has_catalog = true, .is_related = true, .has_same_epoch = true } },
+        { "another workspace shares no row", FORK_SKIP_BACKUP, { .has_catalog = true } },
+        { "nothing decides between two servers", FORK_REFUSE,
+            { .is_line_guessed = true, .is_related = true, .has_same_epoch = true } },
+        { "nothing decides between two workspaces", FORK_REFUSE, { .is_line_guessed = true } },
+        { "the last restore has decided", FORK_SKIP_CHANGES,
+            { .is_line_guessed = true, .is_related = true } },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++)
+        check_row(restore_decide_fork(&rows[i].facts) == rows[i].action, rows[i].reason);
+}
+
+static void
+later_rows_outrank_the_base(void)
+{
+    static const struct {
+        const char *reason;
+        enum rank rank;
+        struct rank_facts facts;
+    } rows[] = {
+        { "a mere copy is no version", RANK_NONE, { ROLE_NONE, .is_new_to_base = true } },
+        { "a skipped fork does not count", RANK_NONE,
+            { ROLE_LISTED, .is_left_out = true, .is_new_to_base = true } },
+        { "an unlisted file comes last", RANK_UNLISTED, { ROLE_UNLISTED, .is_new_to_base = true } },
+        { "the base has the row", RANK_BASE, { ROLE_WHOLE, .is_from_base = true } },
+        { "the base has replaced the row", RANK_OLDER, { ROLE_LISTED, .is_from_base = true } },
+        { "another whole point is older", RANK_OLDER, { .role = ROLE_WHOLE } },
+        { "the change follows the base", RANK_LATER, { ROLE_LISTED, .is_new_to_base = true } },
+        { "the primary wins in a merge", RANK_OWN,
+            { ROLE_WHOLE, .is_new_to_base = true, .is_own_fork = true } },
+        { "--whole takes the base", RANK_BASE,
+            { ROLE_WHOLE, .is_from_base = true, .wants_whole = true } },
+        { "--whole takes no later change", RANK_OLDER,
+            { ROLE_LISTED, .is_new_to_base = true, .is_own_fork = true, .wants_whole = true } },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++)
+        check_row(restore_rank(&rows[i].facts) == rows[i].rank, rows[i].reason);
+}
+
+static struct candidate
+candidate_of(enum change_kind kind, unsigned source, enum rank rank)
+{
+    return (struct candidate){ .row.kind = kind, .source = source, .rank = rank };
+}
+
+static void
+only_the_catalog_removes_a_path_of_the_base(void)
+{
+    const struct candidate file = candidate_of(PUT, SOURCE_BACKUPS, RANK_BASE);
+    const struct candidate old_file = candidate_of(PUT, SOURCE_BACKUPS, RANK_OLDER);
+    const struct candidate new_file = candidate_of(PUT, SOURCE_BACKUPS, RANK_LATER);
+    const struct candidate removal = candidate_of(REMOVE, SOURCE_BACKUPS, RANK_LATER);
+    const struct candidate tombstone = candidate_of(REMOVE, SOURCE_PRIMARY, RANK_LATER);
+    const struct {
+        const char *reason;
+        bool is_wanted;
+        size_t count;
+        struct candidate all[2];
+    } rows[] = {
+        { "no row counts", false, 0, { file } },
+        { "the base has the file", true, 1, { file } },
+        { "the file was gone before the base", false, 1, { old_file } },
+        { "a removal brings no old file back", false, 2, { removal, old_file } },
+        { "a removal in a manifest may have overtaken a write", true, 2, { removal, file } },
+        { "the catalog knows the order", false, 2, { tombstone, file } },
+        { "a client has written the path again", true, 2, { new_file, tombstone } },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++)
+        check_row(restore_wants_path(rows[i].all, rows[i].count) == rows[i].is_wanted,
+            rows[i].reason);
+}
+
+static void
+a_row_takes_only_the_hash_of_its_own_change(void)
+{
+    enum { FORK_SEQ = 10 };
+    const struct view hash = view_of("hash");
+    const struct {
+        const char *reason;
+        bool takes;
+        unsigned source; /* of `other` */
+        struct message_item row, other;
+    } rows[] = {
+        { "another backup has hashed the file", true, SOURCE_BACKUPS, { .seq = 5 },
+            { .seq = 5, .hash = hash } },
+        { "another change", false, SOURCE_PRIMARY, { .seq = 5 }, { .seq = 6, .hash = hash } },
+        { "another size", false, SOURCE_PRIMARY, { .size = 1 }, { .hash = hash } },
+        { "another time", false, SOURCE_PRIMARY, { .mtime_ns = 1 }, { .hash = hash } },
+        { "no file", false, SOURCE_PRIMARY, { .kind = PUT }, { .kind = REMOVE, .hash = hash } },
+        { "no hash", false, SOURCE_PRIMARY, { .seq = 5, .hash = hash }, { .seq = 5 } },
+        { "a manifest may lie", true, SOURCE_PRIMARY, { .seq = FORK_SEQ, .size = 1, .hash = hash },
+            { .seq = FORK_SEQ, .hash = hash } },
+        { "no manifest outranks another", false, SOURCE_BACKUPS, { .seq = 5, .hash = hash },
+            { .seq = 5, .hash = hash } },
+        { "the seq 0 names no change", false, SOURCE_PRIMARY, { .hash = hash }, { .hash = hash } },
+        { "after a fork, a seq names two changes", false, SOURCE_PRIMARY,
+            { .seq = FORK_SEQ + 1, .hash = hash }, { .seq = FORK_SEQ + 1, .hash = hash } },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct candidate other = { .row = rows[i].other, .source = rows[i].source };
+
+        check_row(restore_takes_hash(&rows[i].row, &other, FORK_SEQ) == rows[i].takes,
+            rows[i].reason);
+    }
+}
+
+static void
+a_copy_without_a_hash_must_have_the_size_and_the_time(void)
+{
+    static const struct catalog_row wanted = { .size = 10, .mtime_ns = NOON_NS };
+    static const struct {
+        const char *reason;
+        bool may_fit, has_hash;
+        uint64_t size, mtime_ns;
+    } rows[] = {
+        { "the hash decides, not the time", true, true, 10, LATER_NS },
+        { "the version may be the head", true, true, 11, LATER_NS },
+        { "the copy is too short", false, true, 9, NOON_NS },
+        { "nothing shows a difference", true, false, 10, NOON_NS },
+        { "nothing could verify the head", false, false, 11, NOON_NS },
+        { "the copy may be another version", false, false, 10, LATER_NS },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++)
+        check_row(restore_copy_may_fit(&wanted, rows[i].has_hash, rows[i].size, rows[i].mtime_ns) ==
+                rows[i].may_fit,
+            rows[i].reason);
+}
+
+static void
+a_damaged_or_unreadable_copy_still_counts(void)
+{
+    static const struct {
+        const char *reason;
+        bool may_exist, is_recorded;
+        enum cause cause;
+    } rows[] = {
+        { "most of a damaged copy may be right", true, true, CAUSE_DAMAGED },
+        { "an unreadable file may be a copy", true, false, CAUSE_IO },
+        { "a guess has found other content", false, false, CAUSE_DAMAGED },
+        { "the copy is gone", false, true, CAUSE_NOT_FOUND },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++)
+        check_row(restore_copy_may_exist(rows[i].is_recorded, rows[i].cause) == rows[i].may_exist,
+            rows[i].reason);
+}
+
+static void
+a_newer_file_stays_if_no_catalog_describes_the_primary(void)
+{
+    static const struct {
+        const char *reason;
+        bool stays;
+        uint64_t mtime_ns;
+        struct restore_destination destination;
+    } rows[] = {
+        { "only the primary may have the last write", true, LATER_NS, { .place.has_seq = true } },
+        { "other bytes with the same time are damage", false, NOON_NS, { .place.has_seq = true } },
+        { "the catalog knows every write", false, LATER_NS,
+            { .place.has_seq = true, .is_described = true } },
+        { "--whole takes no later write", false, LATER_NS,
+            { .place.has_seq = true, .is_whole = true } },
+        { "no server has written the file", false, LATER_NS, { .place.has_seq = false } },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++)
+        check_row(restore_keeps_other_file(&rows[i].destination, NOON_NS, rows[i].mtime_ns) ==
+                rows[i].stays,
+            rows[i].reason);
+}
+
+static void
+redirected_content_stays_only_on_a_future_holder(void)
+{
+    static const struct {
+        const char *reason;
+        bool stays;
+        struct redirect_facts facts;
+    } rows[] = {
+        { "the target has the file", true,
+            { .is_recorded = true, .is_at_own_path = true, .is_on_target = true } },
+        { "the file may only begin with the version", false,
+            { .is_at_own_path = true, .is_on_target = true } },
+        { "a prior goes with its whole point", false,
+            { .is_recorded = true, .is_on_target = true } },
+        { "no rule names the backup", false, { .is_recorded = true, .is_at_own_path = true } },
+        { "the backup follows another history", false,
+            { .is_recorded = true,
+                .is_at_own_path = true,
+                .is_on_target = true,
+                .has_forked = true } },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++)
+        check_row(restore_leaves_on_backup(&rows[i].facts) == rows[i].stays, rows[i].reason);
+}
+
+static void
+a_missing_file_keeps_its_row_while_a_copy_may_exist(void)
+{
+    static const struct {
+        const char *reason;
+        enum missing_action action;
+        struct missing_facts facts;
+    } rows[] = {
+        { "no place has a copy", MISSING_KEEP_UNCERTAIN_ROW, { .may_have_copy = false } },
+        { "a damaged copy is better than none", MISSING_KEEP_ROW, { .may_have_copy = true } },
+        { "the unread backup may have a copy", MISSING_KEEP_ROW, { .lacks_backup = true } },
+        { "the primary's file may be a damaged copy", MISSING_KEEP_ROW, { .is_occupied = true } },
+        { "--whole protects a copy, too", MISSING_KEEP_ROW,
+            { .may_have_copy = true, .wants_whole = true } },
+        { "with --whole, no other version may pass for the file", MISSING_DROP_ROW,
+            { .is_occupied = true, .wants_whole = true } },
+        { "a row needs a size", MISSING_DROP_ROW, { .may_have_copy = true, .lacks_size = true } },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++)
+        check_row(restore_decide_missing(&rows[i].facts) == rows[i].action, rows[i].reason);
+}
+
+static void
+files_without_a_row_stay_or_are_set_aside(void)
+{
+    static const struct {
+        const char *reason;
+        enum leftover_rule rule;
+        struct restore_destination destination;
+    } rows[] = {
+        { "any file may be a last write", LEFTOVERS_STAY, { .is_described = false } },
+        { "the catalog knows the removals", LEFTOVERS_ASIDE_IF_LISTED, { .is_described = true } },
+        { "--whole gives only the point", LEFTOVERS_ASIDE, { .is_whole = true } },
+        { "--whole outranks the catalog", LEFTOVERS_ASIDE,
+            { .is_described = true, .is_whole = true } },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++)
+        check_row(restore_leftover_rule(&rows[i].destination) == rows[i].rule, rows[i].reason);
+}
+
+static void
+only_a_complete_restore_explains_the_extra_files_of_a_backup(void)
+{
+    const struct restore_source well = { .answers = true, .limit = NO_FORK };
+    const struct {
+        const char *reason;
+        bool explains;
+        uint64_t notes[NOTE_KINDS];
+        struct restore_source backup;
+    } rows[] = {
+        { "every file is back", true, { 0 }, well },
+        { "another copy was right", true, { [NOTE_DAMAGED] = 1 }, well },
+        { "an extra file may be the missing file", false, { [NOTE_MISSING] = 1 }, well },
+        { "an extra file may be the newest version", false, { [NOTE_OLDER] = 1 }, well },
+        { "the operator may want the unlisted files", false, { [NOTE_UNLISTED] = 1 }, well },
+        { "the operator may want the displaced files", false, { [NOTE_DISPLACED] = 1 }, well },
+        { "the backup was not read", false, { 0 }, { .limit = NO_FORK } },
+        { "the backup has skipped changes", false, { 0 }, { .answers = true, .limit = 5 } },
+        { "the manifest lacks rows", false, { 0 },
+            { .answers = true, .has_gap = true, .limit = NO_FORK } },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++)
+        check_row(restore_explains_extras(rows[i].notes, &rows[i].backup) == rows[i].explains,
+            rows[i].reason);
+}
+
+static const struct test tests[] = {
+    { "a fork is merged only on request", a_fork_is_merged_only_on_request },
+    { "later rows outrank the base", later_rows_outrank_the_base },
+    { "only the catalog removes a path of the base", only_the_catalog_removes_a_path_of_the_base },
+    { "a row takes only the hash of its own change", a_row_takes_only_the_hash_of_its_own_change },
+    { "a copy without a hash must have the size and the time",
+        a_copy_without_a_hash_must_have_the_size_and_the_time },
+    { "a damaged or unreadable copy still counts", a_damaged_or_unreadable_copy_still_counts },
+    { "a newer file stays if no catalog describes the primary",
+        a_newer_file_stays_if_no_catalog_describes_the_primary },
+    { "redirected content stays only on a future holder",
+        redirected_content_stays_only_on_a_future_holder },
+    { "a missing file keeps its row while a copy may exist",
+        a_missing_file_keeps_its_row_while_a_copy_may_exist },
+    { "files without a row stay or are set aside", files_without_a_row_stay_or_are_set_aside },
+    { "only a complete restore explains the extra files of a backup",
+        only_a_complete_restore_explains_the_extra_files_of_a_backup },
+};
+
+TEST_MAIN(tests)
