@@ -173,16 +173,22 @@ relative_path(const struct search *self)
 }
 
 static bool
+belongs_to_other_user(struct view path, struct view user)
+{
+    struct view account, scope, owner;
+    const bool has_owner = path_next(&path, &account) && path_next(&path, &scope) &&
+        view_is(scope, "user") && path_next(&path, &owner);
+
+    return has_owner && !view_equal(owner, user);
+}
+
+static bool
 is_forbidden(const struct search *self)
 {
     const struct view path = view_of(self->path);
-    struct view rest = path, account, scope, owner;
 
-    if (!self->args->is_confined)
-        return false;
-    return path_is_in_uploads(path) ||
-        (path_next(&rest, &account) && path_next(&rest, &scope) && view_is(scope, "user") &&
-            path_next(&rest, &owner) && !view_equal(owner, self->args->user));
+    return self->args->is_confined &&
+        (path_is_in_uploads(path) || belongs_to_other_user(path, self->args->user));
 }
 
 static bool
@@ -204,6 +210,17 @@ is_wanted(struct search *self)
     return glob_matches(self->glob, relative);
 }
 
+/* Return true if the search would enter unfinished uploads, or cross between buckets and viking://. */
+static bool
+is_in_other_tree(const struct search *self)
+{
+    const struct view path = view_of(self->path), start = view_of(self->start);
+    const bool enters_uploads =
+        !self->args->hidden && path_is_in_uploads(path) && !path_is_in_uploads(start);
+
+    return enters_uploads || path_is_in_buckets(path) != path_is_in_buckets(start);
+}
+
 /* False if the page is full. */
 static bool
 take_entry(struct search *self)
@@ -211,11 +228,7 @@ take_entry(struct search *self)
     char uri[URI_BYTES_MAX + 1];
     struct message message;
 
-    if (!path_to_uri(view_of(self->path), uri) ||
-        (!self->args->hidden && path_is_in_uploads(view_of(self->path)) &&
-            !path_is_in_uploads(view_of(self->start))) ||
-        /* The buckets are not a part of viking://. */
-        path_is_in_buckets(view_of(self->path)) != path_is_in_buckets(view_of(self->start))) {
+    if (!path_to_uri(view_of(self->path), uri) || is_in_other_tree(self)) {
         self->descends = false;
         return true;
     }

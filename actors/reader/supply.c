@@ -135,11 +135,12 @@ read_wanted(struct supply *self, struct reading *reading, struct report *report)
     const struct blocking primary = source_primary(self->all->sources, self->fiber);
     const struct message_item *row = &self->wanted.row;
     enum outcome outcome = self->is_pinned ? RETRY : read_in_turn(self, reading, report);
+    const bool may_have_pin = !self->conf->primary.bucket && self->kind == PULL_CONTENT;
+    const bool is_at_path = outcome == DONE && reading->entry.size == row->size &&
+        reading->entry.mtime_ns == row->mtime_ns;
     char pin[PIN_PATH_BYTES];
 
-    if (self->conf->primary.bucket || self->kind != PULL_CONTENT ||
-        (outcome == DONE && reading->entry.size == row->size &&
-            reading->entry.mtime_ns == row->mtime_ns))
+    if (is_at_path || !may_have_pin)
         return outcome;
     pin_path(self->key.backup, reading->path, row->position, pin);
     if (!self->is_pinned &&
@@ -255,6 +256,19 @@ pass_on(struct supply *self, struct bytes *read, struct report *report)
     return DONE;
 }
 
+/* Return true if the primary's file may have the version, and the backup may ask for it. */
+static bool
+may_supply(const struct supply *self)
+{
+    const uint64_t size = self->entry.size;
+
+    if (self->kind != PULL_CONTENT) /* else a worker could guess a file byte by byte */
+        return size == self->wanted.row.size;
+    if (rules_exclusion(self->conf, self->backup, self->wanted.path, size))
+        return false;
+    return size >= self->wanted.row.size;
+}
+
 static enum outcome
 supply_file(struct supply *self, struct bytes *read, struct report *report)
 {
@@ -268,8 +282,7 @@ supply_file(struct supply *self, struct bytes *read, struct report *report)
     if (row->hash.length == 0)
         return report_set(report, RETRY, CAUSE_BUSY, "%s has no hash yet",
             path_excerpt(reading.path).text);
-    if (self->entry.size < row->size || (!is_content && self->entry.size != row->size) ||
-        (is_content && rules_exclusion(self->conf, self->backup, reading.path, self->entry.size)))
+    if (!may_supply(self))
         return refuse(self, report);
     if (self->form.encrypts || !is_content)
         open_stream(self);

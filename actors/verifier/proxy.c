@@ -246,9 +246,12 @@ take_names(struct names *names, size_t limit, struct view packed)
     struct entry entry;
 
     for (; found_next(&packed, &name, &entry, NULL); last = name) {
+        bool is_legal;
+
         snprintf(path, sizeof path, "/%.*s", VIEW(name));
-        if (strlen(path) != 1 + name.length || strchr(path + 1, '/') || path_flaw(view_of(path)) ||
-            view_compare(name, last) <= 0 || names->count == limit)
+        is_legal =
+            strlen(path) == 1 + name.length && !strchr(path + 1, '/') && !path_flaw(view_of(path));
+        if (!is_legal || view_compare(name, last) <= 0 || names->count == limit)
             return false;
         names_add(names, path + 1, &entry);
     }

@@ -52,11 +52,13 @@ has_old_key(struct backend *self, const char *path, const char *header)
     return is_old;
 }
 
-/* True if the file is in segments, although the place is to have only OpenViking's layout. */
+/* Return true if the file has the wrong encryption, or segments where only OpenViking's layout may be. */
 static bool
-has_other_layout(const struct backend *self, const char *header)
+has_other_form(const struct backend *self, bool is_encrypted, const char *header)
 {
-    return self->args.segments_from == UINT64_MAX && cipher_has_segments(header);
+    if (is_encrypted == self->args.is_plain)
+        return true;
+    return is_encrypted && self->args.segments_from == UINT64_MAX && cipher_has_segments(header);
 }
 
 /* A file without encryption keeps its stored size. */
@@ -80,8 +82,7 @@ examine_header(struct backend *self, struct fiber *fiber, const char *path, bool
     is_encrypted =
         cipher_plain_size((struct view){ header, got }, read.size, &entry->size, &ignored) == DONE;
     if (is_outdated)
-        *is_outdated = is_encrypted == self->args.is_plain ||
-            (is_encrypted && has_other_layout(self, header)) ||
+        *is_outdated = has_other_form(self, is_encrypted, header) ||
             (is_encrypted && keys_count(self->args.keys) > 1 && has_old_key(self, path, header));
     return DONE;
 }
@@ -92,11 +93,11 @@ encrypted_plain_size(struct backend *self, struct fiber *fiber, const char *path
 {
     const bool is_encrypting_here = !self->args.is_plain;
     const bool may_be_old = is_outdated && keys_count(self->args.keys) > 1;
+    const bool may_have_segments = entry->size > SEGMENTS_MIN + CIPHER_OVERHEAD;
 
     if (entry->is_directory || encrypted_is_marker(path))
         return DONE;
-    if (self->args.allows_other || (is_encrypting_here && may_be_old) ||
-        (is_encrypting_here && entry->size > SEGMENTS_MIN + CIPHER_OVERHEAD))
+    if (self->args.allows_other || (is_encrypting_here && (may_be_old || may_have_segments)))
         return examine_header(self, fiber, path, is_outdated, entry, report);
     if (is_encrypting_here && entry->size >= CIPHER_OVERHEAD)
         entry->size -= CIPHER_OVERHEAD;
@@ -273,7 +274,7 @@ encrypted_renew(struct blocking place, const char *path, struct report *report)
     if (outcome != DONE)
         return outcome;
     is_encrypted = got == sizeof header && cipher_is_encrypted((struct view){ header, got });
-    if (is_encrypted == self->args.is_plain || (is_encrypted && has_other_layout(self, header)))
+    if (has_other_form(self, is_encrypted, header))
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
             self->name);
     return is_encrypted ? rewrap(self, path, encrypted_owner(self, path, NULL), header,

@@ -128,13 +128,11 @@ decryptor_end(struct decryptor *decryptor, struct bytes *out, struct report *rep
     uint8_t none[CIPHER_TAG];
     int length;
 
+    if (!decryptor->has_key && !cipher_is_encrypted(bytes_view(&decryptor->buffered)))
+        return report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not encrypted");
     if (!decryptor->has_key || decryptor->buffered.length < CIPHER_TAG)
-        return cipher_is_encrypted(
-                   (struct view){ decryptor->buffered.at, decryptor->buffered.length }) ||
-                decryptor->has_key
-            ? report_set(report, REFUSED, CAUSE_DAMAGED,
-                  "the encrypted file is damaged: it was cut")
-            : report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not encrypted");
+        return report_set(report, REFUSED, CAUSE_DAMAGED,
+            "the encrypted file is damaged: it was cut");
     if (decryptor->key.segment > 0)
         return decrypt_segment(decryptor, decryptor->buffered.at, decryptor->buffered.length, true,
             out, report);
