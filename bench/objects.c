@@ -4,7 +4,7 @@
  * --copies in parallel. `get` reads pieces of --piece bytes, if given. Prints one JSON object.
  */
 
-#include "bench/baseline.h" /* before what makes a macro of noreturn */
+#include "bench/baseline.h" /* before the header that defines noreturn */
 
 #include "backends/backend.h"
 #include "base/memory.h"

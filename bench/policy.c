@@ -23,7 +23,10 @@ now_ns(void)
     return (uint64_t) now.tv_sec * 1000000000 + (uint64_t) now.tv_nsec;
 }
 
-/* Half of the rules are for three extensions each, half for sizes, the largest first. */
+/*
+ * Make the rules. Half of the rules are for three extensions each, half for sizes, the largest
+ * first.
+ */
 static struct policies *
 make_rules(void)
 {

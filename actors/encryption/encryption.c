@@ -17,7 +17,9 @@ pass_on(void *arg, struct envelope *envelope)
     host_post(self->host, "journal", envelope_message(envelope), envelope_body(envelope));
 }
 
-/* The content of a renamed file gets the key of its new account. */
+/*
+ * Encrypt a COMMIT, and pass it on. The content of a renamed file gets the key of its new account.
+ */
 static void
 send_encrypted(const struct encryption *self, struct message message, struct body *take)
 {

@@ -65,7 +65,7 @@ vault_fini(struct vault *self)
 
 /* ---- asking ------------------------------------------------------------------------------ */
 
-/* The text of an error: {"errors": ["permission denied"]}. */
+/* Return the text of an error: {"errors": ["permission denied"]}. */
 static const char *
 error_text(const json_t *answer)
 {
@@ -106,7 +106,7 @@ send_call(const struct vault *self, struct http_call *call, struct report *repor
 }
 
 /*
- * Sends a request.  `data` is the answer's `data`, or NULL; json_decref() it.  Requests and answers
+ * Send a request.  `data` is the answer's `data`, or NULL; json_decref() it.  Requests and answers
  * may contain keys, so the function wipes both.
  */
 static enum outcome
@@ -158,7 +158,7 @@ report_bad_secret(const struct vault *self, const char *what, struct report *rep
         self->conf->address, what, self->conf->kv_mount_point, self->conf->encrypted_root_key_key);
 }
 
-/* Decrypts a stored root key: base64 of Vault's ciphertext. */
+/* Decrypt a stored root key: base64 of Vault's ciphertext. */
 static enum outcome
 decrypt(const struct vault *self, const json_t *encrypted, uint8_t root[KEY_BYTES],
     struct report *report)
@@ -190,7 +190,7 @@ decrypt(const struct vault *self, const json_t *encrypted, uint8_t root[KEY_BYTE
 }
 
 /*
- * Creates the engine and its key, if the token may do so.  If not, the next request reports the
+ * Create the engine and its key, if the token may do so.  If not, the next request reports the
  * error.
  */
 static void
@@ -215,7 +215,7 @@ prepare_transit(const struct vault *self)
     free(key);
 }
 
-/* Creates a root key, encrypted for the secret. */
+/* Create a root key, encrypted for the secret. */
 static enum outcome
 make_root(const struct vault *self, json_t **encrypted, struct report *report)
 {
@@ -254,7 +254,7 @@ secret_path(const struct vault *self)
         self->conf->kv_version == 2 ? "data/" : "", self->conf->encrypted_root_key_key);
 }
 
-/* The fields and the version of the secret; json_decref() the fields. */
+/* Read the fields and the version of the secret; json_decref() the fields. */
 static enum outcome
 read_secret(const struct vault *self, json_t **fields, json_int_t *version, struct report *report)
 {
@@ -286,7 +286,7 @@ write_secret(const struct vault *self, json_t *take_fields, json_int_t version,
     return outcome;
 }
 
-/* ---- keeping the key --------------------------------------------------------------------- */
+/* ---- the key store ----------------------------------------------------------------------- */
 
 static enum outcome
 decrypt_all(const struct vault *self, const json_t *fields, struct keys **keys,
@@ -351,7 +351,7 @@ vault_make(const struct conf *conf, struct report *report)
     return outcome;
 }
 
-/* Moves the current key to the retired keys, and adds a new key.  Fields of other programs stay. */
+/* Move the current key to the retired keys, and add a new key.  Fields of other programs stay. */
 static enum outcome
 retire(const struct vault *self, json_t *fields, struct report *report)
 {

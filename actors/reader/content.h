@@ -10,7 +10,7 @@
 
 enum { CHUNK_BYTES = 1 << 20 }; /* largest body frame of file content */
 
-/* The reading's buffer has CHUNK_BYTES. The body takes the buffer, or copies small content. */
+/* Move the reading's buffer of CHUNK_BYTES into a body, or copy small content. */
 void content_body(struct reading *, struct body *);
 
 #endif

@@ -8,7 +8,7 @@
 #include "backends/backend.h"
 #include "transport/message.h"
 
-/* The ENTRY contains views of the arguments. */
+/* Make an ENTRY, which contains views of the arguments. */
 struct message entry_message(const char *uri, const struct entry *);
 /* Fill in the optional fields. The attributes may be NULL. */
 void entry_add_details(struct message *, const char *path, const struct entry *,

@@ -24,7 +24,7 @@ enum { GLOB_BYTES_MAX = 4096 };
 
 struct glob;
 
-/* INVALID_ARGUMENT: the report names the error in the pattern and its position. */
+/* Compile. INVALID_ARGUMENT: the report names the error in the pattern and its position. */
 enum outcome glob_open(struct glob **, struct view pattern, struct pause, struct report *);
 void glob_close(struct glob **);
 

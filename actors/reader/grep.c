@@ -14,7 +14,7 @@ enum {
     FOLDED_MAX = 2 * CHARACTERS,
 };
 
-/* An upper bound for the character that ends a range.  PCRE2 may skip blanks, \Q and \E before. */
+/* Return an upper bound for the character that ends a range.  PCRE2 may skip blanks, \Q and \E before. */
 static size_t
 range_end(const char *at)
 {
@@ -26,7 +26,10 @@ range_end(const char *at)
     return (unsigned char) *at >= 0xe0 ? 0x10000 : (unsigned char) *at >= 0x80 ? 0x800 : 0;
 }
 
-/* To ignore case, the compiler visits every character of every range, and cannot pause. */
+/*
+ * Return true if the pattern would take too long to compile. To ignore case, the compiler visits
+ * every character of every range, and cannot pause.
+ */
 static bool
 folds_too_much(struct view text, bool ignore_case)
 {
@@ -40,7 +43,10 @@ folds_too_much(struct view text, bool ignore_case)
     return folded > FOLDED_MAX;
 }
 
-/* \X looks back over all earlier flags of a line, so \X* is quadratic without a callout. */
+/*
+ * Return 1 if an item of the pattern has \X. \X looks back over all earlier flags of a line, so \X*
+ * is quadratic without a callout.
+ */
 static int
 is_cluster(pcre2_callout_enumerate_block *item, void *text)
 {
@@ -200,7 +206,9 @@ next_line(struct grep *self)
     return search(self, (struct view){ start, length });
 }
 
-/* May be cut off, so this function changes nothing but the fields of the scan. */
+/*
+ * Process some lines. A timer may cut this function off, so it changes only the fields of the grep.
+ */
 static void
 next_lines(void *grep)
 {

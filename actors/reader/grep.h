@@ -5,11 +5,10 @@
  * grep - find the lines of a byte stream that match a regular expression.
  *
  *     grep_init ──▶ grep_next ──GREP_NEEDS_INPUT──▶ grep_buffer, grep_feed ─┐
- *                       ▲ └────▶ GREP_OVER                           │
- *                       └────────────────────────────────────────────┘
+ *                       ▲ └────▶ GREP_OVER                                  │
+ *                       └───────────────────────────────────────────────────┘
  *
- * A scan holds GREP_BUFFER_BYTES of a file at a time, and searches only that much of a longer line. A scan
- * can resume at the position of an earlier scan. A file with a NUL in its first 8 KiB is binary and
+ * A grep holds GREP_BUFFER_BYTES of a file at a time, and searches only that much of a longer line. A grep can resume at the position of an earlier grep. A file with a NUL in its first 8 KiB is binary and
  * has no lines.
  *
  * The expression is Perl-compatible and uses UTF-8. Invalid UTF-8 never matches, but is harmless.
@@ -28,7 +27,7 @@ enum {
     GREP_PATTERN_MAX = 4096, /* bytes */
 };
 
-/* INVALID_ARGUMENT: the report has PCRE2's message and the position. */
+/* Compile a pattern. INVALID_ARGUMENT: the report has PCRE2's message and the position. */
 enum outcome grep_compile(struct pattern **, struct view text, bool ignore_case, struct pause,
     struct report *);
 
@@ -64,7 +63,7 @@ struct grep {
 void grep_init(struct grep *, struct pattern *, const struct grep_position *);
 void grep_fini(struct grep *);
 enum grep_step grep_next(struct grep *);
-/* Returns the buffer and its size for the next read. Read the file at grep_offset(). */
+/* Return the buffer and its size for the next read. Read the file at grep_offset(). */
 void *grep_buffer(struct grep *, size_t *bytes);
 uint64_t grep_offset(const struct grep *);
 void grep_feed(struct grep *, size_t bytes, bool is_at_end);

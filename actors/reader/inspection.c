@@ -13,7 +13,10 @@ enum {
     UNPAUSED_BYTES = 16 << 20, /* a handle keeps only one decrypted file of up to this size */
 };
 
-/* A read-only file would need another mode for a moment, which a client's change could meet. */
+/*
+ * Store the block checksums of a writable file that has none. A read-only file would need another
+ * mode for a moment, which a client's change could meet.
+ */
 static void
 store_sums(struct blocking primary, const struct lookup *file, const struct sums *sums)
 {
@@ -32,7 +35,10 @@ store_sums(struct blocking primary, const struct lookup *file, const struct sums
     disk->close(fd);
 }
 
-/* A backup stands in for a file that is released or unreadable. Then the file gets no checksums. */
+/*
+ * Hash a file, and return true on success. A backup stands in for a file that is released or
+ * unreadable. Then the file gets no checksums.
+ */
 static bool
 hash_file(struct sources *sources, struct fiber *fiber, bool is_plain, const struct lookup *file,
     struct fingerprint *version)

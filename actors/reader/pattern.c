@@ -10,7 +10,7 @@ enum {
     JIT_STACK_LEAST = 32 << 10,
     JIT_STACK_MOST = 1 << 20,
 
-    CHECK_BYTES = 2 << 20,      /* that the steps can scan between two looks at the clock */
+    CHECK_BYTES = 2 << 20,      /* that the steps can scan between two checks of the clock */
     SET_BYTES = 8,              /* of a long [set] cost as much as one more scan */
     ALLOWED_NS = 100 * 1000000, /* less than the time of a page, which begins a new count */
     ALLOWED_NS_PER_BYTE = 2000,
@@ -30,15 +30,16 @@ struct pattern {
     bool is_timed;     /* the current match has had a callout */
     uint64_t began_ns; /* of the current match, or of its part after a pause */
 
-    /* Since the last look. */
+    /* Since the last check. */
     size_t scanned_bytes; /* an upper bound */
     uint64_t matching_ns;
-    uint64_t thread_ns; /* the thread's clock at that look */
+    uint64_t thread_ns; /* the thread's clock at that check */
 };
 
 /*
- * Both clocks give upper bounds.  The monotonic clock includes other threads of a busy machine, and
- * the thread's clock includes the work between two matches.  False: give up.
+ * Count the time of the match, and let other work run. Both clocks give upper bounds. The monotonic
+ * clock includes other threads of a busy machine, and the thread's clock includes the work between
+ * two matches. False: give up.
  */
 static bool
 check_time(struct pattern *self)
@@ -94,7 +95,10 @@ pattern_new(pcre2_code *take_code, uint32_t modes, struct pause pause)
     return self;
 }
 
-/* Only machine code can be cut off, because the interpreter allocates memory. */
+/*
+ * Keep the expression if PCRE2 can compile it to machine code. Only machine code can be cut off,
+ * because the interpreter allocates memory.
+ */
 void
 pattern_add_plain(struct pattern *self, pcre2_code *take_code)
 {

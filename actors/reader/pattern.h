@@ -30,17 +30,17 @@ enum pattern_result { PATTERN_MATCHES, PATTERN_FAILS, PATTERN_GAVE_UP };
 
 struct pattern;
 
-/* The work between two callouts of the code must be linear.  `modes`: of pcre2_jit_compile(). */
+/* Take code whose work between two callouts is linear.  `modes`: of pcre2_jit_compile(). */
 struct pattern *pattern_new(pcre2_code *take_code, uint32_t modes, struct pause);
-/* The same expression without callouts, for pattern_try(). */
+/* Add the same expression without callouts, for pattern_try(). */
 void pattern_add_plain(struct pattern *, pcre2_code *take_code);
 void pattern_free(struct pattern **);
 
-/* `options`: of pcre2_match().  A partial match counts as a match. */
+/* Match, with the options of pcre2_match().  A partial match counts as a match. */
 enum pattern_result pattern_match(struct pattern *, struct view text, uint32_t options);
 
 /*
- * Runs `compute` under the rules of base/system/cutoff.h.  Meanwhile pattern_match() uses the plain
+ * Run `compute` under the rules of base/system/cutoff.h.  Meanwhile pattern_match() uses the plain
  * expression.  False: `compute` has not finished.
  */
 bool pattern_try(struct pattern *, void (*compute)(void *), void *arg);

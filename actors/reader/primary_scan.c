@@ -49,7 +49,10 @@ post(void *sources, const struct message *message, struct body *take)
     host_post(((struct sources *) sources)->host, "journal", message, take);
 }
 
-/* A handle keeps only one decrypted file. */
+/*
+ * Pass an order to the scanner. Encrypted content is read file by file, because a handle caches
+ * only one decrypted file.
+ */
 void
 sources_scan(struct sources *self, const struct message_scan *m)
 {

@@ -27,7 +27,7 @@
 enum {
     READS_MAX = 320,    /* in progress, for clients and for the journal each; further reads wait */
     SEARCHES_MAX = 288, /* in progress; further searches get RETRY */
-    SPARED_PARTS = 8,   /* see has_room() */
+    SPARED_PARTS = 8,   /* see has_capacity() */
     SLICE_NS = 300 * 1000,    /* time of one search, before the next search runs */
     TURN_NS = 2000 * 1000,    /* time of all searches, before the mailbox is drained */
     SHARE_NS = 250 * 1000000, /* total time of one search, before its page ends */
@@ -107,7 +107,10 @@ await_turn(struct task *task)
     return goes_on;
 }
 
-/* A wait for an object store counts only as one slice. */
+/*
+ * Let other searches run after each slice. Return false if the page must end. A wait for an object
+ * store counts only as one slice.
+ */
 static bool
 has_time(void *context)
 {
@@ -144,7 +147,7 @@ search(struct fiber *fiber, void *owner, void *arg, struct report *report)
     return outcome;
 }
 
-/* The other users come first. */
+/* Move the searches of a user behind the searches of all other users. */
 static void
 move_back(struct reader *self, uint64_t caller)
 {
@@ -177,7 +180,7 @@ woken(void *state)
     keep_awake(self);
 }
 
-/* The job outlives the message, so the views get bytes of their own. */
+/* Give the views bytes of their own, because the job outlives the message. */
 static char *
 copy_texts(struct search_args *args)
 {
@@ -202,7 +205,10 @@ caller_of(const struct search_args *args)
         XXH3_64bits(account.at, account.length));
 }
 
-/* A user's patterns leave as many places free as the user has.  Listings leave a part of that. */
+/*
+ * Return true if the user may begin another search. A user's patterns leave as many slots free as
+ * the user has. Listings leave a part of that.
+ */
 static bool
 has_capacity(const struct reader *self, uint64_t caller, enum search_kind kind)
 {

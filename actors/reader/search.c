@@ -43,7 +43,7 @@ has_time(const struct search *self)
     return self->args->has_time(self->args->context);
 }
 
-/* A page cannot end in the middle of a match. */
+/* Let other work run. A page cannot end in the middle of a match. */
 static bool
 pause_match(void *context)
 {
@@ -59,7 +59,7 @@ after_mark(const struct search *self)
     return self->args->kind == SEARCH_DETAILS ? AFTER_MARK_DETAILS : AFTER_MARK;
 }
 
-/* The next page begins after the last processed entry. */
+/* End the page. The next page begins after the last processed entry. */
 static enum outcome
 end_page_after(struct search *self)
 {
@@ -153,7 +153,7 @@ grep_file(struct search *self, const char *path, const struct grep_position *pos
     return outcome;
 }
 
-/* A file of the tree may be gone since the listing. */
+/* Ignore the failure if the file is gone since the listing. */
 static enum outcome
 unless_gone(const struct search *self, enum outcome outcome)
 {
@@ -165,7 +165,7 @@ unless_gone(const struct search *self, enum outcome outcome)
 
 /* ---- entries of the tree --------------------------------------------------------------------- */
 
-/* The current path without the start: "b/c.txt". */
+/* Return the current path without the start: "b/c.txt". */
 static struct view
 relative_path(const struct search *self)
 {
@@ -221,7 +221,7 @@ is_in_other_tree(const struct search *self)
     return enters_uploads || path_is_in_buckets(path) != path_is_in_buckets(start);
 }
 
-/* False if the page is full. */
+/* Add the current entry to the page, if the search wants the entry. False if the page is full. */
 static bool
 take_entry(struct search *self)
 {
@@ -332,7 +332,10 @@ visit_children(struct search *self)
     return outcome;
 }
 
-/* The current path is the only state, so changes between two steps or pages do no harm. */
+/*
+ * Walk the tree until the page is full. The current path is the only state, so changes between two
+ * steps or pages do no harm.
+ */
 static enum outcome
 walk_on(struct search *self)
 {
@@ -386,7 +389,10 @@ parse_position(struct view after, struct grep_position *position)
     return (size_t) (used + 1);
 }
 
-/* ">a/b" means after that entry; any other text is a position in a file. */
+/*
+ * Fill the page that begins at a position. ">a/b" means after that entry; any other text is a
+ * position in a file.
+ */
 static enum outcome
 later_page(struct search *self, struct view after)
 {
@@ -422,7 +428,7 @@ is_below_file(struct search *self)
     return parent.entry.version != 0 && !parent.entry.is_directory;
 }
 
-/* A GREP may start at a file. */
+/* Check the start, and fill a page. A GREP may start at a file. */
 static enum outcome
 fill_page(struct search *self, struct view after)
 {

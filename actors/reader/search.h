@@ -39,7 +39,7 @@ struct page {
     char *next; /* the `after` of the next page; NULL: this is the last page */
 };
 
-/* The caller frees `bytes` and `next`, also after a failure. */
+/* Fill a page. The caller frees `bytes` and `next`, also after a failure. */
 enum outcome search_run(struct sources *, struct fiber *, const struct search_args *, struct page *,
     struct report *);
 

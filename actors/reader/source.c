@@ -104,7 +104,7 @@ sources_renew(struct sources *self)
             end_question(question);
 }
 
-/* NULL: the reader ends. */
+/* Ask the journal which backups have the content. NULL: the reader ends. */
 static struct envelope *
 locate(struct job *job, bool is_damaged)
 {
@@ -169,8 +169,9 @@ ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t 
 }
 
 /*
- * The verifier has compared the hash. Without a hash, compare the time, and the size unless damage
- * hides the size. A mend sets the primary's bytes aside, so this guess loses nothing.
+ * Return true if a backup has answered with the wanted version. The verifier has compared the hash.
+ * Without a hash, compare the time, and the size unless damage hides the size. A repair sets the
+ * primary's bytes aside, so this guess loses nothing.
  */
 static bool
 is_same(const struct job *job, const struct message_backup_response *m)
@@ -187,7 +188,7 @@ is_same(const struct job *job, const struct message_backup_response *m)
     return fingerprint_is_known(&job->file.recorded) || !entry_difference(entry, &copy);
 }
 
-/* CONFLICT: earlier pieces may be wrong, too. */
+/* Copy the answer of a backup into the reading. CONFLICT: earlier pieces may be wrong, too. */
 static enum outcome
 take_answer(struct job *job, struct envelope *answer, struct report *why)
 {
@@ -214,7 +215,10 @@ take_answer(struct job *job, struct envelope *answer, struct report *why)
     return DONE;
 }
 
-/* A slow backup comes last, or each piece would wait again. Returns the number of backups. */
+/*
+ * List the backups, and return their number. A slow backup comes last, or each piece would wait
+ * again.
+ */
 static size_t
 order_backups(const struct sources *self, struct view serials, uint64_t backups[BACKUPS_MAX])
 {
@@ -230,7 +234,10 @@ order_backups(const struct sources *self, struct view serials, uint64_t backups[
     return count;
 }
 
-/* The first backup that times out gets a second try: the backup may have the only right copy. */
+/*
+ * Ask the backups in turn for the bytes. The first backup that times out gets a second try: the
+ * backup may have the only right copy.
+ */
 static enum outcome
 ask_backups(struct job *job, struct envelope *located, struct report *why)
 {
@@ -267,7 +274,7 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
     return outcome;
 }
 
-/* True after a pause, if some place may not be open yet. */
+/* Wait a moment and return true, if some place may not be open yet. */
 static bool
 await_opening(struct job *job)
 {
@@ -279,8 +286,8 @@ await_opening(struct job *job)
 }
 
 /*
- * `failure` and the report are the primary's, and stay if no backup helps. DONE: the file is
- * released. 
+ * Read from any backup. `failure` and the report are the primary's, and stay if no backup helps.
+ * For a released file, `failure` is DONE.
  */
 static enum outcome
 read_backups(struct job *job, enum outcome failure)
@@ -323,7 +330,10 @@ read_released(struct job *job)
 
 /* ---- from the primary ----------------------------------------------------------------------- */
 
-/* A file with block checksums is rarely wrong, and a bucket would deliver the file twice. */
+/*
+ * Compare the primary's file with the recorded hash. A large file with block checksums is compared
+ * only at its last piece: such a file is rarely wrong, and a bucket would deliver the file twice.
+ */
 static enum outcome
 verify_primary(struct job *job)
 {
@@ -343,7 +353,7 @@ needs_verification(const struct job *job)
     return job->choice == READ_VERIFIED || job->reading->is_unchecked;
 }
 
-/* True: the bytes that were read belong to the row. Else *outcome may say why not. */
+/* Return true if the bytes that were read belong to the row. Else *outcome may say why not. */
 static bool
 is_recorded(struct job *job, enum outcome *outcome)
 {
@@ -356,7 +366,10 @@ is_recorded(struct job *job, enum outcome *outcome)
     return *outcome == DONE;
 }
 
-/* A service that fails to answer says nothing about the file. */
+/*
+ * Return true if the failure shows a fault of the file. A service that fails to answer says nothing
+ * about the file.
+ */
 static bool
 is_about_file(const struct job *job)
 {
@@ -374,7 +387,10 @@ take_as_stored(struct reading *reading)
     return DONE;
 }
 
-/* No change explains the primary's answer. */
+/*
+ * Read from a backup, because no change explains the primary's answer. Ask for a repair, unless
+ * another program has edited the file.
+ */
 static enum outcome
 read_instead(struct job *job, enum outcome outcome, bool was_read)
 {
@@ -410,7 +426,10 @@ read_instead(struct job *job, enum outcome outcome, bool was_read)
     return read_backups(job, outcome);
 }
 
-/*  Content may leave and return between two looks, so a missing file counts only the second time. */
+/*
+ * Read from the primary, and compare the file with its row. Content may leave and return between
+ * two lookups, so a missing file counts only the second time.
+ */
 static enum outcome
 read_primary(struct job *job, bool is_second_try)
 {
@@ -435,7 +454,7 @@ read_primary(struct job *job, bool is_second_try)
     if (is_absent(outcome, job->report) && !is_second_try)
         return read_primary(job, true);
     if (stored == DONE && outcome != DONE && job->report->cause == CAUSE_BUSY)
-        return begin_again(job); /* a mend has replaced the file during the proof */
+        return begin_again(job); /* a repair has replaced the file meanwhile */
     if (stored == DONE && outcome != DONE &&
         job->report->cause == CAUSE_CONFLICT) /* found at the last piece */
         host_post(job->all->host, "router",

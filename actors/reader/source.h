@@ -6,9 +6,9 @@
  *
  *     the row says     the primary has                  the bytes come from
  *     ---------------  -------------------------------  ---------------------------------------
- *     released         anything                         a backup that keeps the content
+ *     released         anything                         a holder of the content
  *     on the primary   the recorded file                the primary
- *                      a damaged file, or no file       any right copy; the primary is mended
+ *                      a damaged file, or no file       any right copy; the primary is repaired
  *                      an edit by another program       any right copy; the edit stays
  *
  * A change reaches the primary before its row. So a difference counts only if the difference is
@@ -56,13 +56,13 @@ source_primary(const struct sources *self, struct fiber *fiber)
     return (struct blocking){ self->kind, self->primary, fiber };
 }
 
-/* May clients and backups see the path? REFUSED for an illegal or internal path. */
+/* Check that clients and backups may see the path. REFUSED for an illegal or internal path. */
 enum outcome readable_path(struct view path, struct report *);
 
 void sources_receive(struct sources *, struct envelope *); /* LOCATED, BACKUP_RESPONSE or HASHING */
-/* At a start and after a reload. Backups may be new or gone, so every read of a backup begins again. */
+/* Call at a start and after a reload. Backups may be new or gone, so every read of a backup begins again. */
 void sources_renew(struct sources *);
 void sources_woken(struct sources *);                             /* for timeouts */
-void sources_scan(struct sources *, const struct message_scan *); /* scan.c */
+void sources_scan(struct sources *, const struct message_scan *); /* primary_scan.c */
 
 #endif

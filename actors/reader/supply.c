@@ -61,6 +61,7 @@ send_piece(struct supply *self, struct message_piece piece, struct body *take)
         &(struct message){ .tag = PIECE, .piece = piece }, take);
 }
 
+/* Send the bytes as far as the backup gives credit. The hash goes with the last bytes. */
 static void
 send_bytes(struct supply *self, struct bytes *take, struct view hash)
 {
@@ -102,7 +103,10 @@ refuse(const struct supply *self, struct report *report)
         path_excerpt(self->wanted.path).text);
 }
 
-/* Backups get half of the connections to a bucket, so that clients do not wait behind a fill. */
+/*
+ * Read from the primary. Backups get half of the connections to a bucket, so that clients do not
+ * wait behind a fill.
+ */
 static enum outcome
 read_in_turn(struct supply *self, struct reading *reading, struct report *report)
 {
@@ -128,7 +132,10 @@ read_in_turn(struct supply *self, struct reading *reading, struct report *report
     return outcome;
 }
 
-/* The pin is there before the path changes. So the path comes first. */
+/*
+ * Read the wanted version at its path, or else from its pin. The pin is there before the path
+ * changes, so this order misses no version.
+ */
 static enum outcome
 read_wanted(struct supply *self, struct reading *reading, struct report *report)
 {
@@ -155,7 +162,7 @@ read_wanted(struct supply *self, struct reading *reading, struct report *report)
     return outcome;
 }
 
-/* The hash decides, so damage in the head keeps no right tail away. A proof asks no backup. */
+/* Read the next piece. Fail if the file is gone, or was replaced since the last piece. */
 static enum outcome
 read_next(struct supply *self, struct reading *reading, struct bytes *into, struct report *report)
 {
@@ -184,7 +191,7 @@ read_next(struct supply *self, struct reading *reading, struct bytes *into, stru
     return DONE;
 }
 
-/* The first bytes show whether the primary's stored bytes may pass. */
+/* Read the first piece, which shows whether the primary's stored bytes may pass. */
 static enum outcome
 read_first(struct supply *self, struct reading *reading, struct bytes *read, struct report *report)
 {
@@ -269,6 +276,10 @@ may_supply(const struct supply *self)
     return size >= self->wanted.row.size;
 }
 
+/*
+ * Answer a PULL. A tail and a verification ignore the block checksums: the hash decides, so damage
+ * in the head keeps no right tail away, and no backup stands in for the primary.
+ */
 static enum outcome
 supply_file(struct supply *self, struct bytes *read, struct report *report)
 {
@@ -358,6 +369,7 @@ begin(struct supplies *all, const struct message_pull *m)
     fiber_start(&all->fibers, supply_job, NULL, self);
 }
 
+/* Give more credit to a transfer. The credit 0 cancels the transfer. */
 static void
 wake(struct supply *self, uint64_t credit)
 {

@@ -16,7 +16,7 @@ struct choice {
     bool was_removed;                /* by the newest row */
 };
 
-/* The catalog's hash of a change outranks the hash in a manifest. A row may also lack its hash. */
+/* Give the row the best hash that any source has for its change. */
 static void
 complete_hash(const struct choice *self, struct message_item *row)
 {
@@ -39,7 +39,10 @@ has_recorded_copy(const struct attempt *attempt)
     return has_copy;
 }
 
-/* For a file outside the sample, a drill believes the manifest. */
+/*
+ * Restore a file, or verify its content in a drill. For a file outside the sample, a drill believes
+ * the manifest.
+ */
 static bool
 bring_file(struct attempt *attempt)
 {
@@ -51,7 +54,10 @@ bring_file(struct attempt *attempt)
     return (run->stride > 1 && has_recorded_copy(attempt)) || fetch_anywhere(attempt);
 }
 
-/* NULL: no version has come back. Later rows below a path show that the path is a directory. */
+/*
+ * Bring back the best candidate that has content, and return that candidate. NULL: no version has
+ * come back. Later rows below a path show that the path is a directory.
+ */
 static const struct candidate *
 bring_newest(struct choice *self)
 {
@@ -92,7 +98,7 @@ is_on_its_way(const struct candidate *candidate)
     return is_new_file && row->state != ITEM_APPLIED && row->failures == 0;
 }
 
-/* A backup is about to copy the version, and no backup has recorded a copy yet. */
+/* Return true if a backup is about to copy the lacking version, and no backup has a copy yet. */
 static bool
 is_pending(struct choice *self)
 {
@@ -103,7 +109,10 @@ is_pending(struct choice *self)
     return is_announced && !has_recorded_copy(&self->attempt);
 }
 
-/* No backup gets the parts of unfinished S3 uploads. */
+/*
+ * Report a version without content, and record its row. A removed file is no loss. Nor is a part of
+ * an unfinished S3 upload, which no backup gets.
+ */
 static void
 note_lack(struct choice *self, const struct candidate *taken)
 {
@@ -130,6 +139,7 @@ note_lack(struct choice *self, const struct candidate *taken)
         run->destination->passed_seq = seq;
 }
 
+/* Count a file that has come back, and drop the rows below its path. */
 static void
 note_file(const struct choice *self)
 {
@@ -149,6 +159,7 @@ note_file(const struct choice *self)
     }
 }
 
+/* Bring back a wanted path, or put the path into the sample of a drill. */
 static void
 choose(struct choice *self)
 {

@@ -4,10 +4,10 @@
  *     on the primary                      what happens
  *     ---------------------------------   ---------------------------------------------------
  *     the right file                      stays, and gets mode, time and attributes
- *     another file, or a directory        is set aside, after the right content is proved
+ *     another file, or a directory        is set aside, after the right content is verified
  *     a file that a client has removed    is set aside
  *     a file that no row knows            stays, and is named; with --whole, is set aside
- *     nothing, and the file is redirected the content is proved, and stays on its backup
+ *     nothing, and the file is redirected the content is verified, and stays on its backup
  *
  * The next start scans the primary, and hides the rows without a file (journal/recovery/rebuild.c).
  */
@@ -37,7 +37,7 @@ change_primary(struct restore_run *self, struct fiber *fiber, struct change chan
     return blocking_change(primary_of(self, fiber), &change, NULL, report);
 }
 
-/* False: nothing is there.  */
+/* Return true if the primary has something at the path. A failure ends the run. */
 static bool
 lookup_primary(struct restore_run *self, struct fiber *fiber, struct lookup *here)
 {
@@ -64,6 +64,7 @@ has_other_workspace(const struct restore_run *self)
     return !place->is_empty && found[0] && wanted[0] && strcmp(found, wanted) != 0;
 }
 
+/* Open the primary. Refuse the files of another workspace, and a disk that is too small. */
 enum outcome
 destination_begin(struct restore_run *self, uint64_t needed_bytes, struct report *report)
 {
@@ -163,7 +164,10 @@ destination_make_way(struct restore_run *self, struct fiber *fiber, const char *
     return outcome == DONE ? blocking_flush(primary_of(self, fiber), report) : outcome;
 }
 
-/* A backend removes a file that is in the way of a directory, and a parent may have no row. */
+/*
+ * Set aside a file at the path of the directory, or of a parent. A backend removes a file that is
+ * in the way of a directory, and a parent may have no row.
+ */
 static bool
 clear_directory(struct attempt *attempt, struct view directory)
 {
@@ -192,7 +196,7 @@ is_released(const struct attempt *attempt, struct catalog_redirected *known)
         catalog_redirected_get(catalog, attempt->path, known) && known->is_released;
 }
 
-/* True if a keeper in the surviving catalog has the content. */
+/* Return true if a holder in the surviving catalog has the right content. */
 static bool
 verify_at_holder(struct attempt *attempt)
 {
@@ -212,7 +216,7 @@ verify_at_holder(struct attempt *attempt)
     return false;
 }
 
-/* True if a target of the rules has exactly this file, and will follow the restored primary. */
+/* Return true if a target of the rules has the right file, and will follow the restored primary. */
 static bool
 verify_at_target(struct attempt *attempt)
 {
@@ -238,7 +242,10 @@ verify_at_target(struct attempt *attempt)
     return is_verified;
 }
 
-/* The server finds the keepers of an open file, and lets the content go (redirect/offload.c). */
+/*
+ * Record a file that the rules redirect. The server later finds the holders, and releases the
+ * content.
+ */
 static void
 note_redirect(struct attempt *attempt, bool stays_on_backup)
 {
@@ -264,6 +271,7 @@ note_redirect(struct attempt *attempt, bool stays_on_backup)
 
 /* ---- rows ---------------------------------------------------------------------------------- */
 
+/* Return true if the primary has the version. Its file then gets the mode, time and attributes. */
 static bool
 keep_right_file(struct attempt *attempt, const struct lookup *here)
 {
@@ -290,6 +298,7 @@ keep_right_file(struct attempt *attempt, const struct lookup *here)
     return is_right;
 }
 
+/* Make the primary and its row equal to a version. False: no source has the content. */
 bool
 destination_put_file(struct attempt *attempt)
 {
@@ -321,7 +330,7 @@ destination_put_file(struct attempt *attempt)
     return true;
 }
 
-/* The directory gets its mode and time at the end. */
+/* Make a directory and its row. The directory gets its mode and time at the end. */
 void
 destination_put_directory(struct attempt *attempt)
 {
@@ -344,10 +353,7 @@ destination_put_directory(struct attempt *attempt)
     }
 }
 
-/*
- * The row stays while some copy may exist, so no prune takes that copy. Any other row is uncertain,
- * and stays only for a repeated restore. With --whole, another version must not pass for the file.
- */
+/* Keep or drop the row of a file that has not come back. */
 void
 destination_put_missing(struct attempt *attempt)
 {
@@ -376,7 +382,7 @@ destination_put_missing(struct attempt *attempt)
     catalog_row_put(catalog, &row);
 }
 
-/* A tombstone with seq 0 removes no copy from a backup. */
+/* Replace the row by a tombstone with seq 0, which removes no copy from a backup. */
 void
 destination_remove_row(struct restore_run *self, const char *path)
 {
@@ -393,6 +399,7 @@ destination_remove_row(struct restore_run *self, const char *path)
 
 /* ---- the end ------------------------------------------------------------------------------- */
 
+/* Keep or set aside an entry of the primary, if the entry has no row. */
 static enum outcome
 handle_leftover(struct restore_run *self, struct walk *walk, struct report *report)
 {
@@ -420,7 +427,7 @@ handle_leftover(struct restore_run *self, struct walk *walk, struct report *repo
                            : outcome;
 }
 
-/* If no file lacks, each extra file of a backup that was read is left out on purpose. */
+/* Record the restore in the catalog, and the backups whose extra files the restore explains. */
 static void
 note_backups(struct restore_run *self)
 {
@@ -431,6 +438,7 @@ note_backups(struct restore_run *self)
             journal_note_judged(self->destination->catalog, self->sources[i].marker.id);
 }
 
+/* Handle the files without a row, complete the directories, and flush the primary. */
 enum outcome
 destination_finish(struct restore_run *self, struct fiber *fiber, struct report *report)
 {

@@ -1,10 +1,9 @@
 /*
- * fetch - finds the content of a version, and proves the content on its way.
+ * fetch - finds the content of a version, and verifies the content on its way.
  *
- *     a location ──▶ decrypt ──▶ the first `size` bytes ──▶ hash ──▶ the primary, or nothing
+ *     a copy ──▶ decrypt ──▶ the first `size` bytes ──▶ hash ──▶ the primary, or nothing
  *
- * A location is only a guess, because the hash decides. The file appears on the primary after the
- * proof. A version without a hash takes only the file at its own path, and is named.
+ * The address of a copy is only a guess, because the hash decides. The file appears on the primary after the verification. A version without a hash takes only the file at its own path, and is named.
  */
 #include "actors/restore/restore_internal.h"
 
@@ -53,7 +52,7 @@ attempt_fill_row(struct attempt *attempt)
     take_attributes(attempt, version->attributes);
 }
 
-/* ---- one location -------------------------------------------------------------------------- */
+/* ---- one copy ------------------------------------------------------------------------------ */
 
 static enum outcome
 refuse(const struct transfer *self, struct report *report)
@@ -84,7 +83,7 @@ read_piece(struct transfer *self, struct report *report)
         : outcome;
 }
 
-/* The first piece shows the form and the size of the copy. */
+/* Check the form and the size of the copy, which its first piece shows, and open the stream. */
 static enum outcome
 open_copy(struct transfer *self, struct report *report)
 {
@@ -116,7 +115,10 @@ open_copy(struct transfer *self, struct report *report)
     return DONE;
 }
 
-/* Without a hash, only the cipher's last tag proves the content. So read to that tag. */
+/*
+ * Return true if another piece is needed. Without a hash, only the cipher's last tag verifies the
+ * content.
+ */
 static bool
 has_more(const struct transfer *self)
 {
@@ -146,7 +148,7 @@ pass_piece(struct transfer *self, struct report *report)
     return DONE;
 }
 
-/* Also DONE if the upload has failed. */
+/* Pass all pieces on, and compare the hash. Also DONE if the upload has failed. */
 static enum outcome
 pass_all(struct transfer *self, struct report *report)
 {
@@ -170,7 +172,10 @@ pass_all(struct transfer *self, struct report *report)
         : refuse(self, report);
 }
 
-/* A primary that fails ends the run. A refused name concerns only this file. */
+/*
+ * Write the copy to the primary, and set aside the file that was there. A primary that fails ends
+ * the run. A refused name concerns only this file.
+ */
 static enum outcome
 write_all(struct transfer *self, struct report *report)
 {
@@ -200,6 +205,7 @@ write_all(struct transfer *self, struct report *report)
     return outcome;
 }
 
+/* Remember a failed copy, and report the copy if a manifest has recorded it. */
 static void
 note_failure(const struct transfer *self, bool is_recorded, const struct report *report)
 {
@@ -258,9 +264,12 @@ fetch_from(struct attempt *attempt, const struct copy_address *copy)
     return outcome == DONE;
 }
 
-/* ---- all locations ------------------------------------------------------------------------- */
+/* ---- all copies ---------------------------------------------------------------------------- */
 
-/* `tried` is by source, for the path itself. */
+/*
+ * Try the copies that the inventory finds. Mark each source in `tried` that was asked for the path
+ * itself.
+ */
 static bool
 fetch_listed(struct attempt *attempt, enum search_scope scope, bool *tried)
 {
@@ -277,7 +286,10 @@ fetch_listed(struct attempt *attempt, enum search_scope scope, bool *tried)
     return is_done;
 }
 
-/* A bucket has an overwritten file only among the versions of keep_days. */
+/*
+ * Try the earlier versions on a backup. A bucket has an overwritten file only among the versions of
+ * keep_days.
+ */
 static bool
 fetch_past(struct attempt *attempt, unsigned index)
 {
@@ -299,7 +311,10 @@ fetch_past(struct attempt *attempt, unsigned index)
     return is_done;
 }
 
-/* A retired key gives the same content another hash, but a rename keeps the time. */
+/*
+ * Search the content by path, by hash, by time, and among earlier versions. A retired key gives the
+ * same content another hash, but a rename keeps the time.
+ */
 bool
 fetch_anywhere(struct attempt *attempt)
 {

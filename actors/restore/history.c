@@ -20,7 +20,7 @@
 
 enum { EPOCH_SHIFT = 32 };
 
-/* The last change that the source knows of. */
+/* Return the last change that the source knows of. */
 static uint64_t
 last_seq_of(const struct restore_source *source)
 {
@@ -31,6 +31,7 @@ last_seq_of(const struct restore_source *source)
     return MAX(MAX(source->highest, source->marker.seq), last ? last->since : 0);
 }
 
+/* Return the last change of a server's run. */
 static uint64_t
 end_of(const struct restore_source *source, const struct server_run *server_run)
 {
@@ -39,7 +40,10 @@ end_of(const struct restore_source *source, const struct server_run *server_run)
     return server_run->until > 0 ? server_run->until - 1 : server_run[1].since;
 }
 
-/* A place without a marker counts as a part of any workspace. */
+/*
+ * Return true if both sources belong to one workspace. A place without a marker counts as a part of
+ * any workspace.
+ */
 static bool
 are_related(const struct restore_source *one, const struct restore_source *other)
 {
@@ -47,7 +51,7 @@ are_related(const struct restore_source *one, const struct restore_source *other
         strcmp(one->marker.workspace, other->marker.workspace) == 0;
 }
 
-/* The last change that both histories have. */
+/* Return the last change that both histories have. */
 static uint64_t
 shared_seq(const struct restore_source *one, const struct restore_source *other)
 {
@@ -63,6 +67,7 @@ shared_seq(const struct restore_source *one, const struct restore_source *other)
     return 0;
 }
 
+/* Return true if the first history has all changes of the second history. */
 static bool
 includes(const struct restore_source *one, const struct restore_source *other)
 {
@@ -71,7 +76,10 @@ includes(const struct restore_source *one, const struct restore_source *other)
 
 /* ---- the line ------------------------------------------------------------------------------ */
 
-/* The catalog knows only its last run. A marker has the earlier runs. */
+/*
+ * Build the history of the catalog. The catalog knows only its last run. A marker has the earlier
+ * runs.
+ */
 static void
 trace_catalog(struct restore_run *self)
 {
@@ -102,6 +110,10 @@ trace_catalog(struct restore_run *self)
     own->promoted_s = self->destination->place.marker.promoted_s;
 }
 
+/*
+ * Return the source with the latest history that continues the catalog or the named backup. Without
+ * both, guess the source with the highest change.
+ */
 static const struct restore_source *
 find_line(const struct restore_run *self, bool *is_guess)
 {
@@ -163,7 +175,10 @@ handle_fork(struct restore_run *self, struct restore_source *source, bool is_gue
 
 /* ---- the base ------------------------------------------------------------------------------ */
 
-/* The point of a fast backup may have a redirected file that the slow target still lacks. */
+/*
+ * Return true if --whole must skip the whole point of this source. The point of a fast backup may
+ * have a redirected file that the slow target still lacks.
+ */
 static bool
 is_ahead_of_named(const struct restore_run *self, const struct restore_source *source)
 {
@@ -171,6 +186,7 @@ is_ahead_of_named(const struct restore_run *self, const struct restore_source *s
         source->excluded_seq > self->named->whole_seq;
 }
 
+/* Return the backup with the newest usable whole point, or NULL. */
 static const struct restore_source *
 find_whole(const struct restore_run *self)
 {
@@ -189,7 +205,10 @@ find_whole(const struct restore_run *self)
     return best;
 }
 
-/* Until the next start, the rows that the last restore has passed over still count as later. */
+/*
+ * Choose the base, and set the floor of each source. Until the next start, the rows that the last
+ * restore has passed over still count as later.
+ */
 static void
 choose_base(struct restore_run *self)
 {
@@ -211,7 +230,10 @@ choose_base(struct restore_run *self)
         self->summary.moment_ns = whole->whole_ns;
 }
 
-/* A restore from no manifest would only begin an empty workspace. */
+/*
+ * Refuse a run without a usable backup. A restore from no manifest would only begin an empty
+ * workspace.
+ */
 static enum outcome
 check_sources(const struct restore_run *self, struct report *report)
 {
@@ -235,7 +257,10 @@ check_sources(const struct restore_run *self, struct report *report)
             : "");
 }
 
-/* Without a base, only a backup that has got all older rows can name the missing files. */
+/*
+ * Warn if all usable backups are still in their first pass. Without a base, only a backup that has
+ * got all older rows can name the missing files.
+ */
 static void
 warn_of_filling(struct restore_run *self)
 {
@@ -303,7 +328,7 @@ history_rank(const struct restore_run *self, unsigned index, uint64_t seq, enum 
 
 /* ---- the history of the restored primary --------------------------------------------------- */
 
-/* The run with the highest change stays the last. */
+/* Add a server's run to the marker. The run with the highest change stays the last. */
 static void
 insert_server_run(struct marker *own, struct server_run server_run)
 {
@@ -331,8 +356,9 @@ add_server_runs(struct marker *own, const struct restore_source *source, uint64_
 }
 
 /*
- * Each run ends with the last change that the restore has seen. So the next start compares the
- * backups that were read. An unseen backup with later changes is ahead, and stays untouched.
+ * Build the marker of the restored primary. Each run ends with the last change that the restore has
+ * seen. So the next start compares the backups that were read. An unseen backup with later changes
+ * is ahead, and stays untouched.
  */
 void
 history_conclude(struct restore_run *self)

@@ -115,7 +115,7 @@ step(sqlite3_stmt *statement)
     return sqlite3_step(statement) == SQLITE_ROW;
 }
 
-/* True if the statement has a result. */
+/* Run a statement. Return true if the statement has a result. */
 static bool
 execute(struct inventory *self, sqlite3_stmt *statement)
 {
@@ -210,7 +210,9 @@ inventory_lists(struct inventory *self, const char *path)
     return execute(self, begin(self, LISTS, view_of(path), 0));
 }
 
-/* Every path sorts before "0". */
+/*
+ * Advance to the next path of a list. The descending list begins at "0", which follows every path.
+ */
 bool
 inventory_next_path(struct inventory *self, enum path_list list, char path[PATH_BYTES_MAX + 1])
 {

@@ -57,7 +57,7 @@ start_job(struct restore_run *self, fiber_job *job, void *arg)
     fiber_start(&self->jobs, job, on_job_ended, arg);
 }
 
-/* True: the run goes on. */
+/* Wait until at most so many jobs are left. True: the run goes on. */
 static bool
 await_jobs(struct restore_run *self, size_t most)
 {
@@ -75,7 +75,7 @@ for_each_backup(struct restore_run *self, fiber_job *job)
     return await_jobs(self, 0);
 }
 
-/* A parent is complete before its children begin. */
+/* Make the choice for each path of a list. A parent is complete before its children begin. */
 static bool
 for_each_path(struct restore_run *self, enum path_list list)
 {
@@ -114,7 +114,7 @@ sample_stride(struct amount all)
     return stride > all.files && all.files > 0 ? all.files : stride;
 }
 
-/* The sample is read in one go, so its time tells the time for all files. */
+/* Read the sample of a drill in one go, so that its time predicts the time for all files. */
 static bool
 read_sample(struct restore_run *self)
 {
@@ -134,8 +134,9 @@ check_key_file(struct restore_run *self)
 }
 
 /*
- * Beside a server, a copy may have changed since the manifest was read. The manifest then has a
- * newer row. So a fault counts only if the same row fails again with fresh manifests.
+ * Try the failed paths of a drill again. Beside a server, a copy may have changed since the
+ * manifest was read. The manifest then has a newer row. So a fault counts only if the same row
+ * fails again with fresh manifests.
  */
 static void
 recheck(struct restore_run *self, struct report *report)

@@ -1,19 +1,19 @@
 /*
- * restore - the actor that brings the files back from all backups, or only proves that it could.
+ * restore - the actor that brings the files back from all backups, or only verifies that it could.
  *
  *     receives  DRILL RECONFIGURE   from the supervisor
  *               ACCESSED            from the backups
  *     sends     ACCESS              to the backups
- *               PAGE_RESPONSE            with the summary, to the router or the supervisor
- *               BAD_COPY                to the journal, for a wrong copy that a drill has met
+ *               PAGE_RESPONSE       with the summary, to the router or the supervisor
+ *               BAD_COPY            to the journal, for a wrong copy that a drill has met
  *
  *     markers, manifests ──▶ the base ──▶ inventory ──▶ each path: its newest row ──▶ the primary,
- *     catalog, journal                             whose content some copy has    or nothing
+ *     catalog, journal                                  that has a right copy         or nothing
  *
  * The base is the newest complete state: a surviving catalog, or else a whole point. A restore
  * takes the base and all later rows. Only seq orders rows, and only the hash chooses a copy.
  *
- * A drill is a restore without a target, and reads neither the primary nor the catalog. A restore
+ * A drill is a restore without a destination, and reads neither the primary nor the catalog. A restore
  * keeps no record of its progress: the next run finds the right files on the primary.
  */
 #ifndef ACTORS_RESTORE_RESTORE_H

@@ -200,7 +200,7 @@ enum outcome segments_read(const struct restore_source *, struct fiber *, const 
 /* history.c */
 enum outcome history_choose(struct restore_run *, struct report *); /* sets `line` and `base` */
 enum rank history_rank(const struct restore_run *, unsigned source, uint64_t seq, enum row_role);
-void history_conclude(struct restore_run *); /* sets the target's marker */
+void history_conclude(struct restore_run *); /* sets the destination's marker */
 
 /* inventory.c. A failure ends the run. */
 /* PATHS_LATER, children first: the directories of a restore, or the sample of a drill. */
@@ -227,18 +227,18 @@ void inventory_drop_below(struct inventory *, const char *path);
 void inventory_add_later(struct inventory *, const char *path);
 void inventory_add_suspect(struct inventory *, const char *path, uint64_t seq);
 bool inventory_has_suspect(struct inventory *, const char *path, uint64_t seq);
-/* All wanted files, and the bytes that certainly need room on the primary. */
+/* All wanted files, and the bytes that certainly need space on the primary. */
 struct amount inventory_measure(struct inventory *, uint64_t *needed_bytes);
 
 /* choice.c. The argument is a path, which the job frees. */
 fiber_job choice_make;
 
-/* fetch.c. True: the content is proved, and the attempt has its row. */
+/* fetch.c. True: the content is verified, and the attempt has its row. */
 bool fetch_from(struct attempt *, const struct copy_address *);
 bool fetch_anywhere(struct attempt *);
-void attempt_fill_row(struct attempt *); /* sets the row as far as the version tells */
+void attempt_fill_row(struct attempt *); /* sets the row from the version */
 
-/* target.c */
+/* destination.c */
 enum outcome destination_begin(struct restore_run *, uint64_t needed_bytes, struct report *);
 bool destination_put_file(struct attempt *);
 void destination_put_directory(struct attempt *);

@@ -69,7 +69,7 @@ ahead_list(struct backend *backend, struct fiber *fiber, const struct listing *l
     return proxy_kind.list(self->source->place.backend, fiber, listing, names, report);
 }
 
-/* The place may be a directory with an intake log, but not in this thread. */
+/* Return no descriptor. The place may be a directory with an intake log, but not in this thread. */
 static int
 ahead_directory(struct backend *backend)
 {

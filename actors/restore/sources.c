@@ -60,7 +60,7 @@ add_backup(struct restore_run *self, const struct conf_backend *backup)
         &ignored);
 }
 
-/* The named backup comes first, and then the disks. */
+/* Open the backups as sources. The named backup comes first, and then the disks. */
 enum outcome
 sources_open(struct restore_run *self, struct view preferred, struct report *report)
 {
@@ -100,6 +100,7 @@ sources_close(struct restore_run *self)
             source->place.kind->close(&source->place.backend);
 }
 
+/* Stop asking a backup, and warn once. */
 static void
 give_up(struct restore_run *self, struct restore_source *source, const struct report *why)
 {
@@ -138,7 +139,10 @@ source_await_retry(struct restore_run *self, struct restore_source *source, stru
 
 /* ---- rows ---------------------------------------------------------------------------------- */
 
-/* With keys, the inventory has no plain secret, and all sources name equal content alike. */
+/*
+ * Add a row to the inventory, unless the row is invalid. With keys, the inventory has no plain
+ * secret, and all sources name equal content alike.
+ */
 static void
 add_row(struct restore_run *self, struct restore_source *source, struct message_item row,
     enum row_role role, enum presence presence, const char *at)
@@ -183,6 +187,7 @@ presence_of(const struct item *item)
     return item->row.kind == PUT && !item->row.excluded ? COPY_POSSIBLE : COPY_ABSENT;
 }
 
+/* Remember the newest file that this source excludes and the named backup gets. */
 static void
 note_excluded(const struct restore_run *self, struct restore_source *source,
     const struct message_item *row)
@@ -194,7 +199,10 @@ note_excluded(const struct restore_run *self, struct restore_source *source,
     free(path);
 }
 
-/* An item may stand for three rows: its own row, the row of an older copy, and a removal. */
+/*
+ * Add the rows of a manifest's item. An item may stand for three rows: its own row, the row of an
+ * older copy, and a removal.
+ */
 static void
 add_item(struct restore_run *self, struct restore_source *source, const struct item *item,
     const struct message_segment *head)
@@ -231,7 +239,7 @@ add_item(struct restore_run *self, struct restore_source *source, const struct i
 
 /* ---- a backup ------------------------------------------------------------------------------ */
 
-/* Only the named backup may lack its marker. */
+/* Read the marker of a backup. Only the named backup may lack its marker. */
 static enum outcome
 read_marker(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
     struct report *report)
@@ -275,7 +283,10 @@ add_items(struct restore_run *self, struct restore_source *source, struct fiber 
         run_check(self, RETRY, &report);
 }
 
-/* The plain hashes of an encrypted primary stay in memory. */
+/*
+ * Add the manifest of a backup to the inventory. The plain hashes of an encrypted primary stay in
+ * memory.
+ */
 static enum outcome
 read_manifest(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
     struct report *report)
@@ -296,7 +307,10 @@ read_manifest(struct restore_run *self, struct restore_source *source, struct fi
     return outcome;
 }
 
-/* The actor of a backup has applied the log by now, if the disk allows changes. */
+/*
+ * Warn of a missing manifest, and of an intake log. The actor of a backup has applied the log by
+ * now, if the disk allows changes.
+ */
 static void
 warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fiber *fiber)
 {
@@ -309,7 +323,7 @@ warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fib
             &ignored) == DONE)
         summary_warn(self,
             "the last changes of '%s' may be only in its log " INTAKE_NAME
-            ". Make the location writable, and repeat the command",
+            ". Make the place writable, and repeat the command",
             source->name);
 }
 
@@ -341,7 +355,10 @@ source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
 
 /* ---- files without a row ------------------------------------------------------------------- */
 
-/* A backup may share its directory with other files, such as photos. */
+/*
+ * Return true if the entry cannot belong to a workspace. A backup may share its directory with
+ * other files, such as photos.
+ */
 static bool
 is_foreign(const struct walk *walk)
 {
@@ -353,7 +370,10 @@ is_foreign(const struct walk *walk)
         !name_shows_account(view_of(second + 1), walk->entry.is_directory);
 }
 
-/* True if the file is left out. A damaged manifest may list only an earlier version. */
+/*
+ * Take or name a file that no manifest lists. Return true if the file is left out. A damaged
+ * manifest may list only an earlier version.
+ */
 static bool
 handle_file(struct restore_run *self, struct restore_source *source, const char *path)
 {
@@ -370,7 +390,10 @@ handle_file(struct restore_run *self, struct restore_source *source, const char 
     return true;
 }
 
-/* A drill lists a place only if its manifest ends before its marker. */
+/*
+ * Search a backup for files that no manifest lists. A drill lists a place only if its manifest ends
+ * before its marker.
+ */
 enum outcome
 source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *report)
 {
@@ -431,7 +454,10 @@ add_catalog_row(void *run, const struct catalog_row *row)
     return self->outcome == DONE;
 }
 
-/* The content of a record goes to a place in memory. A stage may have survived on the primary. */
+/*
+ * Add a record of the journal. The content of a record goes to a place in memory. A stage may have
+ * survived on the primary.
+ */
 static void
 add_record(void *run, const struct catalog_row *row, const char *stage, struct view content)
 {
@@ -450,7 +476,10 @@ add_record(void *run, const struct catalog_row *row, const char *stage, struct v
         COPY_POSSIBLE, stage ? stage : path);
 }
 
-/* Without the catalog, the journal still has the last small files. */
+/*
+ * Add the rows of the journal and of the catalog. Without the catalog, the journal still has the
+ * last small files.
+ */
 enum outcome
 sources_load_catalog(struct restore_run *self, struct report *report)
 {

@@ -47,7 +47,7 @@ summary_open_log(struct restore_run *self)
     free(path);
 }
 
-/* A path need not be UTF-8. */
+/* Return a short and printable JSON string. A path need not be UTF-8. */
 static json_t *
 json_name(char *text)
 {
@@ -58,7 +58,10 @@ json_name(char *text)
     return json_string(text);
 }
 
-/* A URI does not show the account, so only the default account gets URIs. */
+/*
+ * Return the name of a path for the operator. A URI does not show the account, so only the default
+ * account gets URIs.
+ */
 static const char *
 name_of(const struct restore_run *self, const char *path, char uri[URI_BYTES_MAX + 1])
 {
@@ -110,7 +113,10 @@ json_amount(struct amount amount)
         (json_int_t) amount.bytes);
 }
 
-/* The sample stands for all files, or for all bytes: whichever takes longer. */
+/*
+ * Estimate the time of a full restore. The sample stands for all files, or for all bytes: whichever
+ * takes longer.
+ */
 static uint64_t
 expected_ms(const struct summary *self)
 {

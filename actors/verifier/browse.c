@@ -44,7 +44,7 @@ browse_refuse(struct host *host, uint64_t request, enum outcome outcome,
 
 /* ---- the answer ------------------------------------------------------------------------- */
 
-/* False: the page is full. */
+/* Append an entry to the page. False: the page is full. */
 static bool
 pack(const struct browse *self, const struct found *found, char *page, size_t *used)
 {
@@ -85,7 +85,10 @@ send_page(struct host *host, const struct browse *self)
 
 /* ---- listing and lookups ------------------------------------------------------------------ */
 
-/* A file that was removed after the listing is not a failure. But the past does not change. */
+/*
+ * Look up the facts that the listing lacks. A file that was removed after the listing is not a
+ * failure. But the past does not change.
+ */
 static void
 lookup_details(struct fiber *fiber, size_t index, void *arg)
 {
@@ -116,7 +119,7 @@ add(struct browse *self, char *take_path, const struct entry *entry)
         (struct found){ { .path = take_path, .entry = *entry }, take_path, true };
 }
 
-/* Like a walk, skip internal names and the system's entries at the root of a disk. */
+/* List a page. Like a walk, skip internal names and the system's entries at the root of a disk. */
 static void
 list(struct browse *self)
 {

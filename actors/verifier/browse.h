@@ -13,7 +13,7 @@
 #include "actors/runtime/actor.h"
 #include "backends/backend.h"
 
-/* Sends PAGE_RESPONSE only with DONE. */
+/* Send a PAGE_RESPONSE. After a failure, the caller answers with browse_refuse(). */
 enum outcome browse(struct host *, struct blocking, const struct message_browse *, struct report *);
 void browse_refuse(struct host *, uint64_t request, enum outcome, const struct report *);
 

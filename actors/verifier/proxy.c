@@ -84,7 +84,7 @@ refuse_answer(const struct backend *self, struct report *report)
         self->name);
 }
 
-/* False: the answer does not fit the request. */
+/* Add a part of the answer to its call. False: the answer does not fit the request. */
 static bool
 take_answer(struct call *call, struct view found, struct view body)
 {
@@ -118,7 +118,10 @@ proxy_receive(struct backend *self, struct envelope *envelope)
         pool_wake(&call->waiter);
 }
 
-/* The descriptor signals only messages that arrive after a read found the socket empty. */
+/*
+ * Empty the socket. The descriptor signals only messages that arrive after a read found the socket
+ * empty.
+ */
 static void
 receive_all(struct backend *self)
 {
@@ -152,7 +155,10 @@ send_call(struct backend *self, struct call *call)
         message_send(zsock_resolve(self->socket), view_of(""), &message, &body);
 }
 
-/* Count ticks, not time: the own thread may have been busy or stopped. */
+/*
+ * Wait for the answer, or for a long silence. Count ticks, not time: the own thread may have been
+ * busy or stopped.
+ */
 static void
 await_answer(struct backend *self, struct call *call, uint64_t silence_ms)
 {
@@ -170,7 +176,10 @@ await_answer(struct backend *self, struct call *call, uint64_t silence_ms)
     }
 }
 
-/* The caller frees the body of a successful read or listing. */
+/*
+ * Send a request, and wait for its answer. The caller frees the body of a successful read or
+ * listing.
+ */
 static enum outcome
 ask(struct backend *self, struct fiber *fiber, struct call *call, struct report *report)
 {
@@ -237,7 +246,10 @@ proxy_read(struct backend *self, struct fiber *fiber, struct reading *reading,
     }
 }
 
-/* Names must be legal and in order, or a walk could leave its tree or never end. */
+/*
+ * Unpack a page of names. Names must be legal and in order, or a walk could leave its tree or never
+ * end.
+ */
 static bool
 take_names(struct names *names, size_t limit, struct view packed)
 {
@@ -340,7 +352,7 @@ proxy_drop(struct backend *self, struct draft *draft)
 
 /* ---- the handle ---------------------------------------------------------------------------- */
 
-/* The first request finds a missing worker. */
+/* Open a handle without waiting. Only the first request notices a missing worker. */
 static enum outcome
 proxy_open(struct backend **backend, const struct backend_args *args, struct report *report)
 {

@@ -3,7 +3,7 @@
 /*
  * proxy - a backup's answers as a backend, for code that reads places.
  *
- *     the verifier ─┐
+ *     an actor ───┐
  *                 ├─▶ proxy ──ACCESS──▶ (the hub ══▶) backup: actors/backup/access.c
  *     a command ──┘         ◀─ACCESSED─
  *
@@ -22,7 +22,7 @@ struct proxy_route {
     char mailbox[MAILBOX_NAME_BYTES];
     uint64_t backup;        /* serial number */
     bool for_restore;       /* the actor is `restore`, not the verifier */
-    bool is_unassigned;     /* no journal runs, so the caller judges the place */
+    bool is_unassigned;     /* no journal runs, so the caller checks the place */
     uint64_t silence_ms;    /* without any answer, before a request fails; 0: no limit */
     struct backend *handle; /* set by open() */
 };

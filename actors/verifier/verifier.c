@@ -80,7 +80,10 @@ send_answer(struct backup_handle *self, const struct backup_read *read,
     host_post(self->route.host, read->is_for_reader ? "reader" : "router", &message, take_body);
 }
 
-/* Only kept content has no other source that could answer during a long proof. */
+/*
+ * Return the largest size of a copy that is verified before its first piece leaves. Only redirected
+ * content has no other source that could answer during a long verification.
+ */
 static uint64_t
 verified_first_bytes(const struct backup_handle *self, const char *path)
 {
@@ -106,7 +109,10 @@ read_copy(struct backup_handle *self, struct fiber *fiber, const struct backup_r
     return outcome;
 }
 
-/* If no path has a right copy, the report is about the first path. */
+/*
+ * Read from the path, from the other paths, or from a prior. If no path has a right copy, the
+ * report is about the first path.
+ */
 static enum outcome
 read_any_copy(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
     struct reading *reading, struct report *report)
@@ -183,7 +189,7 @@ begin_read(struct backup_handle *self, const struct backup_read *fields, struct 
     fiber_start(&self->jobs, read_job, NULL, read);
 }
 
-/* ---- proofs for a backup ------------------------------------------------------------------- */
+/* ---- verifications for a backup ------------------------------------------------------------ */
 
 struct question {
     uint64_t ticket;
@@ -287,7 +293,7 @@ handle_free(struct backup_handle **handle)
     *handle = NULL;
 }
 
-/* NULL: a reload has replaced the backup. */
+/* Find or open the handle of a backup. NULL: a reload has replaced the backup. */
 static struct backup_handle *
 handle_of(struct verifier *self, uint64_t serial)
 {

@@ -1,18 +1,18 @@
 #ifndef ACTORS_VERIFIER_VERIFIER_H
 #define ACTORS_VERIFIER_VERIFIER_H
 /*
- * verifier - the actor that decrypts and proves what backups answer.
+ * verifier - the actor that decrypts and verifies what backups answer.
  *
- *     receives  READ_BACKUP BROWSE        from the router
- *               READ_BACKUP               from the reader
- *               ACCESSED VERIFY_COPY            from the backups
- *               RECONFIGURE               from the journal; goes on to the reader
- *     sends     ACCESS PIECE              to the backups
+ *     receives  READ_BACKUP BROWSE             from the router
+ *               READ_BACKUP                    from the reader
+ *               ACCESSED VERIFY_COPY           from the backups
+ *               RECONFIGURE                    from the journal; goes on to the reader
+ *     sends     ACCESS PIECE                   to the backups
  *               BACKUP_RESPONSE PAGE_RESPONSE  to the router
- *               BACKUP_RESPONSE HASHING   to the reader
+ *               BACKUP_RESPONSE HASHING        to the reader
  *
  * A backup has no key, and a worker may lie. So a backup answers with stored bytes, and the server
- * judges them (backends/place/verified_read.h). The verifier touches no place. So one verifier serves all
+ * checks them (backends/place/verified_read.h). The verifier touches no place. So one verifier serves all
  * backups, and a hanging place delays no other place.
  *
  * The arguments of the actor are a struct conf.

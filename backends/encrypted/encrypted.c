@@ -24,7 +24,10 @@ encrypted_owner(const struct backend *self, const char *path, const char *owner)
     return past_time(view_of(path)) > 0 ? past_plain(view_of(path)).at : owner ? owner : path;
 }
 
-/* Without `allows_other`, plain attributes in an encrypted place may be forged. */
+/*
+ * Decrypt attributes. Drop plain attributes in an encrypted place without `allows_other`, because
+ * they may be forged.
+ */
 void
 encrypted_plain_attributes(const struct backend *self, const char *owner,
     struct attributes *attributes)
@@ -61,7 +64,10 @@ has_other_form(const struct backend *self, bool is_encrypted, const char *header
     return is_encrypted && self->args.segments_from == UINT64_MAX && cipher_has_segments(header);
 }
 
-/* A file without encryption keeps its stored size. */
+/*
+ * Read the header of a file, for the plain size and the form. A file without encryption keeps its
+ * stored size.
+ */
 static enum outcome
 examine_header(struct backend *self, struct fiber *fiber, const char *path, bool *is_outdated,
     struct entry *entry, struct report *report)
@@ -104,7 +110,10 @@ encrypted_plain_size(struct backend *self, struct fiber *fiber, const char *path
     return DONE;
 }
 
-/* The file may be replaced between the lookup and the read of its header. */
+/*
+ * Look up the plain size and attributes. The file may be replaced between the lookup and the read
+ * of its header.
+ */
 static enum outcome
 lookup_plain(struct backend *self, struct fiber *fiber, struct lookup *lookup, bool *is_outdated,
     struct report *report)
@@ -141,7 +150,7 @@ encrypted_examine(struct blocking place, struct lookup *lookup, bool *is_outdate
     return lookup_plain(place.backend, place.fiber, lookup, is_outdated, report);
 }
 
-/* A file that is gone meanwhile is left out. */
+/* Give the names of a page their plain sizes. A file that is gone meanwhile is left out. */
 static enum outcome
 resize_page(struct backend *self, struct fiber *fiber, const char *directory, struct names *names,
     struct report *report)
@@ -234,7 +243,10 @@ encrypted_directory(struct backend *self)
     return self->args.kind->directory(self->inner);
 }
 
-/* Only the wrapped key changes, in the header. Attributes have a key of their own. */
+/*
+ * Wrap the file key with the current root key, in the header. Refuse a file with attributes, which
+ * have a key of their own.
+ */
 static enum outcome
 rewrap(struct backend *self, const char *path, const char *owner, const char *header,
     uint64_t version, bool has_attributes, struct report *report)
@@ -327,7 +339,8 @@ encrypted_kind(const struct backend_kind *inner)
  * bytes: plain attributes never begin with a capital letter.
  */
 
-static_assert(ATTRIBUTES_STORED_BYTES == ATTRIBUTES_BYTES + CIPHER_OVERHEAD, "room for encryption");
+static_assert(ATTRIBUTES_STORED_BYTES == ATTRIBUTES_BYTES + CIPHER_OVERHEAD,
+    "space for encryption");
 
 bool
 attributes_are_encrypted(struct view text)

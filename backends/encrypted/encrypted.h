@@ -33,10 +33,10 @@
  */
 enum { SEGMENTS_MIN = 1 << 20 };
 
-/* The wrapper for a kind, with the same name and traits. */
+/* Return the wrapper for a kind, with the same name and traits. */
 const struct backend_kind *encrypted_kind(const struct backend_kind *);
 
-/* A lookup in any place. `is_outdated`: a new file would get another form or another key. */
+/* Look up in any place. `is_outdated`: a new file would get another form or another key. */
 enum outcome encrypted_examine(struct blocking, struct lookup *, bool *is_outdated,
     struct report *);
 /* Give an outdated file the current key. REFUSED if more than the header must change. */

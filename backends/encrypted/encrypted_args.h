@@ -8,9 +8,9 @@
 
 #include <stdint.h>
 
-/* Stands for the keys in the judgement of a place, because a backup has no key. */
+/* Stands for the keys in the check of a place, because a backup has no key. */
 struct key_holder {
-    /* DONE: a key opens the file with this header. REFUSED: no key does. */
+    /* DONE: a key decrypts the file with this header. REFUSED: no key does. */
     enum outcome (*open)(struct key_holder *, const char *path, struct view header,
         bool *is_retired, struct report *);
     struct view guard; /* an encrypted empty file */

@@ -43,12 +43,12 @@ encrypted_inner(const struct backend *self, struct fiber *fiber)
     return (struct blocking){ self->args.kind, self->inner, fiber };
 }
 
-/* The path that determines a file's account. `owner` comes from the request, or is NULL. */
+/* Return the path that selects a file's account. `owner` is from the request, or NULL. */
 const char *encrypted_owner(const struct backend *, const char *path, const char *owner);
 
 /* Turn stored attributes into plain attributes. They may be NULL. */
 void encrypted_plain_attributes(const struct backend *, const char *owner, struct attributes *);
-/* Is the path a marker? No place encrypts markers. */
+/* Return true for the path of a marker, which no place encrypts. */
 bool encrypted_is_marker(const char *path);
 
 /* Change the stored size in the entry to the plain size. CONFLICT: the file was replaced. `is_outdated` may be NULL. */

@@ -1,5 +1,5 @@
 /*
- * PUT: encrypts or decrypts bytes that do not arrive in their stored form.
+ * encrypted_put - encrypts or decrypts bytes that do not arrive in their stored form.
  *
  * The size decides whether a file is encrypted as a whole or in segments. If the size is unknown,
  * the first bytes are buffered until the layout is clear.

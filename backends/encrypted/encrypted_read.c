@@ -1,9 +1,9 @@
 /*
- * read: a range of the plain content. To "open" means to decrypt.
+ * encrypted_read - reads a range of the plain content.
  *
  *     a small file                 read and decrypt at once
  *     a larger file, in segments   read and decrypt the segments that contain the range
- *     a larger file, as a whole    decrypt the whole file, and keep the result until its end is
+ *     a larger file, as a whole    decrypt the whole file, and cache the result until its end is
  *                                    read; above WHOLE_MAX, authenticate the file in one pass,
  *                                    then read parts as long as the file stays the same
  */
@@ -46,7 +46,7 @@ static enum outcome
 not_encrypted(const struct backend *self, const struct reading *reading, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is not encrypted, but all files in this location must be", self->name,
+        "%s: %s is not encrypted, but all files in this place must be", self->name,
         path_excerpt(reading->path).text);
 }
 
@@ -278,7 +278,10 @@ encrypted_wipe_all(struct backend *self)
         encrypted_wipe(&self->spares[--self->spare_count]);
 }
 
-/* Decrypted data is valid only for this path: versions come from the place, which is untrusted. */
+/*
+ * Identify the file for the caches. The id covers the path, because versions come from the place,
+ * which is untrusted.
+ */
 static uint64_t
 cache_id_of(const struct content *c)
 {
@@ -287,7 +290,9 @@ cache_id_of(const struct content *c)
     return XXH3_64bits_withSeed(path, strlen(path), c->version ^ c->stored);
 }
 
-/* Use the content that an earlier piece has decrypted. The content is kept until the last piece. */
+/*
+ * Answer from the content that an earlier piece has decrypted. The last piece drops that content.
+ */
 static bool
 copy_from_cache(struct content *c)
 {
@@ -425,7 +430,7 @@ read_encrypted(struct content *c, struct report *report)
     return read_in_turn(c, report);
 }
 
-/* The first bytes show the layout, and often contain the whole file. */
+/* Read plain bytes. The first bytes show the layout, and often contain the whole file. */
 static enum outcome
 read_content(struct content *c, struct report *report)
 {
@@ -454,7 +459,10 @@ read_content(struct content *c, struct report *report)
     return outcome;
 }
 
-/* A header that is being rewritten can look damaged. */
+/*
+ * Return true if a damaged file deserves another try. A header that is being rewritten can look
+ * damaged.
+ */
 static bool
 is_being_renewed(const struct backend *self, const struct report *report, int tries)
 {
@@ -463,7 +471,7 @@ is_being_renewed(const struct backend *self, const struct report *report, int tr
     return keys_count(self->args.keys) > 1 && report->cause == CAUSE_DAMAGED && tries < ENOUGH;
 }
 
-/* Without if_version, the caller wants the current file: repeat after a CONFLICT. */
+/* Read, and repeat after a CONFLICT, unless the caller wants a certain version. */
 static enum outcome
 read_current(struct content *c, struct report *report)
 {

@@ -10,7 +10,7 @@
 enum {
     MAGIC = 0,    /* "OVE1" */
     VERSION = 4,  /* the number of the layout */
-    PROVIDER = 5, /* the keeper of the root key, for information */
+    PROVIDER = 5, /* the store of the root key, for information */
 
     /* LAYOUT_WHOLE */
     WHOLE_LENGTHS = 6, /* lengths of the next three fields */
@@ -130,7 +130,7 @@ cipher_encrypted_size(enum cipher_layout layout, uint64_t plain)
     return CIPHER_HEADER + plain + tags * CIPHER_TAG;
 }
 
-/* False if no number of segments has exactly this size. */
+/* Compute the plain size. False if no number of segments has exactly this size. */
 static bool
 size_in_segments(uint64_t segment, uint64_t encrypted, uint64_t *plain)
 {
@@ -148,7 +148,7 @@ report_damage(struct report *report, const char *what)
     return report_set(report, REFUSED, CAUSE_DAMAGED, "the encrypted file is damaged: %s", what);
 }
 
-/* The header may be incomplete: compare only the available bytes. */
+/* Check the lengths of the fields, as far as an incomplete header has them. */
 static bool
 has_our_lengths(struct view header)
 {
@@ -303,7 +303,7 @@ unwrap_segments_key(struct keys *keys, struct view account, const uint8_t *at, s
     return is_right;
 }
 
-/* The header has no key id, so try all root keys. */
+/* Unwrap the file key with each root key in turn, because this header has no key id. */
 static bool
 unwrap_whole_key(struct keys *keys, struct view account, const uint8_t *at, struct file_key *key)
 {

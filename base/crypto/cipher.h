@@ -45,10 +45,10 @@ bool cipher_is_encrypted(struct view bytes);
 /* True if the header of an encrypted file has LAYOUT_SEGMENTS. */
 bool cipher_has_segments(const char header[CIPHER_HEADER]);
 
-/* The size of an encrypted file with `plain_bytes` of content. */
+/* Return the size of an encrypted file with `plain_bytes` of content. */
 uint64_t cipher_encrypted_size(enum cipher_layout, uint64_t plain_bytes);
 /*
- * The content size of an encrypted file with `bytes` bytes. `header` has at least the first 8
+ * Get the content size of an encrypted file with `bytes` bytes. `header` has at least the first 8
  * bytes. REFUSED: not encrypted, damaged, or an unknown layout.
  */
 enum outcome cipher_plain_size(struct view header, uint64_t bytes, uint64_t *plain_bytes,

@@ -1,3 +1,5 @@
+/* cipher_decrypt - decrypts a file piece by piece, in either layout. */
+
 #include "base/crypto/cipher_internal.h"
 
 struct decryptor {
@@ -144,7 +146,7 @@ decryptor_end(struct decryptor *decryptor, struct bytes *out, struct report *rep
         "the encrypted file is damaged: its bytes are not what was written");
 }
 
-/* GCM encrypts in counter mode, and the content starts at counter 2. */
+/* Decrypt in plain counter mode, on which GCM builds. The content starts at counter 2. */
 void
 cipher_decrypt_some(const struct file_key *key, uint64_t offset, void *bytes, size_t length)
 {

@@ -1,10 +1,12 @@
+/* cipher_encrypt - encrypts a file piece by piece, in either layout. */
+
 #include "base/crypto/cipher_internal.h"
 
 struct encryptor {
     struct file_key key;
     EVP_CIPHER_CTX *cipher; /* only for LAYOUT_WHOLE */
     uint64_t number;        /* of the next segment */
-    size_t used;            /* plain bytes in `held` */
+    size_t used;            /* plain bytes in `buffered` */
     /*
      * The last segment has a different nonce, and only encryptor_end() can tell which segment is
      * the last. So a full segment waits here until more bytes follow. NULL for LAYOUT_WHOLE.

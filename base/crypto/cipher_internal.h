@@ -26,7 +26,7 @@ void cipher_begin(struct keys *, const char *path, enum cipher_layout, struct fi
 void cipher_header(struct keys *, const char *path, const struct file_key *,
     const uint8_t random[NONCE_BYTES], struct bytes *out);
 
-/* AES-256-GCM for a whole file or for segment `number`. Segments also authenticate `key->bound`. */
+/* Start AES-256-GCM for a whole file, or for a segment with its associated data. */
 EVP_CIPHER_CTX *cipher_algorithm(const struct file_key *, uint64_t number, bool is_last,
     bool encrypts);
 

@@ -32,7 +32,7 @@ struct keys {
 
 enum { PAGE_BYTES = 4096 };
 
-/* Memory is the only thing that HKDF-SHA256 can lack. */
+/* Derive a key with HKDF-SHA256, which can fail only for lack of memory. */
 static void
 derive(const uint8_t root[KEY_BYTES], const char *salt, struct view info, uint8_t *key,
     size_t length)

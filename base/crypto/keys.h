@@ -20,13 +20,13 @@
 
 enum { KEY_BYTES = 32 };
 
-/* The keeper of the root key. Each file has this number plus 1, for information. */
+/* The store of the root key. Each file has this number plus 1, for information. */
 enum key_provider { KEY_LOCAL, KEY_VAULT, KEY_VOLCENGINE };
 
 struct keys;
 
 struct keys *keys_new(const uint8_t root[KEY_BYTES], enum key_provider);
-struct keys *keys_hold(struct keys *); /* adds a holder; each holder calls keys_free() */
+struct keys *keys_hold(struct keys *); /* adds a reference, for keys_free() */
 void keys_free(struct keys **);
 
 /*
@@ -37,7 +37,7 @@ enum { ROOTS_MAX = 64 };
 void keys_add_retired(struct keys *, const uint8_t root[KEY_BYTES]);
 unsigned keys_count(const struct keys *);
 
-/* identifies the root key without revealing a bit of the key */
+/* Identify a root key, without revealing a bit of the key. */
 uint64_t keys_id(const struct keys *, unsigned root);
 enum key_provider keys_provider(const struct keys *);
 

@@ -1,3 +1,5 @@
+/* keys_file - reads, creates and rotates the files with the root keys. */
+
 #include "base/crypto/keys.h"
 
 #include "base/disk.h"

@@ -1,5 +1,5 @@
 /*
- * The load of bench/peers/run.  Each client has a thread and a connection.
+ * load - the load of bench/peers/run.  Each client has a thread and a connection.
  *
  *     peers_load MODE name=value ...      prints one line of JSON
  *
@@ -90,7 +90,10 @@ client_init(struct client *self, const struct mode *mode)
         options.size = read(open(options.from, O_RDONLY), self->body, BLOCK_BYTES);
 }
 
-/* The names come in no order.  No two blocks are equal, so deduplication gains nothing. */
+/*
+ * Set the key and the content of an object. The names come in no order. No two blocks are equal, so
+ * deduplication gains nothing.
+ */
 static void
 client_turn_to(struct client *self, long nth)
 {
@@ -185,7 +188,10 @@ write_durably(struct client *self)
     return fsync(fd) == 0 && close(fd) == 0;
 }
 
-/* A file with a suffix has a format of its own, and so another size. */
+/*
+ * Return true if the replica has the object. A file with a suffix has a format of its own, and so
+ * another size.
+ */
 static bool
 is_copied(struct client *self)
 {
@@ -200,7 +206,10 @@ is_copied(struct client *self)
 
 /* ---- runs ------------------------------------------------------------------------------------ */
 
-/* The pauses between the looks grow to 2 % of the wait.  The system then comes to rest. */
+/*
+ * Measure the time until the copy is there. The pauses between the checks grow to 2 % of the wait.
+ * The system then becomes idle.
+ */
 static void
 measure_lag(struct client *self)
 {
@@ -274,7 +283,10 @@ run_groups(const struct mode *mode)
     return now();
 }
 
-/* The newest key first.  The run ends when the last missing key arrives, so the checks cost no time. */
+/*
+ * Wait for all copies, the newest key first. The run ends when the last missing key arrives, so the
+ * checks cost no time.
+ */
 static double
 run_waits(const struct mode *mode)
 {

@@ -83,7 +83,7 @@ requests_init(const char *bucket, const char *access_key, const char *secret)
     hmac(signer.key, HASH_BYTES, "aws4_request", signer.key);
 }
 
-/* Returns the length of the head. */
+/* Write the head of a signed request, and return its length. */
 static size_t
 write_head(char *head, const char *method, const char *key, long port, long size)
 {
@@ -111,7 +111,7 @@ write_head(char *head, const char *method, const char *key, long port, long size
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
-/* After a failure, the first write fails. */
+/* Connect. After a failure, the first write fails. */
 static void
 line_open(struct line *self)
 {
@@ -128,7 +128,7 @@ line_open(struct line *self)
         usleep(10000);
 }
 
-/* Leaves the head as a string.  Returns the number of bytes that came after the head, or -1. */
+/* Read the head as a string. Return the number of bytes that came after the head, or -1. */
 static long
 read_head(const struct line *self, char *buffer)
 {

@@ -16,7 +16,7 @@ struct line { /* a connection, which the first request opens */
 
 void requests_init(const char *bucket, const char *access_key, const char *secret);
 
-/* Returns the status, or 0.  Drops the body of the answer. */
+/* Send a request, and return the status, or 0. Drop the body of the answer. */
 int line_ask(struct line *, const char *method, const char *key, char *body, long size);
 
 #endif

@@ -30,7 +30,9 @@ end(void)
     inbox_close(&backups[ENCRYPTED_BACKUP]);
 }
 
-/* Ask for the version with this content. A proof guesses only the bytes from the offset on. */
+/*
+ * Ask for the version with this content. A verification guesses only the bytes from the offset on.
+ */
 static enum outcome
 pull(unsigned backup, enum pull_kind kind, const char *path, const char *content, uint64_t offset)
 {

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { PATIENCE_MS = 60000 };
+enum { TIMEOUT_MS = 60000 };
 
 char reader_place[64];
 struct conf *reader_conf;
@@ -140,7 +140,7 @@ const struct message *
 receive_from(struct inbox *inbox)
 {
     envelope_close(&received);
-    for (int i = 0; i < PATIENCE_MS && !received; i++) {
+    for (int i = 0; i < TIMEOUT_MS && !received; i++) {
         struct envelope *asked = inbox == journal_inbox ? NULL : inbox_wait(journal_inbox, -1, 0);
 
         if (asked)
