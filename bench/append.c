@@ -30,7 +30,7 @@ step(void *context, unsigned thread, uint64_t nth)
         self->at = 0;
     if (pwrite(self->fd, self->batch, bytes, self->at) != (ssize_t) bytes ||
         fdatasync(self->fd) != 0)
-        give_up("append");
+        exit_with_error("append");
     self->at += (off_t) bytes;
 }
 
@@ -40,9 +40,9 @@ preallocate(int fd)
     char *zeros = calloc(1, BLOCK_BYTES);
     for (off_t at = 0; zeros && at < FILE_BYTES; at += BLOCK_BYTES)
         if (pwrite(fd, zeros, BLOCK_BYTES, at) != BLOCK_BYTES)
-            give_up("preallocate");
+            exit_with_error("preallocate");
     if (!zeros || fsync(fd) != 0)
-        give_up("preallocate");
+        exit_with_error("preallocate");
     free(zeros);
 }
 
@@ -54,7 +54,7 @@ baseline_append(const struct options *options)
     struct append self = { .options = options, .batch = noise_new(options->size * options->batch) };
     self.fd = open(path, O_CREAT | O_RDWR | O_CLOEXEC, 0644);
     if (self.fd < 0)
-        give_up(path);
+        exit_with_error(path);
     preallocate(self.fd);
     struct measured measured;
     measure(&options->plan, step, &self, &measured);

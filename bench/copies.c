@@ -89,7 +89,7 @@ __mempcpy_chk(void *to, const void *from, size_t length, size_t room)
 }
 
 __attribute__((destructor)) static void
-tell(void)
+write_count(void)
 {
     const char *const path = getenv("KNARR_COPIES");
     FILE *const out = path ? fopen(path, "w") : NULL;

@@ -33,7 +33,7 @@ EVP_CipherUpdate(EVP_CIPHER_CTX *cipher, unsigned char *out, int *out_length,
 }
 
 __attribute__((destructor)) static void
-tell(void)
+write_count(void)
 {
     const char *const path = getenv("KNARR_ENCRYPTED_BYTES");
     FILE *const out = path ? fopen(path, "w") : NULL;

@@ -28,20 +28,20 @@ write_file(const struct files *self, int directory, const char *temp, const char
 {
     int fd = openat(directory, temp, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0644);
     if (fd < 0)
-        give_up(temp);
+        exit_with_error(temp);
     size_t size = self->options->size;
     for (size_t done = 0; done < size;) {
         ssize_t n = write(fd, self->content + done, size - done);
         if (n < 0)
-            give_up(temp);
+            exit_with_error(temp);
         done += (size_t) n;
     }
     if (!self->options->unsynced && fdatasync(fd) != 0)
-        give_up("fdatasync");
+        exit_with_error("fdatasync");
     if (close(fd) != 0 || renameat(directory, temp, directory, name) != 0)
-        give_up(name);
+        exit_with_error(name);
     if (!self->options->unsynced && fsync(directory) != 0)
-        give_up("fsync");
+        exit_with_error("fsync");
 }
 
 static void
@@ -65,7 +65,7 @@ baseline_files(const struct options *options)
         mkdir(path, 0755);
         self.directories[i] = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (self.directories[i] < 0)
-            give_up(path);
+            exit_with_error(path);
     }
     struct measured measured;
     measure(&options->plan, step, &self, &measured);

@@ -54,7 +54,7 @@ journal_open(struct journal *self, const char *directory, uint32_t epoch)
     mkdir(directory, 0700);
     int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
-        give_up(directory);
+        exit_with_error(directory);
     struct wal_args args = { .directory = fd, .segment_bytes = SEGMENT_BYTES, .epoch = epoch };
     if (wal_open(&self->wal, &args, count_record, self, &found, &report) != DONE)
         stop(&report);

@@ -22,17 +22,17 @@ list_all(void *context, unsigned thread, uint64_t nth)
     (void) thread;
     (void) nth;
     if (!directory)
-        give_up(options->place);
+        exit_with_error(options->place);
     for (struct dirent *entry = readdir(directory); entry; entry = readdir(directory)) {
         if (entry->d_name[0] == '.')
             continue;
         if (fstatat(dirfd(directory), entry->d_name, &about, AT_SYMLINK_NOFOLLOW) != 0)
-            give_up(entry->d_name);
+            exit_with_error(entry->d_name);
         files++;
     }
     closedir(directory);
     if (files != options->files)
-        give_up("not as many files as there should be");
+        exit_with_error("not as many files as there should be");
 }
 
 static void
@@ -44,7 +44,7 @@ stat_one(void *context, unsigned thread, uint64_t nth)
     snprintf(path, sizeof path, "%s/%lu", options->place,
         (unsigned long) ((nth * 7919 + thread * 104729) % options->files));
     if (lstat(path, &about) != 0)
-        give_up(path);
+        exit_with_error(path);
 }
 
 static void

@@ -31,7 +31,7 @@ struct load {
     char *content;
     uint64_t acks;
     bool drains, marks;
-    struct knarr_read_options need; /* of a read */
+    struct knarr_read_options read_options; /* of a read */
     const char *watch;
     unsigned long next; /* atomic; the number of the next file */
     struct knarr *connections[THREADS_MAX];
@@ -48,9 +48,9 @@ static void
 write_one(struct load *self, unsigned thread, const char *uri)
 {
     struct knarr_result result = { 0 };
-    struct knarr_write_options wish = { .acks = self->acks };
-    if (knarr_write(self->connections[thread], uri, self->content, self->options->size, &wish,
-            &result) != KNARR_DONE)
+    struct knarr_write_options write_options = { .acks = self->acks };
+    if (knarr_write(self->connections[thread], uri, self->content, self->options->size,
+            &write_options, &result) != KNARR_DONE)
         refuse(uri, &result);
     knarr_result_clear(&result);
 }
@@ -94,8 +94,8 @@ read_one(void *context, unsigned thread, uint64_t nth)
     size_t got = 0;
     snprintf(uri, sizeof uri, "%s/%lu", self->options->place,
         (unsigned long) ((nth * 7919 + thread * 104729) % self->options->files));
-    if (knarr_get(self->connections[thread], uri, 0, UINT64_MAX, count_bytes, &got, &self->need,
-            &result) != KNARR_DONE)
+    if (knarr_get(self->connections[thread], uri, 0, UINT64_MAX, count_bytes, &got,
+            &self->read_options, &result) != KNARR_DONE)
         refuse(uri, &result);
     if (got != self->options->size)
         refuse("a file of another size", &result);
@@ -110,7 +110,7 @@ read_part(void *context, unsigned thread, uint64_t nth)
     size_t got = 0;
     uint64_t offset = (nth * 2654435761 + thread) % (self->options->files - self->options->size);
     if (knarr_get(self->connections[thread], self->options->place, offset, self->options->size,
-            count_bytes, &got, &self->need, &result) != KNARR_DONE)
+            count_bytes, &got, &self->read_options, &result) != KNARR_DONE)
         refuse(self->options->place, &result);
     if (got != self->options->size)
         refuse("not as many bytes as were asked for", &result);
@@ -165,7 +165,7 @@ write_until_visible(void *context, unsigned thread, uint64_t nth)
     struct stat stat;
     for (uint64_t end = now_ns() + 10000000000U; lstat(path, &stat) != 0;)
         if (now_ns() > end)
-            give_up(path);
+            exit_with_error(path);
 }
 
 static const struct {
@@ -228,7 +228,7 @@ take_own(struct load *self, int argc, char **argv)
         else if (strcmp(argv[i], "--marks") == 0)
             self->marks = strcmp(argv[i + 1], "yes") == 0;
         else if (strcmp(argv[i], "--primary") == 0)
-            self->need.consistency =
+            self->read_options.consistency =
                 strcmp(argv[i + 1], "yes") == 0 ? KNARR_PRIMARY : KNARR_CONFIGURED;
         else if (strcmp(argv[i], "--watch") == 0)
             self->watch = argv[i + 1];

@@ -27,7 +27,7 @@ struct shared {
 };
 
 void
-give_up(const char *what)
+exit_with_error(const char *what)
 {
     fprintf(stderr, "%s: %s\n", what, strerror(errno));
     exit(1);
@@ -57,7 +57,7 @@ note(struct worker *worker, uint64_t took_ns)
         worker->room *= 2;
         worker->took_ns = realloc(worker->took_ns, worker->room * sizeof *worker->took_ns);
         if (!worker->took_ns)
-            give_up("memory");
+            exit_with_error("memory");
     }
     worker->took_ns[worker->done++] = took_ns > UINT32_MAX ? UINT32_MAX : (uint32_t) took_ns;
 }
@@ -111,7 +111,7 @@ summarize(struct worker *workers, unsigned count, struct measured *measured)
     }
     uint32_t *all = malloc(total * sizeof *all);
     if (!all)
-        give_up("memory");
+        exit_with_error("memory");
     size_t at = 0;
     double sum = 0;
     for (unsigned i = 0; i < count; i++) {
@@ -135,14 +135,14 @@ measure(const struct plan *plan, measured_step *step, void *context, struct meas
     struct worker workers[THREADS_MAX] = { 0 };
     if (plan->threads == 0 || plan->threads > THREADS_MAX) {
         errno = EINVAL;
-        give_up("threads");
+        exit_with_error("threads");
     }
     pthread_barrier_init(&shared.start, NULL, plan->threads + 1);
     for (unsigned i = 0; i < plan->threads; i++) {
         workers[i] = (struct worker){ .index = i, .shared = &shared, .room = 4096 };
         workers[i].took_ns = malloc(workers[i].room * sizeof *workers[i].took_ns);
         if (!workers[i].took_ns || pthread_create(&workers[i].thread, NULL, work, &workers[i]) != 0)
-            give_up("thread");
+            exit_with_error("thread");
     }
     pthread_barrier_wait(&shared.start);
     double cpu = cpu_us();

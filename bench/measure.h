@@ -36,6 +36,6 @@ void measured_print(const struct measured *);
 uint64_t now_ns(void);
 
 /* Print the reason and exit: results after an error are meaningless. */
-void give_up(const char *what) __attribute__((noreturn));
+void exit_with_error(const char *what) __attribute__((noreturn));
 
 #endif

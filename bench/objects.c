@@ -32,7 +32,7 @@ setting(const char *name)
     const char *value = getenv(name);
 
     if (!value)
-        give_up(name);
+        exit_with_error(name);
     return memory_print("%s", value);
 }
 
@@ -78,7 +78,7 @@ transfer(struct fiber *fiber, size_t index, void *arg)
     snprintf(path, sizeof path, "/%s/%zu", run->options->place, at / size);
     if ((run->gets ? blocking_read(place, &reading, &report)
                    : blocking_change(place, &put, run->content, &report)) != DONE)
-        give_up(report.text);
+        exit_with_error(report.text);
     free(reading.into);
 }
 
@@ -117,7 +117,7 @@ main(int argc, char **argv)
     struct report report;
 
     if (argc < 2)
-        give_up("put or get?");
+        exit_with_error("put or get?");
     run.gets = strcmp(argv[1], "get") == 0;
     options_parse(&options, argc - 2, argv + 2);
     run.piece = options.piece > 0 ? options.piece : options.size;
@@ -125,7 +125,7 @@ main(int argc, char **argv)
     args.pool = run.pool = pool_new();
     args.bucket = bucket_of(&options);
     if (run.kind->open(&run.backend, &args, &report) != DONE)
-        give_up(report.text);
+        exit_with_error(report.text);
     run.content = noise_new(options.size);
     work(&run);
     run.kind->close(&run.backend);

@@ -61,7 +61,7 @@ noise_new(size_t size)
 {
     char *noise = malloc(size + 8);
     if (!noise)
-        give_up("memory");
+        exit_with_error("memory");
     uint64_t state = 0x9e3779b97f4a7c15U;
     for (size_t i = 0; i < size; i += 8) {
         state ^= state << 13;

@@ -28,7 +28,7 @@ step(void *context, unsigned thread, uint64_t nth)
         (unsigned long) ((nth * 7919 + thread * 104729) % options->files));
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || pread(fd, self->buffers[thread], options->size, 0) != (ssize_t) options->size)
-        give_up(path);
+        exit_with_error(path);
     close(fd);
 }
 

@@ -29,7 +29,7 @@ serve(const struct options *options)
     void *context = zmq_ctx_new();
     void *router = zmq_socket(context, ZMQ_ROUTER);
     if (zmq_bind(router, options->endpoint) != 0)
-        give_up(options->endpoint);
+        exit_with_error(options->endpoint);
     char *answer = noise_new(options->size);
     for (;;) {
         zmq_msg_t peer, request, body;
@@ -39,7 +39,7 @@ serve(const struct options *options)
             continue;
         zmq_msg_init_data(&body, answer, options->size, keep, NULL);
         if (zmq_msg_send(&peer, router, ZMQ_SNDMORE) < 0 || zmq_msg_send(&body, router, 0) < 0)
-            give_up("answer");
+            exit_with_error("answer");
         zmq_msg_close(&request);
     }
 }
@@ -59,7 +59,7 @@ ask(void *context, unsigned thread, uint64_t nth)
     zmq_msg_init(&body);
     if (zmq_send(self->dealers[thread], request, sizeof request, 0) < 0 ||
         zmq_msg_recv(&body, self->dealers[thread], 0) != (int) self->options->size)
-        give_up("ask");
+        exit_with_error("ask");
     zmq_msg_close(&body);
 }
 
@@ -74,7 +74,7 @@ baseline_roundtrip(const struct options *options)
     for (unsigned i = 0; i < options->plan.threads; i++) {
         self.dealers[i] = zmq_socket(context, ZMQ_DEALER);
         if (zmq_connect(self.dealers[i], options->endpoint) != 0)
-            give_up(options->endpoint);
+            exit_with_error(options->endpoint);
         ask(&self, i, 0);
     }
     struct measured measured;

@@ -46,7 +46,7 @@ write_file(const char *path, const char *bytes, size_t size)
 {
     int fd = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
     if (fd < 0 || write(fd, bytes, size) != (ssize_t) size || ftruncate(fd, (off_t) size) != 0)
-        give_up(path);
+        exit_with_error(path);
     close(fd);
 }
 
@@ -64,7 +64,7 @@ next_seq(struct upstream *self)
     char text[128];
     int fd = open(self->global_path, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || read(fd, text, sizeof text) < 0)
-        give_up(self->global_path);
+        exit_with_error(self->global_path);
     close(fd);
     self->seq++;
     int size = snprintf(text, sizeof text, "{\"version\":1,\"next_seq\":%lu}",
@@ -87,11 +87,11 @@ change(struct upstream *self, const char *name, bool committed, unsigned acked)
 }
 
 static void
-look(struct upstream *self, const char *name)
+reread_log(struct upstream *self, const char *name)
 {
     struct log *log = log_read(self->log_path);
     if (log_put(log, name, strlen(name))->seq == 0)
-        give_up("an entry is gone");
+        exit_with_error("an entry is gone");
     log_free(log);
 }
 
@@ -108,13 +108,13 @@ step(void *context, unsigned thread, uint64_t nth)
     write_copy(self, 0, file);
     change(self, name, true, 0);
     for (unsigned i = 1; i <= self->options->copies; i++) {
-        look(self, name);
-        look(self, name);
+        reread_log(self, name);
+        reread_log(self, name);
         write_copy(self, i, file);
         change(self, name, true, i);
     }
-    look(self, name);
-    look(self, name);
+    reread_log(self, name);
+    reread_log(self, name);
 }
 
 static void

@@ -22,11 +22,11 @@ log_new(void)
 {
     struct log *log = malloc(sizeof *log);
     if (!log)
-        give_up("memory");
+        exit_with_error("memory");
     *log = (struct log){ .slots = FIRST_SLOTS };
     log->entries = calloc(log->slots, sizeof *log->entries);
     if (!log->entries)
-        give_up("memory");
+        exit_with_error("memory");
     return log;
 }
 
@@ -57,7 +57,7 @@ grow(struct log *log)
     log->slots *= 2;
     log->entries = calloc(log->slots, sizeof *log->entries);
     if (!log->entries)
-        give_up("memory");
+        exit_with_error("memory");
     for (size_t i = 0; i < old.slots; i++)
         if (old.entries[i].name)
             *slot_of(log, old.entries[i].name, strlen(old.entries[i].name)) = old.entries[i];
@@ -73,7 +73,7 @@ log_put(struct log *log, const char *name, size_t length)
     if (!entry->name) {
         entry->name = strndup(name, length);
         if (!entry->name)
-            give_up("memory");
+            exit_with_error("memory");
         log->count++;
     }
     return entry;
@@ -85,7 +85,7 @@ expect(const char *at, const char *text)
     size_t length = strlen(text);
     if (strncmp(at, text, length) != 0) {
         errno = EBADMSG;
-        give_up(at);
+        exit_with_error(at);
     }
     return at + length;
 }
@@ -134,10 +134,10 @@ log_read(const char *path)
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     struct stat stat;
     if (fd < 0 || fstat(fd, &stat) != 0)
-        give_up(path);
+        exit_with_error(path);
     char *text = malloc((size_t) stat.st_size + 1);
     if (!text || read(fd, text, (size_t) stat.st_size) != stat.st_size)
-        give_up(path);
+        exit_with_error(path);
     text[stat.st_size] = 0;
     close(fd);
     struct log *log = log_new();
@@ -192,7 +192,7 @@ log_write(const struct log *log, const char *path)
 {
     char *text = malloc((log->count + 1) * ENTRY_BYTES_MAX);
     if (!text)
-        give_up("memory");
+        exit_with_error("memory");
     char *at = add(text, "{\"entries\":{");
     bool first = true;
     for (size_t i = 0; i < log->slots; i++) {
@@ -207,7 +207,7 @@ log_write(const struct log *log, const char *path)
     size_t size = (size_t) (at - text);
     int fd = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
     if (fd < 0 || write(fd, text, size) != (ssize_t) size || ftruncate(fd, (off_t) size) != 0)
-        give_up(path);
+        exit_with_error(path);
     close(fd);
     free(text);
 }

@@ -50,7 +50,7 @@ static struct {
 struct client {
     pthread_t thread;
     const struct mode *mode;
-    struct line server, replica;
+    struct connection server, replica;
     char key[KEY_BYTES], *body;
 };
 
@@ -83,7 +83,7 @@ client_init(struct client *self, const struct mode *mode)
         .replica = { options.copy_port, -1, 0 },
         .body = malloc(mode->has_noise ? (size_t) options.size : BLOCK_BYTES) };
     if (!self->body)
-        give_up("memory");
+        exit_with_error("memory");
     if (mode->has_noise)
         RAND_bytes((unsigned char *) self->body, (int) options.size);
     else if (*options.from)
@@ -117,20 +117,20 @@ client_turn_to(struct client *self, long nth)
 static bool
 put_object(struct client *self)
 {
-    return line_ask(&self->server, "PUT", self->key, self->body, options.size) == 200;
+    return connection_ask(&self->server, "PUT", self->key, self->body, options.size) == 200;
 }
 
 static bool
 get_object(struct client *self)
 {
-    return line_ask(&self->server, "GET", self->key, NULL, 0) == 200 &&
+    return connection_ask(&self->server, "GET", self->key, NULL, 0) == 200 &&
         self->server.received == options.size;
 }
 
 static bool
 delete_object(struct client *self)
 {
-    return line_ask(&self->server, "DELETE", self->key, NULL, 0) == 204;
+    return connection_ask(&self->server, "DELETE", self->key, NULL, 0) == 204;
 }
 
 static int
@@ -199,7 +199,7 @@ is_copied(struct client *self)
     struct stat found;
 
     if (options.copy_port)
-        return line_ask(&self->replica, "HEAD", self->key, NULL, 0) == 200;
+        return connection_ask(&self->replica, "HEAD", self->key, NULL, 0) == 200;
     snprintf(path, sizeof path, "%s/%s%s", options.copy, self->key, options.suffix);
     return stat(path, &found) == 0 && (*options.suffix || found.st_size == options.size);
 }
@@ -253,7 +253,7 @@ run_clients(const struct mode *mode)
     run.began = now();
     for (long i = 0; i < options.clients; i++)
         if (pthread_create(&clients[i].thread, NULL, client_work, &clients[i]) != 0)
-            give_up("thread");
+            exit_with_error("thread");
     for (long i = 0; i < options.clients; i++)
         pthread_join(clients[i].thread, NULL);
     return now();
@@ -361,7 +361,7 @@ run_and_print(const struct mode *mode)
 
     run.times = calloc((size_t) options.count + 1, sizeof *run.times);
     if (!run.times)
-        give_up("memory");
+        exit_with_error("memory");
     ended = mode->run(mode);
     qsort(run.times, (size_t) run.done, sizeof *run.times, by_time);
     printf("{\"n\": %ld, \"errors\": %ld, \"seconds\": %.6f, \"p50\": %.4f, \"p99\": %.4f, "

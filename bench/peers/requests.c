@@ -17,7 +17,7 @@
 #define SIGNED_HEADERS "host;x-amz-content-sha256;x-amz-date"
 #define SCOPE "%.8s/us-east-1/s3/aws4_request"
 
-enum { BUFFER_BYTES = 64 << 10, HASH_BYTES = 32, BLOCK_BYTES = 64, PATIENCE_S = 30 };
+enum { BUFFER_BYTES = 64 << 10, HASH_BYTES = 32, BLOCK_BYTES = 64, TIMEOUT_S = 30 };
 
 static struct {
     const char *bucket, *access_key;
@@ -113,24 +113,24 @@ write_head(char *head, const char *method, const char *key, long port, long size
 
 /* Connect. After a failure, the first write fails. */
 static void
-line_open(struct line *self)
+connection_open(struct connection *self)
 {
     const struct sockaddr_in address = { .sin_family = AF_INET,
         .sin_port = htons((uint16_t) self->port),
         .sin_addr = { htonl(INADDR_LOOPBACK) } };
-    const struct timeval patience = { PATIENCE_S, 0 };
+    const struct timeval timeout = { TIMEOUT_S, 0 };
 
     self->fd = socket(AF_INET, SOCK_STREAM, 0);
     setsockopt(self->fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
-    setsockopt(self->fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-    setsockopt(self->fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+    setsockopt(self->fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+    setsockopt(self->fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
     if (connect(self->fd, (const struct sockaddr *) &address, sizeof address) != 0)
         usleep(10000);
 }
 
 /* Read the head as a string. Return the number of bytes that came after the head, or -1. */
 static long
-read_head(const struct line *self, char *buffer)
+read_head(const struct connection *self, char *buffer)
 {
     size_t length = 0;
     char *end = NULL;
@@ -148,7 +148,7 @@ read_head(const struct line *self, char *buffer)
 }
 
 static int
-read_answer(struct line *self, char *buffer, bool has_body, bool *is_last)
+read_answer(struct connection *self, char *buffer, bool has_body, bool *is_last)
 {
     const long early = read_head(self, buffer);
     const char *field;
@@ -169,7 +169,7 @@ read_answer(struct line *self, char *buffer, bool has_body, bool *is_last)
 }
 
 int
-line_ask(struct line *self, const char *method, const char *key, char *body, long size)
+connection_ask(struct connection *self, const char *method, const char *key, char *body, long size)
 {
     char buffer[BUFFER_BYTES];
     const struct iovec parts[] = { { buffer, write_head(buffer, method, key, self->port, size) },
@@ -178,7 +178,7 @@ line_ask(struct line *self, const char *method, const char *key, char *body, lon
     int status = 0;
 
     if (self->fd < 0)
-        line_open(self);
+        connection_open(self);
     if (writev(self->fd, parts, 2) == (ssize_t) parts[0].iov_len + size)
         status = read_answer(self, buffer, strcmp(method, "HEAD") != 0, &is_last);
     if (is_last || status == 0) {

@@ -8,7 +8,7 @@
  * for HTTP.
  */
 
-struct line { /* a connection, which the first request opens */
+struct connection { /* a connection, which the first request opens */
     long port;
     int fd;        /* or -1 */
     long received; /* bytes in the body of the last answer */
@@ -17,6 +17,6 @@ struct line { /* a connection, which the first request opens */
 void requests_init(const char *bucket, const char *access_key, const char *secret);
 
 /* Send a request, and return the status, or 0. Drop the body of the answer. */
-int line_ask(struct line *, const char *method, const char *key, char *body, long size);
+int connection_ask(struct connection *, const char *method, const char *key, char *body, long size);
 
 #endif

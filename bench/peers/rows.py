@@ -13,7 +13,7 @@ from functools import partial
 from machine import DISK, KIB, MIB, WORK, Failed, checked, clock, is_late, load, read, scaled, sync, without_flushes
 from s3 import S3, element
 from systems import but, servers
-from table import remark, turns
+from table import warn, turns
 
 
 def puts(title, systems, size, clients, count, rounds=None, seconds=1):
@@ -99,7 +99,7 @@ def fill_one(system, shape, count):
     result = system.fills[shape] = system.fill(shape, count, int(shape == 'nested'))
     result.setdefault('prefix', shape)
     if result['n'] < count:
-        remark(system, f'only {result["n"]} of {count} {shape} keys, {result["errors"]} errors')
+        warn(system, f'only {result["n"]} of {count} {shape} keys, {result["errors"]} errors')
     if system.filled == 'copied' and result['prefix'] == shape:
         system.wait(prefix=shape, first=max(0, result['n'] - 100), count=min(100, result['n']),
                     nested=int(shape == 'nested'), seconds=20)
@@ -200,7 +200,7 @@ def row_h():
         seconds += copy['seconds'] + sync()
         cpu = system.cpu() - cpu
         if copy['n'] < scaled(10000):
-            remark(system, f'{count} files were written in time; {copy["n"]} arrived in {seconds:.0f} s')
+            warn(system, f'{count} files were written in time; {copy["n"]} arrived in {seconds:.0f} s')
         if copy['errors']:
             system.stop()  # its backlog would disturb the others
         return {'files/s': copy['n'] / seconds, 'CPU ms each': 1e3 * cpu / max(1, copy['n'])}

@@ -41,7 +41,7 @@ def line(title, cells):
     print(f'{title:44}' + ''.join(f'{cell:>{16 if i else 9}}' for i, cell in enumerate(cells)), flush=True)
 
 
-def remark(system, text):
+def warn(system, text):
     print(f'    {system.name}: {text}', flush=True)
 
 
@@ -53,7 +53,7 @@ def turns(title, systems, measure, rounds=None):
         shift = turn * len(systems) // rounds
         for system in systems[shift:] + systems[:shift]:
             if is_late():
-                remark(system, 'left out: the run is at its --limit')
+                warn(system, 'left out: the run is at its --limit')
                 systems.remove(system)
                 continue
             sync()
@@ -61,7 +61,7 @@ def turns(title, systems, measure, rounds=None):
                 for what, value in measure(system, turn).items():
                     rows.setdefault(what, {}).setdefault(system.name, []).append(value)
             except (Failed, OSError, http.client.HTTPException, subprocess.TimeoutExpired) as error:
-                remark(system, f'{title} failed: {str(error)[:300]}')
+                warn(system, f'{title} failed: {str(error)[:300]}')
                 systems.remove(system)
     for what, values in rows.items():
         show(f'{title}: {what}', values)

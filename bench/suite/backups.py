@@ -43,7 +43,7 @@ def b1(bench):
                                    ('1 client, sync', 1, {'sync': {'sync_type': 'sync'}})):
         ours, base = servers(bench, **options)
         with ours, base:
-            results = interleave(bench.pairs, bench.image.settle, served(bench, ours, threads),
+            results = interleave(bench.pairs, bench.image.quiesce, served(bench, ours, threads),
                                  served(bench, base, threads))
         yield row('B1', f'write 1 KiB, {what}, drained/s ÷ the other build', results, number('drained_rate'), 0.9)
 
@@ -65,7 +65,7 @@ def backlog(image, server, name, count):
     """Microseconds for each path."""
     server.knarr('sync', 'pause', 'backup-0')
     server.load('fill', name, threads=32, count=count)
-    image.settle()
+    image.quiesce()
     return (seconds_of(server.knarr, 'sync', 'resume', 'backup-0') + seconds_of(server.drain)) * 1e6 / count
 
 
@@ -90,7 +90,7 @@ def b3(bench):
     source = files(bench.image.directory(bench.unique('b3')), 'large', 1, LARGE)
     with Regions('home', 'far', programs=os.path.join(bench.faulty.build, 'bin')) as net:
         net.link('home', 'far', delay_ms=DELAY_MS, rate_mbit=LINK_MBIT)
-        results = interleave(bench.rounds(3), bench.image.settle, *(
+        results = interleave(bench.rounds(3), bench.image.quiesce, *(
             functools.partial(over_link, bench, programs, net, source) for programs in (bench.programs, bench.before)))
     link = f'{2 * DELAY_MS} ms there and back, {LINK_MBIT} Mbit/s, '
     yield absolute('B3', link + f'small `write --wait` beside a backlog of {LARGE // MIB} MiB', results, 'wait', 0.3, ' s')
@@ -121,7 +121,7 @@ def b4(bench):
     for mode in 'async', 'sync':
         ours, base = servers(bench, sync={'sync_type': mode})
         with ours, base:
-            results = interleave(bench.rounds(5), bench.image.settle,
+            results = interleave(bench.rounds(5), bench.image.quiesce,
                                  *(functools.partial(changed, server, sources, count) for server in (ours, base)))
         for act in 'overwrite', 'mv', 'rm -r':
             yield row('B4', f'{act} of {count:,} files, {mode}, drained/s ÷ the other build', results, number(act), None)

@@ -28,7 +28,7 @@ def measure(bench, image, server, small, files):
 
     yield absolute('start after kill -9', server.start_seconds, ' s')
     for what, work in ('write 1 KiB, 32 clients', writes), ('stat in one directory', lookups):
-        results = interleave(bench.pairs, image.settle, work(server), work(small))
+        results = interleave(bench.pairs, image.quiesce, work(server), work(small))
         yield row('X1', f'{files:,} files, {what}, rate ÷ a small server', results, number('rate'), None)
     yield absolute('`knarr du`', seconds_of(server.knarr, 'du', ROOT + 'tree'), ' s')
     yield absolute('`knarr verify`', seconds_of(server.knarr, 'verify'), ' s')

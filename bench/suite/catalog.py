@@ -48,7 +48,7 @@ def servers(bench, **options):
 def writes(bench, encrypted, threads):
     ours, base = servers(bench, encrypted=encrypted)
     with ours, base:
-        results = interleave(bench.pairs, bench.image.settle, served(bench, ours, threads),
+        results = interleave(bench.pairs, bench.image.quiesce, served(bench, ours, threads),
                              served(bench, base, threads))
     return row('K1', f'write 1 KiB, {"encrypted" if encrypted else "plain"}, {threads} '
                f'client{"s" * (threads > 1)}, N = 1, rate ÷ the other build', results,
@@ -69,7 +69,7 @@ def large_workspace(bench, files):
     yield absolute('first start', first, 'start', None, ' s')
     yield absolute('first start until all files have hashes', first, 'hashed', None, ' s')
     yield absolute('peak memory of the first start', first, 'peak', 64, ' MiB')
-    later = interleave(bench.rounds(3), bench.image.settle,
+    later = interleave(bench.rounds(3), bench.image.quiesce,
                        lambda _: start_and_move(bench, ours, tree),
                        lambda _: start_and_move(bench, base, tree))
     yield absolute('later start', later, 'start', 1, ' s')
@@ -94,7 +94,7 @@ def serving(bench, server, tree):
     inside = os.path.join(server.workspace, 'viking/default/resources/tree')
     os.makedirs(os.path.dirname(inside), exist_ok=True)
     os.rename(tree, inside)
-    bench.image.settle()
+    bench.image.quiesce()
     started = time.monotonic()
     with server:
         server.knarr('stat', ROOT + 'tree/0/0')

@@ -80,7 +80,7 @@ def n1(bench):
 
     with Nodes(bench) as nodes, with_two_workers(bench) as base:
         for threads in 1, 32:
-            results = interleave(bench.pairs, bench.image.settle, writes(nodes.client, threads), writes(base, threads))
+            results = interleave(bench.pairs, bench.image.quiesce, writes(nodes.client, threads), writes(base, threads))
             yield row('N1', f'write 1 KiB, {threads} client{"s" * (threads > 1)}, cluster ÷ a server that waits for two workers',
                       results, number('rate'), 0.9)
 
@@ -118,7 +118,7 @@ def n2(bench):
         for files in 1000, bench.many(1_000_000):
             for part in range(10):  # each call has a time limit
                 nodes.client.load('fill', f'{files}/{part}', threads=100, count=files // 10, size=0)
-            bench.image.settle()
+            bench.image.quiesce()
             for what, with_etcd in ('the leader', False), ('the leader and its member of etcd', True):
                 pauses, returns = zip(*(lose_leader(bench, nodes, with_etcd) for _ in range(bench.rounds(7))))
                 yield seconds(f'from the death of {what} to the next write', pauses, 4)

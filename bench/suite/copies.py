@@ -23,11 +23,11 @@ def copied(bench):
 
 def bytes_copied(bench, backups, size, count):
     place = bench.image.directory(bench.unique('copies'))
-    told = os.path.join(place, 'copied')
+    count_file = os.path.join(place, 'copied')
     counting = {'LD_PRELOAD': os.path.join(bench.programs.build, 'bench', 'libcopies.so'),
-                'KNARR_COPIES': told}
+                'KNARR_COPIES': count_file}
     with Server(bench.programs, place, backups=backups, environment=counting) as server:
         server.load('write', 'new', count=count, size=size, marks='yes',
                     drains='yes' if backups else 'no')
-    with open(told) as counted:
+    with open(count_file) as counted:
         return int(counted.read())

@@ -1,4 +1,4 @@
-"""C1 and H1: what a write costs the machine, and what a stranger can cost it."""
+"""C1 and H1: what a write costs the machine, and what an unauthenticated client can cost."""
 
 import socket
 import struct
@@ -22,7 +22,7 @@ def c1(bench):
                                    drains='yes')
                 return {'cpu_us': (server.cpu_seconds() - before) * 1e6 / done['count']}
             results = interleave(
-                bench.pairs, bench.image.settle, ours,
+                bench.pairs, bench.image.quiesce, ours,
                 lambda i: bench.programs.baseline('files', place=raw_place, unsynced='yes', tag=i,
                                                   seconds=bench.seconds))
             yield row('C1', f"server's CPU µs per 1 KiB write, N = {backups} ÷ (1 + N) × raw temp + "
@@ -41,7 +41,7 @@ BOMBS = [b'\xdd\xff\xff\xff\xff', b'\xdf\xff\xff\xff\xff', b'\xdb\xff\xff\xff\xf
          b'\xc6\xff\xff\xff\xff', b'\x91' * 60000, b'\xdd\x7f\xff\xff\xff' * 1000]
 
 
-def stranger(port):
+def raw_client(port):
     peer = socket.create_connection(('127.0.0.1', port))
     peer.sendall(GREETING)
     time.sleep(0.02)
@@ -57,11 +57,11 @@ def h1(bench):
     with Server(bench.programs, place, endpoint=f'tcp://127.0.0.1:{port}') as server:
         server.load('write', 'new', threads=4, seconds=1)
         size, rss = server.memory('VmSize'), server.memory('VmRSS')
-        peers = [stranger(port) for _ in range(20)]
+        peers = [raw_client(port) for _ in range(20)]
         for peer in peers:
             peer.sendall(bytes([LONG]) + struct.pack('>Q', 8 << 30) + bytes(65536))
         for bomb in BOMBS:
-            peers.append(stranger(port))
+            peers.append(raw_client(port))
             peers[-1].sendall(bytes([LONG]) + struct.pack('>Q', len(bomb)) + bomb)
         time.sleep(2)
         grown = server.memory('VmSize') - size, server.memory('VmRSS') - rss

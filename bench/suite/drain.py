@@ -5,7 +5,7 @@ import subprocess
 import time
 
 from suite.pairs import Row, interleave, number, row
-from suite.place import call
+from suite.image import call
 from suite.server import Server
 
 rate = number('rate')
@@ -20,7 +20,7 @@ def l1(bench):
                     knarr={'breaker_max_ms': 500}) as server:
             files = bench.many(100_000)
             few = min(files, RSYNC_FILES)
-            results = interleave(bench.rounds(ROUNDS), target.settle,
+            results = interleave(bench.rounds(ROUNDS), target.quiesce,
                                  outage(server, target, files),
                                  copied(server, target, files, few))
             yield row('L1', f'{files:,} × 1 KiB of backlog, files/s ÷ cp -r + syncfs', results,
@@ -31,11 +31,11 @@ def l1(bench):
 
 
 def outage(server, target, files):
-    """Fill the backup's file system, write, make room, and time until all is there."""
+    """Fill the backup's file system, write, free the space, and time the drain."""
     def drain(i):
         target.fill()
         server.load('fill', f'batch-{i}', threads=32, count=files)
-        target.settle()
+        target.quiesce()
         target.empty()
         start = time.monotonic()
         server.knarr('sync', 'retry')
@@ -45,12 +45,12 @@ def outage(server, target, files):
 
 
 def copied(server, target, files, few):
-    """cp -r of what is there already, and rsync of a part of it."""
+    """Time cp -r of an existing batch, and rsync of a part of the batch."""
     def copy(i):
         source = server.find(f'batch-{i if os.path.isdir(server.find(f"batch-{i}")) else i - 1}')
         start = time.monotonic()
         call('cp', '-r', source, target.directory(f'cp-{i}'))
-        target.settle()
+        target.quiesce()
         done = {'rate': files / (time.monotonic() - start)}
         return {**done, 'rsync': rsynced(source, target.directory(f'rsync-{i}'), few)}
     return copy

@@ -27,7 +27,7 @@ def openssl_speed(_):
 
 def cipher_rate(bench):
     results = interleave(
-        bench.pairs, bench.image.settle,
+        bench.pairs, bench.image.quiesce,
         lambda _: bench.programs.run('encrypt', size=MIB, seconds=1), openssl_speed)
     return row('E1', 'encrypt 1 MiB in segments of 64 KiB, bytes/s ÷ openssl speed', results,
                number('bytes_rate'), 0.9)
@@ -42,13 +42,13 @@ def writes(bench):
                 return lambda i: server.load('write', 'new', threads=threads, size=MIB,
                                              seconds=bench.seconds, tag=f'{threads}-{i}',
                                              drains='yes')
-            results = interleave(bench.pairs, bench.image.settle, write(encrypted), write(plain))
+            results = interleave(bench.pairs, bench.image.quiesce, write(encrypted), write(plain))
             yield row('E1', f'write 1 MiB, {threads} client{"s" * (threads > 1)}, rate encrypted ÷ '
                       'plain', results, number('rate'), 0.8)
 
 
 def encryptions(bench):
-    """Encrypted bytes for each that was written."""
+    """Count the encrypted bytes for each written byte."""
     none = [bytes_encrypted(bench, 0) / (BODIES * MIB) for _ in range(RUNS)]
     many = [bytes_encrypted(bench, BACKUPS) / (BODIES * MIB) for _ in range(RUNS)]
     return Row('E1', f'times that a body of 1 MiB is encrypted, N = {BACKUPS}', many, 1.01,
@@ -57,13 +57,13 @@ def encryptions(bench):
 
 def bytes_encrypted(bench, backups):
     place = bench.image.directory(bench.unique('encrypted'))
-    told = os.path.join(place, 'encrypted')
+    count_file = os.path.join(place, 'encrypted')
     counting = {'LD_PRELOAD': os.path.join(bench.programs.build, 'bench', 'libencrypted_bytes.so'),
-                'KNARR_ENCRYPTED_BYTES': told}
+                'KNARR_ENCRYPTED_BYTES': count_file}
     with Server(bench.programs, place, backups=backups, encrypted=True,
                 environment=counting) as server:
         server.load('write', 'new', count=BODIES, size=MIB, drains='yes' if backups else 'no')
-    with open(told) as counted:
+    with open(count_file) as counted:
         return int(counted.read())
 
 
@@ -81,6 +81,6 @@ def parts(bench):
         def read(name):
             return lambda _: server.load('part', name, size=SEGMENT, files=sizes[name],
                                          seconds=bench.seconds)
-        results = interleave(bench.pairs, bench.image.settle, read('large'), read('small'))
+        results = interleave(bench.pairs, bench.image.quiesce, read('large'), read('small'))
     return row('E1', 'read 64 KiB anywhere in 1 GiB, encrypted, time ÷ in 16 MiB', results,
                number('p50_us'), 1.1, at_most=True)

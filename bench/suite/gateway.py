@@ -11,7 +11,7 @@ import time
 import urllib.parse
 
 from suite.pairs import Row, interleave, number, row
-from suite.place import call
+from suite.image import call
 from suite.server import MOST_SECONDS, Server
 
 LOAD = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'http.lua')
@@ -36,7 +36,7 @@ def children(pid):
 
 
 def cpu_ns(*pids):
-    """Of all of their threads that live."""
+    """Return the CPU time of all living threads of these processes."""
     total = 0
     for pid in pids:
         for task in os.listdir(f'/proc/{pid}/task'):
@@ -169,7 +169,7 @@ def written(bench, server, what, clients, method, prefix):
         return {**done, 'all_us': (cpu_ns(*pids) + children_ns() - before) / 1e3 / done['count']}
 
     results = interleave(
-        bench.pairs, bench.image.settle,
+        bench.pairs, bench.image.quiesce,
         lambda i: wrk(server.url, method, f'{prefix}{clients}-{i}-', clients=clients,
                       seconds=bench.seconds, pids=pids), libknarr)
     yield row('G2', f'{named(what + " of 1 KiB", clients)}, rate ÷ libknarr', results,
@@ -187,7 +187,7 @@ def g3(bench):
 
 
 def slow(server, place, kind):
-    """1 GiB each way, by a client that takes its time."""
+    """1 GiB each way, by a slow client."""
     source = os.path.join(place, 'source')
     call('dd', 'if=/dev/urandom', 'of=' + source, 'bs=1M', 'count=1024', 'status=none')
     url = server.url + '/webdav/resources/'

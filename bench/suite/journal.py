@@ -10,7 +10,7 @@ def j1(bench):
     for batch, target in (1, 0.85), (64, 0.6):
         place = bench.image.directory(bench.unique('journal'))
         results = interleave(
-            bench.pairs, bench.image.settle,
+            bench.pairs, bench.image.quiesce,
             lambda i: bench.programs.journal('append', place=place, size=128, batch=batch, tag=i,
                                              seconds=bench.seconds),
             lambda i: bench.programs.baseline('append', place=place, size=128, batch=batch,
@@ -27,7 +27,7 @@ def j1(bench):
 
 
 def restarts(bench, records):
-    """kill -9 at the end of many writes, as far from the last checkpoint as chance has it."""
+    """kill -9 at the end of many writes, at a random distance from the last checkpoint."""
     place = bench.image.directory(bench.unique('restart'))
     longest = {'checkpoint_interval_ms': 3_600_000}
     with Server(bench.programs, place, knarr=longest) as server:
@@ -37,7 +37,7 @@ def restarts(bench, records):
     for i in range(RESTARTS):
         with Server(bench.programs, place, knarr=longest) as server:
             seconds.append(server.start_seconds)
-            # The next start is not to find that this one has just made a checkpoint.
+            # The next start must find records after the checkpoint of this start.
             server.load('fill', f'more-{i}', threads=32, size=1,
                         count=bench.many(40_000) + i * 5_000)
             server.kill()

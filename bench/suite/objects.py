@@ -1,4 +1,4 @@
-"""S1 to S3: an object store, against what people use with one today; all with the same server."""
+"""S1 to S3: an object store, against common S3 clients; all with the same server."""
 
 import json
 import os
@@ -27,7 +27,7 @@ def s1(bench):
     with Ceph() as store:
         for at_once, count in COUNTS.items():
             yield from small(bench, store, place, at_once, count)
-    with Ceph() as store:  # the other one is full of what was replaced
+    with Ceph() as store:  # the first store is full of replaced objects
         yield backlog(bench, store, place)
 
 
@@ -47,7 +47,7 @@ def s3(bench):
 
 
 def cpu_seconds():
-    """Of all children that have ended."""
+    """Return the CPU time of all children that have ended."""
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     return used.ru_utime + used.ru_stime
 
@@ -64,7 +64,7 @@ def rclone(store, *words):
     names = {'TYPE': 's3', 'PROVIDER': 'Ceph', 'ENDPOINT': store.url, 'ACCESS_KEY_ID': store.key,
              'SECRET_ACCESS_KEY': store.secret}
     environment = {**os.environ, **{'RCLONE_CONFIG_STORE_' + name: value for name, value in names.items()}}
-    environment.pop('AWS_CA_BUNDLE', None)  # rclone 1.60 cannot bear it
+    environment.pop('AWS_CA_BUNDLE', None)  # rclone 1.60 fails with this variable
     return ['rclone', '--s3-no-check-bucket', '--log-level', 'ERROR', *words], environment
 
 
@@ -84,7 +84,7 @@ def files(place, name, count, size):
 
 
 def curl(store, place, at_once, transfers, check='fail'):
-    """Many in one process: how fast libcurl is by itself.  Without the check, any answer will do."""
+    """Return a command for many transfers in one process: the rate of libcurl alone.  Without the check, any answer will do."""
     config = os.path.join(place, 'curl')
     with open(config, 'w') as file:
         file.write('next\n'.join(
@@ -136,21 +136,21 @@ def small(bench, store, place, at_once, count):
                      store.environment(), count)
 
     pairs = bench.rounds(5)
-    told = f'1 KiB objects, {at_once} at once, '
-    by_curl = interleave(pairs, bench.image.settle, put, put_by_curl)
-    yield row('S1', f'put {told}rate ÷ curl', by_curl, number('rate'), 1.0)
-    yield row('S1', f'put {told}CPU of each ÷ curl', by_curl, number('cpu_us'), 1.0, at_most=True)
-    yield row('S1', f'put {told}rate ÷ rclone', interleave(pairs, bench.image.settle, put, put_by_rclone),
+    title = f'1 KiB objects, {at_once} at once, '
+    by_curl = interleave(pairs, bench.image.quiesce, put, put_by_curl)
+    yield row('S1', f'put {title}rate ÷ curl', by_curl, number('rate'), 1.0)
+    yield row('S1', f'put {title}CPU of each ÷ curl', by_curl, number('cpu_us'), 1.0, at_most=True)
+    yield row('S1', f'put {title}rate ÷ rclone', interleave(pairs, bench.image.quiesce, put, put_by_rclone),
               number('rate'), 1.0)
-    by_curl = interleave(pairs, bench.image.settle, get, get_by_curl)
-    yield row('S1', f'get {told}rate ÷ curl', by_curl, number('rate'), 1.0)
-    yield row('S1', f'get {told}CPU of each ÷ curl', by_curl, number('cpu_us'), 1.0, at_most=True)
-    yield row('S1', f'get {told}rate ÷ rclone', interleave(pairs, bench.image.settle, get, get_by_rclone),
+    by_curl = interleave(pairs, bench.image.quiesce, get, get_by_curl)
+    yield row('S1', f'get {title}rate ÷ curl', by_curl, number('rate'), 1.0)
+    yield row('S1', f'get {title}CPU of each ÷ curl', by_curl, number('cpu_us'), 1.0, at_most=True)
+    yield row('S1', f'get {title}rate ÷ rclone', interleave(pairs, bench.image.quiesce, get, get_by_rclone),
               number('rate'), 1.0)
     if at_once == 1:  # s3cmd cannot do more
-        yield row('S1', f'put {told}rate ÷ s3cmd', interleave(pairs, bench.image.settle, put, put_by_s3cmd),
+        yield row('S1', f'put {title}rate ÷ s3cmd', interleave(pairs, bench.image.quiesce, put, put_by_s3cmd),
                   number('rate'), 1.0)
-        yield row('S1', f'get {told}rate ÷ s3cmd', interleave(pairs, bench.image.settle, get, get_by_s3cmd),
+        yield row('S1', f'get {title}rate ÷ s3cmd', interleave(pairs, bench.image.quiesce, get, get_by_s3cmd),
                   number('rate'), 1.0)
 
 
@@ -165,21 +165,21 @@ def large(bench, store, place):
         return timed(curl(store, place, 4, [
             f'output = "/dev/null"\nurl = "{store.url}/knarr/large/{i}"' for i in range(4)]), size=LARGE)
 
-    def told(what, **options):
+    def reported(what, **options):
         done = subprocess.run(ours(bench, what, place='large', count=1, size=LARGE, **options),
                               env=store.environment(), check=True, stdout=subprocess.PIPE)
-        return json.loads(done.stdout)  # without the time in which it makes up the content
+        return json.loads(done.stdout)  # without the time for generating the content
 
     def put(_):
-        return told('put', copies=1)
+        return reported('put', copies=1)
 
     def get(_):
-        return told('get', copies=4, piece=MIB)  # as the server does for a client
+        return reported('get', copies=4, piece=MIB)  # as the server does for a client
 
-    def settle():
-        """What was replaced would stay for hours, and the store is full after some rounds."""
+    def quiesce():
+        """Collect replaced objects, which would stay for hours and fill the store."""
         store.run('radosgw-admin', '-n', 'client.rgw', 'gc', 'process', '--include-all')
-    results = interleave(bench.pairs, settle, put, put_by_curl)
+    results = interleave(bench.pairs, quiesce, put, put_by_curl)
     yield row('S2', 'put one object of 256 MiB, bytes/s ÷ four curls with a quarter each', results,
               number('bytes_rate'), 0.9)
     yield row('S2', 'the same, CPU of each ÷ curl, which hashes nothing', results, number('cpu_us'), 2.0,
@@ -189,7 +189,7 @@ def large(bench, store, place):
 
 
 def backlog(bench, store, place):
-    """What piled up while the store was away, against a copy of the same tree."""
+    """Time the backlog after an outage of the store, against a copy of the same tree."""
     count = bench.many(TREE)
     source = files(place, 'tree', count, KIB)
 
@@ -210,7 +210,7 @@ def backlog(bench, store, place):
             server.drain()
             return {'rate': count / (time.monotonic() - began)}
     return row('S1', f'a backlog of {count:,} files of 1 KiB, rate ÷ rclone copy --transfers 32',
-               interleave(bench.rounds(3), bench.image.settle, drain, copy), number('rate'), 1.0)
+               interleave(bench.rounds(3), bench.image.quiesce, drain, copy), number('rate'), 1.0)
 
 
 def in_bucket(bench, store, place, prefix):
@@ -220,7 +220,7 @@ def in_bucket(bench, store, place, prefix):
 
 
 def far_away(bench, store, place):
-    """Do clients wait for each other?"""
+    """Measure whether clients of a slow store wait for each other."""
     def slowly(ask):
         time.sleep(SLOW_SECONDS)
         return ask()
@@ -231,7 +231,7 @@ def far_away(bench, store, place):
                                          seconds=3 * bench.seconds)
         write(1)('first')  # the directory is known then
         slow.choose_fault = lambda method, path: slowly
-        results = interleave(bench.rounds(3), bench.image.settle, write(16), write(1))
+        results = interleave(bench.rounds(3), bench.image.quiesce, write(16), write(1))
         slow.choose_fault = lambda method, path: None
         return row('S3', 'the same, a service that takes 100 ms for each request, 16 clients ÷ one', results,
                    number('rate'), 14)
@@ -245,7 +245,7 @@ def start_beside_dead_bucket(bench, place):
             'access_key': 'key', 'secret_key': 'secret'}}
         seconds = []
         for i in range(bench.rounds(3) + 1):
-            bench.image.settle()
+            bench.image.quiesce()
             with Server(bench.programs, os.path.join(place, 'dead'), backups=0, items=[dead]) as server:
                 seconds.append(server.start_seconds)
                 server.load('write', 'new', size=KIB, tag=i, count=100)  # a backlog for the next start
@@ -275,4 +275,4 @@ def primary(bench, store, place, at_once):
         def write(i):
             return server.load('write', 'new', threads=at_once, size=KIB, tag=i, seconds=2 * bench.seconds)
         return row('S3', f'the primary in a bucket, {at_once} at once, writes of 1 KiB ÷ all that OpenViking asks for one, '
-                   'by curl', interleave(bench.rounds(5), bench.image.settle, write, ask), number('rate'), 1.0)
+                   'by curl', interleave(bench.rounds(5), bench.image.quiesce, write, ask), number('rate'), 1.0)

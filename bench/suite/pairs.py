@@ -8,14 +8,14 @@ def quantile(values, part):
     return ordered[round(part * (len(ordered) - 1))]
 
 
-def interleave(pairs, settle, ours, base):
+def interleave(pairs, quiesce, ours, base):
     """[(ours, base)], each side first in every other pair; one pair before them is thrown away."""
     results = []
     for i in range(pairs + 1):
         sides = [ours, base] if i % 2 == 0 else [base, ours]
         got = {}
         for side in sides:
-            settle()
+            quiesce()
             got[side] = side(i)
         if i > 0:
             results.append((got[ours], got[base]))
@@ -23,7 +23,7 @@ def interleave(pairs, settle, ours, base):
 
 
 class Row:
-    """One line of the table: a ratio, its spread, and what it was meant to be."""
+    """One line of the table: a ratio, its spread, and its target."""
 
     def __init__(self, bench, what, ratios, target, ours=None, base=None, at_most=False, unit='×'):
         self.bench, self.what, self.unit = bench, what, unit

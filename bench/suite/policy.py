@@ -1,4 +1,4 @@
-"""P1: what policies cost a write that none of them takes."""
+"""P1: the cost of rules for a write that matches no rule."""
 
 from suite.pairs import interleave, number, row
 from suite.server import Server
@@ -16,6 +16,6 @@ def p1(bench):
             def write(server):
                 return lambda i: server.load('write', 'new', threads=threads, seconds=bench.seconds,
                                              tag=f'{threads}-{i}', drains='yes')
-            results = interleave(bench.pairs, bench.image.settle, write(ruled), write(free))
+            results = interleave(bench.pairs, bench.image.quiesce, write(ruled), write(free))
             yield row('P1', f'{threads} client{"s" * (threads > 1)}, rate with 20 rules ÷ none',
                       results, number('rate'), 0.95)

@@ -1,7 +1,7 @@
 """R1: a read through the server, against the file opened directly plus a bare round trip.
-R2: one that a backup in memory answers, against the same from the primary.  That is a local one here,
+R2: a read that a backup in memory answers, against the same from the primary.  The primary is local,
 so the question to the journal and the way to another thread are all that differs.
-R3: what `ls -l` wants to know of a large directory, with its files on the primary, and elsewhere."""
+R3: the requests of `ls -l` in a large directory, with its files on the primary, and elsewhere."""
 
 import json
 import os
@@ -74,12 +74,12 @@ def r3(bench):
         with Server(bench.programs, place, redirects=redirects) as server:
             server.load('fill', 'many', threads=32, size=16, count=files, drains='yes')
             if redirects:
-                wait_until_away(server.find('many'))
+                wait_until_released(server.find('many'))
             copy = os.path.join(server.backups[0], 'default/resources/many')
-            yield from looked_at(bench, server, copy, files, where)
+            yield from listings(bench, server, copy, files, where)
 
 
-def wait_until_away(directory):
+def wait_until_released(directory):
     end = time.monotonic() + 900
     while any(entry.name[0] != '.' for entry in os.scandir(directory)):
         if time.monotonic() > end:
@@ -87,7 +87,7 @@ def wait_until_away(directory):
         time.sleep(0.2)
 
 
-def looked_at(bench, server, copy, files, where):
+def listings(bench, server, copy, files, where):
     """Time of ours ÷ of the same question to the file system; of one file, plus a round trip."""
     seconds = max(bench.seconds, 0.5)
     results = interleave(bench.pairs, lambda: None,
@@ -98,10 +98,10 @@ def looked_at(bench, server, copy, files, where):
               at_most=True)
 
     def direct(_):
-        looks = bench.programs.baseline('stat', place=copy, files=files, seconds=seconds)
+        stats = bench.programs.baseline('stat', place=copy, files=files, seconds=seconds)
         trips = bench.programs.baseline('roundtrip', endpoint=f'ipc://{bench.image.path}/trip',
                                         size=64, seconds=seconds)
-        return {'rate': 1 / (1 / looks['rate'] + 1 / trips['rate'])}
+        return {'rate': 1 / (1 / stats['rate'] + 1 / trips['rate'])}
     results = interleave(bench.pairs, lambda: None,
                          lambda _: server.load('stat', 'many', files=files, seconds=seconds), direct)
     yield row('R3', f'stat one of {files:,} files{where}, time ÷ (stat, plus a bare round trip)',
@@ -109,7 +109,7 @@ def looked_at(bench, server, copy, files, where):
 
 
 def taken(result):
-    """Microseconds for one."""
+    """Return the microseconds for each step."""
     return 1e6 / result['rate']
 
 

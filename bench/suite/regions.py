@@ -1,4 +1,4 @@
-"""F1: a backup in another region, against what people copy with, over the same link."""
+"""F1: a backup in another region, against rsync and rclone, over the same link."""
 
 import json
 import os
@@ -31,13 +31,13 @@ def f1(bench):
 
 
 def command(programs, place, *words):
-    """Beside the server of that place."""
+    """Run knarr with the configuration in that directory."""
     subprocess.run([os.path.join(programs.build, 'bin', 'knarr'), *words], check=True, stdout=subprocess.DEVNULL,
                    env={**os.environ, 'OPENVIKING_CONFIG_FILE': os.path.join(place, 'ov.conf')})
 
 
 class Far:
-    """A server at home, whose only backup is far away, and not there before the `with` in it."""
+    """A server at home, whose only backup is far away, and is absent until worker()."""
 
     def __init__(self, programs, net, place):
         self.net, self.place, self.programs = net, place, programs
@@ -86,8 +86,8 @@ def moved(count, size, seconds):
 
 
 def by_backlog(bench, net, source, count, size, again=False):
-    """What was written while the worker was away, from when it dials to when it has all.
-    `again`: and then the same once more, now that it is there, from when the server has it."""
+    """Time a backlog, from the start of the worker until the worker has all files.
+    `again`: also time a second copy to the connected worker, from the end of the upload."""
     def run(_):
         with Far(bench.programs, net, bench.image.directory(bench.unique('far'))) as far:
             worker = far.worker()  # it was there before
@@ -111,7 +111,7 @@ def by_backlog(bench, net, source, count, size, again=False):
 
 
 def by_rsync(bench, net, source, count, size):
-    """To a daemon there, as one without encryption is the fastest."""
+    """Copy to an rsync daemon, which is fastest because it does not encrypt."""
     def run(_):
         place = bench.image.directory(bench.unique('rsync'))
         conf = os.path.join(place, 'conf')
@@ -151,12 +151,12 @@ def tree(bench, net, place):
     count = bench.many(TREE)
     few = max(1, count // 5)
     source = files(place, 'tree', count, 4 * KIB)
-    told = f'{count:,} files of 4 KiB, {2 * DELAY_MS} ms there and back, rate ÷ '
+    title = f'{count:,} files of 4 KiB, {2 * DELAY_MS} ms there and back, rate ÷ '
     for name, base in (('rsync', by_rsync(bench, net, source, count, 4 * KIB)),
                        ('rclone copy --transfers 32',
                         by_rclone(bench, net, files(place, 'few', few, 4 * KIB), few, 4 * KIB))):
-        yield row('F1', told + name, interleave(
-            bench.rounds(3), bench.image.settle, by_backlog(bench, net, source, count, 4 * KIB), base),
+        yield row('F1', title + name, interleave(
+            bench.rounds(3), bench.image.quiesce, by_backlog(bench, net, source, count, 4 * KIB), base),
             number('rate'), 5.0)
 
 
@@ -165,12 +165,12 @@ def large(bench, net, place):
     to the kernel when it is on the disk."""
     source = files(place, 'large', 1, LARGE)
     link = LINK_MBIT * 1e6 / 8
-    results = interleave(bench.rounds(3), bench.image.settle, by_backlog(bench, net, source, 1, LARGE, again=True),
+    results = interleave(bench.rounds(3), bench.image.quiesce, by_backlog(bench, net, source, 1, LARGE, again=True),
                          by_rsync(bench, net, source, 1, LARGE))
-    told = f'one file of {LARGE // MIB} MiB, {2 * DELAY_MS} ms there and back'
-    yield row('F1', f'{told}, the worker is there, bytes/s ÷ {LINK_MBIT} Mbit/s', results, number('link_rate'), 0.9,
+    title = f'one file of {LARGE // MIB} MiB, {2 * DELAY_MS} ms there and back'
+    yield row('F1', f'{title}, the worker is there, bytes/s ÷ {LINK_MBIT} Mbit/s', results, number('link_rate'), 0.9,
               to=lambda _: link)
-    yield row('F1', f'{told}, from when it dials, bytes/s ÷ rsync', results, number('bytes_rate'), 1.0)
+    yield row('F1', f'{title}, from when it dials, bytes/s ÷ rsync', results, number('bytes_rate'), 1.0)
 
 
 def worker_beside(bench, place, name, backup):
@@ -183,7 +183,7 @@ def worker_beside(bench, place, name, backup):
 
 
 def written(bench, place, server, count, size):
-    """So many writes, until the backup has them too; and what the server's processor did for each."""
+    """Time the writes until the backup has them, and the server's CPU for each write."""
     server.load('fill', 'first', count=1, drains='yes')
     before, began = server.cpu_seconds(), time.monotonic()
     server.load('fill', 'all', threads=16, count=count, size=size)
@@ -211,7 +211,7 @@ def by_worker(bench, count, size, backup):
 
 
 def beside(bench):
-    """What a process of its own costs, where no way is long."""
+    """Measure the cost of a worker process without a network delay."""
     count = bench.many(TREE)
 
     def directory(place):
@@ -221,7 +221,7 @@ def beside(bench):
         with Server(bench.programs, bench.image.directory(bench.unique('inside'))) as server:
             return written(bench, server.place, server, count, 4 * KIB)
 
-    results = interleave(bench.rounds(5), bench.image.settle, by_worker(bench, count, 4 * KIB, directory), inside)
-    told = f'{count:,} writes of 4 KiB and their copies, a worker on this machine ÷ a backup in the server, '
-    yield row('F1', told + 'rate', results, number('rate'), 0.7)
-    yield row('F1', told + "the server's CPU of each", results, number('cpu_us'), 1.0, at_most=True)
+    results = interleave(bench.rounds(5), bench.image.quiesce, by_worker(bench, count, 4 * KIB, directory), inside)
+    title = f'{count:,} writes of 4 KiB and their copies, a worker on this machine ÷ a backup in the server, '
+    yield row('F1', title + 'rate', results, number('rate'), 0.7)
+    yield row('F1', title + "the server's CPU of each", results, number('cpu_us'), 1.0, at_most=True)

@@ -49,12 +49,12 @@ def is_well(result):
 def summary(result):
     rows = result['rows']
     reached = sum(row.reached for row in rows)
-    said = f'{result["bench"]}: {reached} of {len(rows)} reached, {result["took_seconds"]} s'
-    return said + (f'; FAILED: {result["failure"]}' if result['failure'] else '')
+    text = f'{result["bench"]}: {reached} of {len(rows)} reached, {result["took_seconds"]} s'
+    return text + (f'; FAILED: {result["failure"]}' if result['failure'] else '')
 
 
 def save(directory, result):
-    """One bench's file, and the table of all whose files are there."""
+    """Write the file of one benchmark, and the table of all saved benchmarks."""
     os.makedirs(directory, exist_ok=True)
     with open(os.path.join(directory, result['bench'] + '.json'), 'w') as out:
         json.dump({**result, 'rows': [row.members() for row in result['rows']]}, out, indent=1,

@@ -12,7 +12,7 @@ import time
 from suite.gateway import MIB, Nginx, children, wrk
 from suite.objects import Ceph
 from suite.pairs import interleave, number, row
-from suite.place import call
+from suite.image import call
 from suite.server import Server
 from services import Service  # suite.objects has added its directory
 
@@ -78,10 +78,10 @@ def g4(bench):
     with S3Api(bench.programs, bench.image.directory(bench.unique('s3-reads'))) as server:
         yield from small_reads(bench, server)
     with Ceph() as ceph:
-        for backups, told in (0, 'one copy each'), (1, 'with a backup'):
+        for backups, title in (0, 'one copy each'), (1, 'with a backup'):
             place = bench.image.directory(bench.unique('s3-writes'))
             with S3Api(bench.programs, place, backups=backups) as server:
-                yield small_writes(bench, server, ceph, told)
+                yield small_writes(bench, server, ceph, title)
     place = bench.image.directory(bench.unique('s3-large'))
     with S3Api(bench.programs, place, backups=0) as server:
         yield from large(bench, server, place)
@@ -94,7 +94,7 @@ def small_reads(bench, server):
     for path in paths:
         server.ask('PUT', path, body=BODY)
     server.drain()
-    bench.image.settle()
+    bench.image.quiesce()
     root = os.path.join(server.workspace, 'viking/default/buckets')
     with Nginx(bench.image.directory(bench.unique('nginx')), root) as nginx:
         def get(url, pids, clients, count):
@@ -103,16 +103,16 @@ def small_reads(bench, server):
                 requests(bench, lambda _: (head(server, 'GET', path) for path in paths[:count])),
                 clients=clients, seconds=bench.seconds, pids=pids)
 
-        for clients, count, told in ((16, 1, '16 clients'), (1, 1, '1 client'),
+        for clients, count, title in ((16, 1, '16 clients'), (1, 1, '1 client'),
                                      (16, len(paths), f'16 clients, {len(paths):,} objects')):
             results = interleave(bench.pairs, lambda: None,
                                  get(server.url, [server.gateway], clients, count),
                                  get(nginx.url, nginx.workers, clients, count))
-            yield row('G4', f'GetObject of 1 KiB, {told}, rate ÷ nginx', results, number('rate'),
+            yield row('G4', f'GetObject of 1 KiB, {title}, rate ÷ nginx', results, number('rate'),
                       0.8)
 
 
-def small_writes(bench, server, ceph, told):
+def small_writes(bench, server, ceph, title):
     """New keys. knarr writes durably to a disk; Ceph keeps one copy in memory."""
     count, prefix = MOST_PUTS * max(1, round(bench.seconds)), bench.unique('new')
 
@@ -122,11 +122,11 @@ def small_writes(bench, server, ceph, told):
                 head(store, 'PUT', f'/{store.bucket}/{prefix}/{i}-{thread}-{n}', BODY)
                 for n in range(count)))
             server.drain()
-            bench.image.settle()
+            bench.image.quiesce()
             return wrk(store.url, 'signed-put', heads, clients=16, seconds=bench.seconds)
         return side
 
-    return row('G4', f"PutObject of 1 KiB, 16 clients, {told}, rate ÷ Ceph's gateway",
+    return row('G4', f"PutObject of 1 KiB, 16 clients, {title}, rate ÷ Ceph's gateway",
                interleave(bench.pairs, lambda: None, put(server), put(ceph)), number('rate'), 3)
 
 
@@ -145,19 +145,19 @@ def large(bench, server, place):
 
     def timed(command):
         began = time.monotonic()
-        said = call('sh', '-c', command, capture_output=True).stdout
+        text = call('sh', '-c', command, capture_output=True).stdout
         seconds = time.monotonic() - began
-        if md5 not in said:
-            raise RuntimeError(f'{command}: the MD5 is wrong: {said}')
+        if md5 not in text:
+            raise RuntimeError(f'{command}: the MD5 is wrong: {text}')
         return {'bytes_rate': mebibytes * MIB / seconds}
 
-    def settle():
+    def quiesce():
         call('rm', '-f', copy)
-        bench.image.settle()
+        bench.image.quiesce()
 
-    def settle_without_object():
+    def quiesce_without_object():
         server.ask('DELETE', path)
-        settle()
+        quiesce()
 
     def compare(what, before, ours, theirs):
         results = interleave(bench.rounds(5), before, lambda _: timed(ours), lambda _: timed(theirs))
@@ -166,16 +166,16 @@ def large(bench, server, place):
     put, get, size = curl('PUT', '-i', '-T', source), curl('GET'), f'{mebibytes:,} MiB'
     md5sum, sync = shlex.join(['md5sum', copy]), shlex.join(['sync', copy])
     copied = f'{shlex.join(["cp", source, copy])} && {md5sum}'
-    yield compare(f'PutObject of {size}, bytes/s ÷ cp, md5sum, fsync', settle_without_object, put,
+    yield compare(f'PutObject of {size}, bytes/s ÷ cp, md5sum, fsync', quiesce_without_object, put,
                   f'{copied} && {sync}')
     timed(put)
     kept = f'> {shlex.quote(copy)} && {md5sum}'
     download = shlex.join([sys.executable, '-c', DOWNLOAD,
                            json.dumps([server.port, path, server.signed('GET', path)])])
-    yield compare(f'GetObject of {size} into a file, md5sum, bytes/s ÷ cp, md5sum', settle,
+    yield compare(f'GetObject of {size} into a file, md5sum, bytes/s ÷ cp, md5sum', quiesce,
                   f'{download} {kept}', copied)
-    yield compare('the same with curl as the client', settle, f'{get} {kept}', copied)
+    yield compare('the same with curl as the client', quiesce, f'{get} {kept}', copied)
     root = os.path.join(server.workspace, 'viking/default/buckets')
     with Nginx(bench.image.directory(bench.unique('nginx')), root) as nginx:
-        yield compare('the same with curl ÷ curl with nginx', settle, f'{get} {kept}',
+        yield compare('the same with curl ÷ curl with nginx', quiesce, f'{get} {kept}',
                       f'curl -sSf {nginx.url}{path} {kept}')

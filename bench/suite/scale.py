@@ -1,4 +1,4 @@
-"""W6 and W7: what does not depend on a sick backup, on the past, or on a backlog."""
+"""W6 and W7: the rate with a failing backup, in a large directory, and with a backlog."""
 
 from suite.pairs import Row, interleave, number, row
 from suite.server import Server
@@ -9,23 +9,23 @@ rate, p99 = number('rate'), number('p99_us')
 def w6(bench):
     """One side with a backup whose file system is full, the other with both healthy."""
     with bench.image_of('full', gigabytes=1, inodes=100_000) as full:
-        sick_place = bench.image.directory(bench.unique('sick'))
+        failing_place = bench.image.directory(bench.unique('failing'))
         well_place = bench.image.directory(bench.unique('well'))
-        sick_backups = [sick_place + '/backup-0', full.directory('backup-1')]
-        with Server(bench.programs, sick_place, backups=sick_backups) as sick, \
+        failing_backups = [failing_place + '/backup-0', full.directory('backup-1')]
+        with Server(bench.programs, failing_place, backups=failing_backups) as failing, \
                 Server(bench.programs, well_place, backups=2) as well:
-            sick.load('write', 'new', seconds=0.1, tag='first', drains='yes')
+            failing.load('write', 'new', seconds=0.1, tag='first', drains='yes')
             full.fill()
             for threads in 1, 32:
                 def write(server, *healthy):
                     def side(i):
                         done = server.load('write', 'new', threads=threads, seconds=bench.seconds,
                                            tag=f'{threads}-{i}')
-                        # What is on its way still is not the other side's burden.
+                        # The other side must not pay for pending copies.
                         server.drain(*healthy)
                         return done
                     return side
-                results = interleave(bench.pairs, bench.image.settle, write(sick, 'backup-0'),
+                results = interleave(bench.pairs, bench.image.quiesce, write(failing, 'backup-0'),
                                      write(well))
                 clients = f'async, 1 of 2 backups full, {threads} client{"s" * (threads > 1)}'
                 yield row('W6', clients + ', rate ÷ both healthy', results, rate, 0.9)
@@ -46,10 +46,10 @@ def directories(bench, files):
             return lambda i: server.load('write', uri, threads=1, count=1000, tag=i, drains='yes')
 
         def small(i):
-            # A fresh one for each run: 1,000 writes have made the last one large.
+            # Each run gets a new directory, because 1,000 writes make a directory large.
             server.load('fill', f'small-{i}', count=10, drains='yes')
             return into(f'small-{i}')(i)
-        results = interleave(bench.pairs, bench.image.settle, into('large'), small)
+        results = interleave(bench.pairs, bench.image.quiesce, into('large'), small)
         yield row('W7', f'1,000 new files in a directory of {files:,} ÷ of 10', results, rate, 0.87)
 
 
@@ -66,7 +66,7 @@ def backlog(bench, paths):
             behind.load('fill', 'pending', threads=32, count=paths)
             each = (behind.memory() - before) / paths
             results = interleave(
-                bench.pairs, bench.image.settle,
+                bench.pairs, bench.image.quiesce,
                 lambda i: behind.load('write', f'new-{i}', count=1000, tag=i),
                 lambda i: fresh.load('write', f'new-{i}', count=1000, tag=i))
             yield row('W7', f'rate with {paths:,} paths pending on a dead backup ÷ hardly any',

@@ -5,7 +5,7 @@ import os
 import subprocess
 import time
 
-MOST_SECONDS = 900  # what takes longer hangs
+MOST_SECONDS = 900  # a longer run counts as a hang
 
 
 class Programs:
@@ -35,9 +35,9 @@ class Server:
     cache: also one in memory, which serves reads;
     redirects: rules of the primary;
     items: further backups, as ov.conf has them;
-    primary: the same of it, if it is not in the workspace;
+    primary: likewise, for a primary outside the workspace;
     encrypted: with a key of its own;
-    environment: what is added to it."""
+    environment: further variables."""
 
     def __init__(self, programs, place, backups=1, sync=None, knarr=None, endpoint=None,
                  flaky=None, cache=False, redirects=None, encrypted=False, environment=None,
@@ -140,12 +140,12 @@ class Server:
         raise RuntimeError('no ' + name)
 
     def forget_peak(self):
-        """VmHWM begins anew at what is resident now."""
+        """Reset VmHWM to the present resident size."""
         with open(f'/proc/{self.process.pid}/clear_refs', 'w') as out:
             out.write('5')
 
     def find(self, uri):
-        """The directory of the primary that holds what is below that URI."""
+        """Return the primary's directory for a URI."""
         for directory, names, _ in os.walk(self.workspace):
             if 'resources' in names:
                 return os.path.join(directory, 'resources', uri)

@@ -5,7 +5,7 @@ import os
 import time
 
 from suite.pairs import Row, interleave, number, row
-from suite.place import call
+from suite.image import call
 from suite.server import Server
 from suite.writes import against_classic, classic
 
@@ -46,7 +46,7 @@ def streamed(bench):
                 call('cp', source, os.path.join(place, name))
                 call('sync', os.path.join(place, name))
             return {'rate': GIB / (time.monotonic() - start) / 1e6}
-        results = interleave(bench.rounds(ROUNDS), bench.image.settle, put, copy)
+        results = interleave(bench.rounds(ROUNDS), bench.image.quiesce, put, copy)
         grown = (server.memory('VmHWM') - before) / (1 << 20)
     yield row('W9', '1 GiB streamed, N = 1, MB/s ÷ cp + fsync, twice', results, rate, 0.9)
     yield Row('W9', 'growth of the server’s RSS meanwhile, MiB', [grown], 16, at_most=True,
@@ -67,17 +67,17 @@ def w10(bench):
             server.knarr(*words)
             return {'rate': count / (time.monotonic() - start)}
 
-        def settle():
+        def quiesce():
             server.drain()
-            bench.image.settle()
+            bench.image.quiesce()
 
         rounds = bench.rounds(ROUNDS)
         results = interleave(
-            rounds, settle, lambda i: timed('put', '-r', source, f'viking://resources/all-{i}'),
+            rounds, quiesce, lambda i: timed('put', '-r', source, f'viking://resources/all-{i}'),
             lambda i: server.load('write', 'new', tag=f'single-{i}', seconds=bench.seconds))
         yield row('W10', f'put -r of {count:,} files of 1 KiB ÷ 1 client', results, rate, 5)
         results = interleave(
-            rounds, settle,
+            rounds, quiesce,
             lambda i: timed('get', '-r', 'viking://resources/all-0', f'{place}/got-{i}'),
             classic(bench, 1, 1, 1024))
         yield row('W10', 'get -r of these files ÷ D1', results, rate, 4)

@@ -19,10 +19,10 @@ def against(bench, files, durability, target):
     with Server(bench.programs, place, knarr={'durability': durability}) as server:
         server.load('fill', 'new', threads=32, count=files, drains='yes')
         results = interleave(
-            bench.pairs, bench.image.settle,
+            bench.pairs, bench.image.quiesce,
             lambda i: server.load('write', 'new', tag=i, seconds=bench.seconds, drains='yes'),
             lambda i: bench.programs.baseline('upstream', place=up, files=files, tag=i,
                                               seconds=bench.seconds))
-    said = 'durable' if durability == 'power' else 'without fsync'
-    return row('W8', f'directory of {files:,}, ours {said} ÷ an emulation of OpenViking’s I/O '
+    text = 'durable' if durability == 'power' else 'without fsync'
+    return row('W8', f'directory of {files:,}, ours {text} ÷ an emulation of OpenViking’s I/O '
                'without fsync', results, rate, target)

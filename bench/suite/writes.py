@@ -25,7 +25,7 @@ def served(bench, server, threads=1, size=1024, **options):
 def against_classic(bench, backups, threads, base_threads=1, base_copies=1, size=1024, sync=None):
     place = bench.image.directory(bench.unique('knarr'))
     with Server(bench.programs, place, backups=backups, sync=sync) as server:
-        return interleave(bench.pairs, bench.image.settle,
+        return interleave(bench.pairs, bench.image.quiesce,
                           served(bench, server, threads=threads, size=size),
                           classic(bench, base_threads, base_copies, size))
 
@@ -61,7 +61,7 @@ def w4(bench):
 
 
 def w5(bench):
-    """Both sides acknowledge when two have it; ours has a third, which takes 500 ms for each."""
+    """Both sides acknowledge after two backups. Ours has a third backup, with 500 ms for each write."""
     sync = {'sync_type': 'sync', 'write_ack_count': 2}
     slow_place = bench.image.directory(bench.unique('slow'))
     well_place = bench.image.directory(bench.unique('well'))
@@ -73,7 +73,7 @@ def w5(bench):
         for threads in 1, 16:
             options = {'threads': threads, 'seconds': bench.seconds}
             results = interleave(
-                bench.pairs, bench.image.settle,
+                bench.pairs, bench.image.quiesce,
                 lambda i: slow.load('write', 'new', tag=f'{threads}-{i}', **options),
                 lambda i: well.load('write', 'new', tag=f'{threads}-{i}', **options))
             clients = f'{threads} client{"s" * (threads > 1)}'

@@ -1,7 +1,7 @@
 """A fresh ext4 with a journal, in a file, loop-mounted and warmed up.
 
 Nothing is deleted between runs: some file systems slow down tenfold after a
-large delete, and a used one is not the same as the next man's.  So the next
+large delete, and used file systems differ from each other.  So the next
 bench gets a new file system in the same file, and the file goes at the end.
 """
 
@@ -34,7 +34,7 @@ class Image:
 
     def __exit__(self, *_):
         if subprocess.run(['umount', self.path]).returncode != 0:
-            # Somebody is still in there: nobody may make a file system in that file now.
+            # A process still uses the image, so the next file system needs a new file.
             call('umount', '-l', self.path)
             os.unlink(self.file)
 
@@ -45,7 +45,7 @@ class Image:
             os.rmdir(self.path)
 
     def warm(self, gigabytes):
-        """First touch of memory and of the image's blocks is paid here, once, not in a run."""
+        """Touch the memory and the image's blocks once, so that no run pays for the first touch."""
         if self.is_warm:
             return
         self.is_warm = True
@@ -55,10 +55,10 @@ class Image:
             for _ in range(gigabytes << 10):
                 file.write(block)
             os.fsync(file.fileno())
-        self.settle()
+        self.quiesce()
 
-    def settle(self):
-        """What one side left unwritten is not the other side's burden."""
+    def quiesce(self):
+        """Flush the file system, so that no side pays for the writes of the other side."""
         call('sync', '-f', self.path)
 
     def directory(self, name):
