@@ -1,4 +1,4 @@
-"""E1: what encryption at rest costs."""
+"""E1: what encryption at rest costs.  E2: which threads pay for a large file."""
 
 import os
 import subprocess
@@ -84,3 +84,45 @@ def parts(bench):
         results = interleave(bench.pairs, bench.image.quiesce, read('large'), read('small'))
     return row('E1', 'read 64 KiB anywhere in 1 GiB, encrypted, time ÷ in 16 MiB', results,
                number('p50_us'), 1.1, at_most=True)
+
+
+def e2(bench):
+    source = os.path.join(bench.image.directory(bench.unique('e2')), 'source')
+    with open(source, 'wb') as out:
+        out.write(os.urandom(MIB) * 256)
+
+    def put(server, i):
+        server.knarr('put', source, f'viking://resources/{i}')
+        server.drain()
+
+    def get(server, i):
+        server.knarr('get', f'viking://resources/{i}', source + '.copy')
+        os.unlink(source + '.copy')
+
+    places = [bench.image.directory(bench.unique('e2')) for _ in range(2)]
+    with Server(bench.programs, places[0], backups=3, encrypted=True) as encrypted, \
+            Server(bench.programs, places[1], backups=3) as plain:
+        puts, gets = [interleave(bench.rounds(5), bench.image.quiesce, thread_times(encrypted, work),
+                                 thread_times(plain, work)) for work in (put, get)]
+    yield from thread_rows('put 256 MiB, N = 3', puts, {'reader': 1.5, 'journal': None, 'backup': None})
+    yield from thread_rows('get 256 MiB', gets, {'reader': None})
+
+
+def thread_times(server, work):
+    def side(i):
+        before = server.thread_cpu_ms()
+        work(server, i)
+        return server.thread_cpu_ms() - before
+    return side
+
+
+def thread_rows(title, results, targets):
+    def total(times):
+        return sum(times.values())
+
+    for name, target in targets.items():
+        yield row('E2', f'{title}, CPU ms of `{name}`, encrypted ÷ plain', results, number(name), target,
+                  at_most=True)
+    yield row('E2', f'{title}, CPU ms of all threads, encrypted ÷ plain', results, total, None, at_most=True)
+    yield row('E2', f'{title}, encrypted, CPU ms of `encryption-pool` ÷ all threads',
+              [(ours, ours) for ours, _ in results], number('encryption-pool'), None, to=total)

@@ -1,5 +1,6 @@
 """A knarrd of its own for a run, and the programs that load it."""
 
+import collections
 import json
 import os
 import subprocess
@@ -131,6 +132,14 @@ class Server:
     def cpu_seconds(self):
         fields = open(f'/proc/{self.process.pid}/stat').read().rsplit(')', 1)[1].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
+
+    def thread_cpu_ms(self):
+        """Return the CPU time so far, by the name of the threads. All backups count as 'backup'."""
+        times, tasks = collections.Counter(), f'/proc/{self.process.pid}/task'
+        for task in os.listdir(tasks):
+            with open(f'{tasks}/{task}/comm') as name, open(f'{tasks}/{task}/schedstat') as stat:
+                times[name.read().strip().split('/')[0]] += int(stat.read().split()[0]) / 1e6
+        return times
 
     def memory(self, name='VmRSS'):
         """Bytes: VmRSS, VmHWM or VmSize."""
