@@ -378,7 +378,7 @@ destination_put_missing(struct attempt *attempt)
         attempt_fill_row(attempt);
         row = attempt->row;
     }
-    row.is_doubted = action == MISSING_KEEP_UNCERTAIN_ROW;
+    row.is_uncertain = action == MISSING_KEEP_UNCERTAIN_ROW;
     catalog_row_put(catalog, &row);
 }
 
@@ -435,7 +435,7 @@ note_backups(struct restore_run *self)
     journal_note_restore(self->destination->catalog);
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++)
         if (restore_explains_extras(self->summary.counts, &self->sources[i]))
-            journal_note_judged(self->destination->catalog, self->sources[i].marker.id);
+            journal_note_left_out(self->destination->catalog, self->sources[i].marker.id);
 }
 
 /* Handle the files without a row, complete the directories, and flush the primary. */

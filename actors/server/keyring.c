@@ -10,11 +10,11 @@
 
 #include <stdio.h>
 
-enum { BACKUP_PATIENCE_MS = 3000 };
+enum { BACKUP_TIMEOUT_MS = 3000 };
 
 /* `is_encrypted`: the place has encrypted files, or its guard says so. */
 static enum outcome
-look_for_encryption(const struct conf *conf, const struct conf_backend *backend, int patience_ms,
+look_for_encryption(const struct conf *conf, const struct conf_backend *backend, int timeout_ms,
     bool *is_encrypted, struct report *report)
 {
     const struct backend_kind *kind = place_kind(backend->kind);
@@ -24,7 +24,7 @@ look_for_encryption(const struct conf *conf, const struct conf_backend *backend,
 
     backend_args_of(conf, backend, &args);
     args.is_reader = true;
-    outcome = timed_place_call(kind, &args, NULL, patience_ms, &place, report);
+    outcome = timed_place_call(kind, &args, NULL, timeout_ms, &place, report);
     if (outcome == DONE && place.shape != SHAPE_ENCRYPTED && !place.is_empty &&
         (args.is_primary || place.shape == SHAPE_UNKNOWN))
         outcome = place_read_shape(kind, &args, &place, report);
@@ -60,7 +60,7 @@ check_unencrypted(const struct conf *conf, bool reaches_workers, struct report *
         if (!reaches_workers && place_kind(backend->kind) == &proxy_kind)
             continue;
         outcome = look_for_encryption(conf, backend,
-            i == 0 ? PRIMARY_TIMEOUT_MS : BACKUP_PATIENCE_MS, &is_encrypted, report);
+            i == 0 ? PRIMARY_TIMEOUT_MS : BACKUP_TIMEOUT_MS, &is_encrypted, report);
         if (is_encrypted)
             return refuse_new_key(conf, backend, report);
         if (outcome != DONE && i == 0)

@@ -33,7 +33,7 @@ def at_once(pages, *prefixes):
 def costs_of(system, count):
     """CPU ms for each step."""
     knarr, pages, costs = partial(command, system), partial(list_pages, system), {}
-    settle = partial(knarr, 'sync', 'wait', '--timeout', '280')
+    drain = partial(knarr, 'sync', 'wait', '--timeout', '280')
 
     def cost(title, *steps):
         cpu = system.cpu()
@@ -45,21 +45,21 @@ def costs_of(system, count):
     knarr('sync', 'pause', 'copy')
     cost('PUT, backup paused', lambda: checked(system.put(prefix='x', count=count, clients=32, seconds=200)))
     cost('sync status, all pending', lambda: knarr('sync', 'status'))
-    cost('resume and drain', lambda: knarr('sync', 'resume', 'copy'), settle)
+    cost('resume and drain', lambda: knarr('sync', 'resume', 'copy'), drain)
     cost('S3 LIST, one key', lambda: pages('x/', 1, **{'max-keys': 1}))
     cost('S3 LIST, a prefix without keys', lambda: pages('x/k0000zz'))
     cost('S3 LIST, all pages', lambda: pages('x/'))
     cost('knarr ls', lambda: knarr('ls', 's3://copied/x'))
     cost('verify', lambda: knarr('verify'))
-    cost('mv of the directory', lambda: knarr('mv', 's3://copied/x', 's3://copied/y'), settle)
+    cost('mv of the directory', lambda: knarr('mv', 's3://copied/x', 's3://copied/y'), drain)
     cost('PUT of N/5, a directory each', lambda: checked(
-        system.put(prefix='w', count=count // 5, clients=32, nested=2, seconds=200)), settle)
+        system.put(prefix='w', count=count // 5, clients=32, nested=2, seconds=200)), drain)
     cost('S3 LIST of these', lambda: pages('w/'))
     cost('S3 LIST of these, with delimiter', lambda: pages('w/', delimiter='/'))
     cost('both S3 LISTs at once', lambda: at_once(pages, 'y/', 'w/'))
-    cost('rm -r', lambda: knarr('rm', '-r', 's3://copied/y'), settle)
+    cost('rm -r', lambda: knarr('rm', '-r', 's3://copied/y'), drain)
     knarr('rm', '-r', 's3://copied/w')
-    settle()
+    drain()
     return costs
 
 

@@ -8,40 +8,40 @@ static struct report report;
 static const struct pause no_pause;
 
 /* Every match as "LINE:TEXT|". The content arrives `step` bytes at a time. */
-static char told[1 << 20];
+static char matches[1 << 20];
 
 static enum grep_step
 run(const char *pattern, bool ignore_case, struct view content, size_t step,
     struct grep_position position)
 {
-    struct pattern *grep;
+    struct pattern *compiled;
     struct grep grep;
-    enum grep_step said;
+    enum grep_step result;
     size_t used = 0;
 
-    check(grep_compile(&grep, view_of(pattern), ignore_case, no_pause, &report) == DONE);
-    grep_init(&grep, grep, &position);
-    for (said = GREP_PAUSE; said < GREP_OVER;) {
-        said = grep_next(&grep);
-        if (said == GREP_MATCH)
-            used += (size_t) snprintf(told + used, sizeof told - used, "%" PRIu64 ":%.*s|",
+    check(grep_compile(&compiled, view_of(pattern), ignore_case, no_pause, &report) == DONE);
+    grep_init(&grep, compiled, &position);
+    for (result = GREP_PAUSE; result < GREP_OVER;) {
+        result = grep_next(&grep);
+        if (result == GREP_MATCH)
+            used += (size_t) snprintf(matches + used, sizeof matches - used, "%" PRIu64 ":%.*s|",
                 grep.match.line + 1, VIEW(grep.text));
-        if (said == GREP_NEEDS_INPUT) {
-            size_t room, left;
-            char *into = grep_buffer(&grep, &room);
+        if (result == GREP_NEEDS_INPUT) {
+            size_t length, left;
+            char *into = grep_buffer(&grep, &length);
 
-            check(room > 0);
+            check(length > 0);
             left = content.length - grep_offset(&grep);
-            room = room < step ? room : step;
-            room = room < left ? room : left;
-            memcpy(into, content.at + grep_offset(&grep), room);
-            grep_feed(&grep, room, room == left);
+            length = length < step ? length : step;
+            length = length < left ? length : left;
+            memcpy(into, content.at + grep_offset(&grep), length);
+            grep_feed(&grep, length, length == left);
         }
     }
-    told[used] = '\0';
+    matches[used] = '\0';
     grep_fini(&grep);
-    pattern_free(&grep);
-    return said;
+    pattern_free(&compiled);
+    return result;
 }
 
 static bool
@@ -52,8 +52,8 @@ finds(const char *pattern, const char *content, const char *expected)
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
         check(run(pattern, false, view_of(content), steps[i], (struct grep_position){ 0 }) ==
             GREP_OVER);
-        if (strcmp(told, expected) != 0) {
-            fprintf(stderr, "%s: %s\n", pattern, told);
+        if (strcmp(matches, expected) != 0) {
+            fprintf(stderr, "%s: %s\n", pattern, matches);
             return false;
         }
     }
@@ -86,7 +86,7 @@ an_option_ignores_the_case_of_letters(void)
 {
     check(run("\xc3\xa9t\xc3\xa9", true, view_of("\xc3\x89T\xc3\x89\n"), 64,
               (struct grep_position){ 0 }) == GREP_OVER);
-    check(strcmp(told, "1:\xc3\x89T\xc3\x89|") == 0);
+    check(strcmp(matches, "1:\xc3\x89T\xc3\x89|") == 0);
     check(finds("A", "a\nA\n", "2:A|"));
 }
 
@@ -99,12 +99,12 @@ a_binary_file_has_no_lines(void)
     content[8191] = '\0';
     check(run("x", false, (struct view){ content, sizeof content }, GREP_BUFFER_BYTES,
               (struct grep_position){ 0 }) == GREP_OVER);
-    check(told[0] == '\0');
+    check(matches[0] == '\0');
     content[8191] = 'x';
     content[8192] = '\0';
     check(run("x", false, (struct view){ content, sizeof content }, GREP_BUFFER_BYTES,
               (struct grep_position){ 0 }) == GREP_OVER);
-    check(strncmp(told, "1:xxx", 5) == 0);
+    check(strncmp(matches, "1:xxx", 5) == 0);
 }
 
 static void
@@ -119,10 +119,10 @@ a_long_line_is_truncated_for_the_search_and_for_the_match(void)
     memcpy(content + LONG, "\nnext\n", 6);
     check(run("early", false, (struct view){ content, LONG + 6 }, GREP_BUFFER_BYTES,
               (struct grep_position){ 0 }) == GREP_OVER);
-    check(strlen(told) == 2 + MATCH_TEXT_MAX + 1);
+    check(strlen(matches) == 2 + MATCH_TEXT_MAX + 1);
     check(run("later|next", false, (struct view){ content, LONG + 6 }, 5000,
               (struct grep_position){ 0 }) == GREP_OVER);
-    check(strcmp(told, "2:next|") == 0);
+    check(strcmp(matches, "2:next|") == 0);
 }
 
 static void
@@ -134,7 +134,7 @@ a_line_is_not_cut_within_a_character(void)
         memcpy(content + i, "\xe2\x82\xac", 3);
     check(run(".", false, (struct view){ content, 1998 }, GREP_BUFFER_BYTES,
               (struct grep_position){ 0 }) == GREP_OVER);
-    check(strlen(told) == 2 + 1023 + 1);
+    check(strlen(matches) == 2 + 1023 + 1);
 }
 
 static void
@@ -144,9 +144,9 @@ a_grep_resumes_at_an_earlier_position(void)
     struct grep_position second = { 4, 1, false }, within = { 2, 0, true };
 
     check(run("o", false, content, 3, second) == GREP_OVER);
-    check(strcmp(told, "2:two|4:two|") == 0);
+    check(strcmp(matches, "2:two|4:two|") == 0);
     check(run("e", false, content, 3, within) == GREP_OVER);
-    check(strcmp(told, "3:three|") == 0);
+    check(strcmp(matches, "3:three|") == 0);
 }
 
 static void
@@ -154,13 +154,13 @@ an_invalid_pattern_names_the_error_and_its_position(void)
 {
     static const char *const wrong[] = { "", "a(b", "[z-a]", "*a", "a\\", "\\C", "a\\X*",
         "a(?C1)\\E\\X*", "(?<n>a)(?<n>b)", "\xff" };
-    struct pattern *grep;
+    struct pattern *compiled;
 
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
-        check(grep_compile(&grep, view_of(wrong[i]), false, no_pause, &report) == REFUSED);
-        check(!grep && report.cause == CAUSE_INVALID_ARGUMENT);
+        check(grep_compile(&compiled, view_of(wrong[i]), false, no_pause, &report) == REFUSED);
+        check(!compiled && report.cause == CAUSE_INVALID_ARGUMENT);
     }
-    check(grep_compile(&grep, view_of("a(b"), false, no_pause, &report) == REFUSED);
+    check(grep_compile(&compiled, view_of("a(b"), false, no_pause, &report) == REFUSED);
     check(strstr(report.text, "at byte 3: missing closing parenthesis"));
 }
 
