@@ -92,6 +92,8 @@ def e2(bench):
         out.write(os.urandom(MIB) * 256)
 
     def put(server, i):
+        with open(source, 'r+b') as out:  # a backup does not pull content that it has already
+            out.write(os.urandom(16))
         server.knarr('put', source, f'viking://resources/{i}')
         server.drain()
 
