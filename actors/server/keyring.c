@@ -12,7 +12,7 @@
 
 enum { BACKUP_TIMEOUT_MS = 3000 };
 
-/* `is_encrypted`: the place has encrypted files, or its guard says so. */
+/* Find out whether the place has encrypted files, or an encrypted guard. */
 static enum outcome
 look_for_encryption(const struct conf *conf, const struct conf_backend *backend, int timeout_ms,
     bool *is_encrypted, struct report *report)
@@ -46,8 +46,8 @@ refuse_new_key(const struct conf *conf, const struct conf_backend *backend, stru
 }
 
 /*
- * Encrypted files need the key that encrypted them.  A new key would only hide the loss.  A backup
- * that does not answer stops nothing.
+ * Refuse if a place has encrypted files, because a new key would only hide the loss of their key. A
+ * backup that does not answer stops nothing.
  */
 static enum outcome
 check_unencrypted(const struct conf *conf, bool reaches_workers, struct report *report)

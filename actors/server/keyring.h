@@ -9,17 +9,17 @@
 #include "conf/conf.h"
 
 /*
- * Fetches the keys from Vault; key files are read with the configuration.  DONE also if no key
+ * Fetch the keys from Vault; key files are read with the configuration.  DONE also if no key
  * exists yet, or if none is necessary.
  */
 enum outcome keyring_fetch(struct conf *, struct report *);
-/* Also creates a missing key.  Afterwards, a configuration with encryption has its keys. */
+/* Create a missing key.  Afterwards, a configuration with encryption has its keys. */
 enum outcome keyring_open(struct conf *, struct report *);
-/* REFUSED: the root key is missing, and keyring_open() must not make a new key. Changes nothing. */
+/* Refuse if the root key is missing, and keyring_open() must not make a new key. */
 enum outcome keyring_check(const struct conf *, struct report *);
 /* `knarrd key init`.  ALREADY_EXISTS: there is a key.  Also looks at the places of workers. */
 enum outcome keyring_init(const struct conf *, struct report *);
-/* `knarrd key rotate`: creates a key.  The old key still decrypts the old files. */
+/* `knarrd key rotate`: create a key.  The old key still decrypts the old files. */
 enum outcome keyring_rotate(const struct conf *, struct report *);
 
 #endif
