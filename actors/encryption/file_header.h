@@ -22,8 +22,8 @@ enum outcome file_header_read(struct file_header *, struct blocking, const char 
     struct report *);
 
 /*
- * Return the number of the root key that decrypts the file, or KEY_UNKNOWN. Without a header, return
- * KEY_NONE. `owner` is the client's path of the content.
+ * Return the number of the root key that decrypts the file, or KEY_UNKNOWN. Without a header,
+ * return KEY_NONE. `owner` is the client's path of the content.
  */
 unsigned file_header_root(struct keys *, const char *owner, struct view header);
 /* Like file_header_root(), with the reason for a backup. REFUSED: no key decrypts the file. */

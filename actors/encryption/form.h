@@ -36,8 +36,8 @@ bool form_fits(const struct form *, const char *path, struct view header);
 /* Return true if files may have a retired key, or a layout that the configuration now forbids. */
 bool form_may_be_outdated(const struct conf *);
 /*
- * Find the form of a backup's copy from its first bytes, and change the stored `size` to the size of
- * the content. False: the copy should be encrypted, but its header or its size is wrong.
+ * Find the form of a backup's copy from its first bytes, and change the stored `size` to the size
+ * of the content. False: the copy should be encrypted, but its header or its size is wrong.
  */
 bool form_examine_copy(const struct conf *, const struct conf_backend *, struct view first,
     bool *is_encrypted, uint64_t *size);
@@ -61,7 +61,9 @@ uint64_t form_label(const struct form *, const char *path, struct view plain);
 
 /* Append the content of a new guard. */
 void form_make_guard(const struct form *, struct bytes *guard);
-/* Read the guard of a backup. REFUSED: the guard is encrypted, and the settings or keys do not fit. */
+/*
+ * Read the guard of a backup. REFUSED: the guard is encrypted, and the settings or keys do not fit.
+ */
 enum outcome form_check_guard(const struct conf *, unsigned backup, struct blocking stored,
     struct report *);
 

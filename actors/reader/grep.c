@@ -14,7 +14,10 @@ enum {
     FOLDED_MAX = 2 * CHARACTERS,
 };
 
-/* Return an upper bound for the character that ends a range.  PCRE2 may skip blanks, \Q and \E before. */
+/*
+ * Return an upper bound for the character that ends a range. PCRE2 may skip blanks, \Q and \E
+ * before.
+ */
 static size_t
 range_end(const char *at)
 {

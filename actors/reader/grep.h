@@ -8,8 +8,9 @@
  *                       ▲ └────▶ GREP_OVER                                  │
  *                       └───────────────────────────────────────────────────┘
  *
- * A grep holds GREP_BUFFER_BYTES of a file at a time, and searches only that much of a longer line. A grep can resume at the position of an earlier grep. A file with a NUL in its first 8 KiB is binary and
- * has no lines.
+ * A grep holds GREP_BUFFER_BYTES of a file at a time, and searches only that much of a longer line.
+ * A grep can resume at the position of an earlier grep. A file with a NUL in its first 8 KiB is
+ * binary and has no lines.
  *
  * The expression is Perl-compatible and uses UTF-8. Invalid UTF-8 never matches, but is harmless.
  * The work is limited: see pattern.h. \C and \X are refused.

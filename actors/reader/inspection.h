@@ -10,7 +10,10 @@
 #include "actors/reader/source.h"
 #include "base/bytes.h"
 
-/* Describe the files, with frequent pauses. `asked` and `found` are the bodies of INSPECT and INSPECTED. */
+/*
+ * Describe the files, with frequent pauses. `asked` and `found` are the bodies of INSPECT and
+ * INSPECTED.
+ */
 void inspection_run(struct sources *, struct fiber *, bool is_plain, struct view asked,
     struct bytes *found);
 

@@ -210,7 +210,9 @@ is_wanted(struct search *self)
     return glob_matches(self->glob, relative);
 }
 
-/* Return true if the search would enter unfinished uploads, or cross between buckets and viking://. */
+/*
+ * Return true if the search would enter unfinished uploads, or cross between buckets and viking://.
+ */
 static bool
 is_in_other_tree(const struct search *self)
 {

@@ -44,8 +44,9 @@ enum source_choice {
 };
 
 /*
- * Like blocking_read, for a job that may pause. `served_by` gets 1 + the serial number of the backup
- * that has answered, or 0; the pointer may be NULL. With `shows_damage`, no backup stands in for an unreadable file.
+ * Like blocking_read, for a job that may pause. `served_by` gets 1 + the serial number of the
+ * backup that has answered, or 0; the pointer may be NULL. With `shows_damage`, no backup stands in
+ * for an unreadable file.
  */
 enum outcome source_read(struct sources *, struct fiber *, enum source_choice, struct reading *,
     uint64_t *served_by, struct report *);
@@ -60,7 +61,10 @@ source_primary(const struct sources *self, struct fiber *fiber)
 enum outcome readable_path(struct view path, struct report *);
 
 void sources_receive(struct sources *, struct envelope *); /* LOCATED, BACKUP_RESPONSE or HASHING */
-/* Call at a start and after a reload. Backups may be new or gone, so every read of a backup begins again. */
+/*
+ * Call at a start and after a reload. Backups may be new or gone, so every read of a backup begins
+ * again.
+ */
 void sources_renew(struct sources *);
 void sources_woken(struct sources *);                             /* for timeouts */
 void sources_scan(struct sources *, const struct message_scan *); /* primary_scan.c */

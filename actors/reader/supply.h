@@ -10,8 +10,8 @@
  *     encrypted    any other                        encrypted on the way    the supply
  *
  * A PULL names a version by size and hash. A file that has grown since still has that version as
- * its head, and a replaced version may be pinned (actors/journal/feed/pins.c). A worker may be hostile, so the configuration decides the form, and a backup gets no
- * bytes of an excluded file.
+ * its head, and a replaced version may be pinned (actors/journal/feed/pins.c). A worker may be
+ * hostile, so the configuration decides the form, and a backup gets no bytes of an excluded file.
  */
 #include "actors/runtime/actor.h"
 #include "backends/backend.h"

@@ -3,7 +3,9 @@
  *
  *     a copy ──▶ decrypt ──▶ the first `size` bytes ──▶ hash ──▶ the primary, or nothing
  *
- * The address of a copy is only a guess, because the hash decides. The file appears on the primary after the verification. A version without a hash takes only the file at its own path, and is named.
+ * The address of a copy is only a guess, because the hash decides. The file appears on the primary
+ * after the verification. A version without a hash takes only the file at its own path, and is
+ * named.
  */
 #include "actors/restore/restore_internal.h"
 

@@ -123,7 +123,10 @@ read_sample(struct restore_run *self)
     return for_each_path(self, PATHS_LATER);
 }
 
-/* Warn if the key file lacks the server's key. The server has its key in memory, but a restore needs the file. */
+/*
+ * Warn if the key file lacks the server's key. The server has its key in memory, but a restore
+ * needs the file.
+ */
 static void
 check_key_file(struct restore_run *self)
 {

@@ -13,8 +13,8 @@
  * The base is the newest complete state: a surviving catalog, or else a whole point. A restore
  * takes the base and all later rows. Only seq orders rows, and only the hash chooses a copy.
  *
- * A drill is a restore without a destination, and reads neither the primary nor the catalog. A restore
- * keeps no record of its progress: the next run finds the right files on the primary.
+ * A drill is a restore without a destination, and reads neither the primary nor the catalog. A
+ * restore keeps no record of its progress: the next run finds the right files on the primary.
  */
 #ifndef ACTORS_RESTORE_RESTORE_H
 #define ACTORS_RESTORE_RESTORE_H

@@ -28,7 +28,9 @@
 #include <assert.h>
 #include <jansson.h>
 
-/* The backups follow, the preferred backup first. The rows of the catalog count as the primary's. */
+/*
+ * The backups follow, the preferred backup first. The rows of the catalog count as the primary's.
+ */
 enum { SOURCE_PRIMARY, SOURCE_JOURNAL, SOURCE_BACKUPS };
 
 struct restore_source {

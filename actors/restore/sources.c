@@ -115,7 +115,9 @@ give_up(struct restore_run *self, struct restore_source *source, const struct re
     source->answers = false;
 }
 
-/* Return true if the backup has answered before, or if its worker may not have found the run yet. */
+/*
+ * Return true if the backup has answered before, or if its worker may not have found the run yet.
+ */
 static bool
 may_reconnect(const struct restore_run *self, const struct restore_source *source)
 {

@@ -12,8 +12,8 @@
  *               BACKUP_RESPONSE HASHING        to the reader
  *
  * A backup has no key, and a worker may lie. So a backup answers with stored bytes, and the server
- * checks them (backends/place/verified_read.h). The verifier touches no place. So one verifier serves all
- * backups, and a hanging place delays no other place.
+ * checks them (backends/place/verified_read.h). The verifier touches no place. So one verifier
+ * serves all backups, and a hanging place delays no other place.
  *
  * The arguments of the actor are a struct conf.
  */

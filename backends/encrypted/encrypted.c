@@ -55,7 +55,10 @@ has_old_key(struct backend *self, const char *path, const char *header)
     return is_old;
 }
 
-/* Return true if the file has the wrong encryption, or segments where only OpenViking's layout may be. */
+/*
+ * Return true if the file has the wrong encryption, or segments where only OpenViking's layout may
+ * be.
+ */
 static bool
 has_other_form(const struct backend *self, bool is_encrypted, const char *header)
 {

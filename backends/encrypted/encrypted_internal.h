@@ -51,7 +51,10 @@ void encrypted_plain_attributes(const struct backend *, const char *owner, struc
 /* Return true for the path of a marker, which no place encrypts. */
 bool encrypted_is_marker(const char *path);
 
-/* Change the stored size in the entry to the plain size. CONFLICT: the file was replaced. `is_outdated` may be NULL. */
+/*
+ * Change the stored size in the entry to the plain size. CONFLICT: the file was replaced.
+ * `is_outdated` may be NULL.
+ */
 enum outcome encrypted_plain_size(struct backend *, struct fiber *, const char *path,
     bool *is_outdated, struct entry *, struct report *);
 

@@ -211,7 +211,8 @@ may_wait(const struct content *c)
 
 /*
  * Return true if the scratch buffer is work for the encryption pool. The short last piece of a
- * download must not overtake the pieces in the pool, because the caller may hash all pieces in order.
+ * download must not overtake the pieces in the pool, because the caller may hash all pieces in
+ * order.
  */
 static bool
 needs_pool(const struct content *c)
@@ -367,7 +368,10 @@ read_verified_range(struct content *c, struct report *report)
 
 /* ---- choice of the method ------------------------------------------------------------------ */
 
-/* Go through the whole file, unless an earlier piece has done that. Up to WHOLE_MAX, that answers the read. */
+/*
+ * Go through the whole file, unless an earlier piece has done that. Up to WHOLE_MAX, that answers
+ * the read.
+ */
 static enum outcome
 pass_once(struct content *c, struct report *report)
 {
