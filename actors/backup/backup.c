@@ -10,7 +10,7 @@
  */
 #include "actors/backup/backup_internal.h"
 
-#include "actors/backup/intake.h"
+#include "actors/backup/intake/intake.h"
 #include "actors/scan/scan.h"
 #include "backends/backend.h"
 #include "backends/shorthand.h"

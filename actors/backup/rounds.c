@@ -19,7 +19,7 @@
  */
 #include "actors/backup/backup_internal.h"
 
-#include "actors/backup/intake.h"
+#include "actors/backup/intake/intake.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
 

@@ -4,7 +4,7 @@
  */
 #include "actors/restore/restore_internal.h"
 
-#include "actors/backup/intake.h"
+#include "actors/backup/intake/intake.h"
 #include "actors/backup/manifest.h"
 #include "actors/encryption/form.h"
 #include "actors/journal/journal.h"

@@ -1,6 +1,6 @@
 /* The log in a backup's place: its content after a crash, and the recovery at the next open. */
 
-#include "actors/backup/intake.h"
+#include "actors/backup/intake/intake.h"
 
 #include "base/fault/fault.h"
 #include "tests/check.h"

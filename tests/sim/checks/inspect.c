@@ -1,6 +1,6 @@
 #include "tests/sim/checks/inspect.h"
 
-#include "actors/backup/intake_internal.h"
+#include "actors/backup/intake/intake_internal.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"

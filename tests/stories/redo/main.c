@@ -1,11 +1,11 @@
 /*
- * redo_place - runs only the recovery of a backup after a crash (actors/backup/intake.h). No server
+ * redo_place - runs only the recovery of a backup after a crash (actors/backup/intake/intake.h). No server
  * sends the missing changes.
  *
  *     redo_place DIRECTORY...
  */
 
-#include "actors/backup/intake.h"
+#include "actors/backup/intake/intake.h"
 
 #include <stdio.h>
 

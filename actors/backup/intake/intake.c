@@ -1,4 +1,4 @@
-#include "actors/backup/intake_internal.h"
+#include "actors/backup/intake/intake_internal.h"
 
 #include "base/clock.h"
 #include "base/disk.h"

@@ -5,7 +5,7 @@
  * record of each path is redone, in log order. So the place never returns to an older state.
  */
 
-#include "actors/backup/intake_internal.h"
+#include "actors/backup/intake/intake_internal.h"
 
 #include "actors/backup/manifest.h"
 #include "backends/shorthand.h"

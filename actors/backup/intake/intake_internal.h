@@ -1,11 +1,11 @@
-#ifndef ACTORS_BACKUP_INTAKE_INTERNAL_H
-#define ACTORS_BACKUP_INTAKE_INTERNAL_H
+#ifndef ACTORS_BACKUP_INTAKE_INTAKE_INTERNAL_H
+#define ACTORS_BACKUP_INTAKE_INTAKE_INTERNAL_H
 
 /*
  * intake_internal - shared by intake.c and intake_redo.c: the record types and the files.
  */
 
-#include "actors/backup/intake.h"
+#include "actors/backup/intake/intake.h"
 
 enum intake_record { INTAKE_CHANGE = 1, INTAKE_FLUSHED = 2, INTAKE_WHOLE = 3 };
 

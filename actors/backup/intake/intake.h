@@ -1,5 +1,5 @@
-#ifndef ACTORS_BACKUP_INTAKE_H
-#define ACTORS_BACKUP_INTAKE_H
+#ifndef ACTORS_BACKUP_INTAKE_INTAKE_H
+#define ACTORS_BACKUP_INTAKE_INTAKE_H
 
 /*
  * intake - a log in a backup's own place, for small changes that a client waits for.
