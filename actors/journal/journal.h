@@ -4,21 +4,21 @@
 /*
  * journal - the actor that makes changes durable, and keeps the catalog.
  *
- *     receives  COMMIT AWAIT RETRY_PATHS      from the router
+ *     receives  COMMIT AWAIT RETRY_PATHS              from the router
  *               STATUS_REQUEST ROUTE RECALL           from the router
- *               PRUNE_FILES                   from the router
- *               STAGE DATA UNSTAGE            from the router
- *               FOLLOW PROGRESS RESEND        from the backups
- *               LOCATE INSPECTED, content     from the reader
+ *               PRUNE_FILES                           from the router
+ *               STAGE DATA UNSTAGE                    from the router
+ *               FOLLOW PROGRESS RESEND                from the backups
+ *               LOCATE INSPECTED, content             from the reader
  *               WORKER_CONNECTED                      from the hub
- *               RECONFIGURE                   from the supervisor; see reload.h
- *     sends     COMMITTED PAGE_RESPONSE ROUTED     to the router
- *               RELEASE_FILE REWRITE_FILE     to the router
- *               REPAIR_FILE RECALLED ADMIN_RESPONSE  to the router
- *               STAGE_CREDIT STAGED             to the router
- *               ASSIGN TUNE FEED OFFER TASK   to the backups; see feed/feed.h
- *               LOCATED INSPECT READ_REQUEST  to the reader
- *               SERVING FATAL FINISHED        to the supervisor
+ *               RECONFIGURE                           from the supervisor; see reload.h
+ *     sends     COMMITTED PAGE_RESPONSE ROUTED        to the router
+ *               RELEASE_FILE REWRITE_FILE             to the router
+ *               REPAIR_FILE RECALLED ADMIN_RESPONSE   to the router
+ *               STAGE_CREDIT STAGED                   to the router
+ *               ASSIGN TUNE FEED OFFER TASK           to the backups; see feed/feed.h
+ *               LOCATED INSPECT READ_REQUEST          to the reader
+ *               SERVING FATAL FINISHED                to the supervisor
  *
  *     COMMIT ──▶ record ──one fsync for many──▶ the primary's files
  *                                                   │
