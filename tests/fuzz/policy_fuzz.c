@@ -77,7 +77,7 @@ add_pattern(struct trial *trial, const char *text)
     int error;
 
     if (!extensions_parse(text, &list, &flaw)) {
-        must(flaw.place >= 1 && flaw.place <= strlen(text) + 1 && flaw.why[0]);
+        must(flaw.position >= 1 && flaw.position <= strlen(text) + 1 && flaw.why[0]);
         return;
     }
     must(list.count > 0 && list.count <= EXTENSIONS_MAX);
