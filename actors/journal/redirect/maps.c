@@ -242,6 +242,9 @@ store_map(struct journal *self, struct step *step)
     char *directory = view_dup(path_parent(view_of(step->path)));
     enum outcome outcome = step->text ? step_lookup(step, directory) : DONE;
 
+    /* A client's change on a disk takes no lock. So do not yield, not even for the cipher. */
+    if (self->primary_kind->traits & HAS_NO_NETWORK)
+        step->place.fiber = NULL;
     if (!step->text)
         outcome = step_change(step, (struct change){ .kind = REMOVE, .path = step->path }, NULL);
     else if (outcome == DONE ? step->entry.is_directory : step->report.cause == CAUSE_NOT_FOUND)
