@@ -21,16 +21,16 @@ static struct {
     bool is_cut;                 /* the end is a power cut, not only a kill */
     uint64_t starts_ms;          /* the delay before the restart */
     zsock_t *stop_reader, *stop; /* a message in `stop` makes the program exit */
-} workers[SITES_MAX];
+} workers[MACHINES_MAX];
 
 /*
  * Return the backup that a worker serves.  A directory may have a second worker on the same
  * machine, which waits until the first fails.
  */
 static unsigned
-backup_of(unsigned site)
+backup_of(unsigned machine)
 {
-    return site > SCRIPT_BACKUPS_MAX ? site - SCRIPT_BACKUPS_MAX : site;
+    return machine > SCRIPT_BACKUPS_MAX ? machine - SCRIPT_BACKUPS_MAX : machine;
 }
 
 static bool
@@ -41,65 +41,65 @@ has_two(unsigned backup)
 
 /* Give a worker a socket on which the script can ask it to exit. */
 static void
-open_stop_socket(unsigned site, struct worker_args *args)
+open_stop_socket(unsigned machine, struct worker_args *args)
 {
-    sim_socket_pair(&workers[site].stop, &workers[site].stop_reader);
-    args->stop = (int) zsock_fd(workers[site].stop_reader);
+    sim_socket_pair(&workers[machine].stop, &workers[machine].stop_reader);
+    args->stop = (int) zsock_fd(workers[machine].stop_reader);
 }
 
 static void
-serve_once(unsigned site)
+serve_once(unsigned machine)
 {
     struct worker_args args = {
         .server = WORKERS_ENDPOINT,
-        .backup = workers[site].name,
+        .backup = workers[machine].name,
         .kind = backend_kind_find("local"),
-        .backend = { .name = workers[site].name, .place = workers[site].place },
+        .backend = { .name = workers[machine].name, .place = workers[machine].place },
         .rate = world->settings.remote_rate,
         .stop = -1,
     };
     struct report report = { CAUSE_NONE, "" };
 
-    if (has_two(backup_of(site)))
-        open_stop_socket(site, &args);
+    if (has_two(backup_of(machine)))
+        open_stop_socket(machine, &args);
     sim_trace("the worker of %s starts", args.backup);
     worker_run(&args, &report);
     sim_trace("the worker of %s ended: %s", args.backup, report.text);
-    zsock_destroy(&workers[site].stop);
-    zsock_destroy(&workers[site].stop_reader);
+    zsock_destroy(&workers[machine].stop);
+    zsock_destroy(&workers[machine].stop_reader);
 }
 
 static void
 serve_place(void *arg)
 {
-    const unsigned site = (unsigned) (uintptr_t) arg;
+    const unsigned machine = (unsigned) (uintptr_t) arg;
 
-    poll(NULL, 0, (int) workers[site].starts_ms);
+    poll(NULL, 0, (int) workers[machine].starts_ms);
     for (;;) {
-        serve_once(site);
+        serve_once(machine);
         poll(NULL, 0, RESTART_MS);
     }
 }
 
 static void
-start(unsigned site, uint64_t in_ms)
+start(unsigned machine, uint64_t in_ms)
 {
-    workers[site].starts_ms = in_ms;
-    sim_thread_new(serve_place, (void *) (uintptr_t) site, site);
+    workers[machine].starts_ms = in_ms;
+    sim_thread_new(serve_place, (void *) (uintptr_t) machine, machine);
 }
 
 static bool
-is_there(unsigned site)
+is_there(unsigned machine)
 {
-    const unsigned backup = backup_of(site);
+    const unsigned backup = backup_of(machine);
 
-    return site == backup ? settings_is_remote(&world->settings, backup) : has_two(backup);
+    return machine == backup ? settings_is_remote(&world->settings, backup) : has_two(backup);
 }
 
 void
 workers_start(void)
 {
-    for (unsigned i = 1; i < SITES_MAX; i++) {
+    for (unsigned i = 1; i < MACHINES_MAX; i++) {
         if (!is_there(i))
             continue;
         snprintf(workers[i].name, sizeof workers[i].name, "b%u", backup_of(i));
@@ -112,10 +112,10 @@ workers_start(void)
 void
 workers_calm(void)
 {
-    for (unsigned i = 1; i < SITES_MAX; i++) {
+    for (unsigned i = 1; i < MACHINES_MAX; i++) {
         sim_network_partition(i, 0);
         sim_network_delay(i, MS_NS);
-        sim_site_freeze(i, 0);
+        sim_machine_freeze(i, 0);
         workers[i].changes_left = 0;
     }
 }
@@ -144,59 +144,59 @@ pick(uint64_t *chance)
 void
 workers_disturb_network(uint64_t chance, uint64_t lasts_ms)
 {
-    const unsigned site = pick(&chance);
+    const unsigned machine = pick(&chance);
 
-    if (site == 0)
+    if (machine == 0)
         return;
     if (chance % 2 == 0) {
-        sim_trace("b%u: the connection breaks", site);
-        sim_network_cut(site);
+        sim_trace("b%u: the connection breaks", machine);
+        sim_network_cut(machine);
     } else {
-        sim_trace("b%u: nothing gets through for %" PRIu64 " ms", site, lasts_ms);
-        sim_network_partition(site, sim_now_ns() + lasts_ms * MS_NS);
+        sim_trace("b%u: nothing gets through for %" PRIu64 " ms", machine, lasts_ms);
+        sim_network_partition(machine, sim_now_ns() + lasts_ms * MS_NS);
     }
 }
 
 void
 workers_disturb_machine(uint64_t chance, uint64_t lasts_ms)
 {
-    const unsigned site = pick(&chance);
+    const unsigned machine = pick(&chance);
 
-    if (site == 0)
+    if (machine == 0)
         return;
     if (chance % 3 == 0) {
-        sim_trace("b%u: the worker is frozen for %" PRIu64 " ms", site, lasts_ms);
-        sim_site_freeze(site, sim_now_ns() + lasts_ms * MS_NS);
+        sim_trace("b%u: the worker is frozen for %" PRIu64 " ms", machine, lasts_ms);
+        sim_machine_freeze(machine, sim_now_ns() + lasts_ms * MS_NS);
         return;
     }
-    if (has_two(backup_of(site)) && chance / 3 % 3 == 0) {
-        sim_trace("b%u: worker %u is told to leave", backup_of(site), site);
-        if (workers[site].stop)
-            zmq_send(zsock_resolve(workers[site].stop), "", 0, 0);
+    if (has_two(backup_of(machine)) && chance / 3 % 3 == 0) {
+        sim_trace("b%u: worker %u is told to leave", backup_of(machine), machine);
+        if (workers[machine].stop)
+            zmq_send(zsock_resolve(workers[machine].stop), "", 0, 0);
         return;
     }
-    workers[site].is_cut =
-        chance % 3 == 1 && !settings_is_shared(&world->settings, backup_of(site));
-    workers[site].changes_left = 1 + chance / 3 % CHANGES_MAX;
+    workers[machine].is_cut =
+        chance % 3 == 1 && !settings_is_shared(&world->settings, backup_of(machine));
+    workers[machine].changes_left = 1 + chance / 3 % CHANGES_MAX;
 }
 
 void
 workers_change(void)
 {
-    const unsigned site = sim_site();
+    const unsigned machine = sim_machine();
 
-    if (site == 0 || workers[site].changes_left == 0 || --workers[site].changes_left > 0)
+    if (machine == 0 || workers[machine].changes_left == 0 || --workers[machine].changes_left > 0)
         return;
-    sim_trace("b%u: %s", site, workers[site].is_cut ? "POWER CUT" : "KILL");
-    sim_site_end(site);
-    sim_hosts_end(site);
-    sim_network_end(site, !workers[site].is_cut);
-    workers[site].stop = NULL;
-    sim_disk_release(site);
-    if (workers[site].is_cut) {
-        sim_disk_cut(site);
+    sim_trace("b%u: %s", machine, workers[machine].is_cut ? "POWER CUT" : "KILL");
+    sim_machine_end(machine);
+    sim_hosts_end(machine);
+    sim_network_end(machine, !workers[machine].is_cut);
+    workers[machine].stop = NULL;
+    sim_disk_release(machine);
+    if (workers[machine].is_cut) {
+        sim_disk_cut(machine);
         world->is_damaged = true;
     }
-    start(site, random_below(&world->random, 10 * RESTART_MS));
+    start(machine, random_below(&world->random, 10 * RESTART_MS));
     sim_thread_yield();
 }

@@ -50,7 +50,7 @@ struct device *sim_device(unsigned number);
 /* Cut and restore the power of a device. DEVICES_MAX means every device. */
 void sim_disk_cut(unsigned device);
 /* Close the descriptors of a machine whose program has ended. */
-void sim_disk_release(unsigned site);
+void sim_disk_release(unsigned machine);
 void sim_disk_sync_all(void); /* makes every change durable */
 
 /* Append the file's bytes to `content`. False if the file does not exist. */

@@ -21,9 +21,9 @@ void (*sim_disk_took)(uint64_t ns);
 /* The descriptors of this process. They end with the process. */
 static struct {
     struct node *node;
-    unsigned site;   /* the site that opened the file */
-    unsigned losses; /* losses already reported, or older than the descriptor */
-    int lock;        /* LOCK_EX or LOCK_SH; 0: none */
+    unsigned machine; /* the machine that opened the file */
+    unsigned losses;  /* losses already reported, or older than the descriptor */
+    int lock;         /* LOCK_EX or LOCK_SH; 0: none */
 } fds[FDS];
 
 int
@@ -160,7 +160,7 @@ open_node(struct node *node)
     for (int i = 0; i < FDS; i++)
         if (!fds[i].node) {
             fds[i].node = node;
-            fds[i].site = sim_site();
+            fds[i].machine = sim_machine();
             fds[i].losses = disks->devices[node->device].losses;
             return FD_FIRST + i;
         }
@@ -205,10 +205,10 @@ sim_close(int fd)
 }
 
 void
-sim_disk_release(unsigned site)
+sim_disk_release(unsigned machine)
 {
     for (int i = 0; i < FDS; i++)
-        if (fds[i].node && fds[i].site == site)
+        if (fds[i].node && fds[i].machine == machine)
             sim_close(FD_FIRST + i);
 }
 

@@ -37,7 +37,7 @@ struct host {
     struct sim_wait pool_wait; /* for the next turn of the pool */
     struct sim_thread *thread; /* lets a turn wait in the middle */
     bool is_in_turn;
-    unsigned site; /* 0: the server */
+    unsigned machine; /* 0: the server */
 };
 
 struct actor {
@@ -278,7 +278,7 @@ begin_turn(struct host *host)
         return;
     }
     if (!host->thread)
-        host->thread = sim_thread_own(take_turns, host, host->site);
+        host->thread = sim_thread_own(take_turns, host, host->machine);
     sim_thread_go(host->thread);
 }
 
@@ -323,8 +323,8 @@ wanted_ns(const struct host *host)
 
     if (host->has_ended)
         return NEVER;
-    if (sim_site_thaws_ns(host->site) > sim_clock()->now_ns)
-        return sim_site_thaws_ns(host->site);
+    if (sim_machine_thaws_ns(host->machine) > sim_clock()->now_ns)
+        return sim_machine_thaws_ns(host->machine);
     if (host->is_in_turn) {
         at_ns = sim_thread_due_ns(host->thread);
         return at_ns > host->busy_until_ns ? at_ns : host->busy_until_ns;
@@ -411,7 +411,7 @@ actor_start(const struct actor_kind *kind, const char *name, const void *given,
 
     host->kind = kind;
     host->pool = pool_new();
-    host->site = sim_site();
+    host->machine = sim_machine();
     snprintf(host->name, sizeof host->name, "%s", name);
     host->self = memory_new(kind->size);
     host->wake_ms = NEVER;
@@ -440,7 +440,7 @@ actor_stop_by(struct actor **actor, uint64_t ms)
         return true;
     (*actor)->host.is_stopping = true;
     while (!(*actor)->host.has_ended && clock_ms() < ms)
-        if (sim_site() > 0)
+        if (sim_machine() > 0)
             poll(NULL, 0, 1);
         else
             pass_time(ms * 1000000);
@@ -456,7 +456,7 @@ actor_stop_by(struct actor **actor, uint64_t ms)
 void
 actor_stop(struct actor **actor)
 {
-    const uint64_t by_ms = sim_site() > 0 ? NEVER : stop_by_ms;
+    const uint64_t by_ms = sim_machine() > 0 ? NEVER : stop_by_ms;
 
     while (!actor_stop_by(actor, by_ms == NEVER ? clock_ms() + FOREVER_MS : by_ms)) {
         if (by_ms == NEVER)
@@ -467,10 +467,10 @@ actor_stop(struct actor **actor)
 }
 
 void
-sim_hosts_end(unsigned site)
+sim_hosts_end(unsigned machine)
 {
     for (struct actor *actor = actors; actor; actor = actor->next)
-        actor->host.has_ended |= actor->host.site == site;
+        actor->host.has_ended |= actor->host.machine == machine;
 }
 
 void

@@ -47,6 +47,6 @@ void sim_signal(int signal);
 uint64_t sim_turns(void);
 /* Return the maximum length of any mailbox so far. */
 size_t sim_mail_peak(void);
-void sim_hosts_end(unsigned site); /* the actors of a killed worker */
+void sim_hosts_end(unsigned machine); /* the actors of a killed worker */
 
 #endif

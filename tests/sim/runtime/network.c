@@ -15,7 +15,7 @@ enum {
 
 static struct wire *wires;
 static uint32_t peers;
-static uint64_t delay_ns[SITES_MAX], parted_until_ns[SITES_MAX];
+static uint64_t delay_ns[MACHINES_MAX], parted_until_ns[MACHINES_MAX];
 
 void
 packet_free(struct packet *packet)
@@ -43,12 +43,12 @@ drop_packets(struct wire *wire, int end, uint64_t from_ns)
 static uint64_t
 arrival_ns(const struct wire *wire, int end)
 {
-    const uint64_t remote_ns = delay_ns[wire->site], now_ns = sim_now_ns();
+    const uint64_t remote_ns = delay_ns[wire->machine], now_ns = sim_now_ns();
     uint64_t due_ns = now_ns + random_below(&world->random, NEAR_NS);
 
-    if (wire->site) {
-        if (parted_until_ns[wire->site] > now_ns)
-            due_ns = parted_until_ns[wire->site];
+    if (wire->machine) {
+        if (parted_until_ns[wire->machine] > now_ns)
+            due_ns = parted_until_ns[wire->machine];
         due_ns += remote_ns / 2 + random_below(&world->random, remote_ns);
     }
     return due_ns > wire->last_ns[end] ? due_ns : wire->last_ns[end];
@@ -67,8 +67,8 @@ trace(const struct wire *wire, int end, const struct packet *packet)
             view_of(""), NULL);
     if (!envelope)
         return;
-    snprintf(from, sizeof from, end == 1 ? "%u of %u" : "hub", wire->peer, wire->site);
-    snprintf(to, sizeof to, end == 0 ? "%u of %u" : "hub", wire->peer, wire->site);
+    snprintf(from, sizeof from, end == 1 ? "%u of %u" : "hub", wire->peer, wire->machine);
+    snprintf(to, sizeof to, end == 0 ? "%u of %u" : "hub", wire->peer, wire->machine);
     sim_trace_message(from, to, envelope);
     envelope_close(&envelope);
 }
@@ -97,7 +97,7 @@ forget_ended_wires(void)
 
     DL_FOREACH_SAFE(wires, wire, next)
     {
-        if (wire->site == 0 || wire->end[0] || wire->to[1] || sim_now_ns() <= wire->ends_ns)
+        if (wire->machine == 0 || wire->end[0] || wire->to[1] || sim_now_ns() <= wire->ends_ns)
             continue;
         DL_DELETE(wires, wire);
         free(wire);
@@ -105,7 +105,7 @@ forget_ended_wires(void)
 }
 
 struct wire *
-wire_new(struct sim_socket *from, unsigned site, struct sim_socket *to, const char *endpoint)
+wire_new(struct sim_socket *from, unsigned machine, struct sim_socket *to, const char *endpoint)
 {
     struct wire *wire = memory_new(sizeof *wire);
 
@@ -113,7 +113,7 @@ wire_new(struct sim_socket *from, unsigned site, struct sim_socket *to, const ch
     wire->end[0] = from;
     wire->end[1] = to;
     wire->peer = ++peers;
-    wire->site = strncmp(endpoint, "tcp://", 6) == 0 ? site : 0;
+    wire->machine = strncmp(endpoint, "tcp://", 6) == 0 ? machine : 0;
     wire->ends_ns = UINT64_MAX;
     snprintf(wire->endpoint, sizeof wire->endpoint, "%s", endpoint);
     DL_APPEND(wires, wire);
@@ -121,21 +121,21 @@ wire_new(struct sim_socket *from, unsigned site, struct sim_socket *to, const ch
 }
 
 void
-sim_network_delay(unsigned site, uint64_t ns)
+sim_network_delay(unsigned machine, uint64_t ns)
 {
-    delay_ns[site] = ns;
+    delay_ns[machine] = ns;
 }
 
 void
-sim_network_partition(unsigned site, uint64_t until_ns)
+sim_network_partition(unsigned machine, uint64_t until_ns)
 {
     struct packet *packet;
     struct wire *wire;
 
-    parted_until_ns[site] = until_ns;
+    parted_until_ns[machine] = until_ns;
     DL_FOREACH(wires, wire)
     {
-        for (int end = 0; end < 2 && wire->site == site; end++) {
+        for (int end = 0; end < 2 && wire->machine == machine; end++) {
             DL_FOREACH(wire->to[end], packet)
             {
                 if (packet->due_ns > sim_now_ns() && packet->due_ns < until_ns)
@@ -148,13 +148,13 @@ sim_network_partition(unsigned site, uint64_t until_ns)
 }
 
 void
-sim_network_cut(unsigned site)
+sim_network_cut(unsigned machine)
 {
     struct wire *wire;
 
     DL_FOREACH(wires, wire)
     {
-        if (wire->site != site || !wire->end[0] || !wire->end[1])
+        if (wire->machine != machine || !wire->end[0] || !wire->end[1])
             continue;
         for (int end = 0; end < 2; end++) {
             drop_packets(wire, end, sim_now_ns() + 1);

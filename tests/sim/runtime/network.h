@@ -30,7 +30,7 @@ struct wire {
     struct packet *to[2];
     uint64_t last_ns[2]; /* when the last packet arrives */
     uint32_t peer;       /* the id of end 0 at a ROUTER; changes after each loss */
-    unsigned site;       /* the worker's site; 0: within a machine */
+    unsigned machine;    /* the worker's machine; 0: within a machine */
     uint64_t ends_ns;    /* when end 1 learns that the peer is gone */
     char endpoint[ENDPOINT_BYTES];
 };
@@ -38,7 +38,7 @@ struct wire {
 void packet_free(struct packet *);
 
 /* Create a connection.  `to` is NULL if no socket is bound yet.  Packets wait until then. */
-struct wire *wire_new(struct sim_socket *from, unsigned site, struct sim_socket *to,
+struct wire *wire_new(struct sim_socket *from, unsigned machine, struct sim_socket *to,
     const char *endpoint);
 void wire_post(struct wire *, int end, struct packet *take);
 struct wire *wire_of(const struct sim_socket *); /* the first, or NULL */
@@ -52,8 +52,8 @@ uint64_t wires_due_ns(const struct sim_socket *);
 struct packet *wires_take(const struct sim_socket *); /* an arrived packet; or NULL */
 
 /* Traffic from and to the machine of this worker. */
-void sim_network_delay(unsigned site, uint64_t ns);
-void sim_network_partition(unsigned site, uint64_t until_ns);
-void sim_network_cut(unsigned site); /* cuts every current connection */
+void sim_network_delay(unsigned machine, uint64_t ns);
+void sim_network_partition(unsigned machine, uint64_t until_ns);
+void sim_network_cut(unsigned machine); /* cuts every current connection */
 
 #endif

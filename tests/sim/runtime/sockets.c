@@ -18,7 +18,7 @@ enum { FD_FIRST = 100000, ENDPOINTS_MAX = 3 };
 struct sim_socket {
     struct sim_socket *next;
     int type, number;
-    unsigned site;
+    unsigned machine;
     char endpoints[ENDPOINTS_MAX][ENDPOINT_BYTES];
     struct packet *writing, *reading;
     struct sim_mailbox *inbox;    /* if the socket is a mailbox */
@@ -46,7 +46,7 @@ zsock_new_checked(int type, const char *file, size_t line)
     (void) file, (void) line;
     socket->type = type;
     socket->number = ++numbers;
-    socket->site = sim_site();
+    socket->machine = sim_machine();
     LL_APPEND(sockets, socket);
     return (zsock_t *) socket;
 }
@@ -76,13 +76,13 @@ zsock_destroy_checked(zsock_t **self, const char *file, size_t line)
 }
 
 void
-sim_network_end(unsigned site, bool notifies_peer)
+sim_network_end(unsigned machine, bool notifies_peer)
 {
     struct sim_socket *socket;
 
     LL_FOREACH(sockets, socket)
     {
-        if (socket->site == site)
+        if (socket->machine == machine)
             wires_leave(socket, notifies_peer);
     }
 }
@@ -134,7 +134,7 @@ zsock_connect(zsock_t *self, const char *format, ...)
     va_start(args, format);
     vsnprintf(endpoint, sizeof endpoint, format, args);
     va_end(args);
-    wire_new(of(self), sim_site(), who_is_bound(endpoint), endpoint);
+    wire_new(of(self), sim_machine(), who_is_bound(endpoint), endpoint);
     return 0;
 }
 
@@ -163,7 +163,7 @@ post_mail(const struct sim_socket *socket, struct packet *packet)
     body_init(&body);
     if (packet->count > 1)
         zmq_msg_move(&body.frame, &packet->frames[1]);
-    sim_post(sim_mailbox(socket->mailbox), view_of(socket->site > 0 ? "worker" : "hub"), false,
+    sim_post(sim_mailbox(socket->mailbox), view_of(socket->machine > 0 ? "worker" : "hub"), false,
         envelope_message(envelope), &body);
     envelope_close(&envelope);
     packet_free(packet);

@@ -21,6 +21,6 @@ void sim_socket_pair(zsock_t **one, zsock_t **other);
 uint64_t sim_socket_due_ns(const struct sim_socket *); /* when a packet can be received */
 
 /* Close every socket of the machine. `notifies_peer`: the server is notified. */
-void sim_network_end(unsigned site, bool notifies_peer);
+void sim_network_end(unsigned machine, bool notifies_peer);
 
 #endif

@@ -21,7 +21,7 @@ struct sim_thread {
     void *stack;
     void (*run)(void *);
     void *arg;
-    unsigned site;
+    unsigned machine;
     const struct sim_wait *wait; /* NULL: the thread does not sleep */
     uint64_t busy_until_ns;      /* the thread waits for its disk */
     bool has_ended;
@@ -29,7 +29,7 @@ struct sim_thread {
 
 static ucontext_t between; /* the context of the scheduler */
 static struct sim_thread *threads, *current;
-static uint64_t frozen_until_ns[SITES_MAX];
+static uint64_t frozen_until_ns[MACHINES_MAX];
 
 static void
 begin(void)
@@ -56,11 +56,11 @@ coroutine_new(void (*run)(void *), void *arg, size_t stack_bytes)
 }
 
 struct sim_thread *
-sim_thread_own(void (*run)(void *), void *arg, unsigned site)
+sim_thread_own(void (*run)(void *), void *arg, unsigned machine)
 {
     struct sim_thread *thread = coroutine_new(run, arg, STACK_BYTES);
 
-    thread->site = site;
+    thread->machine = machine;
     return thread;
 }
 
@@ -69,7 +69,7 @@ sim_thread_small(void (*run)(void *), void *arg)
 {
     struct sim_thread *thread = coroutine_new(run, arg, SMALL_STACK_BYTES);
 
-    thread->site = sim_site();
+    thread->machine = sim_machine();
     thread->busy_until_ns = sim_now_ns();
     LL_APPEND(threads, thread);
     return thread;
@@ -84,18 +84,18 @@ sim_thread_free(struct sim_thread *thread)
 }
 
 struct sim_thread *
-sim_thread_new(void (*run)(void *), void *arg, unsigned site)
+sim_thread_new(void (*run)(void *), void *arg, unsigned machine)
 {
-    struct sim_thread *thread = sim_thread_own(run, arg, site);
+    struct sim_thread *thread = sim_thread_own(run, arg, machine);
 
     LL_APPEND(threads, thread);
     return thread;
 }
 
 unsigned
-sim_site(void)
+sim_machine(void)
 {
-    return current ? current->site : 0;
+    return current ? current->machine : 0;
 }
 
 void
@@ -138,7 +138,7 @@ sim_wait_due_ns(const struct sim_wait *wait)
 uint64_t
 sim_thread_due_ns(const struct sim_thread *thread)
 {
-    const uint64_t free_ns = later(thread->busy_until_ns, frozen_until_ns[thread->site]);
+    const uint64_t free_ns = later(thread->busy_until_ns, frozen_until_ns[thread->machine]);
 
     if (thread->has_ended)
         return UINT64_MAX;
@@ -199,25 +199,25 @@ sim_threads_turn(void)
 }
 
 void
-sim_site_freeze(unsigned site, uint64_t until_ns)
+sim_machine_freeze(unsigned machine, uint64_t until_ns)
 {
-    frozen_until_ns[site] = until_ns;
+    frozen_until_ns[machine] = until_ns;
 }
 
 uint64_t
-sim_site_thaws_ns(unsigned site)
+sim_machine_thaws_ns(unsigned machine)
 {
-    return frozen_until_ns[site];
+    return frozen_until_ns[machine];
 }
 
 void
-sim_site_end(unsigned site)
+sim_machine_end(unsigned machine)
 {
     struct sim_thread *thread;
 
     LL_FOREACH(threads, thread)
     {
-        thread->has_ended |= thread->site == site;
+        thread->has_ended |= thread->machine == machine;
     }
 }
 
@@ -246,7 +246,7 @@ zactor_new(zactor_fn run, void *arg)
     actor->run = run;
     actor->arg = arg;
     sim_socket_pair(&actor->ours, &actor->its);
-    actor->thread = sim_thread_new(run_actor, actor, sim_site());
+    actor->thread = sim_thread_new(run_actor, actor, sim_machine());
     return actor;
 }
 

@@ -18,7 +18,7 @@
 struct sim_socket;
 struct sim_thread;
 
-enum { WATCHED_MAX = 80, TIMES_MAX = 4, SITES_MAX = 9 };
+enum { WATCHED_MAX = 80, TIMES_MAX = 4, MACHINES_MAX = 9 };
 
 /* Wait until one of the sockets is readable, until one of the times, or until `until_ns`. */
 struct sim_wait {
@@ -29,18 +29,18 @@ struct sim_wait {
     uint64_t until_ns;
 };
 
-/* Start a thread.  `site` is the machine of a worker; 0: the server's machine. */
-struct sim_thread *sim_thread_new(void (*run)(void *), void *arg, unsigned site);
-/* Start a thread with a small stack, at the running site.  Free the thread after its end. */
+/* Start a thread.  `machine` numbers a worker; 0: the server's machine. */
+struct sim_thread *sim_thread_new(void (*run)(void *), void *arg, unsigned machine);
+/* Start a thread with a small stack, on the running machine.  Free the thread after its end. */
 struct sim_thread *sim_thread_small(void (*run)(void *), void *arg);
 void sim_thread_free(struct sim_thread *);
-/* Return the site of the running thread. */
-unsigned sim_site(void);
+/* Return the machine of the running thread. */
+unsigned sim_machine(void);
 /*
  * Create a thread that the caller schedules. sim_thread_go runs the thread until it sleeps or
  * yields.
  */
-struct sim_thread *sim_thread_own(void (*run)(void *), void *arg, unsigned site);
+struct sim_thread *sim_thread_own(void (*run)(void *), void *arg, unsigned machine);
 void sim_thread_go(struct sim_thread *);
 void sim_thread_yield(void);
 /* Return when the thread wakes up; UINT64_MAX: the thread has ended. */
@@ -54,8 +54,8 @@ uint64_t sim_threads_due_ns(void);
 void sim_threads_turn(void); /* runs one due thread */
 
 /* Faults of a machine. */
-void sim_site_freeze(unsigned site, uint64_t until_ns);
-uint64_t sim_site_thaws_ns(unsigned site);
-void sim_site_end(unsigned site); /* the site's threads never continue */
+void sim_machine_freeze(unsigned machine, uint64_t until_ns);
+uint64_t sim_machine_thaws_ns(unsigned machine);
+void sim_machine_end(unsigned machine); /* the machine's threads never continue */
 
 #endif
