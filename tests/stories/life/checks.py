@@ -23,8 +23,15 @@ def clients_see_the_model(life):
     compare(life, "present differs", life.model.files, life.real.files())
 
 
+def changes_during_a_pause(life):
+    """If all backups are paused, recent changes are on no backup. Within the allowed lag, that is OK."""
+    if not life.model.backups <= life.paused:
+        return set()
+    return {path for files in life.recent for path in life.model.files.differences(files)}
+
+
 def backups_restore_the_model(life):
-    optional = life.model.excluded_everywhere()
+    optional = {*life.model.excluded_everywhere(), *changes_during_a_pause(life)}
     with life.real.clone() as clone:
         code, text = clone.run("restore")
         clone.start()

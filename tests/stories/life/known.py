@@ -35,9 +35,18 @@ def has_excludes(life, _):
     return any(rule != "none" for rule in model.excludes.values()) or bool(model.targets and model.backups - model.targets)
 
 
+def has_changed_a_redirect(life, _):
+    """The model knows only the present rule. A former rule may have kept a file from a backup."""
+    return sum(step[0] == "redirect" for step in life.done) > 1
+
+
 def has_replaced_the_other_target(life, failure):
     targets = life.model.targets
     return failure.backup in targets and any(life.has_done("replace_disk", name) for name in targets - {failure.backup})
+
+
+def had_outage_and_new_rule(life, failure):
+    return life.has_done("detach", failure.backup) and life.has_done("exclude", failure.backup)
 
 
 def had_crash(life, _):
@@ -50,9 +59,12 @@ KNOWN = [
     ("a start without a catalog cannot ask a worker for redirected files", "restarts do not help", has_redirected_to_the_worker),
     ("a damaged copy becomes a kept version, which no repair reaches", "remedy costs versions", had_damaged_copy),
     ("a returning backup has files that clients have removed", "files are reported as lost", was_added_again),
+    ("after an outage and a new exclude, a renamed file's old copy may count as unknown", "own copy is held", had_outage_and_new_rule),
     ("--at asks one backup, which may have missed that time", "past differs", has_uninformed_backup),
     ("--at asks one backup, and a rule has kept the file from that backup", "past differs", is_kept_from_a_backup),
     ("--at asks one backup, and fails if that backup has excludes", "past is refused", has_excludes),
+    ("--at asks one backup, which was no target of a former redirect", "past differs", has_changed_a_redirect),
+    ("--at asks one backup, which was no target of a former redirect", "past is refused", has_changed_a_redirect),
 ]
 
 
