@@ -23,15 +23,25 @@ def clients_see_the_model(life):
     compare(life, "present differs", life.model.files, life.real.files())
 
 
-def changes_during_a_pause(life):
-    """If all backups are paused, recent changes are on no backup. Within the allowed lag, that is OK."""
+def is_recent_state(life, path, found):
+    return any(files.get(path) == found.get(path) for files in life.recent)
+
+
+def lagging_in_a_pause(life, found):
+    """If all backups are paused, a path may have a recent state. Within the allowed lag, that is OK."""
     if not life.model.backups <= life.paused:
         return set()
-    return {path for files in life.recent for path in life.model.files.differences(files)}
+    return {path for path in life.model.files.differences(found) if is_recent_state(life, path, found)}
+
+
+def names_a_paused_new_disk(life, text):
+    """A pause may come before a new disk has a manifest. A restore must then name that backup, and end with 1."""
+    return life.is_rearranged and any(life.has_done("replace_disk", name) and "the manifest of '%s' is missing" % name in text
+                                      for name in life.paused)
 
 
 def backups_restore_the_model(life):
-    optional = {*life.model.excluded_everywhere(), *changes_during_a_pause(life)}
+    optional = life.model.excluded_everywhere()
     with life.real.clone() as clone:
         code, text = clone.run("restore")
         clone.start()
@@ -39,8 +49,8 @@ def backups_restore_the_model(life):
     # The whole point follows a removal after a moment. Until then, a restore brings the file back, and names the file.
     returned = text.partition("removed after the last whole point")[2].split()
     extra = {path for path in found if path not in life.model.files and "viking://resources/" + path in returned}
-    compare(life, "restore differs", life.model.files, found, {*optional, *extra})
-    if code != 0 and not optional:
+    compare(life, "restore differs", life.model.files, found, {*optional, *extra, *lagging_in_a_pause(life, found)})
+    if code != 0 and not optional and not names_a_paused_new_disk(life, text):
         life.fail("complete restore fails", text)
 
 
@@ -89,7 +99,7 @@ def verify_finds_nothing(life):
 def loss_is_within_the_lag(life, found):
     """After a restore, each path has a state from the time since all backups were last complete."""
     for path, difference in life.model.files.differences(found).items():
-        if all(files.get(path) != found.get(path) for files in life.recent):
+        if not is_recent_state(life, path, found):
             life.fail("loss exceeds the lag", "%s is %s" % (path, difference), path=path)
 
 
