@@ -94,7 +94,13 @@ struct change {
     uint64_t as_of;      /* the journal's number of this version; or 0 */
     const uint8_t *hash; /* SHA-256; other content is a CONFLICT */
     bool is_conditional; /* another writer's file at path is a CONFLICT */
-    bool is_path_ready;  /* the parent is a directory, and path is no directory */
+
+    /*
+     * A result of a PUT, a LINK or a file's CHMOD, or NULL. Only a bucket sets the result: to the new
+     * object's entry.version, or to 0 if the service may have stored other bytes.
+     */
+    uint64_t *etag;
+    bool is_path_ready; /* the parent is a directory, and path is no directory */
 };
 
 /* Apply a change. `content` is the whole content of a PUT. */

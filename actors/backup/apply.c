@@ -211,6 +211,29 @@ identify_by_hash(struct job *job, struct inspection *here, struct report *report
     return is_wrong_copy(outcome, report) ? DONE : outcome;
 }
 
+/*
+ * Identify the object as the recorded copy. After a new key, only the server can tell whether that
+ * copy has the row's content. If the primary's file does not show that, the bytes decide.
+ */
+static enum outcome
+identify_by_etag(struct job *job, struct inspection *here, struct report *report)
+{
+    const struct copy *copy = &job->old.copy;
+    const struct message_item *row = &job->item.row;
+    const bool may_have_other_form = job->backup->args.backend.encrypted.holder &&
+        row->hash.length > 0 && copy->stored.size >= row->size;
+
+    here->occupant.is_right = copy_has(copy, row->hash);
+    if (!here->occupant.is_right && may_have_other_form) {
+        here->occupant.is_right = pull_ask(job, PULL_SAME_CONTENT, report) == DONE;
+        if (!here->occupant.is_right && copy->seq >= row->seq)
+            return identify_by_hash(job, here, report);
+    }
+    here->occupant.copy = *copy;
+    here->verification.entry = here->occupant.entry;
+    return DONE;
+}
+
 /* Save the file at the path, if necessary. After DONE, the file may be destroyed. */
 static enum outcome
 give_up_file(struct job *job, struct inspection *here, struct report *report)
@@ -258,6 +281,7 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
         (may_be_unflushed || (relabels && here->attributes.are_unsupported)))
         return content_rewrite(job, job->item.path, &here->occupant.copy, report);
     job->item.copy = here->occupant.copy;
+    job->etag = here->occupant.copy.etag;
     change.kind = CHMOD;
     change.sets_attributes = relabels;
     if (relabels || (here->occupant.entry.mode != row->mode && !here->occupant.entry.has_no_mode)) {
@@ -266,7 +290,9 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
         if (outcome != DONE)
             return outcome;
     }
-    job->item.copy = item_copy(&job->item, here->occupant.copy.stored);
+    content_record(job, here->occupant.copy.stored);
+    if (here->occupant.copy.etag == 0) /* a copy of unverified bytes */
+        job->item.copy.etag = 0;
     return DONE;
 }
 
@@ -300,6 +326,17 @@ ask_primary(struct job *job, const struct inspection *here, enum pull_kind kind,
     return outcome;
 }
 
+/*
+ * Return true if a bucket cannot copy the object onto itself: the object is archived, or the service
+ * or the keys allow no COPY. An upload then sets the metadata.
+ */
+static bool
+is_refused_copy(const struct job *job, enum outcome outcome, const struct report *report)
+{
+    return backup_is_bucket(job->backup) &&
+        (outcome == REFUSED || (outcome == RETRY && report->cause == CAUSE_PERMISSION_DENIED));
+}
+
 static enum outcome
 apply_file(struct job *job, struct inspection *here, struct report *report)
 {
@@ -311,8 +348,12 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
         return ask_primary(job, here, PULL_VERIFICATION, report); /* always fails, and tells why */
     if (here->occupant.kind == A_FILE && row_is_comparison(&job->facts))
         outcome = ask_primary(job, here, PULL_PRESENCE, report);
-    if (has_version)
-        return keep_file(job, here, report);
+    if (has_version) {
+        outcome = keep_file(job, here, report);
+        if (!is_refused_copy(job, outcome, report))
+            return outcome;
+        outcome = DONE;
+    }
     if (here->occupant.is_right)
         versions_note_right(job);
     if (outcome == DONE)
@@ -455,6 +496,7 @@ inspect(struct job *job, struct inspection *here, struct report *report)
         here->occupant.is_right = true;
         here->occupant.copy = job->old.copy;
         break;
+    case IDENTIFY_BY_ETAG: outcome = identify_by_etag(job, here, report); break;
     case IDENTIFY_BY_HASH: outcome = identify_by_hash(job, here, report); break;
     }
     if (outcome == DONE && is_unrecorded(job, &here->occupant))

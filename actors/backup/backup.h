@@ -101,6 +101,7 @@ enum pull_kind {
     PULL_CONTENT,
     PULL_PRESENCE,     /* no bytes: the primary has a readable file at the path */
     PULL_VERIFICATION, /* no bytes: the primary's file has the hash */
+    PULL_SAME_CONTENT, /* the same, and the item's copy has that content in another form */
     PULL_MORE,
     PULL_CANCEL, /* the ticket 0 means all transfers */
 };

@@ -78,6 +78,7 @@ struct job {
     bool is_replacing;            /* the old file at the path may go at any moment */
     bool is_repair, is_extension; /* the old file does not become a kept version */
     bool is_woken;
+    uint64_t etag; /* the result of the last change */
     struct message_result result;
 };
 
@@ -222,6 +223,12 @@ backup_has(const struct backup *self, enum backend_trait trait)
 }
 
 static inline bool
+backup_is_bucket(const struct backup *self)
+{
+    return !backup_has(self, HAS_NO_NETWORK);
+}
+
+static inline bool
 backup_is_volatile(const struct backup *self)
 {
     return !backup_has(self, IS_PERSISTENT);
@@ -309,7 +316,9 @@ enum outcome content_verify(struct job *, struct verification *, const struct co
 #define NEWER_ITEMS ASIDE_DIRECTORY "/newer"
 enum outcome content_set_aside(struct job *, const struct verification *, bool is_newer,
     struct report *);
-struct change content_change(const struct job *, uint64_t stored_size); /* the PUT for the row */
+struct change content_change(struct job *, uint64_t stored_size); /* the PUT for the row */
+/* Record the file of the job's last change as the row's copy. */
+void content_record(struct job *, struct fingerprint stored);
 /* Each of these sets job->item.copy. */
 enum outcome content_write_inlined(struct job *, struct report *);
 enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);

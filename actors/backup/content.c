@@ -4,7 +4,7 @@
  *     source                      checked against
  *     ------------------------    ---------------------------------------------------------
  *     the OFFER                   nothing: the row's hash was computed from these bytes
- *     a copy in this place        the hash of its stored bytes, from the manifest
+ *     a copy in this place        the manifest's hash of its stored bytes; in a bucket, its ETag
  *     the server, plain           the row's hash; after an append, together with the old copy
  *     the server, encrypted       the reader's hash of the sent bytes; the reader has
  *                                   compared the plain content with the row
@@ -70,6 +70,7 @@ content_verify(struct job *job, struct verification *verification, const struct 
     struct copy *found, struct report *report)
 {
     const struct message_item *row = &job->item.row;
+    const struct bucket *bucket = job->backup->args.backend.bucket;
     const enum outcome outcome = verify_copy(job_place(job), verification,
         &(struct fingerprint){ .size = row->size + row->size / 16 + 4096 }, report);
 
@@ -78,6 +79,8 @@ content_verify(struct job *job, struct verification *verification, const struct 
     *found = content_found(verification, row->mtime_ns);
     if (recorded->exists && content_hash_is(verification->hash, recorded->stored.hash))
         *found = *recorded;
+    if (bucket && !bucket->loses_metadata) /* else the version may be only a time */
+        found->etag = verification->entry.version;
     if (copy_has(found, row->hash))
         return DONE;
     if (job->backup->args.backend.encrypted.holder && row->hash.length > 0 &&
@@ -118,7 +121,7 @@ content_set_aside(struct job *job, const struct verification *wrong, bool is_new
 /* ---- writing ------------------------------------------------------------------------------- */
 
 struct change
-content_change(const struct job *job, uint64_t stored_size)
+content_change(struct job *job, uint64_t stored_size)
 {
     const struct message_item *row = &job->item.row;
 
@@ -131,7 +134,15 @@ content_change(const struct job *job, uint64_t stored_size)
         .as_of = row->seq,
         .succession = versions_succession(job),
         .attributes = row->attributes,
-        .is_encrypted = !is_plain(job) };
+        .is_encrypted = !is_plain(job),
+        .etag = &job->etag };
+}
+
+void
+content_record(struct job *job, struct fingerprint stored)
+{
+    job->item.copy = item_copy(&job->item, stored);
+    job->item.copy.etag = job->etag;
 }
 
 enum outcome
@@ -147,7 +158,7 @@ content_write_inlined(struct job *job, struct report *report)
         content_hash_from(stored.hash, job->item.row.hash);
     else
         content_hash_of(content, stored.hash);
-    job->item.copy = item_copy(&job->item, stored);
+    content_record(job, stored);
     job->result.size = job->item.row.size;
     return DONE;
 }
@@ -234,7 +245,7 @@ write_from(struct job *job, struct content_source *source, struct report *report
     body_clear(&body);
     outcome = upload_end(&upload, outcome, report);
     if (outcome == DONE)
-        job->item.copy = item_copy(&job->item, source->whole);
+        content_record(job, source->whole);
     return outcome;
 }
 
@@ -326,7 +337,9 @@ link_from(struct job *job, const struct item *other, const struct entry *entry, 
         .to = job->item.path,
         .mode = entry->mode };
     struct verification verification = { .path = other->path };
-    enum outcome outcome = verify_copy(job_place(job), &verification, &other->copy.stored, report);
+    enum outcome outcome = copy_matches_object(&other->copy, entry)
+        ? DONE
+        : verify_copy(job_place(job), &verification, &other->copy.stored, report);
 
     verification_fini(&verification);
     if (outcome == DONE ||
@@ -340,7 +353,7 @@ link_from(struct job *job, const struct item *other, const struct entry *entry, 
     change.sets_attributes = true;
     outcome = is_equal ? DONE : job_change(job, change, report);
     if (outcome == DONE)
-        job->item.copy = item_copy(&job->item, other->copy.stored);
+        content_record(job, other->copy.stored);
     return outcome;
 }
 

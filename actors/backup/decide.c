@@ -84,9 +84,10 @@ trusts_manifest(const struct row_facts *f, const struct occupant *here)
     const bool record_is_reliable = row_has_applied_predecessor(f) && !is_repair(f);
     const bool record_fits_row = copy_has(copy, f->row->hash) && copy->mtime_ns == f->row->mtime_ns;
     const bool is_new_write = copy->seq != f->row->seq && f->old->row.mode == f->row->mode;
+    const bool looks_untouched = occupant_resembles(here, copy->stored.size, copy->mtime_ns) &&
+        (copy->etag == 0 || copy_matches_object(copy, &here->entry));
 
-    return record_is_reliable && record_fits_row && !is_new_write &&
-        occupant_resembles(here, copy->stored.size, copy->mtime_ns);
+    return record_is_reliable && record_fits_row && !is_new_write && looks_untouched;
 }
 
 static bool
@@ -108,8 +109,11 @@ decide_identification(const struct row_facts *f, const struct occupant *here)
         return IDENTIFY_BY_MANIFEST;
     if (f->row->kind == NO_ROW || (f->row->excluded && !f->offer->evicts))
         return IDENTIFY_NOT;
-    return row_is_comparison(f) || hash_may_save_transfer(f, here) ? IDENTIFY_BY_HASH
-                                                                   : IDENTIFY_NOT;
+    if (!row_is_comparison(f) && !hash_may_save_transfer(f, here))
+        return IDENTIFY_NOT;
+    /* Before a repair, a read may have found damage that the ETag does not show. */
+    return !is_repair(f) && copy_matches_object(&f->old->copy, &here->entry) ? IDENTIFY_BY_ETAG
+                                                                             : IDENTIFY_BY_HASH;
 }
 
 /* ---- disposing of the occupant ------------------------------------------------------------- */

@@ -55,6 +55,7 @@ bool row_is_done(const struct row_facts *);
 enum identification {
     IDENTIFY_NOT,         /* the answer would change nothing */
     IDENTIFY_BY_MANIFEST, /* the file counts as the recorded copy, and is right */
+    IDENTIFY_BY_ETAG,     /* the object is the recorded copy, which may be right or outdated */
     IDENTIFY_BY_HASH,
 };
 

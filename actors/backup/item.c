@@ -20,6 +20,13 @@ copy_is_plain(const struct copy *copy)
     return copy_has(copy, content_hash_view(copy->stored.hash));
 }
 
+bool
+copy_matches_object(const struct copy *copy, const struct entry *object)
+{
+    return copy->exists && copy->etag != 0 && copy->etag == object->version &&
+        copy->stored.size == object->size;
+}
+
 struct copy
 item_copy(const struct item *self, struct fingerprint stored)
 {
@@ -48,6 +55,7 @@ read_copy(struct item *self)
     }
     content_hash_from(copy->stored.hash,
         m->stored_hash.length > 0 ? m->stored_hash : content_hash_view(copy->hash));
+    copy->etag = m->etag;
     copy->exists = fingerprint_is_known(&copy->stored);
 }
 
@@ -106,6 +114,7 @@ item_pack(const struct item *self, struct bytes *packed)
     m->copy = is_other ? COPY_OTHER : copy->exists ? COPY_OF_ROW : COPY_NONE;
     m->stored_size = copy->exists ? copy->stored.size : 0;
     m->stored_hash = copy->exists && !copy_has(copy, stored) ? stored : view_of("");
+    m->etag = copy->exists ? copy->etag : 0;
     m->copy_seq = other.seq;
     m->copy_hash = content_hash_view(other.hash);
     m->copy_mtime_ns = other.mtime_ns;

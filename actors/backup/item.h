@@ -5,6 +5,7 @@
  *
  * While a row is announced or has failed, the copy is still an older version.
  */
+#include "backends/backend.h"
 #include "base/content_hash.h"
 #include "transport/message.h"
 
@@ -18,6 +19,7 @@ struct copy {
     uint64_t seq, mtime_ns, label;    /* of the row that has brought the file */
     uint8_t hash[CONTENT_HASH_BYTES]; /* of that row */
     struct fingerprint stored;        /* size and SHA-256 of the bytes in the place */
+    uint64_t etag; /* in a bucket: an object with this entry.version has these bytes; 0: unknown */
 };
 
 struct item {
@@ -35,6 +37,8 @@ void item_fini(struct item *);
 struct copy item_copy(const struct item *, struct fingerprint stored);
 bool copy_has(const struct copy *, struct view hash);
 bool copy_is_plain(const struct copy *);
+/* True if its ETag and its size show that the object has the copy's bytes. */
+bool copy_matches_object(const struct copy *, const struct entry *);
 
 /* The path of the row for clients. A prior row has another path in the manifest. */
 struct view item_origin(const struct item *);

@@ -544,6 +544,7 @@ job_change(struct job *job, struct change change, struct report *report)
 {
     change.seq = ++job->backup->number;
     change.succession = versions_succession(job);
+    change.etag = &job->etag;
     return blocking_change(job_place(job), &change, body_view(&job->body).at, report);
 }
 

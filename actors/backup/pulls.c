@@ -70,7 +70,9 @@ send_pull(struct pull *pull, enum pull_kind kind, uint64_t credit)
                                       .position = pull->item->row.position,
                                       .size = pull->item->row.size,
                                       .mtime_ns = pull->item->row.mtime_ns,
-                                      .hash = pull->item->row.hash } },
+                                      .hash = pull->item->row.hash },
+                      .copy = kind == PULL_SAME_CONTENT ? pull->item->copy
+                                                        : (struct copy){ .exists = false } },
             &item);
     pull->item = NULL;
     backup_post(pull->backup, "reader",

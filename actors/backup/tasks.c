@@ -63,6 +63,7 @@ keep(struct job *job, const char *id_path, struct report *report)
     if (outcome == DONE)
         outcome = job_change(job,
             (struct change){ .kind = LINK, .path = job->item.path, .to = id_path }, report);
+    found.etag = job->etag;
     if (outcome == DONE && job_await_index(job))
         manifest_put_copy(&job->backup->manifest, id_path, &found);
     return outcome;

@@ -228,12 +228,29 @@ open_stream(struct supply *self)
         .form = self->kind == PULL_CONTENT ? self->form : form_plain(NULL) });
 }
 
+/*
+ * Return true if the hash of the backup's copy stands for this content. A plain hash counts only
+ * where plain copies may exist. Otherwise a worker could confirm a guess of the content.
+ */
+static bool
+is_content_of_copy(const struct supply *self, const uint8_t plain[CONTENT_HASH_BYTES])
+{
+    const struct copy *copy = &self->wanted.copy;
+
+    if (copy_has(copy, content_hash_view(plain)))
+        return !self->form.encrypts || self->conf->allows_plain;
+    return form_recognizes(self->form.keys, self->wanted.path, plain,
+        content_hash_view(copy->hash));
+}
+
 static bool
 has_wanted_hash(const struct supply *self)
 {
     struct fingerprint found = { .size = self->wanted.row.size };
 
     stream_plain_hash(self->stream, found.hash);
+    if (self->kind == PULL_SAME_CONTENT && !is_content_of_copy(self, found.hash))
+        return false;
     form_hash(&self->form, self->wanted.path, &found);
     return view_equal(content_hash_view(found.hash), self->wanted.row.hash);
 }

@@ -101,7 +101,8 @@ copy_file(struct task *task, const struct s3_request *source, const char *to)
             .tag = tag,
             .size = entry.size,
             .change = relabels ? change : NULL,
-            .source = relabels ? source : NULL });
+            .source = relabels ? source : NULL,
+            .etag = change->etag });
     free(tag);
     return outcome;
 }

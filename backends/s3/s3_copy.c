@@ -183,6 +183,8 @@ remember_copy(const struct copying *self)
 
     upload_tag(&self->job->request, tag);
     recent_remember(place, copy->to, tag, copy->size);
+    if (copy->etag && *tag)
+        *copy->etag = version_of(tag);
     if (copy->tag && *tag && !place->is_encrypted &&
         copy->size > (part_bytes < S3_LABEL_MAX ? part_bytes : S3_LABEL_MAX))
         sidecar_copy(self->job, copy, tag);
@@ -202,7 +204,10 @@ complete(const struct copying *self, const char *id, const struct parts *parts)
     const struct s3_request *request = s3_next_request(job);
     enum outcome outcome =
         upload_join(job, self->copy->to, id, parts, parts->count, self->copy->size);
+    char tag[S3_TAG_BYTES];
 
+    if (self->copy->etag && s3_whole_tag(parts->tags, parts->count, tag))
+        *self->copy->etag = version_of(tag);
     if (outcome == DONE)
         remember_copy(self);
     if (outcome != RETRY || (request->http.status != 404 && request->http.status / 100 != 2))
@@ -270,6 +275,8 @@ object_copy(struct job *job, const struct copy *copy)
     struct copying self = { .job = job, .copy = copy, .source = copy->source };
     enum outcome outcome;
 
+    if (copy->etag) /* unless the service reports another ETag */
+        *copy->etag = version_of(copy->tag);
     if (change && change->kind == CHMOD)
         snprintf(self.mode, sizeof self.mode, "%u", 0100000 | change->mode);
     if (change && change->kind == CHMOD && change->sets_attributes)

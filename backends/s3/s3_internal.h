@@ -202,6 +202,7 @@ struct copy {
      */
     const struct change *change;
     const struct s3_request *source;
+    uint64_t *etag; /* a result, as in a change; or NULL */
 };
 
 enum outcome object_copy(struct job *, const struct copy *);
@@ -235,6 +236,7 @@ struct task {
     struct view body;         /* the content, without an upload */
     struct multipart *upload; /* or NULL; has all parts when the change runs */
     bool is_stored;           /* the object exists */
+    bool is_verified;         /* the service has confirmed the checksum of `body` */
 };
 
 /* Apply the change. The task has the lock on its paths. */

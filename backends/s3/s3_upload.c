@@ -371,15 +371,22 @@ multipart_send(struct job *job, struct multipart *upload, unsigned number, struc
     enum outcome outcome;
     char text[16];
 
-    if (upload->exists || has_part(job, &upload->parts, number, bytes))
+    if (upload->exists)
         return DONE;
+    if (has_part(job, &upload->parts, number, bytes)) {
+        upload->verified_count++;
+        return DONE;
+    }
     snprintf(text, sizeof text, "%u", number);
     request->query = query_of("partNumber", text, "uploadId", upload->id, (char *) NULL);
     request->body = bytes;
+    request->sends_md5 = upload->task->change->etag != NULL;
     outcome = s3_send(job, HTTP_PUT, upload->task->key);
-    if (outcome == DONE)
-        parts_set(&upload->parts, number, s3_response_etag(request));
-    return outcome;
+    if (outcome != DONE)
+        return outcome;
+    parts_set(&upload->parts, number, s3_response_etag(request));
+    upload->verified_count += s3_body_is_verified(request);
+    return DONE;
 }
 
 /* ---- ending --------------------------------------------------------------------------------- */
@@ -449,6 +456,13 @@ multipart_complete(struct job *job, struct multipart *upload)
         sidecar_write(job->place, upload->task->key, upload->tag, &upload->blocks);
     s3_delete_in_background(job->place, upload->record_key, NULL);
     return DONE;
+}
+
+bool
+multipart_is_verified(const struct multipart *upload)
+{
+    return upload->verified_count == upload->part_count &&
+        (!upload->exists || parts_match_tag(&upload->parts, upload->part_count, upload->tag));
 }
 
 /* Abort the upload, unless it may be complete: Swift would delete the object's bytes. */

@@ -75,8 +75,9 @@ struct multipart {
     char id[UPLOAD_ID_BYTES]; /* "": none */
     char *record_key;
     struct parts parts;
-    unsigned part_count; /* of multipart_add() */
-    uint64_t size;       /* of these parts */
+    unsigned part_count;     /* of multipart_add() */
+    uint64_t size;           /* of these parts */
+    unsigned verified_count; /* parts whose checksum the service has confirmed */
     struct blocks *blocks;
     bool exists;            /* the whole object exists: send no parts */
     bool may_be_complete;   /* a completion was sent */
@@ -88,6 +89,8 @@ enum outcome multipart_begin(struct job *, struct multipart *); /* or resume */
 unsigned multipart_add(struct multipart *, struct view bytes);
 enum outcome multipart_send(struct job *, struct multipart *, unsigned number, struct view bytes);
 enum outcome multipart_complete(struct job *, struct multipart *);
+/* After the completion: does the object consist of verified parts? */
+bool multipart_is_verified(const struct multipart *);
 void multipart_abort(struct multipart *); /* in the background */
 void multipart_release(struct multipart *);
 

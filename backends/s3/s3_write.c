@@ -28,9 +28,21 @@ send_object(struct task *task)
     struct s3_request *request = s3_next_request(&task->job);
 
     request->body = task->body;
+    request->sends_md5 = task->change->etag != NULL;
     job_compute(&task->job, task->body.length, describe, task);
     tag_add_condition(self, task->key, request);
     return s3_send(&task->job, HTTP_PUT, task->key);
+}
+
+/* Accept the object of an earlier attempt. The job's last response describes that object. */
+static enum outcome
+adopt_object(struct task *task)
+{
+    char md5[S3_MD5_BYTES];
+
+    s3_md5(task->body, md5);
+    task->is_verified = version_of(md5) == version_of(s3_response_etag(&task->job.request));
+    return DONE;
 }
 
 /* Send a small object. After DONE, the job's last response has the ETag of the object. */
@@ -43,6 +55,7 @@ put_object(struct task *task)
         enum outcome outcome = send_object(task);
         bool exists;
 
+        task->is_verified = outcome == DONE && s3_body_is_verified(&job->request);
         if (outcome == DONE)
             tag_remember(job->place, task->key, s3_response_etag(&job->request));
         if (!tag_condition_failed(job->place, &job->request, outcome, &job->report))
@@ -52,7 +65,7 @@ put_object(struct task *task)
             return outcome;
         tag_remember(job->place, task->key, s3_response_etag(&job->request));
         if (s3_response_etag(&job->request) && object_matches(task, task->body, &job->request))
-            return DONE;
+            return adopt_object(task);
     }
     return report_set(&job->report, RETRY, CAUSE_CONFLICT, "%s: somebody else writes to %s",
         job->place->name, path_excerpt(task->change->path).text);
@@ -137,6 +150,9 @@ object_write(struct task *task)
     task->is_stored = true;
     tag = upload ? upload->tag : s3_response_etag(&job->request);
     version = version_of(tag);
+    if (task->change->etag)
+        *task->change->etag =
+            (upload ? multipart_is_verified(upload) : task->is_verified) ? version : 0;
     write_sidecar(task, tag);
     recent_remember(job->place, task->key, tag, upload ? upload->size : task->body.length);
     if (!task->change->is_path_ready && dircache_may_be_directory(job->place, task->key)) {

@@ -376,21 +376,37 @@ try_until_final(struct job *job)
 }
 
 /*
- * Hash the body. Services require an MD5 of the body of a batch delete, even with other checksums.
- * Amazon also requires the MD5 for each PUT in a bucket with Object Lock.
+ * Return true if the request needs the MD5 of its body. Services require the MD5 for a batch delete,
+ * even with other checksums. Amazon also requires the MD5 for each PUT in a bucket with Object Lock.
  */
+static bool
+needs_md5(const struct s3_request *request)
+{
+    return request->sends_md5 || request->tree ||
+        (request->method == HTTP_PUT && request->place->keep_days > 0);
+}
+
 static void
 hash_body(void *arg)
 {
     struct s3_request *request = arg;
-    char md5[S3_MD5_BASE64_BYTES];
+    char header[S3_MD5_BASE64_BYTES];
 
     if (!*request->hash)
         sigv4_hash(request->body, request->hash);
-    if (request->tree || (request->method == HTTP_PUT && request->place->keep_days > 0)) {
-        s3_md5_base64(request->body, md5);
-        s3_request_header(request, "content-md5", "%s", md5);
+    if (needs_md5(request)) {
+        s3_md5(request->body, request->md5);
+        s3_md5_base64(request->md5, header);
+        s3_request_header(request, "content-md5", "%s", header);
     }
+}
+
+bool
+s3_body_is_verified(const struct s3_request *request)
+{
+    return *request->md5 &&
+        (version_of(s3_response_etag(request)) == version_of(request->md5) ||
+            object_is_encrypted(request));
 }
 
 enum outcome
@@ -401,8 +417,8 @@ s3_send(struct job *job, enum http_method method, const char *key)
 
     request->method = method;
     request->key = key ? memory_copy(key, strlen(key)) : NULL;
-    job_compute(job, *request->hash && job->place->keep_days == 0 ? 0 : request->body.length,
-        hash_body, request);
+    job_compute(job, *request->hash && !needs_md5(request) ? 0 : request->body.length, hash_body,
+        request);
     outcome = try_until_final(job);
     if (outcome != DONE)
         uncertain_after_failure(job->place, request);

@@ -28,9 +28,11 @@ struct s3_request {
     /* The XML element that confirms success in a 2xx response. NULL: a PUT needs an ETag header. */
     const char *success_element; /* may have a wildcard */
     const char *tree;            /* of a batch delete: the prefix of all keys */
-    bool makes_directory;        /* creates a directory, which concerns other changes, too */
+    bool sends_md5;       /* so that the service verifies the body; see s3_body_is_verified() */
+    bool makes_directory; /* creates a directory, which concerns other changes, too */
 
     enum http_method method;
+    char md5[S3_MD5_BYTES];    /* of the body, if sent; else "" */
     char *key;                 /* NULL: a request for the bucket */
     uint64_t work_ms;          /* the service's work time, see s3_allow_work_bytes() */
     struct s3_header *headers; /* the caller's headers, plus the headers of this attempt */
@@ -48,6 +50,11 @@ struct s3_request *s3_next_request(struct job *);
 /* Add a header, unless its name exists: the service would refuse a signature over duplicates. */
 void s3_request_header(struct s3_request *, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/*
+ * After a successful PUT with `sends_md5`: did the service receive the right bytes? The ETag shows
+ * that. With a key of its own, a service reports another ETag, but such services compare the MD5.
+ */
+bool s3_body_is_verified(const struct s3_request *);
 /* Extend the timeout by the time that the service needs to copy or join `bytes` bytes. */
 void s3_allow_work_bytes(struct s3_request *, uint64_t bytes);
 void s3_allow_work_ms(struct s3_request *, uint64_t work_ms); /* the same for other work */

@@ -18,12 +18,11 @@ s3_md5(struct view bytes, char text[S3_MD5_BYTES])
 }
 
 void
-s3_md5_base64(struct view bytes, char text[S3_MD5_BASE64_BYTES])
+s3_md5_base64(const char md5[S3_MD5_BYTES], char text[S3_MD5_BASE64_BYTES])
 {
     uint8_t hash[MD5_BYTES];
 
-    if (EVP_Digest(bytes.at, bytes.length, hash, NULL, EVP_md5(), NULL) != 1)
-        memory_exhausted();
+    OPENSSL_hexstr2buf_ex(hash, sizeof hash, NULL, md5, '\0');
     base64_encode(text, hash, sizeof hash);
 }
 

@@ -30,8 +30,9 @@ struct s3_signing {
 
 enum { S3_MD5_BYTES = 33, S3_MD5_BASE64_BYTES = 25 };
 
-void s3_md5(struct view bytes, char text[S3_MD5_BYTES]);               /* the usual ETag */
-void s3_md5_base64(struct view bytes, char text[S3_MD5_BASE64_BYTES]); /* for "content-md5" */
+void s3_md5(struct view bytes, char text[S3_MD5_BYTES]); /* the usual ETag */
+void s3_md5_base64(const char md5[S3_MD5_BYTES],
+    char text[S3_MD5_BASE64_BYTES]); /* for "content-md5" */
 /* The value of "authorization"; `headers` must include x-amz-content-sha256. Free the result. */
 char *s3_authorization(const struct s3_signing *);
 

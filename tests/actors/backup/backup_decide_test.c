@@ -42,6 +42,9 @@ enum {
     LATER_TIME = 1 << 24,
     NO_LOOKUP = 1 << 25,
     IS_DIRECTORY = 1 << 26,
+    SAME_ETAG = 1 << 27,
+    OTHER_ETAG = 1 << 28,
+    OTHER_SIZE = 1 << 29,
 
     FIRST_PASS = HAD_FILES | PASS_HAS_ROW | OLD_SERIES,
 };
@@ -84,6 +87,8 @@ item_of(unsigned flags)
         item.copy = item_copy(&item, (struct fingerprint){ .size = 0 });
     if (flags & OLDER_COPY)
         item.copy.seq = 5;
+    if (flags & (SAME_ETAG | OTHER_ETAG))
+        item.copy.etag = 7;
     return item;
 }
 
@@ -116,6 +121,8 @@ occupant_of(unsigned flags)
 {
     struct occupant occupant = { .kind = flags & IS_DIRECTORY ? A_DIRECTORY : A_FILE,
         .entry.mtime_ns = flags & LATER_TIME ? 2 * TIME_NS : TIME_NS,
+        .entry.version = flags & SAME_ETAG ? 7 : 0,
+        .entry.size = flags & OTHER_SIZE ? 1 : 0,
         .copy = item_of(0).copy,
         .is_right = flags & RIGHT };
 
@@ -204,6 +211,12 @@ a_file_is_hashed_if_the_hash_matters(void)
         { SAME_CONTENT | INLINED, IDENTIFY_NOT, "these bytes are already here" },
         { ANNOUNCED, IDENTIFY_BY_HASH, "the last attempt may have written the file" },
         { ANNOUNCED | LATER_TIME, IDENTIFY_NOT, "the time shows another file" },
+        { SAME_CONTENT | SAME_ETAG, IDENTIFY_BY_ETAG, "the same bytes, in a bucket" },
+        { FIRST_PASS | SAME_ETAG, IDENTIFY_BY_ETAG, "an outdated object after a restore" },
+        { FIRST_PASS | OTHER_ETAG, IDENTIFY_BY_HASH, "a replaced object" },
+        { FIRST_PASS | SAME_ETAG | OTHER_SIZE, IDENTIFY_BY_HASH, "a truncated object" },
+        { FOR_REPAIR | SAME_ETAG, IDENTIFY_BY_HASH, "damage may leave the ETag unchanged" },
+        { SAME_CONTENT | NEW_MODE | OTHER_ETAG, IDENTIFY_BY_HASH, "only the ETag differs" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
