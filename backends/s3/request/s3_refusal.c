@@ -33,6 +33,8 @@ static const struct meaning {
     { "QuotaExceeded", 0, RETRY, CAUSE_NO_SPACE, 0 },
     { "EntityTooLarge", 0, REFUSED, CAUSE_TOO_LARGE, 0 },
     { "KeyTooLongError", 0, REFUSED, CAUSE_INVALID_PATH, 0 },
+    { "InvalidObjectState", 0, REFUSED, CAUSE_ARCHIVED, 0 },
+    { "ObjectNotInActiveTierError", 0, REFUSED, CAUSE_ARCHIVED, 0 },
     { "BadDigest", 0, RETRY, CAUSE_DAMAGED, RETRIABLE },
     { "XAmzContentSHA256Mismatch", 0, RETRY, CAUSE_DAMAGED, RETRIABLE },
     { "RequestTimeout", 0, RETRY, CAUSE_TIMEOUT, RETRIABLE },
@@ -162,6 +164,21 @@ refusal_sets_clock(struct backend *self, const struct s3_request *request)
     return true;
 }
 
+/* Name the archived object. For a copy, that object is the source. */
+static enum outcome
+report_archived(const struct backend *self, const struct s3_request *request, struct report *report)
+{
+    const char *key = request->key ? request->key : self->bucket->name;
+
+    for (size_t i = 0; i < request->header_count; i++)
+        if (strcmp(request->headers[i].name, "x-amz-copy-source") == 0)
+            key = request->headers[i].value + strlen(self->bucket->name) + 2;
+    return report_set(report, REFUSED, CAUSE_ARCHIVED,
+        "%s: the object %.200s is archived. Retrieve the object with the service's RestoreObject, "
+        "then try again",
+        self->name, key);
+}
+
 enum outcome
 refusal_report(const struct backend *self, const struct s3_request *request,
     const struct refusal *refusal, struct report *report)
@@ -175,6 +192,8 @@ refusal_report(const struct backend *self, const struct s3_request *request,
             "%s: %.80s has no space for the attributes of %.200s", self->name, self->bucket->server,
             request->key);
     }
+    if (meaning->cause == CAUSE_ARCHIVED)
+        return report_archived(self, request, report);
     if ((meaning->how & NAMES_REGION) && *refusal->region &&
         strcmp(refusal->region, self->bucket->region) != 0)
         return report_set(report, RETRY, CAUSE_CONFIG,

@@ -157,6 +157,7 @@ s3_error_of(enum cause cause)
     case CAUSE_NOT_A_DIRECTORY:
     case CAUSE_IS_A_DIRECTORY:
     case CAUSE_DIRECTORY_NOT_EMPTY: return S3_NAME_TAKEN;
+    case CAUSE_ARCHIVED: return S3_INVALID_OBJECT_STATE;
     case CAUSE_TOO_LARGE: return S3_ENTITY_TOO_LARGE;
     case CAUSE_NO_SPACE: return S3_NO_SPACE;
     case CAUSE_NOT_FOUND: /* a file went away during the request */
