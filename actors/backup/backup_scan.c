@@ -21,7 +21,7 @@ await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
     struct waiter waiter = { .pool = host_pool(self->host), .fiber = fiber };
     const uint64_t until_ms = clock_ms() + REWRITE_MS;
 
-    manifest_check(&self->manifest, backup_place(self, fiber));
+    manifest_check_missing(&self->manifest, backup_place(self, fiber));
     while (
         self->manifest.has_gap && clock_ms() < until_ms && pool_wait(&waiter, clock_ms() + POLL_MS))
         ;

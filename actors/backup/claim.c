@@ -393,7 +393,5 @@ claim_renew(struct fiber *fiber, void *owner, void *arg, struct report *report)
         backup_fail(self, report);
     else if (has_news(self->claim))
         write_numbers(self, backup_place(self, fiber), &found, text);
-    if (outcome == DONE && fiber)
-        manifest_check(&self->manifest, backup_place(self, fiber));
     return outcome;
 }

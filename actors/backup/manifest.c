@@ -725,6 +725,25 @@ manifest_check(struct manifest *self, struct blocking place)
 }
 
 void
+manifest_check_missing(struct manifest *self, struct blocking place)
+{
+    struct bytes listed = { NULL, 0, 0 };
+    uint64_t missing = self->head.first;
+    struct report ignored;
+
+    if (self->has_segments && list_segments(place, &listed, &ignored) == DONE) {
+        const uint64_t *numbers = (void *) listed.at;
+
+        for (size_t i = 0; i < listed.length / sizeof *numbers; i++)
+            missing += numbers[i] == missing;
+        if (missing <= self->head.number)
+            self->checked = missing - 1;
+    }
+    bytes_free(&listed);
+    manifest_check(self, place);
+}
+
+void
 manifest_close(struct manifest *self)
 {
     catalog_close(&self->index);

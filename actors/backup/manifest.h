@@ -110,6 +110,8 @@ enum outcome manifest_write(struct manifest *, struct blocking, uint64_t seq, st
 
 /* Read one segment, a different segment each time. Damage begins a sweep. */
 void manifest_check(struct manifest *, struct blocking);
+/* The same, but a segment that a listing lacks comes first. The listing of a bucket may lag. */
+void manifest_check_missing(struct manifest *, struct blocking);
 
 bool manifest_wants_save(const struct manifest *);
 /* Commit the index. Flushed segments must have all items, and the last segment all open rows. */
