@@ -94,13 +94,18 @@ struct change {
     uint64_t as_of;      /* the journal's number of this version; or 0 */
     const uint8_t *hash; /* SHA-256; other content is a CONFLICT */
     bool is_conditional; /* another writer's file at path is a CONFLICT */
+    bool only_creates;   /* any file at path is ALREADY_EXISTS */
+    bool replaces_file;  /* path probably has a file */
+
+    /* Hints that save a bucket requests. If a hint is wrong, the objects in the way stay. */
+    bool has_parents;   /* the caller creates the parents, now or later */
+    bool is_path_clear; /* MKDIR: path is no file; PUT, REMOVE, and `to` of a LINK: no directory */
 
     /*
      * A result of a PUT, a LINK or a file's CHMOD, or NULL. Only a bucket sets the result: to the new
      * object's entry.version, or to 0 if the service may have stored other bytes.
      */
     uint64_t *etag;
-    bool is_path_ready; /* the parent is a directory, and path is no directory */
 };
 
 /* Apply a change. `content` is the whole content of a PUT. */
@@ -168,6 +173,7 @@ struct lookup {
     struct entry entry;            /* a result */
     struct fingerprint
         *old_version; /* a disk sets this result if it finds an old version; or NULL */
+    bool only_files;  /* a hint: a directory may count as NOT_FOUND */
 };
 
 enum outcome blocking_lookup(struct blocking, struct lookup *, struct report *);
@@ -183,6 +189,7 @@ struct reading {
     bool wants_stored;   /* the bytes as stored, without decoding */
     bool may_yield;      /* other jobs may run meanwhile, also on a disk; implied for a reader */
     bool is_bounded;     /* ELSEWHERE if the place would have to read much more than `length` */
+    bool only_files;     /* as in a lookup */
 
     /* Results. */
     size_t got;                    /* short only at the end of the file */

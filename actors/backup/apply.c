@@ -5,6 +5,9 @@
  *
  * decide.h has the rules for the two middle steps. A directory goes only when it is empty. If a file
  * needs the directory's path, copies from before a restore are set aside first.
+ *
+ * In a bucket, the index replaces the lookup for a client's change. The PUT of a new file is
+ * conditional, so a foreign object at the path is noticed and set aside.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -25,6 +28,14 @@ has_items_below(const struct job *job, enum item_query query)
     return manifest_has_below(&job->backup->manifest, query, job->item.path);
 }
 
+/* Return true if the index knows a directory at the path, or cannot tell. */
+static bool
+may_have_directory(const struct job *job)
+{
+    return job->old.row.kind == MKDIR || job->old.row.state != ITEM_APPLIED ||
+        has_items_below(job, ITEMS_BELOW);
+}
+
 /* ---- the path and its parents -------------------------------------------------------------- */
 
 /* Look the path up. Read the attributes, too, if the file may stay. */
@@ -34,7 +45,9 @@ look_up(struct job *job, struct inspection *here, struct report *report)
     const bool may_stay = row_is_comparison(&job->facts) ||
         copy_has(&job->old.copy, job->item.row.hash) || job->old.row.state != ITEM_APPLIED;
     struct lookup lookup = { .path = job->item.path,
-        .attributes = may_stay ? &here->attributes : NULL };
+        .attributes = may_stay ? &here->attributes : NULL,
+        .only_files = backup_is_bucket(job->backup) && job->item.row.kind == PUT &&
+            !may_have_directory(job) };
     enum outcome outcome = blocking_lookup(job_place(job), &lookup, report);
 
     if (outcome == REFUSED && may_stay &&
@@ -64,13 +77,12 @@ needs_lookup(const struct job *job)
         return true;
     if (row->kind != PUT || row->excluded)
         return row->excluded && job->old.copy.exists;
-    return job->old.row.kind == MKDIR || copy_has(&job->old.copy, row->hash) ||
-        has_items_below(job, ITEMS_BELOW);
+    return copy_has(&job->old.copy, row->hash) || may_have_directory(job);
 }
 
 /*
- * Defer the row if a file is in the way of a parent directory. The backend would remove that file,
- * but only the file's own row may do so.
+ * Defer the row if a file is in the way of a parent directory. A disk would remove that file,
+ * but only the file's own row may do so. In a bucket, an object that the index lacks just stays.
  */
 static enum outcome
 check_parents(struct job *job, struct report *report)
@@ -78,7 +90,7 @@ check_parents(struct job *job, struct report *report)
     struct backup *self = job->backup;
     const struct view parent = path_parent(job->item.row.path);
     struct item item = { .path = NULL };
-    struct lookup found = { .entry.is_directory = true };
+    struct lookup found = { .only_files = true };
     enum outcome outcome = REFUSED;
     char *path;
 
@@ -90,7 +102,8 @@ check_parents(struct job *job, struct report *report)
         if (item.row.kind == MKDIR && item.row.state == ITEM_APPLIED && !item.row.excluded &&
             item.row.series == self->manifest.head.series)
             break;
-        outcome = blocking_lookup(job_place(job), &found, report);
+        if (!backup_is_bucket(self) || item.copy.exists || item.row.state != ITEM_APPLIED)
+            outcome = blocking_lookup(job_place(job), &found, report);
     }
     item_fini(&item);
     free(path);
@@ -114,13 +127,23 @@ awaits_children(const struct job *job)
     return !job->backup->jobs.has_all || has_items_below(job, ITEMS_FAILED);
 }
 
+/* Return true if the path has a file at most. The index may lack directories from before a series. */
+static bool
+is_no_directory(const struct job *job, const struct occupant *occupant)
+{
+    if (occupant->kind != NOT_LOOKED_UP)
+        return occupant->kind == A_FILE;
+    return (job->old.row.kind == PUT || !job->facts.head->compares) && !may_have_directory(job);
+}
+
 /* Remove the file or the empty directory. A directory with files that no row explains stays. */
 static enum outcome
-remove_path(struct job *job, struct report *report)
+remove_path(struct job *job, bool is_file, struct report *report)
 {
     const char *const name = job->backup->args.backend.name;
-    const enum outcome outcome =
-        job_change(job, (struct change){ .kind = REMOVE, .path = job->item.path }, report);
+    const enum outcome outcome = job_change(job,
+        (struct change){ .kind = REMOVE, .path = job->item.path, .is_path_clear = is_file },
+        report);
 
     if (outcome == DONE || cause_is_absent(report->cause) || report->cause == CAUSE_INVALID_PATH) {
         job->item.copy.exists = false;
@@ -174,7 +197,7 @@ give_up_directory(struct job *job, struct report *report)
 {
     struct manifest *manifest = &job->backup->manifest;
     struct item_pages pages = { ITEMS_BELOW, .directory = job->item.path };
-    enum outcome outcome = remove_path(job, report);
+    enum outcome outcome = remove_path(job, false, report);
 
     if (outcome != REFUSED || report->cause != CAUSE_DIRECTORY_NOT_EMPTY)
         return outcome;
@@ -184,7 +207,7 @@ give_up_directory(struct job *job, struct report *report)
             if (pages.item.row.series != manifest->head.series || pages.item.row.kind == NO_ROW)
                 outcome = set_leftover_aside(job, &pages.item, report);
     item_pages_fini(&pages);
-    return outcome == DONE ? remove_path(job, report) : outcome;
+    return outcome == DONE ? remove_path(job, false, report) : outcome;
 }
 
 /* ---- the file at the path ------------------------------------------------------------------ */
@@ -391,7 +414,7 @@ static bool
 may_be_occupied(const struct job *job, const struct occupant *occupant)
 {
     if (occupant->kind == NOT_LOOKED_UP)
-        return job->old.row.kind == MKDIR || has_items_below(job, ITEMS_BELOW);
+        return may_have_directory(job);
     return occupant->kind != NO_OCCUPANT;
 }
 
@@ -412,7 +435,7 @@ apply_excluded(struct job *job, struct inspection *here, struct report *report)
     if (outcome != DONE || !may_be_occupied(job, &here->occupant))
         return outcome;
     job->result.rearranged = here->occupant.kind == A_FILE && row_is_comparison(&job->facts);
-    return remove_path(job, report);
+    return remove_path(job, is_no_directory(job, &here->occupant), report);
 }
 
 /* Create the directory. The owner keeps the right to enter, unless the process is root. */
@@ -429,18 +452,33 @@ make_directory(struct job *job, struct report *report)
     return outcome;
 }
 
+/* Return true if the directory needs no change. A bucket also shows a directory without a marker. */
+static bool
+has_directory(const struct job *job, const struct occupant *here)
+{
+    const struct message_item *old = &job->old.row;
+    const bool is_recorded = old->kind == MKDIR && old->state == ITEM_APPLIED && !old->excluded &&
+        old->mode == job->item.row.mode;
+
+    if (here->kind == NOT_LOOKED_UP)
+        return is_recorded && row_has_applied_predecessor(&job->facts);
+    return here->kind == A_DIRECTORY && here->entry.mode == job->item.row.mode &&
+        (!backup_is_bucket(job->backup) || (is_recorded && !job->offer.checks));
+}
+
 static enum outcome
 apply_directory(struct job *job, struct inspection *here, struct report *report)
 {
+    const bool has_file = here->occupant.kind == A_FILE || job->item.copy.exists;
     enum outcome outcome;
 
-    if (job->item.row.excluded ||
-        (here->occupant.kind == A_DIRECTORY && here->occupant.entry.mode == job->item.row.mode &&
-            backup_has(job->backup, RENAMES_ATOMICALLY)))
+    if (job->item.row.excluded || has_directory(job, &here->occupant))
         return DONE;
     outcome = give_up_file(job, here, report);
     if (outcome == DONE)
         outcome = check_parents(job, report);
+    if (outcome == DONE && has_file && backup_is_bucket(job->backup))
+        outcome = remove_path(job, true, report);
     return outcome == DONE ? make_directory(job, report) : outcome;
 }
 
@@ -457,7 +495,8 @@ apply_tombstone(struct job *job, struct inspection *here, struct report *report)
     if (disposal != DISPOSAL_DESTROY)
         return DONE;
     outcome = moved_protect(job, report);
-    return outcome == DONE ? remove_path(job, report) : outcome;
+    return outcome == DONE ? remove_path(job, is_no_directory(job, &here->occupant), report)
+                           : outcome;
 }
 
 /* ---- one row ------------------------------------------------------------------------------- */
@@ -518,10 +557,22 @@ apply_by_kind(struct job *job, struct inspection *here, struct report *report)
     return apply_tombstone(job, here, report);
 }
 
+static enum outcome
+inspect_and_apply(struct job *job, struct report *report)
+{
+    struct inspection here = { .verification.path = job->item.path };
+    enum outcome outcome = inspect(job, &here, report);
+
+    job->assumes_no_file = here.occupant.kind == NOT_LOOKED_UP && !job->old.copy.exists;
+    if (outcome == DONE)
+        outcome = apply_by_kind(job, &here, report);
+    verification_fini(&here.verification);
+    return outcome;
+}
+
 enum outcome
 apply_row(struct job *job, struct report *report)
 {
-    struct inspection here = { .verification.path = job->item.path };
     enum outcome outcome;
 
     begin(job);
@@ -529,11 +580,11 @@ apply_row(struct job *job, struct report *report)
         return DONE;
     if (path_is_internal(job->item.row.path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a row has an internal name");
-    outcome = inspect(job, &here, report);
-    if (outcome == DONE)
-        outcome = apply_by_kind(job, &here, report);
-    verification_fini(&here.verification);
-    return outcome;
+    outcome = inspect_and_apply(job, report);
+    if (outcome != REFUSED || report->cause != CAUSE_ALREADY_EXISTS || !job->assumes_no_file)
+        return outcome;
+    job->offer.checks = true; /* a foreign object: compare, as for a repair */
+    return inspect_and_apply(job, report);
 }
 
 bool
@@ -559,5 +610,6 @@ apply_simply(struct job *job, struct report *report)
 {
     if (job->item.row.kind == PUT)
         return content_write_inlined(job, report);
-    return job->item.row.kind == MKDIR ? make_directory(job, report) : remove_path(job, report);
+    return job->item.row.kind == MKDIR ? make_directory(job, report)
+                                       : remove_path(job, false, report);
 }

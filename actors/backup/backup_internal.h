@@ -77,6 +77,7 @@ struct job {
     bool is_awaited_source;       /* another job waits to change that path */
     bool is_replacing;            /* the old file at the path may go at any moment */
     bool is_repair, is_extension; /* the old file does not become a kept version */
+    bool assumes_no_file;         /* only the index says that the path is free */
     bool is_woken;
     uint64_t etag; /* the result of the last change */
     struct message_result result;
@@ -285,7 +286,8 @@ void job_drop_source(struct job *);
 void job_await_source(struct job *, const char *path); /* until no job holds the path */
 /* Wait for the next flush without hurry, and then for a turn. */
 enum outcome job_await_round(struct job *, struct report *);
-enum outcome job_change(struct job *, struct change, struct report *); /* sets `seq` */
+/* Apply a change, and set its `seq`. In a bucket, the caller first removes anything in the way. */
+enum outcome job_change(struct job *, struct change, struct report *);
 /* Give the row up for now, without a failure. The reason is for the operator. */
 enum outcome job_defer(struct job *, const char *reason, struct report *);
 

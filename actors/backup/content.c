@@ -135,6 +135,10 @@ content_change(struct job *job, uint64_t stored_size)
         .succession = versions_succession(job),
         .attributes = row->attributes,
         .is_encrypted = !is_plain(job),
+        .only_creates = job->assumes_no_file && !job->item.copy.exists,
+        .replaces_file = job->item.copy.exists,
+        .has_parents = true,
+        .is_path_clear = true,
         .etag = &job->etag };
 }
 
@@ -377,7 +381,7 @@ copy_from(struct job *job, const struct item *other, struct report *report)
     assert(copy_has(&other->copy, row->hash) && job->source == other->path); /* rule 3 */
     if (outcome != DONE)
         return outcome;
-    if (is_equal || !backup_has(job->backup, HAS_NO_NETWORK))
+    if (is_equal || backup_is_bucket(job->backup))
         return link_from(job, other, &found.entry, is_equal, report);
     return content_rewrite(job, other->path, &other->copy, report);
 }

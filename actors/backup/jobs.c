@@ -83,7 +83,7 @@ job_new(struct backup *self, enum outcome (*run)(struct job *, struct report *))
         .old = &job->old,
         .head = &self->manifest.head,
         .is_volatile = backup_is_volatile(self),
-        .is_bucket = !backup_has(self, HAS_NO_NETWORK) };
+        .is_bucket = backup_is_bucket(self) };
     job->floor = self->jobs.read;
     job->lock.granted = on_granted;
     body_init(&job->body);
@@ -545,6 +545,8 @@ job_change(struct job *job, struct change change, struct report *report)
     change.seq = ++job->backup->number;
     change.succession = versions_succession(job);
     change.etag = &job->etag;
+    change.has_parents = true; /* each directory has its own row */
+    change.is_path_clear |= change.kind != REMOVE;
     return blocking_change(job_place(job), &change, body_view(&job->body).at, report);
 }
 

@@ -72,10 +72,11 @@ prior_keep_row(struct backup *self, const struct item *old, uint64_t until)
 static enum outcome
 find_link(struct job *job, const char *path, struct item *known, struct report *report)
 {
-    if (!backup_has(job->backup, HAS_NO_NETWORK) && job->item.row.kind == REMOVE &&
+    if (backup_is_bucket(job->backup) && job->item.row.kind == REMOVE &&
         job->old.row.state == ITEM_APPLIED && !manifest_get(&job->backup->manifest, path, known))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "the prior is new");
-    return blocking_lookup(job_place(job), &(struct lookup){ .path = path }, report);
+    return blocking_lookup(job_place(job), &(struct lookup){ .path = path, .only_files = true },
+        report);
 }
 
 /*
@@ -97,7 +98,7 @@ link_content(struct job *job, struct item *prior, struct report *report)
     item_fini(&known);
     if (!is_absent(outcome, report))
         return outcome;
-    outcome = !backup_has(job->backup, HAS_NO_NETWORK)
+    outcome = backup_is_bucket(job->backup)
         ? DONE
         : job_change(job,
               (struct change){ .kind = MKDIR, .path = PRIOR_DIRECTORY, .mode = ASIDE_MODE },
@@ -209,7 +210,8 @@ remove_content(struct job *job, const struct item *prior, enum disposal disposal
 
     if (outcome != DONE && !is_absent(outcome, report))
         return outcome;
-    return job_change(job, (struct change){ .kind = REMOVE, .path = prior->path }, report);
+    return job_change(job,
+        (struct change){ .kind = REMOVE, .path = prior->path, .is_path_clear = true }, report);
 }
 
 /*

@@ -104,8 +104,10 @@ has_row(const struct item *item, const struct message_segment *head)
 static enum outcome
 remove_file(struct job *job, const char *path, struct report *report)
 {
-    const enum outcome outcome =
-        job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
+    const struct change removal = { .kind = REMOVE,
+        .path = path,
+        .is_path_clear = view_begins(view_of(path), REDIRECTED_DIRECTORY "/") };
+    const enum outcome outcome = job_change(job, removal, report);
 
     if (outcome == DONE && job_await_index(job) &&
         manifest_get(&job->backup->manifest, path, &job->old) &&

@@ -132,8 +132,9 @@ stored_begin(const struct metafile *self, struct upload **draft, struct report *
         .path = metafile_path(self, ""),
         .seq = METAFILE_SEQ,
         .size = SIZE_UNKNOWN,
-        .expected = 1,         /* OpenViking decrypts only files with a single block */
-        .is_path_ready = true, /* a directory that was removed meanwhile gets no marker */
+        .expected = 1, /* OpenViking decrypts only files with a single block */
+        .is_path_clear = true,
+        .has_parents = true, /* a directory that was removed meanwhile gets no marker */
         .mode = METAFILE_MODE,
     };
     upload_start(*draft, (struct blocking){ home->kind, home->backend, NULL });

@@ -89,7 +89,9 @@ s3_close(struct backend **backend)
 static enum outcome
 s3_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup, struct report *report)
 {
-    struct reading reading = { .path = lookup->path, .attributes = lookup->attributes };
+    struct reading reading = { .path = lookup->path,
+        .attributes = lookup->attributes,
+        .only_files = lookup->only_files };
     struct job job = { 0 };
     enum outcome outcome;
 

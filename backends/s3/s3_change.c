@@ -39,12 +39,14 @@ static enum outcome
 keep_parent(struct task *task)
 {
     const struct backend *self = task->job.place;
+    const bool needs_marker = !task->change->has_parents &&
+        !path_is_internal(view_of(task->change->path)) && self->bucket->marker != MARKER_NONE;
     char *parent = view_dup(key_parent(task->key));
     struct below below = { false, false };
     enum outcome outcome = DONE;
 
-    if (!path_is_internal(view_of(task->change->path)) && self->bucket->marker != MARKER_NONE &&
-        !dircache_has(self, parent) && strlen(parent) > strlen(self->bucket->prefix) + 1)
+    if (needs_marker && !dircache_has(self, parent) &&
+        strlen(parent) > strlen(self->bucket->prefix) + 1)
         outcome = listed_below(&task->job, parent, &below);
     if (below.has_content && !below.is_marked)
         outcome = mark(&task->job, parent, 0, 0);
@@ -126,13 +128,13 @@ remove_one(struct task *task)
     struct below below = { false, false };
     enum outcome outcome = DONE;
 
-    if (dircache_may_be_directory(job->place, task->key))
+    if (task_may_meet_directory(task, task->key))
         outcome = listed_below(job, task->key, &below);
     if (below.has_content)
         return refuse(task, CAUSE_DIRECTORY_NOT_EMPTY, "there is something in it");
     if (outcome == DONE)
         outcome = delete_file(task);
-    if (outcome == DONE && dircache_may_be_directory(job->place, task->key)) {
+    if (outcome == DONE && task_may_meet_directory(task, task->key)) {
         char *marker = key_below(task->key);
 
         outcome = s3_send_delete(job, marker);
@@ -175,6 +177,21 @@ set_directory_mode(struct task *task)
     return outcome;
 }
 
+/* Write only the marker. The directory gets a new id. */
+static enum outcome
+mark_directory(struct task *task)
+{
+    struct job *job = &task->job;
+    char *marker = key_below(task->key);
+    enum outcome outcome = DONE;
+
+    dircache_suspect(job->place, marker, false);
+    if (job->place->bucket->marker != MARKER_NONE && task->change->path[1])
+        outcome = mark(job, marker, task->change->mode, 0);
+    free(marker);
+    return outcome;
+}
+
 static enum outcome
 make_directory(struct task *task)
 {
@@ -206,8 +223,8 @@ transfer_file(struct task *task, const struct s3_request *source)
 
     if (strcmp(task->key, task->to) == 0)
         return DONE;
-    outcome = dircache_make_parent(job, task->to);
-    if (outcome == DONE && dircache_may_be_directory(job->place, task->to)) {
+    outcome = task_prepare_parent(task, task->to);
+    if (outcome == DONE && task_may_meet_directory(task, task->to)) {
         outcome = sweep_clear(job, task->to);
         if (outcome == DONE)
             dircache_forget(job->place, task->to);
@@ -267,6 +284,7 @@ enum outcome
 change_run(struct task *task)
 {
     const enum change_kind kind = task->change->kind;
+    const bool is_prepared = task->change->has_parents && task->change->is_path_clear;
 
     if (kind != PUT && job_sleep(&task->job, task_uncertain_until_ms(task)) != DONE)
         return RETRY;
@@ -274,7 +292,7 @@ change_run(struct task *task)
     case PUT: return delete_openviking_key_if_done(task, object_write(task));
     case REMOVE: return delete_openviking_key_if_done(task, remove_one(task));
     case REMOVE_TREE: return remove_tree(task);
-    case MKDIR: return make_directory(task);
+    case MKDIR: return is_prepared ? mark_directory(task) : make_directory(task);
     case CHMOD: return task->change->path[1] ? change_existing(task) : DONE;
     case RENAME:
     case LINK: return change_existing(task);

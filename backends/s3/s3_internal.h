@@ -252,6 +252,10 @@ enum outcome task_init(struct task *, struct backend *, struct fiber *, const st
 /* Run the change when no other change works at, above or below the task's paths. */
 enum outcome task_commit(struct task *);
 void task_fini(struct task *);
+/* Create the parent of the key, unless the caller does. */
+enum outcome task_prepare_parent(struct task *, const char *key);
+bool task_may_meet_directory(const struct task *, const char *key); /* at this key of a file */
+enum outcome task_refuse_existing(struct task *);                   /* for change.only_creates */
 
 enum outcome s3_change(struct backend *, struct fiber *, const struct change *, struct report *);
 enum outcome s3_begin(struct backend *, struct upload *, struct report *);

@@ -120,7 +120,7 @@ find_present(struct job *job, const char *path, char *key, struct reading *readi
         if (!is_missing(job, outcome))
             return outcome;
         reading->entry.is_directory = false;
-        outcome = find_directory(job, key, &reading->entry);
+        outcome = reading->only_files ? DONE : find_directory(job, key, &reading->entry);
         if (outcome != DONE || reading->entry.is_directory)
             return outcome;
     } while (key_to_openviking(job->place, key));

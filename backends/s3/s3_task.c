@@ -47,6 +47,35 @@ task_fini(struct task *task)
     free(task->to);
 }
 
+enum outcome
+task_prepare_parent(struct task *task, const char *key)
+{
+    char *parent;
+
+    if (!task->change->has_parents)
+        return dircache_make_parent(&task->job, key);
+    /* A directory that only the caller knows begins to exist with its first object. */
+    parent = view_dup(key_parent(key));
+    if (!dircache_has(task->job.place, parent))
+        dircache_suspect(task->job.place, parent, false);
+    free(parent);
+    return DONE;
+}
+
+bool
+task_may_meet_directory(const struct task *task, const char *key)
+{
+    return !task->change->is_path_clear && dircache_may_be_directory(task->job.place, key);
+}
+
+enum outcome
+task_refuse_existing(struct task *task)
+{
+    return report_set(&task->job.report, REFUSED, CAUSE_ALREADY_EXISTS,
+        "%s: another program has written %s", task->job.place->name,
+        path_excerpt(task->change->path).text);
+}
+
 static void
 mark_uncertain(const struct task *task)
 {

@@ -293,6 +293,8 @@ check_earlier_upload(struct job *job, struct multipart *upload, bool has_record)
 
     upload->exists = may_be_ours && !upload->is_encrypted &&
         multipart_object_matches(upload->task, &job->request, false);
+    if (has_object && !upload->exists && upload->task->change->only_creates)
+        return task_refuse_existing(upload->task);
     return outcome;
 }
 
@@ -317,7 +319,8 @@ multipart_begin(struct job *job, struct multipart *upload)
         outcome = DONE;
     }
     if (outcome == DONE &&
-        (has_record || mtime_is_before(task->change->mtime_ns, job->place->opened_ns)))
+        (has_record || task->change->only_creates ||
+            mtime_is_before(task->change->mtime_ns, job->place->opened_ns)))
         outcome = check_earlier_upload(job, upload, has_record);
     if (outcome != DONE || upload->exists)
         return outcome;
@@ -439,6 +442,8 @@ join(struct job *job, struct multipart *upload)
         outcome = check_completion(job, upload, status != 404);
         if (outcome != DONE || upload->exists)
             return outcome;
+        if (*upload->tag && upload->task->change->only_creates)
+            return task_refuse_existing(upload->task);
     }
     return report_set(&job->report, RETRY, CAUSE_CONFLICT,
         "%s: somebody else writes to %.200s, or ended its upload", job->place->name, key);

@@ -68,7 +68,7 @@ bool upload_is_abandoned(const struct parts *, bool is_given_up, int64_t now_s);
 
 struct multipart {
     /* From the caller. */
-    const struct task *task;
+    struct task *task;
     uint64_t part_bytes;
     bool is_encrypted; /* the content is encrypted, even if the place has no keys */
 

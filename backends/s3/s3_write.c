@@ -66,6 +66,8 @@ put_object(struct task *task)
         tag_remember(job->place, task->key, s3_response_etag(&job->request));
         if (s3_response_etag(&job->request) && object_matches(task, task->body, &job->request))
             return adopt_object(task);
+        if (exists && task->change->only_creates)
+            return task_refuse_existing(task);
     }
     return report_set(&job->report, RETRY, CAUSE_CONFLICT, "%s: somebody else writes to %s",
         job->place->name, path_excerpt(task->change->path).text);
@@ -116,22 +118,23 @@ check_after_late_requests(struct task *task, uint64_t version)
         path_excerpt(task->change->path).text);
 }
 
-/*
- * Create the parent, unless the caller knows that it exists. A directory that only the caller knows
- * begins to exist in the bucket with this object.
- */
+/* Choose the ETag for the condition. A wrong guess would send all bytes twice. */
 static enum outcome
-prepare_parent(struct task *task)
+expect_tag(struct task *task)
 {
-    char *parent;
+    struct job *job = &task->job;
+    enum outcome outcome;
+    bool exists;
 
-    if (!task->change->is_path_ready)
-        return dircache_make_parent(&task->job, task->key);
-    parent = view_dup(key_parent(task->key));
-    if (!dircache_has(task->job.place, parent))
-        dircache_suspect(task->job.place, parent, false);
-    free(parent);
-    return DONE;
+    if (task->change->only_creates)
+        tag_remember(job->place, task->key, NULL);
+    if (!task->change->replaces_file || job->place->is_unconditional ||
+        tag_may_exist(job->place, task->key))
+        return DONE;
+    outcome = s3_send_find(job, HTTP_HEAD, task->key, &exists);
+    if (outcome == DONE)
+        tag_remember(job->place, task->key, s3_response_etag(&job->request));
+    return outcome;
 }
 
 enum outcome
@@ -139,10 +142,12 @@ object_write(struct task *task)
 {
     struct job *job = &task->job;
     struct multipart *upload = task->upload;
-    enum outcome outcome = prepare_parent(task);
+    enum outcome outcome = task_prepare_parent(task, task->key);
     const char *tag;
     uint64_t version;
 
+    if (outcome == DONE)
+        outcome = expect_tag(task);
     if (outcome == DONE)
         outcome = upload ? multipart_complete(job, upload) : put_object(task);
     if (outcome != DONE)
@@ -155,7 +160,7 @@ object_write(struct task *task)
             (upload ? multipart_is_verified(upload) : task->is_verified) ? version : 0;
     write_sidecar(task, tag);
     recent_remember(job->place, task->key, tag, upload ? upload->size : task->body.length);
-    if (!task->change->is_path_ready && dircache_may_be_directory(job->place, task->key)) {
+    if (task_may_meet_directory(task, task->key)) {
         outcome = sweep_clear(job, task->key);
         if (outcome != DONE)
             return outcome;

@@ -90,6 +90,7 @@ static enum outcome
 apply_to_stored(struct journal *self, struct step *step, const struct op *op)
 {
     const bool publishes = op->kind == PUT && op->stage;
+    const bool is_path_known = !publishes && is_new_in_known_directory(self, op);
     struct attributes plain;
 
     if (op->old_mtime_ns)
@@ -104,7 +105,8 @@ apply_to_stored(struct journal *self, struct step *step, const struct op *op)
             .mtime_ns = op->mtime_ns,
             .whole = op->is_tail ? op->size : 0,
             .as_of = op->seq,
-            .is_path_ready = is_new_in_known_directory(self, op),
+            .has_parents = is_path_known,
+            .is_path_clear = is_path_known,
             .attributes = op->old_mtime_ns ? attributes_view(&plain) : op_attributes(op),
             .sets_attributes = op->kind == CHMOD && op->old_mtime_ns != 0 },
         body_view(&op->body).at);

@@ -30,6 +30,8 @@ end(void)
     inbox_close(&backups[ENCRYPTED_BACKUP]);
 }
 
+static struct copy held_copy; /* for PULL_SAME_CONTENT */
+
 /*
  * Ask for the version with this content. A verification guesses only the bytes from the offset on.
  */
@@ -45,7 +47,8 @@ pull(unsigned backup, enum pull_kind kind, const char *path, const char *content
     form_hash(&form, path, &version);
     item_pack(&(struct item){ .row = { .path = view_of(path),
                                   .size = version.size,
-                                  .hash = content_hash_view(version.hash) } },
+                                  .hash = content_hash_view(version.hash) },
+                  .copy = held_copy },
         &item);
     send_to_reader(&(struct message){ .tag = PULL,
         .pull = { backup, ++ticket, kind, bytes_view(&item), offset, .credit = 4096 } });
@@ -101,7 +104,31 @@ a_verification_confirms_no_guess_of_a_part_of_a_file(void)
     end();
 }
 
+static bool
+is_same_content(unsigned backup, unsigned form_of_copy, const char *content_of_copy)
+{
+    const struct form form = form_of(reader_conf, form_of_copy);
+
+    held_copy = (struct copy){ .exists = true };
+    content_hash_of(view_of(content_of_copy), held_copy.stored.hash);
+    form_hash(&form, PATH, &held_copy.stored);
+    memcpy(held_copy.hash, held_copy.stored.hash, sizeof held_copy.hash);
+    return pull(backup, PULL_SAME_CONTENT, PATH, CONTENT_TEXT, 0) == DONE;
+}
+
+static void
+a_copy_in_another_form_is_recognized_but_a_guess_is_not(void)
+{
+    begin();
+    check(is_same_content(PLAIN_BACKUP, ENCRYPTED_BACKUP, CONTENT_TEXT));
+    check(!is_same_content(PLAIN_BACKUP, ENCRYPTED_BACKUP, "one\nTWO\n"));
+    check(!is_same_content(ENCRYPTED_BACKUP, PLAIN_BACKUP, CONTENT_TEXT));
+    end();
+}
+
 static const struct test tests[] = {
+    { "a copy in another form is recognized, but a guess is not",
+        a_copy_in_another_form_is_recognized_but_a_guess_is_not },
     { "a backup gets no bytes of an excluded or internal file",
         a_backup_gets_no_bytes_of_an_excluded_or_internal_file },
     { "an encrypted backup never gets plain bytes", an_encrypted_backup_never_gets_plain_bytes },

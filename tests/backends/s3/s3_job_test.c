@@ -138,7 +138,11 @@ a_put_at_a_ready_path_is_one_request(void)
 
     check(answers_do(store, (struct change){ .kind = PUT, .path = "/first" }, "") == DONE);
     answers.asked = 0;
-    check(answers_do(store, (struct change){ .kind = PUT, .path = "/x/y/f", .is_path_ready = true },
+    check(answers_do(store,
+              (struct change){ .kind = PUT,
+                  .path = "/x/y/f",
+                  .is_path_clear = true,
+                  .has_parents = true },
               "") == DONE);
     check(answers.asked == 1 && dircache_may_be_directory(store, "x"));
     close_store(store);

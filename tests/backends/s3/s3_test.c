@@ -191,7 +191,8 @@ put_in_background(struct scene *scene, const char *path)
             .path = path,
             .size = 1,
             .mode = 0644,
-            .is_path_ready = true });
+            .is_path_clear = true,
+            .has_parents = true });
     act_write(&act, "x", 1);
     return act_wait(&act);
 }

@@ -1,0 +1,162 @@
+#!/usr/bin/python3
+"""A backup in a bucket trusts its index and the ETags of its uploads, but no foreign or damaged object."""
+
+import os
+import shutil
+
+import paths  # noqa: F401
+from encryption_story import configure, key_of
+from envelope import decrypt
+from proxy import Proxy
+from s3_story import MIB, content, objects, on, store
+from services import Ceph, Swift
+from support import main, same
+
+FILES = {"small": os.urandom(100), "staged": os.urandom(MIB), "in-parts": os.urandom(11 * MIB)}
+PARTS = {"part_bytes": 5 * MIB}
+
+
+def put_files(site, directory="d"):
+    for name, data in FILES.items():
+        site.knarr("put", "-", "%s/%s" % (directory, name), "--wait", stdin=data)
+
+
+def check_files(service, directory="d"):
+    for name, data in FILES.items():
+        assert content(service, "%s/%s" % (directory, name)) == data, name
+
+
+def put_foreign(service, name, data):
+    same(service.ask("PUT", "/%s/openviking/default/resources/%s" % (service.bucket, name), body=data)[0], 200)
+
+
+def set_aside(service):
+    """Return the contents of all objects that are set aside, sorted."""
+    keys = [key for key, size in objects(service, "openviking/").items() if ".knarr-aside" in key and size > 0]
+    return sorted(content(service, key, "openviking/") for key in keys)
+
+
+def downloads(proxy):
+    """Return the GETs of the files since the last call."""
+    return [request for request in proxy.count() if request.startswith("GET") and request.split("/")[-1] in FILES]
+
+
+def no_downloads(site, service):
+    with Proxy(service) as proxy:
+        site.configure([store(proxy, s3=PARTS)])
+        site.start()
+        put_files(site)
+        put_files(site)  # only a new time
+        site.knarr("chmod", "600", "d/in-parts", "--wait")
+        for old, new in ("d", "e"), ("e", "f"):
+            site.knarr("mv", old, new)
+            site.in_sync()
+        same(site.stop(), 0)
+        same(downloads(proxy), [])
+        shutil.rmtree(site.path("data"))
+        site.knarr("restore")
+        assert downloads(proxy)
+        site.start()
+        site.in_sync()
+        same(downloads(proxy), [], "the comparison after a restore")
+        check_files(service, "f")
+
+
+def new_keys(site, service):
+    with Proxy(service) as proxy:
+        item = store(proxy, s3=PARTS)
+        site.configure([item])
+        site.start()
+        put_files(site)
+        for step in "init", "rotate":
+            same(site.stop(), 0)
+            configure(site, item, knarr={"legacy_plaintext": "allow"})
+            site.knarr("key", step)
+            proxy.count()
+            site.start()
+            site.knarr("plan", "--apply", "--wait")
+            same(downloads(proxy), [], step)
+            for name, data in FILES.items():
+                assert decrypt(key_of(site), "/default/resources/d/" + name, content(service, "d/" + name)) == data
+        same(set_aside(service), [])
+
+
+def replaced_objects(site, service):
+    site.configure([store(service, s3=PARTS)])
+    site.start()
+    put_files(site)
+    for name, data in FILES.items():
+        put_foreign(service, "d/" + name, bytes(len(data)))
+    site.knarr("mv", "d", "e")
+    site.in_sync()
+    check_files(service, "e")
+
+
+def unverified_upload(site, service):
+    """The service ignores the checksum, stores other bytes, and reports their ETag."""
+    def damage(ask):
+        ask()
+        status, headers, body = service.ask("PUT", key, body=bytes(MIB))
+        return status, list(headers.items()), body
+
+    key = "/%s/openviking/default/resources/d/staged" % service.bucket
+    with Proxy(service) as proxy:
+        proxy.choose_fault = lambda method, path: damage if (method, path) == ("PUT", key) else None
+        site.configure([store(proxy, s3=PARTS)])
+        site.start()
+        put_files(site)
+        site.knarr("mv", "d", "e")
+        site.in_sync()
+        check_files(service, "e")
+
+
+def foreign_objects(site, service):
+    site.configure([store(service, s3=PARTS)])
+    site.start()
+    site.write("first", "1", "--wait")
+    for name in FILES:
+        put_foreign(service, "d/" + name, name.encode())
+    put_foreign(service, "tree/photo", b"a photo")
+    put_foreign(service, "file", b"a file")
+    put_files(site)
+    site.write("tree", "a file now", "--wait")
+    site.write("file/below", "in a directory", "--wait")
+    check_files(service)
+    same(set_aside(service), sorted(name.encode() for name in FILES))
+    site.run("verify", "--repair")
+    site.in_sync()
+    assert b"a file" in set_aside(service)
+    same(content(service, "tree/photo"), b"a photo")
+    same(content(service, "tree"), b"a file now")
+    same(content(service, "file/below"), b"in a directory")
+
+
+def refused_copies(site, service):
+    def refuse_copy(ask):
+        return (status, [], b"<Error><Code>%s</Code></Error>" % code) if "x-amz-copy-source" in ask.headers else ask()
+
+    with Proxy(service) as proxy:
+        proxy.choose_fault = lambda method, path: refuse_copy
+        site.configure([store(proxy, s3=PARTS)])
+        site.start()
+        for status, code in (501, b"NotImplemented"), (403, b"AccessDenied"):
+            put_files(site)
+            site.knarr("chmod", "600", "d/staged", "--wait")
+            site.knarr("mv", "d", str(status))
+            site.in_sync()
+            check_files(service, str(status))
+            same(objects(service, "openviking/default/resources/d/"), {})
+
+
+stories = [
+    ("a new time, mode or name and a comparison download no file from Ceph", on(Ceph, no_downloads)),
+    ("a new time, mode or name and a comparison download no file from Swift", on(Swift, no_downloads)),
+    ("a new key downloads no file", on(Ceph, new_keys)),
+    ("a rename copies no object that another program has replaced", on(Ceph, replaced_objects)),
+    ("a rename copies no object that the service has not verified", on(Ceph, unverified_upload)),
+    ("a new file or directory destroys no foreign object", on(Ceph, foreign_objects)),
+    ("a refused COPY becomes an upload", on(Ceph, refused_copies)),
+]
+
+if __name__ == "__main__":
+    main(stories)
