@@ -203,7 +203,7 @@ choose_range(struct piece *piece)
 static bool
 needs_range(struct backend *self, const struct reading *reading)
 {
-    if (reading->offset > 0)
+    if (reading->offset > 0 || reading->length == CIPHER_HEADER)
         return true;
     if (self->ranges_due == 0)
         return false;

@@ -10,7 +10,7 @@ from envelope import decrypt
 from proxy import Proxy
 from s3_story import MIB, content, objects, on, store
 from services import Ceph, Swift
-from support import main, same
+from support import has, main, same
 
 FILES = {"small": os.urandom(100), "staged": os.urandom(MIB), "in-parts": os.urandom(11 * MIB)}
 PARTS = {"part_bytes": 5 * MIB}
@@ -63,7 +63,15 @@ def no_downloads(site, service):
 
 
 def new_keys(site, service):
+    """Only headers come back, which show the key of each file."""
+    def measure(ask):
+        response = ask()
+        sizes.append(len(response[2]))
+        return response
+
+    sizes = []
     with Proxy(service) as proxy:
+        proxy.choose_fault = lambda method, path: measure if method == "GET" and path.split("/")[-1] in FILES else None
         item = store(proxy, s3=PARTS)
         site.configure([item])
         site.start()
@@ -72,10 +80,9 @@ def new_keys(site, service):
             same(site.stop(), 0)
             configure(site, item, knarr={"legacy_plaintext": "allow"})
             site.knarr("key", step)
-            proxy.count()
             site.start()
             site.knarr("plan", "--apply", "--wait")
-            same(downloads(proxy), [], step)
+            assert sum(sizes) < 4096, (step, sizes)
             for name, data in FILES.items():
                 assert decrypt(key_of(site), "/default/resources/d/" + name, content(service, "d/" + name)) == data
         same(set_aside(service), [])
@@ -123,9 +130,8 @@ def foreign_objects(site, service):
     site.write("file/below", "in a directory", "--wait")
     check_files(service)
     same(set_aside(service), sorted(name.encode() for name in FILES))
-    site.run("verify", "--repair")
-    site.in_sync()
-    assert b"a file" in set_aside(service)
+    has(site.knarr("verify", "--repair", code=1), "blocked")
+    same(content(service, "file"), b"a file")
     same(content(service, "tree/photo"), b"a photo")
     same(content(service, "tree"), b"a file now")
     same(content(service, "file/below"), b"in a directory")
