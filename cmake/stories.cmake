@@ -121,6 +121,7 @@ story(page clients)
 story(completion documents)
 story(documents documents)
 story(hung server)
+story(idle server)
 story(remote server)
 story(policy server)
 story(redirect_map server)
@@ -175,8 +176,8 @@ function(worker_stories part)
   endforeach()
 endfunction()
 worker_stories(quick cursor replica)
-worker_stories(workers append attributes catalog clock damage disk encryption file_system limits migrate outage pause
-               places policy read redirect redirect_map reload findings repair restore restore_others times versions whole)
+worker_stories(workers append attributes catalog clock damage disk encryption file_system idle limits migrate outage
+               pause places policy read redirect redirect_map reload findings repair restore restore_others times versions whole)
 
 # 50 losses of the primary in the long tier, half of them with the backup at a worker.
 set(losses /usr/bin/python3 ${stories}/faults/lost_primary_story.py ${programs})

@@ -92,6 +92,8 @@ close_handle(struct backup *self)
     verified_copies_fini(&self->versions.verified);
     if (backup_has(self, HAS_NO_NETWORK)) /* the next disk may be another disk */
         self->versions.count_ms = 0;
+    file_watch_stop(&self->marker_watch);
+    self->args.kind->close(&self->trial);
     self->args.kind->close(&self->backend);
 }
 
@@ -232,7 +234,10 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     return DONE;
 }
 
-/* Check that the place opens. A backup that receives no changes has a state, but no session. */
+/*
+ * Check that the place opens. A backup that receives no changes has a state, but no session. A
+ * directory stays open, so the next checks do not wake its disk.
+ */
 static void
 try_reader(struct backup *self)
 {
@@ -242,9 +247,12 @@ try_reader(struct backup *self)
     args.is_trial = true;
     self->open_ms = clock_ms() + REPORT_MS;
     self->rounds.reported_ms = 0;
+    if (claim_is_at_path(self, self->trial))
+        return;
+    self->args.kind->close(&self->trial);
     if (self->args.kind->open(&backend, &args, &self->down) != DONE)
         return;
-    self->args.kind->close(&backend);
+    self->trial = backend;
     self->down.text[0] = '\0';
 }
 
@@ -326,11 +334,9 @@ static void
 follow(struct backup *self)
 {
     bool has_more = fibers_resume(&self->jobs.fibers);
-    struct report report;
 
-    if (clock_ms() >= self->rounds.reported_ms + REPORT_MS &&
-        claim_check_path(self, &report) != DONE)
-        backup_fail(self, &report); /* an idle disk was exchanged */
+    if (self->jobs.unannounced && file_watch_state(&self->marker_watch) == FILE_CHANGED)
+        claim_want_read(self);
     scanner_work(self->scanner);
     versions_work(self);
     has_more |= jobs_start(self);

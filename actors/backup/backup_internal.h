@@ -145,7 +145,7 @@ struct claim {
     struct bytes accounts, guard;            /* each account with a NUL */
     struct marker marker;                    /* as last written; no id: not checked yet */
     uint64_t highest;                        /* for the next marker */
-    uint64_t read_ms, written_ms;            /* of the marker */
+    uint64_t checked_ms, written_ms;         /* of the marker */
     bool is_foreign, is_promoted, was_empty; /* at the last check */
     bool is_absent; /* the last checked place had no marker, and was refused */
 };
@@ -165,7 +165,7 @@ struct retries {
 };
 
 struct version_usage {
-    uint64_t bytes, count_ms; /* their size; the time for the next count */
+    uint64_t bytes, count_ms; /* their size; the earliest time for the next count; 0: now */
     bool is_counted, is_counting;
     struct verified_copies verified;
 };
@@ -183,6 +183,8 @@ struct backup {
     uint64_t session;
     struct backend *backend;       /* while CLOSED, only for reads; or NULL */
     struct backend *memory_handle; /* keeps a place in memory alive */
+    struct backend *trial;         /* of a place that receives no changes; or NULL */
+    struct file_watch marker_watch;
     struct intake *intake;
     struct manifest manifest;
     unsigned index_faults; /* see open_manifest() */
@@ -261,8 +263,10 @@ enum outcome claim_check_writer(struct backup *, struct report *);
 enum outcome claim_check_reader(struct backup *, struct fiber *, struct report *);
 bool claim_has_account(const struct claim *, const char *name);
 enum outcome claim_check_path(struct backup *, struct report *); /* leads to the open directory */
+bool claim_is_at_path(const struct backup *, struct backend *);  /* false without a directory */
 uint64_t claim_due_ms(const struct backup *);
-fiber_job claim_renew; /* read the marker, and renew its numbers */
+void claim_want_read(struct backup *); /* of the marker, at once */
+fiber_job claim_renew; /* check the path and the marker, and renew the marker's numbers */
 
 /* jobs.c */
 void on_offer(void *, struct envelope *);
@@ -392,8 +396,9 @@ void on_scan(void *, struct envelope *);
 /* versions.c */
 struct succession versions_succession(const struct job *);
 void versions_note_aside(struct job *, const struct verification *);
-void versions_note_right(struct job *);     /* the old file has the content in another form */
-void versions_note_row(const struct job *); /* after its change */
+void versions_note_right(struct job *);       /* the old file has the content in another form */
+void versions_note_row(const struct job *);   /* after its change */
+void versions_note_activity(struct backup *); /* the disk is awake */
 void versions_work(struct backup *);
 void versions_advise(const struct backup *, struct report *); /* adds the remedy for a full place */
 enum outcome versions_read(struct backup *, struct fiber *, struct reading *, struct report *);

@@ -142,7 +142,8 @@ on_scan(void *arg, struct envelope *envelope)
             (backup_has(self, HAS_NO_NETWORK) || self->manifest.read_until_ms > 0));
     self->manifest.may_be_replaced |= m->rewrites && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0)
-        self->claim->read_ms = 0; /* the check of the marker is due */
+        claim_want_read(self);
+    versions_note_activity(self);
     if (claim_check_path(self, &report) != DONE)
         backup_fail(self, &report);
     else if (m->ticket > 0 && m->depth == SCAN_EXTRAS && !self->manifest.head.compares)

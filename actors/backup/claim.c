@@ -2,8 +2,11 @@
  * claim - checks that the place belongs to this backup (backends/place/ownership.h).
  *
  * Every opening repeats the check. A foreign place is neither read nor written. The marker of an
- * open place is read once a minute, and soon after a change. The marker then gets the highest
- * change, which shows a primary that was set back.
+ * open place is read for a scan, and soon after a change. The marker then gets the highest change,
+ * which shows a primary that was set back.
+ *
+ * In between, a bucket's marker is read once a minute. A disk must be able to sleep, so its marker
+ * is only watched (backends/place/file_watch.h): every few seconds, and before new rows.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -16,10 +19,17 @@
 #include <stdio.h>
 
 enum {
-    WATCH_MS = 60000,        /* between two checks of an open place */
+    WATCH_MS = 60000,        /* between two checks of an open bucket */
     MARKING_MS = 10000,      /* between two markers that differ only in their numbers */
     MARKING_LOCAL_MS = 1000, /* the same in a directory */
 };
+
+/* Return the descriptor of the handle's directory, or -1. */
+static int
+directory_of(const struct backup *self, struct backend *handle)
+{
+    return handle && self->args.kind->directory ? self->args.kind->directory(handle) : -1;
+}
 
 /* ---- the server's facts -------------------------------------------------------------------- */
 
@@ -234,7 +244,7 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
 
     claim->fiber = fiber;
     claim->highest = 0;
-    claim->read_ms = clock_ms();
+    claim->checked_ms = clock_ms();
     claim->was_empty = backup_is_volatile(self);
     if (backup_is_volatile(self))
         return DONE;
@@ -247,6 +257,12 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
     return DONE;
 }
 
+static void
+watch_marker(struct backup *self)
+{
+    file_watch_start(&self->marker_watch, directory_of(self, self->backend), PLACE_MARKER);
+}
+
 enum outcome
 claim_check_writer(struct backup *self, struct report *report)
 {
@@ -255,6 +271,7 @@ claim_check_writer(struct backup *self, struct report *report)
 
     if (!self->args.kind->directory || !self->claim->marker.id[0])
         return DONE;
+    watch_marker(self);
     outcome = marker_read(self->args.kind, self->backend, &found, report);
     if (outcome == DONE && strcmp(found.id, self->claim->marker.id) != 0)
         return place_report_replaced(&self->args.backend, report);
@@ -304,12 +321,19 @@ leads_here(int directory, const char *path)
     return is_same;
 }
 
+bool
+claim_is_at_path(const struct backup *self, struct backend *handle)
+{
+    const int directory = directory_of(self, handle);
+
+    return directory >= 0 && leads_here(directory, self->args.backend.place);
+}
+
 enum outcome
 claim_check_path(struct backup *self, struct report *report)
 {
     const struct backend_args *args = &self->args.backend;
-    const int directory =
-        self->args.kind->directory ? self->args.kind->directory(self->backend) : -1;
+    const int directory = directory_of(self, self->backend);
 
     if (directory < 0 || args->place[0] != '/' || leads_here(directory, args->place))
         return DONE;
@@ -331,11 +355,19 @@ uint64_t
 claim_due_ms(const struct backup *self)
 {
     const uint64_t marking_ms = backup_has(self, HAS_NO_NETWORK) ? MARKING_LOCAL_MS : MARKING_MS;
+    const uint64_t watch_ms = directory_of(self, self->backend) >= 0 ? REPORT_MS : WATCH_MS;
 
     if (backup_is_volatile(self))
         return UINT64_MAX;
     return has_news(self->claim) ? self->claim->written_ms + marking_ms
-                                 : self->claim->read_ms + WATCH_MS;
+                                 : self->claim->checked_ms + watch_ms;
+}
+
+void
+claim_want_read(struct backup *self)
+{
+    file_watch_stop(&self->marker_watch);
+    self->claim->checked_ms = self->claim->written_ms = 0;
 }
 
 /*
@@ -367,31 +399,52 @@ write_numbers(struct backup *backup, struct blocking place, struct marker *marke
     if (self->highest > marker->seq)
         marker->seq = self->highest;
     put.size = marker_print(marker, text);
-    if (blocking_change(place, &put, text, &ignored) == DONE)
-        self->marker = *marker;
+    file_watch_stop(&backup->marker_watch);
+    if (blocking_change(place, &put, text, &ignored) != DONE)
+        return;
+    self->marker = *marker;
+    watch_marker(backup);
+}
+
+/* Read the marker, and renew its numbers. Another marker ends the session. */
+static enum outcome
+renew_marker(struct backup *self, struct blocking place, struct report *report)
+{
+    char text[MARKER_TEXT_BYTES];
+    struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
+    struct marker found;
+
+    self->claim->written_ms = clock_ms();
+    watch_marker(self);
+    if (blocking_read(place, &reading, report) != DONE && !cause_is_absent(report->cause)) {
+        file_watch_stop(&self->marker_watch);
+        return RETRY; /* the marker may still be ours */
+    }
+    marker_parse(&found, (struct view){ text, reading.got });
+    if (!is_our_marker(self->claim, &found)) {
+        place_report_replaced(&self->args.backend, report);
+        backup_fail(self, report);
+        return RETRY;
+    }
+    if (has_news(self->claim))
+        write_numbers(self, place, &found, text);
+    return DONE;
 }
 
 enum outcome
 claim_renew(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
     struct backup *self = owner;
-    const struct backend_args *args = &self->args.backend;
-    char text[MARKER_TEXT_BYTES];
-    struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
+    const struct blocking place = backup_place(self, fiber);
     enum outcome outcome = claim_check_path(self, report);
-    struct marker found;
 
     (void) arg;
-    self->claim->read_ms = self->claim->written_ms = clock_ms();
-    if (outcome == DONE && blocking_read(backup_place(self, fiber), &reading, report) != DONE &&
-        !cause_is_absent(report->cause))
-        return RETRY; /* the marker may still be ours */
-    marker_parse(&found, (struct view){ text, reading.got });
-    if (outcome == DONE && !is_our_marker(self->claim, &found))
-        outcome = place_report_replaced(args, report);
+    self->claim->checked_ms = clock_ms();
     if (outcome != DONE)
         backup_fail(self, report);
-    else if (has_news(self->claim))
-        write_numbers(self, backup_place(self, fiber), &found, text);
+    else if (has_news(self->claim) || file_watch_state(&self->marker_watch) != FILE_UNCHANGED)
+        outcome = renew_marker(self, place, report);
+    if (outcome == DONE && fiber)
+        manifest_watch(&self->manifest, place, directory_of(self, self->backend));
     return outcome;
 }

@@ -744,8 +744,19 @@ manifest_check_missing(struct manifest *self, struct blocking place)
 }
 
 void
+manifest_watch(struct manifest *self, struct blocking place, int directory)
+{
+    char path[NAME_BYTES];
+
+    if (directory >= 0 && !self->has_gap &&
+        !file_watch_start(&self->first_watch, directory, segment_path(self->head.first, path)))
+        manifest_check_missing(self, place);
+}
+
+void
 manifest_close(struct manifest *self)
 {
+    file_watch_stop(&self->first_watch);
     catalog_close(&self->index);
     bytes_free(&self->fresh);
     bytes_free(&self->sealed);

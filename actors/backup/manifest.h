@@ -15,6 +15,7 @@
 #include "actors/backup/item.h"
 #include "actors/catalog/catalog.h"
 #include "backends/backend.h"
+#include "backends/place/file_watch.h"
 
 #define MANIFEST_DIRECTORY "/" INTERNAL_PREFIX "-manifest"
 /* The items of changes that intake_redo() has repeated, until a segment has these items. */
@@ -39,6 +40,7 @@ struct manifest {
     uint64_t bytes, swept_bytes;   /* in all segments; in the last sweep */
     bool has_gap;                  /* items are lost, until the end of the next sweep */
     uint64_t checked;              /* the last segment that manifest_check() has read */
+    struct file_watch first_watch; /* on the first segment */
     bool has_redone;
     bool is_erasing; /* from the start of a sweep for secrets, until the index has none */
     struct sweep {
@@ -112,6 +114,8 @@ enum outcome manifest_write(struct manifest *, struct blocking, uint64_t seq, st
 void manifest_check(struct manifest *, struct blocking);
 /* The same, but a segment that a listing lacks comes first. The listing of a bucket may lag. */
 void manifest_check_missing(struct manifest *, struct blocking);
+/* Notice a removed manifest, and let the disk sleep. `directory` is the place's root, or -1. */
+void manifest_watch(struct manifest *, struct blocking, int directory);
 
 bool manifest_wants_save(const struct manifest *);
 /* Commit the index. Flushed segments must have all items, and the last segment all open rows. */

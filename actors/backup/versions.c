@@ -2,8 +2,8 @@
  * versions - the backup's part in "keep_days".
  *
  * The backend keeps the versions (base/names/past.h). The backup knows the time of each change and
- * the hash of each copy. The size of the versions is counted now and then; in between, the backup
- * adds each copy that it replaces.
+ * the hash of each copy. The size of the versions is counted now and then, but only beside a change
+ * or a scan, so an idle disk can sleep. In between, the backup adds each copy that it replaces.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -116,10 +116,18 @@ versions_read(struct backup *self, struct fiber *fiber, struct reading *reading,
 /* ---- space ----------------------------------------------------------------------------------- */
 
 void
+versions_note_activity(struct backup *self)
+{
+    if (clock_ms() >= self->versions.count_ms)
+        self->versions.count_ms = 0;
+}
+
+void
 versions_note_row(const struct job *job)
 {
     const struct copy *old = &job->old.copy, *new = &job->item.copy;
 
+    versions_note_activity(job->backup);
     if (old->exists && !job->is_extension &&
         (!new->exists || new->mtime_ns != old->mtime_ns ||
             memcmp(new->hash, old->hash, sizeof old->hash) != 0))
@@ -150,9 +158,11 @@ void
 versions_work(struct backup *self)
 {
     struct version_usage *versions = &self->versions;
+    const bool is_due =
+        versions->is_counted ? versions->count_ms == 0 : clock_ms() >= versions->count_ms;
 
     if (self->args.backend.keep_days == 0 || !self->args.kind->versions || versions->is_counting ||
-        clock_ms() < versions->count_ms)
+        !is_due)
         return;
     versions->is_counting = true;
     versions->count_ms = clock_ms() + COUNT_MS;

@@ -16,9 +16,11 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <time.h>
 
 #define EXPIRED INTERNAL_PREFIX "-expired"
+#define NS_PER_MS UINT64_C(1000000)
 #define FROM "from-%" PRIu64
 
 enum { S_PER_DAY = 86400, DAY_CHECK_MS = 30000, REMOVAL_MS = 500, STEP_NAMES = 256 };
@@ -123,9 +125,9 @@ is_expired(const struct backend *self, const struct day *day, const struct day *
 }
 
 static void
-expire(struct backend *self, int dir, const struct days *days, const struct day *today)
+expire(struct backend *self, int dir, const struct days *days, const struct day *today,
+    uint64_t until_ns)
 {
-    const uint64_t until_ns = clock_ns() + REMOVAL_MS * UINT64_C(1000000);
     struct report report;
     enum outcome outcome = local_remove_tree(self, dir, EXPIRED, VERSIONS, until_ns, &report);
 
@@ -141,7 +143,8 @@ expire(struct backend *self, int dir, const struct days *days, const struct day 
         LOG(INFO, "versions_expired", "backup=%s day=%s", log_quote(self->name), name);
         outcome = local_remove_tree(self, dir, EXPIRED, VERSIONS, until_ns, &report);
     }
-    if (outcome != DONE && clock_ns() <= until_ns)
+    self->is_expiring = outcome != DONE && clock_ns() > until_ns;
+    if (outcome != DONE && !self->is_expiring)
         LOG(WARN, "versions_not_expired", "reason=%s", log_quote(report.text));
 }
 
@@ -170,7 +173,7 @@ set_horizon(struct backend *self, const struct days *days, uint64_t from_ns, str
 
 /* Create the directory for a date. Remove expired days first, because the disk may be full. */
 static enum outcome
-begin_day(struct backend *self, int dir, uint64_t date, struct report *report)
+begin_day(struct backend *self, int dir, uint64_t date, uint64_t until_ns, struct report *report)
 {
     struct days days;
     struct day today;
@@ -178,7 +181,7 @@ begin_day(struct backend *self, int dir, uint64_t date, struct report *report)
     if (days_read(self, &days) != 0)
         return local_failed(self, errno, "list", VERSIONS, report);
     today = day_find(&days, date);
-    expire(self, dir, &days, &today);
+    expire(self, dir, &days, &today, until_ns);
     free(days.at);
     if (days.count == 0 &&
         set_horizon(self, &days, clock_wall_ns() / MTIME_SECOND * MTIME_SECOND, report) != DONE)
@@ -186,28 +189,57 @@ begin_day(struct backend *self, int dir, uint64_t date, struct report *report)
     if (disk->mkdirat(dir, name_of(today.path), PARENT_MODE) != 0 && errno != EEXIST)
         return local_failed(self, errno, "make", today.path, report);
     memcpy(self->day_path, today.path, sizeof today.path);
-    self->day_date = date;
-    self->day_check_ms = clock_ms() + DAY_CHECK_MS;
     return DONE;
 }
 
-enum outcome
-days_enter(struct backend *self, uint64_t now_ns, struct report *report)
+/*
+ * Begin the days that have passed without an access, and then the present day. An idle day counts
+ * as a day of use, but only if the monotonic clock has seen that day, too.
+ */
+static enum outcome
+begin_days(struct backend *self, int dir, uint64_t now_ns, struct report *report)
+{
+    const uint64_t until_ns = clock_ns() + REMOVAL_MS * NS_PER_MS;
+    const uint64_t idle_ns = self->day_path[0] ? (clock_ms() - self->day_ms) * NS_PER_MS : 0;
+    const uint64_t end = MIN(now_ns, self->day_wall_ns + idle_ns) / NS_PER_DAY;
+    enum outcome outcome = DONE;
+
+    for (uint64_t date = self->day_wall_ns / NS_PER_DAY + 1; date < end && outcome == DONE; date++)
+        outcome = begin_day(self, dir, date, until_ns, report);
+    if (outcome == DONE)
+        outcome = begin_day(self, dir, now_ns / NS_PER_DAY, until_ns, report);
+    if (outcome != DONE)
+        return outcome;
+    self->day_wall_ns = now_ns;
+    self->day_ms = clock_ms();
+    return DONE;
+}
+
+static enum outcome
+enter_now(struct backend *self, uint64_t now_ns, struct report *report)
 {
     enum outcome outcome;
     int dir;
 
-    if (self->day_date == now_ns / NS_PER_DAY && clock_ms() < self->day_check_ms)
-        return DONE;
     /* Private, because the directories of a record lack the modes of the real directories. */
     if (disk->mkdirat(self->root, name_of(VERSIONS), 0700) != 0 && errno != EEXIST)
         return local_failed(self, errno, "make", VERSIONS, report);
     dir = disk->openat(self->root, name_of(VERSIONS), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     if (dir < 0)
         return local_failed(self, errno, "open", VERSIONS, report);
-    outcome = begin_day(self, dir, now_ns / NS_PER_DAY, report);
+    outcome = begin_days(self, dir, now_ns, report);
     disk->close(dir);
     return outcome;
+}
+
+enum outcome
+days_enter(struct backend *self, uint64_t now_ns, struct report *report)
+{
+    const bool is_entered =
+        self->day_path[0] && self->day_wall_ns / NS_PER_DAY == now_ns / NS_PER_DAY;
+
+    return is_entered && clock_ms() < self->day_ms + DAY_CHECK_MS ? DONE
+                                                                  : enter_now(self, now_ns, report);
 }
 
 void
@@ -271,6 +303,20 @@ visit_day(struct backend *self, struct fiber *fiber, const struct day *day,
     return outcome;
 }
 
+/* Remove all expired days, in turns. The next access to an idle place may be a week away. */
+static void
+finish_expiry(struct backend *self, struct fiber *fiber)
+{
+    struct report ignored;
+
+    days_update(self);
+    while (self->is_expiring && !fiber_is_cancelled(fiber)) {
+        self->is_expiring = false;
+        enter_now(self, clock_wall_ns(), &ignored);
+        fiber_pause(fiber);
+    }
+}
+
 enum outcome
 local_versions(struct backend *self, struct fiber *fiber, struct old_versions *old,
     struct report *report)
@@ -278,7 +324,7 @@ local_versions(struct backend *self, struct fiber *fiber, struct old_versions *o
     enum outcome outcome = DONE;
     struct days days;
 
-    days_update(self);
+    finish_expiry(self, fiber);
     if (days_read(self, &days) != 0)
         return local_failed(self, errno, "list", VERSIONS, report);
     if (old->removes && days.count > 0 && old->before_ns > days.from_ns)

@@ -107,8 +107,9 @@ struct backend {
     uint64_t keep_days;
     bool keeps_versions; /* this handle writes records and removes expired days */
     char day_path[DAY_PATH_BYTES];
-    uint64_t day_date, day_check_ms; /* the date of day_path; when to check the days again */
-    uint64_t record_ns;              /* wall clock: of the last record */
+    uint64_t day_wall_ns, day_ms; /* when the day was last entered, by both clocks */
+    bool is_expiring;             /* the removal of an expired day has run out of time */
+    uint64_t record_ns;           /* wall clock: of the last record */
 };
 
 /* Fail with a report that names the action, the path and the root. */

@@ -190,7 +190,7 @@ local_read(struct backend *self, struct fiber *fiber, struct reading *reading,
     int fd = -1;
 
     (void) fiber;
-    days_update(self); /* an idle backup only reads its marker, once a minute */
+    days_update(self); /* without changes, the reads of a scan let days expire */
     if (past_time(view_of(reading->path)) > 0)
         return past_read(self, reading, report);
     outcome = open_path(self, "read", reading->path, TO_READ, &fd, report);

@@ -25,7 +25,8 @@
  * The day and MADE come from this machine's clock, so no server can make a version expire. A day
  * has a serial number, which counts the dates on which the place was in use. A day expires as a
  * whole, when both the date and the serial number are more than `keep_days` behind. So a wrong
- * clock costs one day for each wrong date, however wrong the date is.
+ * clock costs one day for each wrong date, however wrong the date is. No timer wakes the disk for a
+ * new day: the next access adds the days on which the handle was open and idle.
  *
  * The records are complete from the horizon on: the start of the first day, or the time in the name
  * /.knarr-versions/from-NS, which the first use and each prune set.

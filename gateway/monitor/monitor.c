@@ -209,12 +209,26 @@ refresh(struct monitor *self, struct knarr **knarr)
     knarr_result_clear(&result);
 }
 
+static bool
+is_paused(const struct monitor *self, const struct space *space)
+{
+    for (size_t i = 0; i < self->view.count; i++)
+        if (self->backups[i]->space == space)
+            return strcmp(self->backups[i]->status.state, "paused") == 0;
+    return false;
+}
+
+/*
+ * Measure the places that get changes. Only their markers stay in the kernel's cache, so a
+ * measurement of another place could wake its disk.
+ */
 static void
 refresh_spaces(struct monitor *self)
 {
     space_refresh(&self->primary, self->jobs);
     for (size_t i = 0; i < self->conf->backup_count; i++)
-        space_refresh(&self->spaces[i], self->jobs);
+        if (self->conf->backups[i].receives && !is_paused(self, &self->spaces[i]))
+            space_refresh(&self->spaces[i], self->jobs);
 }
 
 /* ---- the thread -------------------------------------------------------------------------- */

@@ -23,11 +23,13 @@ wall_ns(void)
     return now_ns;
 }
 
-/* Stands still, so no time limit ends the removal of a day. */
+/* Without a step, the clock stands still, and no time limit ends the removal of a day. */
+static uint64_t uptime_ns, step_ns;
+
 static uint64_t
 monotonic_ns(void)
 {
-    return MINUTE_NS;
+    return uptime_ns += step_ns;
 }
 
 static void
@@ -49,6 +51,8 @@ begin(struct scene *scene)
     setenv("TZ", "UTC", 1);
     clock_source = &source;
     now_ns = FIRST_NS;
+    uptime_ns = MINUTE_NS;
+    step_ns = 0;
     scene_begin(scene, &subject);
 }
 
@@ -280,7 +284,7 @@ a_change_that_fails_again_adds_no_record(void)
 
 /* ---- expiry ---------------------------------------------------------------------------------- */
 
-/* As an idle store reads its marker. */
+/* Set the wall clock, and read a file, as a scan does. */
 static void
 pass_to(struct scene *scene, uint64_t ns)
 {
@@ -312,6 +316,52 @@ a_day_expires_after_keep_days(void)
     check(lookup(&scene, "/a") == DONE);
     scene_end(&scene);
     free(first);
+}
+
+static void
+idle_days_count_if_both_clocks_agree(void)
+{
+    static const struct {
+        uint64_t wall_days, monotonic_days;
+        const char *days;
+    } rows[] = {
+        { 3, 3, "2026-05-12.1|2026-05-13.2|2026-05-14.3|2026-05-15.4|" },
+        { 7, 7, "2026-05-16.5|2026-05-17.6|2026-05-18.7|2026-05-19.8|" },
+        { 365, 2, "2026-05-12.1|2026-05-13.2|2027-05-12.3|" },
+        { 1, 365, "2026-05-12.1|2026-05-13.2|" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct scene scene;
+        char names[128];
+
+        begin(&scene);
+        write_file(&scene, "/a");
+        write_file(&scene, "/a");
+        uptime_ns += rows[i].monotonic_days * DAY_NS;
+        pass_to(&scene, now_ns + rows[i].wall_days * DAY_NS);
+        snprintf(names, sizeof names, "%sfrom-1778580060000000000|", rows[i].days);
+        check(names_are(&scene, "/.knarr-versions", names));
+        scene_end(&scene);
+    }
+}
+
+static void
+a_count_finishes_a_slow_expiry(void)
+{
+    struct old_versions all = { .before_ns = UINT64_MAX };
+    struct scene scene;
+
+    begin(&scene);
+    for (int i = 0; i < 50; i++)
+        write_file(&scene, "/a");
+    uptime_ns += 7 * DAY_NS;
+    step_ns = MINUTE_NS / 1000;
+    pass_to(&scene, now_ns + 7 * DAY_NS);
+    check(lookup(&scene, "/.knarr-versions/.knarr-expired") == DONE);
+    check(scene.kind->versions(scene.backend, NULL, &all, &scene.report) == DONE);
+    check(all.bytes == 0 && lookup(&scene, "/.knarr-versions/.knarr-expired") == REFUSED);
+    scene_end(&scene);
 }
 
 /* A hostile server may send any time, also the same time twice. */
@@ -359,6 +409,8 @@ static const struct test tests[] = {
         a_change_that_stops_anywhere_loses_no_version },
     { "a change that fails again adds no record", a_change_that_fails_again_adds_no_record },
     { "a day expires after keep_days, and no other name", a_day_expires_after_keep_days },
+    { "idle days count if both clocks agree", idle_days_count_if_both_clocks_agree },
+    { "a count finishes a slow expiry", a_count_finishes_a_slow_expiry },
     { "a false time of a change removes no version", a_false_time_of_a_change_removes_no_version },
     { "a wrong clock removes no version", a_wrong_clock_removes_no_version },
 };
