@@ -66,7 +66,7 @@ static bool
 put_backend(int fd, const struct conf_backend *backend)
 {
     return put(fd, backend->name) && put(fd, backend->kind) &&
-        put(fd, backend->place ? backend->place : "");
+        put(fd, backend->place ? backend->place : "") && put_flag(fd, backend->receives);
 }
 
 /* Write the facts from the omitted sections, up to the primary. */
@@ -130,6 +130,7 @@ take_backend(FILE *excerpt, struct conf_backend *backend)
         free(*texts[i]);
         *texts[i] = take(excerpt);
     }
+    backend->receives = take_flag(excerpt);
     return backend->name;
 }
 

@@ -197,18 +197,16 @@ send_response(struct journal *self, uint64_t request, enum outcome outcome,
         NULL);
 }
 
-/* Find a backup that receives changes. False: the request is refused and answered. */
+/* Find a backup by its name. False: the request is refused and answered. */
 static bool
-find_receiver(struct journal *self, uint64_t request, struct view name, unsigned *backup)
+find_backup(struct journal *self, uint64_t request, struct view name, unsigned *backup)
 {
     struct report report;
 
     for (*backup = 0; *backup < self->backup_count; ++*backup)
-        if ((conf_receivers(self->conf) >> *backup & 1) &&
-            view_is(name, self->backups[*backup].name))
+        if (view_is(name, self->backups[*backup].name))
             return true;
-    report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
-        "there is no backup '%.*s' that receives changes", VIEW(name));
+    report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "there is no backup '%.*s'", VIEW(name));
     send_response(self, request, REFUSED, &report);
     return false;
 }
@@ -243,7 +241,7 @@ limits_take_request(struct journal *self, const struct message_limit *m)
     struct report report;
     unsigned backup;
 
-    if (!find_receiver(self, m->id, m->backup, &backup))
+    if (!find_backup(self, m->id, m->backup, &backup))
         return false;
     if (m->action == LIMIT_DESCRIBE) {
         answer(self, m->id, backup);

@@ -28,15 +28,17 @@ class Disk:
 
     def __init__(self, site, name):
         self.path = site.path(name)
-        self.is_exfat = name == "exfat"
-        if self.is_exfat:
-            site.disk("exfat", self.path)
+        image = self.path + ".image"
+        os.mkdir(self.path)
+        run("truncate", "-s", "64M", image)
+        site.disks.append(self.path)
+        self.device = run("losetup", "-f", "--show", image)
+        if name == "exfat":
+            run("mkfs.exfat", self.device)
+            run("mount.exfat-fuse", "-o", "uid=65534,gid=65534", self.device, self.path)
         else:
-            os.mkdir(self.path)
-            run("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,root_owner=65534:65534", self.path + ".image", "64M")
-            run("mount", "-o", "loop,strictatime", self.path + ".image", self.path)
-            site.disks.append(self.path)
-        self.device = run("findmnt", "-no", "SOURCE", self.path)
+            run("mkfs.ext4", "-E", "lazy_itable_init=0,root_owner=65534:65534", self.device)
+            run("mount", "-o", "strictatime", self.device, self.path)
 
     def flush(self):
         run("sync", "-f", self.path)
@@ -96,7 +98,7 @@ def no_request_reaches_a_disk(site):
     for _ in range(IDLE_SECONDS // 5):
         has(site.run("status").stdout.decode(), "only-read")
         site.run("status", "--check")
-        for path in ("/metrics", "/health", "/ready", "/"):
+        for path in ("/metrics", "/health", "/ready", "/api/v1/observer/backups"):
             assert ask(site, "GET", path).status != 404, path
         time.sleep(5)
     same({name: disk.sectors() for name, disk in disks.items()}, before, "sectors read and written")
