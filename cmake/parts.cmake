@@ -5,6 +5,9 @@ file(READ tests/parts.txt table)
 string(REGEX MATCHALL "\n[a-z][^ ]*" test_parts "${table}")
 list(TRANSFORM test_parts STRIP)
 
+# These quick tests never wait.  They run one after the other, beside the stories.
+set(computing_tests "sim/|/(random|local_states|wal_damage)_test$|conf/hostile_test$")
+
 # Gives the test its labels (KIND, "quick" or "long", "part:PART") and its timeout.  A build with
 # sanitizers has a part of its own for all tests, unless KNARR_QUICK_NAMES matches the name.
 function(test_in_part test kind part)
@@ -23,8 +26,8 @@ function(test_in_part test kind part)
   endif()
   set_property(TEST ${test} APPEND PROPERTY LABELS ${kind} ${tier} part:${part})
   set_tests_properties(${test} PROPERTIES TIMEOUT ${seconds})
-  if(test MATCHES "/(random|local_states|wal_damage)_test$") # slow, so they begin early
-    set_tests_properties(${test} PROPERTIES COST 200)
+  if(part STREQUAL "quick" AND test MATCHES "${computing_tests}")
+    set_tests_properties(${test} PROPERTIES RESOURCE_LOCK processor COST 300)
   endif()
 endfunction()
 

@@ -36,10 +36,10 @@ function(story name part)
   set_tests_properties(${test} PROPERTIES SKIP_RETURN_CODE 77 COST 100) # before the unit tests
 endfunction()
 
-# A story that keeps two processors busy by itself.
+# A story that keeps two processors busy by itself.  The story begins first: later, two slots are seldom free.
 function(busy_story name part)
   story(${name} ${part} ${ARGN})
-  set_tests_properties(${KNARR_TEST_PREFIX}stories/${name} PROPERTIES PROCESSORS 2 COST 500)
+  set_tests_properties(${KNARR_TEST_PREFIX}stories/${name} PROPERTIES PROCESSORS 2 COST 2000)
 endfunction()
 
 story(commands quick)
@@ -175,9 +175,15 @@ function(worker_stories part)
     story(at_workers/${name} ${part} env KNARR_STORY_WORKERS=1 /usr/bin/python3 ${script} ${programs})
   endforeach()
 endfunction()
-worker_stories(quick cursor replica)
+worker_stories(quick cursor)
 worker_stories(workers append attributes catalog clock damage disk encryption file_system idle limits migrate outage
-               pause places policy read redirect redirect_map reload findings repair restore restore_others times versions whole)
+               pause places policy read redirect redirect_map reload findings repair replica restore restore_others
+               times versions whole)
+
+# The longest quick stories begin early, so no story runs alone at the end.
+foreach(name restore start health replica redirect cluster move findings s3_api folders at_workers/cursor)
+  set_tests_properties(${KNARR_TEST_PREFIX}stories/${name} PROPERTIES COST 200)
+endforeach()
 
 # 50 losses of the primary in the long tier, half of them with the backup at a worker.
 set(losses /usr/bin/python3 ${stories}/faults/lost_primary_story.py ${programs})

@@ -15,6 +15,7 @@ from support import TIMEOUT_SECONDS, backup, content_if_there, content_of, has, 
 ROOT = "viking://resources/"
 PRIMARY = "data/viking"
 LARGE = bytes(range(256)) * 10000  # three pieces
+QUICK_MAPS = {"checkpoint_interval_ms": 100}  # a checkpoint writes the .redirect.json that await_holders() reads
 
 
 def at(site, where, name=""):
@@ -177,7 +178,8 @@ def encrypted(site):
 
 
 def redirected(site):
-    begin(site, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.big$"], "target": ["b1", "b2"]}]})
+    begin(site, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.big$"], "target": ["b1", "b2"]}]},
+          knarr=QUICK_MAPS)
     put(site, "a.big", b"good")
     await_holders(site, "a.big")
     same(repair(site), {})

@@ -14,7 +14,7 @@ import http_support
 import knarr
 import s3_api_support
 from read_story import reading
-from repair_story import PRIMARY, ROOT, at, await_holders, edit, put, rot
+from repair_story import PRIMARY, QUICK_MAPS, ROOT, at, await_holders, edit, put, rot
 from support import TIMEOUT_SECONDS, backup, content_if_there, content_of, has, main, same, tree, until, without_checksums
 
 MIB = 1 << 20
@@ -29,10 +29,10 @@ class Clients:
 
     NAMES = ("command", "python", "http", "webdav", "s3")
 
-    def __init__(self, site, backups, **more):
+    def __init__(self, site, backups, knarr=None, **more):
         self.site = site
         self.store = s3_api_support.serve(site, top={"server": {"port": 0}}, items=backups, **more,
-                                          knarr={"http": True, "read_patience_ms": 1000 * TIMEOUT_SECONDS})
+                                          knarr={"http": True, "read_patience_ms": 1000 * TIMEOUT_SECONDS, **(knarr or {})})
         http_support.await_gateway(site)
         self.store.do("PUT", "/photos")
 
@@ -143,7 +143,7 @@ def on_a_backup(site):
 
 
 def redirected(site):
-    clients = Clients(site, two(site),
+    clients = Clients(site, two(site), knarr=QUICK_MAPS,
                       agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.bin$"], "target": ["b1", "b2"]}]})
     reads = write_files(site)
     for read in reads:

@@ -17,7 +17,7 @@ from health_support import codes, doctor, ends_ok, expect, follow, poll, restart
 from http_support import ask, serve
 from monitoring_story import metrics_with
 from receiver import Receiver
-from repair_story import PRIMARY, ROOT, at, await_holders, put
+from repair_story import PRIMARY, QUICK_MAPS, ROOT, at, await_holders, put
 from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, needs_root, replace, same, tree, until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -232,7 +232,7 @@ def unlisted(site):
 
 
 def redirects(site):
-    begin(site, disk(site, "b1"), disk(site, "b2"), agfs=ZIP_TO_B1)
+    begin(site, disk(site, "b1"), disk(site, "b2"), agfs=ZIP_TO_B1, knarr=QUICK_MAPS)
     put(site, "a.zip", b"x")
     await_holders(site, "a.zip", ["b1"])
     ends_ok(site)
@@ -247,7 +247,7 @@ def redirects(site):
 
 
 def lost_target(site):
-    begin(site, disk(site, "b1"), disk(site, "b2"), agfs=ZIP_TO_B1)
+    begin(site, disk(site, "b1"), disk(site, "b2"), agfs=ZIP_TO_B1, knarr=QUICK_MAPS)
     put(site, "a.zip", b"x")
     await_holders(site, "a.zip", ["b1"])
     site.knarr("config", "unset", "storage.agfs.redirects")

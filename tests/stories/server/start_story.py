@@ -260,8 +260,8 @@ def stops(site):
     clients = [site.start_client("write", "viking://resources/f%d" % i, "--content", "c%d" % i)
                for i in range(40)]
     same(site.stop(), 0)
+    site.start()  # some clients wait for the next server
     answered = [i for i, client in enumerate(clients) if client.wait(TIMEOUT_SECONDS) == 0]
-    site.start()
     for i in answered:
         same(site.knarr("read", "viking://resources/f%d" % i), "c%d" % i)
     site.in_sync()
