@@ -98,13 +98,14 @@ struct jobs {
 };
 
 struct rounds {
-    struct fibers fibers;       /* one at a time: the opening, or a round */
-    uint64_t sealed, flushed;   /* rounds */
-    uint64_t placed;            /* the round whose flush covers the newest file */
-    uint64_t waiting;           /* jobs that need the next round */
-    uint64_t due_ms, latest_ms; /* for these jobs; a further job moves only the first time */
+    struct fibers fibers;          /* one at a time: the opening, or a round */
+    uint64_t sealed, flushed;      /* rounds */
+    uint64_t placed;               /* the round whose flush covers the newest file */
+    uint64_t waiting;              /* jobs that need the next round */
+    uint64_t wanted_ms, latest_ms; /* when the last of these jobs came; the limit for the first */
     uint64_t written_ms, reported_ms, offered_ms;
-    uint64_t flush_ms; /* the duration of the last flush */
+    uint64_t announced_ms, pace_ms; /* the last announcement; the time since the one before */
+    uint64_t flush_ms;              /* the duration of the last flush */
     struct read_position cursor;
     uint64_t saved;       /* the cursor in the last durable segment */
     struct bytes results; /* packed; their jobs are not sealed yet */
@@ -384,6 +385,8 @@ uint64_t priors_release(struct backup *); /* returns the next due time */
 void retries_begin(struct backup *); /* reports the failed paths */
 /* Count the attempt in the item and the result. Returns the time for the next attempt. */
 uint64_t retries_note(struct job *, enum outcome, const struct report *);
+bool retries_is_unchanged(const struct job *); /* after retries_note() */
+bool retries_is_announced(const struct job *);
 uint64_t retries_work(struct backup *); /* returns the next due time */
 void on_retry_now(void *, struct envelope *);
 

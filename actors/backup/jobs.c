@@ -255,7 +255,10 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
     if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
         whole_note_full(self);
     item->row.series = self->manifest.head.series;
-    manifest_put(&self->manifest, item, due_ms);
+    if (retries_is_unchanged(job))
+        manifest_put_again(&self->manifest, item, due_ms);
+    else
+        manifest_put(&self->manifest, item, due_ms);
     if (outcome == DONE && item->row.seq > self->claim->highest && !item->row.excluded)
         self->claim->highest = item->row.seq;
     if (item->copy.exists && outcome == DONE)
@@ -324,6 +327,7 @@ announce(struct job *job)
     struct backup *self = job->backup;
     struct job *earlier = job_of_path(self, job->item.path);
     const struct item *old = earlier ? &earlier->item : &job->old;
+    const bool is_announced = retries_is_announced(job);
 
     if (earlier)
         HASH_DEL(self->jobs.by_path, earlier);
@@ -332,7 +336,8 @@ announce(struct job *job)
     HASH_ADD_KEYPTR(hh, self->jobs.by_path, job->item.path, job->item.row.path.length, job);
     whole_note_row(self, old, &job->item);
     prior_keep_row(self, old, job->item.row.seq);
-    manifest_announce(&self->manifest, &job->item);
+    if (!is_announced)
+        manifest_announce(&self->manifest, &job->item);
     if (earlier && may_supersede(earlier, job))
         supersede(earlier, job);
 }

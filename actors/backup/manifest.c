@@ -23,8 +23,9 @@ enum {
     NAME_BYTES = sizeof MANIFEST_DIRECTORY + 17,
     FIRST_READ_BYTES = 1 << 20,
     SEGMENT_BYTES_MAX = 256 << 20,
-    UNWRITTEN_BYTES_MAX = 8 << 20, /* of items that wait for space in the place */
-    FILE_COST_BYTES = 4096,        /* of a small segment */
+    UNWRITTEN_BYTES_MAX = 8 << 20,   /* of items that wait for space in the place */
+    FORGOTTEN_BYTES_MAX = 256 << 10, /* of items that wait for news */
+    FILE_COST_BYTES = 4096,          /* of a small segment */
     SWEEP_FROM_BYTES = 256 << 10,
     SWEEP_GROWTH = 6,
     SWEEP_ITEMS = 64,
@@ -179,6 +180,13 @@ manifest_announce(struct manifest *self, const struct item *item)
 {
     if (self->has_segments)
         item_pack(&(struct item){ .row = item->row }, &self->ready);
+    self->is_news.ready = self->has_segments;
+}
+
+void
+manifest_want_segment(struct manifest *self)
+{
+    self->is_news.fresh = self->has_segments;
 }
 
 void
@@ -191,6 +199,28 @@ manifest_put(struct manifest *self, const struct item *item, uint64_t due_ms)
     self->fresh_count++;
     if (!self->has_segments)
         self->fresh.length = 0;
+    manifest_want_segment(self);
+}
+
+void
+manifest_put_again(struct manifest *self, const struct item *item, uint64_t due_ms)
+{
+    struct bytes packed = { NULL, 0, 0 }, repeated = { NULL, 0, 0 };
+    struct item known = { .path = NULL };
+
+    manifest_get(self, item->path, &known);
+    known.row.failures = item->row.failures;
+    known.row.reason = item->row.reason;
+    if (known.path)
+        item_pack(&known, &repeated);
+    item_pack(item, &packed);
+    if (view_equal(bytes_view(&packed), bytes_view(&repeated)))
+        index_put(self, item, bytes_view(&packed), due_ms);
+    else
+        manifest_put(self, item, due_ms);
+    item_fini(&known);
+    bytes_free(&packed);
+    bytes_free(&repeated);
 }
 
 void
@@ -200,6 +230,7 @@ manifest_put_now(struct manifest *self, const struct item *item)
 
     item_pack(item, &self->ready);
     index_put(self, item, view_after(bytes_view(&self->ready), begin), 0);
+    self->is_news.ready = true;
     self->fresh_count++;
 }
 
@@ -219,8 +250,19 @@ manifest_put_copy(struct manifest *self, const char *path, const struct copy *co
 }
 
 void
+manifest_forget(struct manifest *self, const char *path)
+{
+    const bool was_news = self->is_news.fresh;
+
+    manifest_put_copy(self, path, NULL);
+    self->is_news.fresh = was_news;
+}
+
+void
 manifest_seal(struct manifest *self)
 {
+    self->is_news.sealed |= self->is_news.fresh;
+    self->is_news.fresh = false;
     bytes_add(&self->sealed, bytes_view(&self->fresh));
     self->fresh.length = self->fresh_count = 0;
 }
@@ -230,6 +272,8 @@ manifest_flushed(struct manifest *self)
 {
     bytes_add(&self->ready, bytes_view(&self->sealed));
     self->sealed.length = 0;
+    self->is_news.ready |= self->is_news.sealed;
+    self->is_news.sealed = false;
 }
 
 void
@@ -237,6 +281,8 @@ manifest_logged(struct manifest *self)
 {
     bytes_add(&self->ready, bytes_view(&self->fresh));
     self->fresh.length = 0;
+    self->is_news.ready |= self->is_news.fresh;
+    self->is_news.fresh = false;
 }
 
 /* Return true if the old segments are incomplete, or must go. */
@@ -249,7 +295,7 @@ needs_rewrite(const struct manifest *self)
 bool
 manifest_has_news(const struct manifest *self)
 {
-    const bool has_items = self->fresh.length + self->ready.length > 0;
+    const bool has_items = self->is_news.ready || self->ready.length > FORGOTTEN_BYTES_MAX;
 
     return has_items || self->sweep.first > 0 || needs_rewrite(self) || manifest_wants_save(self);
 }
@@ -264,11 +310,11 @@ segment_path(uint64_t number, char path[NAME_BYTES])
 }
 
 bool
-manifest_begin_sweep(struct manifest *self)
+manifest_begin_sweep(struct manifest *self, bool is_idle)
 {
     const bool has_grown = self->bytes >= SWEEP_FROM_BYTES + SWEEP_GROWTH * self->swept_bytes;
 
-    if (self->sweep.first > 0 || !(has_grown || needs_rewrite(self)))
+    if (self->sweep.first > 0 || !((has_grown && !is_idle) || needs_rewrite(self)))
         return false;
     self->is_erasing |= self->has_secrets;
     self->has_secrets = self->may_be_replaced = false;
@@ -300,6 +346,13 @@ manifest_sweep(struct manifest *self, bool is_idle)
     sweep->after = has_more ? view_dup(last.item.path) : NULL;
 }
 
+/* Return true if the next segment ends a sweep. */
+static bool
+is_sweep_complete(const struct manifest *self)
+{
+    return self->sweep.first > 0 && !self->sweep.after;
+}
+
 static void
 end_sweep(struct manifest *self, bool has_gap)
 {
@@ -321,7 +374,7 @@ note_written(struct manifest *self, const struct message_segment *head, struct v
 enum outcome
 manifest_write(struct manifest *self, struct blocking place, uint64_t seq, struct report *report)
 {
-    const bool ends_sweep = self->sweep.first > 0 && !self->sweep.after;
+    const bool ends_sweep = is_sweep_complete(self);
     struct message head = { .tag = SEGMENT, .segment = self->head };
     uint8_t checksum[CONTENT_HASH_BYTES];
     struct bytes file = { NULL, 0, 0 };
@@ -358,6 +411,7 @@ manifest_write(struct manifest *self, struct blocking place, uint64_t seq, struc
         end_sweep(self, true);
     if (outcome == DONE || self->ready.length > UNWRITTEN_BYTES_MAX)
         bytes_free(&self->ready);
+    self->is_news.ready = outcome != DONE;
     bytes_free(&file);
     return outcome;
 }
@@ -370,7 +424,7 @@ manifest_wants_save(const struct manifest *self)
     const bool frees_segments =
         self->obsolete < self->head.first && self->oldest < self->head.first;
 
-    return self->has_segments && (start_would_be_slow || frees_segments);
+    return self->has_segments && (start_would_be_slow || frees_segments || is_sweep_complete(self));
 }
 
 enum outcome

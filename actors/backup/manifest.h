@@ -11,6 +11,9 @@
  *
  * So a segment calls a row applied only after the file is durable. A place in memory has an index,
  * but no segments.
+ *
+ * A bucket charges for each segment. So only news needs a segment. A freed prior waits for other
+ * news, and a repeated failure changes only the index.
  */
 #include "actors/backup/item.h"
 #include "actors/catalog/catalog.h"
@@ -34,6 +37,9 @@ struct manifest {
     /* Private. */
     uint8_t checksum[CONTENT_HASH_BYTES]; /* of the last segment */
     struct bytes fresh, sealed, ready;    /* packed items, in the order of the drawing */
+    struct {
+        bool fresh, sealed, ready;
+    } is_news; /* these items need a segment */
     uint64_t fresh_count;
     uint64_t oldest, obsolete;     /* the segments in this range may be removed */
     uint64_t saved, unsaved_bytes; /* the last segment of the committed index; the later segments */
@@ -94,17 +100,25 @@ void item_pages_fini(struct item_pages *);
 void manifest_announce(struct manifest *, const struct item *);
 /* `due_ms` is for a failed path. An applied item without a file and a live row leaves the index. */
 void manifest_put(struct manifest *, const struct item *, uint64_t due_ms);
+/* The same for an item that the manifest may already have, from an earlier attempt. */
+void manifest_put_again(struct manifest *, const struct item *, uint64_t due_ms);
 /* An item without a file needs no flush, and goes into the next segment. */
 void manifest_put_now(struct manifest *, const struct item *);
 /* Record a file under an internal name. NULL: the file is gone. */
 void manifest_put_copy(struct manifest *, const char *path, const struct copy *);
+/* Drop the item of an internal name. Until the next segment, a crash brings the item back. */
+void manifest_forget(struct manifest *, const char *path);
+void manifest_want_segment(struct manifest *); /* for a change of the head */
 void manifest_seal(struct manifest *);
 void manifest_flushed(struct manifest *);
 void manifest_logged(struct manifest *); /* instead of these two: the intake log has the files */
-bool manifest_has_news(const struct manifest *);
+bool manifest_has_news(const struct manifest *); /* that a segment could take now */
 
-/* Call before a write. True: a sweep begins, so announce all unfinished rows again. */
-bool manifest_begin_sweep(struct manifest *);
+/*
+ * Call before a write. True: a sweep begins, so announce all unfinished rows again. `is_idle`: no
+ * segment would follow, so only a repair begins a sweep.
+ */
+bool manifest_begin_sweep(struct manifest *, bool is_idle);
 /* Call between a write and the seal: the next segment repeats some items of the index. */
 void manifest_sweep(struct manifest *, bool is_idle);
 /* Write the next segment. `seq` is as in a change. */

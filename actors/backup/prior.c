@@ -134,7 +134,7 @@ keep_content(struct job *job, bool is_moved, struct report *report)
     job_hold_source(job, path);
     outcome = link_content(job, &prior, report);
     if (outcome == DONE && job_await_index(job))
-        manifest_put(&self->manifest, &prior, 0);
+        manifest_put_again(&self->manifest, &prior, 0);
     job_drop_source(job);
     if (outcome != DONE)
         return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
@@ -240,7 +240,7 @@ release(struct job *job, struct item *listed)
     job_hold_source(job, prior->path);
     outcome = prior->copy.exists ? remove_content(job, prior, disposal, &ignored) : DONE;
     if (outcome != RETRY && job_await_index(job))
-        manifest_put_copy(&self->manifest, prior->path, NULL);
+        manifest_forget(&self->manifest, prior->path);
     else
         note_prior(self, prior->row.until);
     job_drop_source(job);

@@ -10,6 +10,8 @@
  *
  * An operator may fix permissions or free space without telling knarr. So the backup also tries
  * one failed path after the other as a probe. After a success, all paths with that cause are due.
+ *
+ * A further attempt needs no segment, unless the cause changes or the quarantine begins.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -103,6 +105,36 @@ retries_note(struct job *job, enum outcome outcome, const struct report *report)
     return clock_ms() + delay_ms(self, &job->item);
 }
 
+/* Return true if the path has failed again, and has not entered or left the quarantine. */
+bool
+retries_is_unchanged(const struct job *job)
+{
+    return job->old.row.state == ITEM_FAILED && job->item.row.state == ITEM_FAILED &&
+        is_quarantined(job->backup, &job->old) == is_quarantined(job->backup, &job->item);
+}
+
+/*
+ * Return true if the job repeats a failed row. The first announcement then still holds: for a
+ * reader of the manifest, the file of a failed row may change at any time.
+ */
+bool
+retries_is_announced(const struct job *job)
+{
+    struct backup *self = job->backup;
+    const struct message_item *row = &job->item.row;
+    struct item old = { .path = NULL };
+    bool has_failed, is_same_row;
+
+    if (!job->offer.resent || job_of_path(self, job->item.path) || self->rounds.is_full)
+        return false;
+    manifest_get(&self->manifest, job->item.path, &old);
+    has_failed = old.row.state == ITEM_FAILED && old.row.series == self->manifest.head.series;
+    is_same_row = old.row.position == row->position && old.row.seq == row->seq &&
+        old.row.kind == row->kind && view_equal(old.row.hash, row->hash);
+    item_fini(&old);
+    return has_failed && is_same_row;
+}
+
 /* ---- a new session ------------------------------------------------------------------------- */
 
 static void
@@ -187,6 +219,13 @@ ask_for(struct backup *self, const struct item_search *search)
     return last;
 }
 
+/* Return the time for the next probe. Beside a RESEND, a probe could ask for the same path. */
+static uint64_t
+probe_due_ms(const struct retries *self)
+{
+    return self->probe_ms > 0 && self->asked == 0 ? self->probe_ms : UINT64_MAX;
+}
+
 /* Retry the next failed path, to learn whether its cause is gone. */
 static void
 probe(struct backup *self)
@@ -224,7 +263,7 @@ retries_work(struct backup *self)
     if (catalog_items_due_ms(index) <= now_ms)
         free(ask_for(self,
             &(struct item_search){ ITEMS_DUE, .number = now_ms, .limit = PAGE_ITEMS }));
-    else if (retries->probe_ms > 0 && retries->probe_ms <= now_ms)
+    else if (probe_due_ms(retries) <= now_ms)
         probe(self);
     retries->due_ms = catalog_items_due_ms(index);
     if (retries->due_ms == UINT64_MAX)
@@ -232,7 +271,7 @@ retries_work(struct backup *self)
     else if (retries->probe_ms == 0)
         retries->probe_ms =
             now_ms + backup_backoff_ms(self, retries->probes, self->tune.probe_max_ms);
-    if (retries->probe_ms > 0 && retries->probe_ms < retries->due_ms)
+    if (probe_due_ms(retries) < retries->due_ms)
         retries->due_ms = retries->probe_ms;
     return retries->due_ms;
 }

@@ -7,7 +7,8 @@
  *     ended rows                                    flush ──▶ PROGRESS, and the next segment
  *
  * So the cursor in the manifest is one round behind the reported cursor. After a crash, the backup
- * gets these rows again.
+ * gets these rows again. A lone change costs two segments, and each change of a steady stream costs
+ * one segment. A round without news has no segment.
  *
  * Small rows that a client waits for take a shorter way on a disk that has no other work. The rows
  * go into the log with their content (intake.h), and are applied and reported without a flush. The
@@ -29,7 +30,8 @@ enum {
     GATHER_DELAYS = 10,       /* a row waits at most this many flush_delay_ms for its round */
     PAUSE_FACTOR = 4,         /* a pause has this many flushes, and this part of flush_delay_ms */
     SEGMENT_MS = 200,         /* results wait this long for new rows to share a segment */
-    FULL_MS = 2000,           /* the same without space */
+    RESULTS_MS = 2000,        /* and at most this long */
+    JITTER_MS = 500,          /* of rows that come at a steady pace */
     RESULTS_BYTES = 64 << 10, /* in one PROGRESS */
     LOGGED_BYTES_MAX = 64 << 10, /* of a file; for a larger file, a flush is cheaper */
     GROUP_BYTES_MAX = 2 << 20,
@@ -148,18 +150,43 @@ announce_again(struct backup *self)
             manifest_announce(&self->manifest, &job->item);
 }
 
+/* Return true if a segment would now tell a reader anything new. */
+static bool
+has_news(const struct backup *self)
+{
+    return manifest_has_news(&self->manifest) || whole_has_news(self) ||
+        self->rounds.saved != self->rounds.cursor.position;
+}
+
+/*
+ * Return the time for a segment of results in a bucket, which charges for each segment. The results
+ * wait for the rest of their batch. If rows come at a steady pace, they also wait for the next row.
+ */
+static uint64_t
+bucket_segment_due_ms(const struct backup *self)
+{
+    const struct rounds *rounds = &self->rounds;
+    const uint64_t batch_end_ms = self->jobs.all ? UINT64_MAX : rounds->wanted_ms + SEGMENT_MS;
+    const uint64_t next_row_ms =
+        rounds->pace_ms <= RESULTS_MS ? rounds->announced_ms + rounds->pace_ms + JITTER_MS : 0;
+
+    return MIN(MAX(batch_end_ms, next_row_ms), rounds->written_ms + RESULTS_MS);
+}
+
 static uint64_t
 segment_due_ms(const struct backup *self)
 {
     const bool is_first_point = self->whole.saved.whole_ns == 0 && self->manifest.head.whole_ns > 0;
     const struct rounds *rounds = &self->rounds;
 
-    if (!manifest_has_news(&self->manifest) && !whole_has_news(self) &&
-        rounds->saved == rounds->cursor.position)
+    if (!has_news(self) && !self->manifest.is_news.fresh)
         return UINT64_MAX;
     if (rounds->is_full)
-        return rounds->written_ms + FULL_MS;
-    return is_first_point ? 0 : rounds->written_ms + SEGMENT_MS;
+        return rounds->written_ms + RESULTS_MS;
+    if (is_first_point)
+        return 0;
+    return MAX(rounds->written_ms + SEGMENT_MS,
+        backup_has(self, HAS_NO_NETWORK) ? 0 : bucket_segment_due_ms(self));
 }
 
 static enum outcome
@@ -168,7 +195,11 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
     struct rounds *rounds = &self->rounds;
     enum outcome outcome;
 
-    if (manifest_begin_sweep(&self->manifest) || rounds->is_saving)
+    if (self->jobs.unannounced) {
+        rounds->pace_ms = clock_ms() - rounds->announced_ms;
+        rounds->announced_ms += rounds->pace_ms;
+    }
+    if (manifest_begin_sweep(&self->manifest, !self->jobs.all) || rounds->is_saving)
         announce_again(self);
     whole_advance(self);
     jobs_announce(self);
@@ -202,15 +233,32 @@ has_logged_changes(const struct backup *self)
     return self->intake && !intake_is_empty(self->intake);
 }
 
-/* Return false if a flush is enough for this round: its results can share a later segment. */
+/* Return true if a new job must wait for a segment. A task builds on the earlier results. */
+static bool
+needs_announcement(const struct backup *self)
+{
+    for (const struct job *job = self->jobs.unannounced; job; job = job->next)
+        if (job->run == apply_row ? !retries_is_announced(job) : has_news(self))
+            return true;
+    return false;
+}
+
+/*
+ * Return false if a flush is enough for this round: its results can share a later segment. The
+ * first segment of a session shows that the place takes changes.
+ */
 static bool
 needs_segment(const struct backup *self)
 {
     const struct rounds *rounds = &self->rounds;
-    const bool is_awaited = self->jobs.unannounced || rounds->is_urgent || rounds->is_saving;
-    const bool is_due = rounds->waiting == 0 || clock_ms() >= rounds->written_ms + FULL_MS;
+    const bool is_due = rounds->waiting == 0 || clock_ms() >= rounds->written_ms + RESULTS_MS;
 
-    return is_awaited || is_due || has_logged_changes(self);
+    if (rounds->flushed == 0 || rounds->is_saving || has_logged_changes(self) ||
+        needs_announcement(self))
+        return true;
+    if (rounds->is_urgent)
+        return has_news(self) || self->manifest.ready.length > 0;
+    return is_due && has_news(self);
 }
 
 static enum outcome
@@ -219,13 +267,16 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
     struct rounds *rounds = &self->rounds;
     struct message_segment *head = &self->manifest.head;
     const bool writes = needs_segment(self);
-    enum outcome outcome;
+    enum outcome outcome = DONE;
     struct bytes results;
 
     rounds->is_quiet = rounds->waiting == 0;
     rounds->waiting = 0;
     rounds->is_urgent = false;
-    outcome = writes ? write_segment(self, fiber, report) : DONE;
+    if (writes)
+        outcome = write_segment(self, fiber, report);
+    else
+        jobs_announce(self); /* only tasks and further attempts */
     results = seal_jobs(self);
     manifest_seal(&self->manifest);
     rounds->sealed++;
@@ -285,7 +336,8 @@ static enum outcome
 round_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
     struct backup *self = owner;
-    const bool saves = manifest_wants_save(&self->manifest) && !self->rounds.is_full;
+    const bool saves =
+        manifest_wants_save(&self->manifest) && !self->rounds.is_full && needs_segment(self);
     const enum outcome outcome =
         saves ? save_index(self, fiber, report) : run_round(self, fiber, report);
 
@@ -366,7 +418,7 @@ log_and_apply(struct backup *self)
 
 /* ---- when ---------------------------------------------------------------------------------- */
 
-/* Ask for the first segment of a session, which shows that the place takes changes. */
+/* Ask for the first round of a session. */
 void
 rounds_begin(struct backup *self)
 {
@@ -389,7 +441,7 @@ rounds_want(struct backup *self, bool at_once)
         rounds->latest_ms = now_ms + GATHER_DELAYS * self->tune.flush_delay_ms;
     if (at_once || rounds->waiting >= 2 * self->tune.flush_items) /* a row counts twice */
         rounds->latest_ms = 0;
-    rounds->due_ms = now_ms + self->tune.flush_delay_ms;
+    rounds->wanted_ms = now_ms;
 }
 
 /*
@@ -436,7 +488,7 @@ round_due_ms(const struct backup *self)
     const struct rounds *rounds = &self->rounds;
 
     if (rounds->waiting > 0)
-        return rounds->due_ms < rounds->latest_ms ? rounds->due_ms : rounds->latest_ms;
+        return MIN(rounds->wanted_ms + self->tune.flush_delay_ms, rounds->latest_ms);
     return has_logged_changes(self) ? intake_due_ms(self->intake) : segment_due_ms(self);
 }
 

@@ -223,6 +223,8 @@ whole_has_passed(const struct backup *self, uint64_t seq)
 void
 whole_give_up(struct backup *self)
 {
+    if (self->manifest.head.whole_ns > 0)
+        manifest_want_segment(&self->manifest);
     self->manifest.head.whole_ns = self->whole.saved.whole_ns = 0;
     self->whole.least_seq = self->whole.newest_seq;
     drop_moments(&self->whole, 0, self->whole.least_seq);

@@ -23,6 +23,7 @@ static struct report report;
 /* The messages of the backup so far. */
 static struct received {
     uint64_t session, followed, cursor, saved;
+    uint64_t resends, reports;
     uint64_t pull;   /* the ticket of an unanswered PULL */
     uint64_t offset; /* of that PULL */
     uint64_t failed; /* the position of a failed path of an earlier session */
@@ -95,6 +96,8 @@ receive(void)
         snprintf(received.read, sizeof received.read, "%.*s",
             VIEW(body_view(envelope_body(envelope))));
     }
+    received.resends += m->tag == RESEND;
+    received.reports += m->tag == PROGRESS;
     if (m->tag == PROGRESS)
         on_progress(&m->progress, body_view(envelope_body(envelope)));
     envelope_close(&envelope);
@@ -644,7 +647,83 @@ the_whole_point_keeps_a_renamed_file_through_new_rules_and_keys(void)
     }
 }
 
+/* Wait for a round without rows, at a time when any news is due. */
+static void
+run_due_round(void)
+{
+    const uint64_t reports = received.reports;
+
+    send_to_backup((struct message){ .tag = RETRY_NOW }, view_of(""));
+    send_to_backup((struct message){ .tag = OFFERED,
+                       .offered = { .session = received.session, .position = received.cursor } },
+        view_of(""));
+    while (received.reports == reports)
+        receive();
+}
+
+/* Wait until a segment has the cursor, and remember the names of all segments. */
+static void
+note_segments(uint64_t cursor)
+{
+    while (received.saved < cursor)
+        receive();
+    check(shell("ls .knarr-manifest >segments"));
+}
+
+static bool
+has_new_segment(void)
+{
+    for (int i = 0; i < 4; i++)
+        run_due_round();
+    return !shell("ls .knarr-manifest | cmp -s - segments");
+}
+
+static void
+a_freed_prior_causes_no_segment(void)
+{
+    begin();
+    offer(2, "/a", "new", inlined);
+    note_segments(2);
+    while (shell("grep -qsx old .knarr-prior/*"))
+        check(clock_ms() < deadline_ms);
+    check(!has_new_segment());
+    end();
+}
+
+/* Answer the next RESEND with a row of /b, and wait for its PULL. */
+static void
+resend(uint64_t position)
+{
+    while (received.resends == 0)
+        receive();
+    check(--received.resends == 0);
+    received.rows[position].has_ended = false;
+    offer(position, "/b", "new", (struct message_offer){ .resent = true });
+    for (received.pull = 0; !received.pull;)
+        receive();
+}
+
+static void
+a_repeated_failure_causes_no_segment_but_a_newer_row_does(void)
+{
+    begin();
+    check(pulls(2, "/b", "new"));
+    supply("bad");
+    note_segments(2);
+    for (int i = 0; i < 3; i++) {
+        resend(2);
+        supply("bad");
+        check(result_of(2) != DONE && !has_new_segment());
+    }
+    resend(3);
+    check(manifest_says("/b", 3, ITEM_ANNOUNCED));
+    end();
+}
+
 static const struct test tests[] = {
+    { "a freed prior causes no segment", a_freed_prior_causes_no_segment },
+    { "a repeated failure causes no segment, but a newer row does",
+        a_repeated_failure_causes_no_segment_but_a_newer_row_does },
     { "the whole point keeps a renamed file through new rules and keys",
         the_whole_point_keeps_a_renamed_file_through_new_rules_and_keys },
     { "a proxy reads copies, but changes none", a_proxy_reads_copies_but_changes_none },

@@ -90,7 +90,7 @@ run_round(void)
 {
     const uint64_t before = manifest.unsaved_bytes;
 
-    manifest_begin_sweep(&manifest);
+    manifest_begin_sweep(&manifest, false);
     check(manifest_write(&manifest, place, 1, &report) == DONE);
     manifest_sweep(&manifest, false);
     manifest_seal(&manifest);
