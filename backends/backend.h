@@ -28,6 +28,7 @@
 #include "backends/encrypted/encrypted_args.h"
 #include "base/attributes.h"
 #include "base/bucket/bucket.h"
+#include "base/bucket/lifecycle.h"
 #include "base/bytes.h"
 #include "base/content_hash.h"
 #include "base/crypto/keys.h"
@@ -158,6 +159,7 @@ struct entry {
     /* Limits of the place. */
     bool is_dated_late; /* in a listing: mtime_ns is the upload time; a lookup has the real time */
     bool has_no_mode;
+    bool may_be_archived;       /* in a listing: only a read tells */
     uint64_t least_ns, most_ns; /* bounds of the time that was set; 0, 0: exactly mtime_ns */
 };
 
@@ -304,6 +306,9 @@ struct backend_kind {
     /* Optional: visit all old versions. The job pauses, so its owner must call fibers_resume(). */
     enum outcome (
         *versions)(struct backend *, struct fiber *, struct old_versions *, struct report *);
+    /* Optional: read the rules by which the place itself removes or archives files. */
+    enum outcome (
+        *lifecycle)(struct backend *, struct fiber *, struct lifecycle *, struct report *);
     /* Optional: the handle's descriptor of the root, or -1. */
     int (*directory)(struct backend *);
     /* Optional: overwrite the start of a file's first sector. The version and the time stay. */

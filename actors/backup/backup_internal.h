@@ -23,6 +23,7 @@
 #include "actors/backup/backup.h"
 #include "actors/backup/decide.h"
 #include "actors/backup/manifest.h"
+#include "backends/place/lifecycle_watch.h"
 #include "backends/place/ownership.h"
 #include "backends/place/prefixes.h"
 #include "backends/place/verification.h"
@@ -148,7 +149,8 @@ struct claim {
     uint64_t highest;                        /* for the next marker */
     uint64_t checked_ms, written_ms;         /* of the marker */
     bool is_foreign, is_promoted, was_empty; /* at the last check */
-    bool is_absent; /* the last checked place had no marker, and was refused */
+    bool is_absent;        /* the last checked place had no marker, and was refused */
+    struct report refusal; /* of the last read of the marker; or an empty text */
 };
 
 struct pulls {
@@ -203,6 +205,7 @@ struct backup {
     struct scanner *scanner;
     bool scans_manifest;
     struct version_usage versions;
+    struct lifecycle_watch lifecycle;
     struct fibers readers;
     struct access *accesses;    /* not answered yet */
     struct bookmark *bookmarks; /* of unfinished listings, the oldest first */
@@ -265,6 +268,7 @@ enum outcome claim_check_reader(struct backup *, struct fiber *, struct report *
 bool claim_has_account(const struct claim *, const char *name);
 enum outcome claim_check_path(struct backup *, struct report *); /* leads to the open directory */
 bool claim_is_at_path(const struct backup *, struct backend *);  /* false without a directory */
+const char *claim_refusal(const struct backup *); /* of the marker or the manifest; or "" */
 uint64_t claim_due_ms(const struct backup *);
 void claim_want_read(struct backup *); /* of the marker, at once */
 fiber_job claim_renew; /* check the path and the marker, and renew the marker's numbers */

@@ -14,20 +14,34 @@
 
 enum { PAGE_ITEMS = 256, WIDTH = 16, REWRITE_MS = 5000, POLL_MS = 20 };
 
-/* Check the manifest, and wait for its repair after damage. A restore needs the manifest. */
-static enum outcome
-await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
+/* Wait until a damaged manifest is written again. */
+static bool
+await_rewrite(struct backup *self, struct fiber *fiber)
 {
     struct waiter waiter = { .pool = host_pool(self->host), .fiber = fiber };
     const uint64_t until_ms = clock_ms() + REWRITE_MS;
 
-    manifest_check_missing(&self->manifest, backup_place(self, fiber));
     while (
         self->manifest.has_gap && clock_ms() < until_ms && pool_wait(&waiter, clock_ms() + POLL_MS))
         ;
-    return !self->manifest.has_gap ? DONE
-                                   : report_set(report, RETRY, CAUSE_DAMAGED,
-                                         "the manifest is damaged, and is not written again yet");
+    return !self->manifest.has_gap;
+}
+
+/* Check the manifest, and wait for its repair after damage. A restore needs the manifest. */
+static enum outcome
+await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    struct manifest *manifest = &self->manifest;
+
+    manifest_check_missing(manifest, backup_place(self, fiber));
+    if (!await_rewrite(self, fiber))
+        return report_set(report, RETRY, CAUSE_DAMAGED,
+            "the manifest is damaged, and is not written again yet");
+    if (manifest->refusal.text[0]) /* the new segments may be readable */
+        manifest_check(manifest, backup_place(self, fiber));
+    self->rounds.reported_ms = 0;
+    *report = manifest->refusal;
+    return report->text[0] ? RETRY : DONE;
 }
 
 static enum outcome
@@ -141,8 +155,10 @@ on_scan(void *arg, struct envelope *envelope)
         (m->depth > SCAN_EXTRAS &&
             (backup_has(self, HAS_NO_NETWORK) || self->manifest.read_until_ms > 0));
     self->manifest.may_be_replaced |= m->rewrites && m->after.length == 0;
-    if (m->depth > SCAN_EXTRAS && m->after.length == 0)
+    if (m->depth > SCAN_EXTRAS && m->after.length == 0) {
         claim_want_read(self);
+        self->lifecycle.due_ms = 0;
+    }
     versions_note_activity(self);
     if (claim_check_path(self, &report) != DONE)
         backup_fail(self, &report);

@@ -244,6 +244,7 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
 
     claim->fiber = fiber;
     claim->highest = 0;
+    claim->refusal.text[0] = '\0';
     claim->checked_ms = clock_ms();
     claim->was_empty = backup_is_volatile(self);
     if (backup_is_volatile(self))
@@ -418,8 +419,11 @@ renew_marker(struct backup *self, struct blocking place, struct report *report)
     watch_marker(self);
     if (blocking_read(place, &reading, report) != DONE && !cause_is_absent(report->cause)) {
         file_watch_stop(&self->marker_watch);
+        if (cause_withholds(report->cause))
+            self->claim->refusal = *report;
         return RETRY; /* the marker may still be ours */
     }
+    self->claim->refusal.text[0] = '\0';
     marker_parse(&found, (struct view){ text, reading.got });
     if (!is_our_marker(self->claim, &found)) {
         place_report_replaced(&self->args.backend, report);
@@ -447,4 +451,10 @@ claim_renew(struct fiber *fiber, void *owner, void *arg, struct report *report)
     if (outcome == DONE && fiber)
         manifest_watch(&self->manifest, place, directory_of(self, self->backend));
     return outcome;
+}
+
+const char *
+claim_refusal(const struct backup *self)
+{
+    return self->claim->refusal.text[0] ? self->claim->refusal.text : self->manifest.refusal.text;
 }

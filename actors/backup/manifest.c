@@ -18,7 +18,6 @@
 #include <stdlib.h>
 
 enum {
-    PAGE_ITEMS = 256,
     FORMAT = 2,
     NAME_BYTES = sizeof MANIFEST_DIRECTORY + 17,
     FIRST_READ_BYTES = 1 << 20,
@@ -32,146 +31,9 @@ enum {
     SWEEP_IDLE_ITEMS = 4096,
     SAVE_BYTES = 16 << 20, /* a start reads at most these bytes, and these segments */
     SAVE_SEGMENTS = 256,
-    SMALL_BYTES = 64 << 10,
     PAGE_NAMES = 1000,
     TURN_FILES = 32, /* then other work may run */
 };
-
-/* ---- the index ----------------------------------------------------------------------------- */
-
-static uint64_t
-number_of(struct view hash)
-{
-    uint64_t number = 0;
-
-    for (size_t i = 0; i < sizeof number && i < hash.length; i++)
-        number = number << 8 | (uint8_t) hash.at[i];
-    return number;
-}
-
-/*
- * Return the index key for finding content. Small files sort by time, which a rename keeps: a
- * random key would cost a page of the index for each file.
- */
-static uint64_t
-content_key(const struct copy *copy, bool is_small)
-{
-    const uint64_t number = number_of(content_hash_view(copy->hash));
-
-    return is_small ? copy->mtime_ns + (number & 0xfffff) : number;
-}
-
-static void
-index_put(struct manifest *self, const struct item *item, struct view packed, uint64_t due_ms)
-{
-    const struct copy *copy = &item->copy;
-    struct catalog_item entry = { .path = item->path,
-        .packed = packed,
-        .seq = copy->seq,
-        .content = copy->exists ? content_key(copy, copy->stored.size <= SMALL_BYTES) : 0 };
-
-    if (item->row.state != ITEM_APPLIED) {
-        char *cause = view_dup(item->row.cause);
-
-        entry.wanted = number_of(item->row.hash);
-        entry.due_ms = due_ms;
-        entry.lack = item_is_lacking(item) ? 1 + item->row.seq : 0;
-        entry.position = item->row.position;
-        cause_find(cause, &entry.cause);
-        free(cause);
-    }
-    if (item->row.state == ITEM_APPLIED && item->row.kind >= REMOVE && !copy->exists)
-        catalog_item_delete(self->index, item->path);
-    else
-        catalog_item_put(self->index, &entry);
-}
-
-bool
-manifest_get(struct manifest *self, const char *path, struct item *item)
-{
-    struct bytes found = { NULL, 0, 0 };
-    bool is_found;
-
-    catalog_items(self->index, &(struct item_search){ ITEMS_AT, path, .limit = 1 }, &found);
-    is_found = item_next(&(struct view){ found.at, found.length }, item);
-    bytes_free(&found);
-    return is_found;
-}
-
-/*
- * Search with both kinds of key near the limit: the size may be the plain size, which is a little
- * less than the stored size.
- */
-void
-manifest_find(struct manifest *self, const struct copy *wanted, uint64_t seq, size_t limit,
-    struct bytes *found)
-{
-    struct item_search search = { ITEMS_WITH, .number = content_key(wanted, true), .seq = seq,
-        .limit = limit };
-
-    if (wanted->stored.size <= SMALL_BYTES)
-        catalog_items(self->index, &search, found);
-    search.number = content_key(wanted, false);
-    if (wanted->stored.size > SMALL_BYTES / 2)
-        catalog_items(self->index, &search, found);
-}
-
-bool
-manifest_wants(struct manifest *self, struct view hash, const char *except)
-{
-    struct bytes found = { NULL, 0, 0 };
-    struct item item = { .path = NULL };
-    bool is_wanted = false;
-
-    catalog_items(self->index,
-        &(struct item_search){ ITEMS_WANTING, .number = number_of(hash), .limit = 2 }, &found);
-    for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
-        is_wanted |= strcmp(item.path, except) != 0;
-    bytes_free(&found);
-    return is_wanted;
-}
-
-bool
-manifest_has_below(struct manifest *self, enum item_query query, const char *path)
-{
-    struct bytes found = { NULL, 0, 0 };
-    const size_t count =
-        catalog_items(self->index, &(struct item_search){ query, path, .limit = 1 }, &found);
-
-    bytes_free(&found);
-    return count > 0;
-}
-
-/*
- * Read the next page. A page without a valid item ends the pages, so a damaged index causes no
- * endless loop.
- */
-bool
-manifest_next_page(struct manifest *self, struct item_pages *pages)
-{
-    pages->page.length = 0;
-    catalog_items(self->index,
-        &(struct item_search){ pages->query, pages->directory, pages->after, .limit = PAGE_ITEMS },
-        &pages->page);
-    pages->rest = bytes_view(&pages->page);
-    return item_next(&(struct view){ pages->rest.at, pages->rest.length }, &pages->item);
-}
-
-bool
-item_pages_next(struct item_pages *self)
-{
-    if (!item_next(&self->rest, &self->item))
-        return false;
-    strcpy(self->after, self->item.path);
-    return true;
-}
-
-void
-item_pages_fini(struct item_pages *self)
-{
-    item_fini(&self->item);
-    bytes_free(&self->page);
-}
 
 /* ---- new items ----------------------------------------------------------------------------- */
 
@@ -434,7 +296,7 @@ manifest_save(struct manifest *self, struct report *report)
     enum outcome outcome;
 
     catalog_note_number(self->index, "secrets", self->has_secrets || self->is_erasing);
-    catalog_note_number(self->index, "checksum", number_of(content_hash_view(self->checksum)));
+    catalog_note_number(self->index, "checksum", index_key(content_hash_view(self->checksum)));
     catalog_note_number(self->index, "oldest", self->oldest);
     catalog_note_number(self->index, "bytes", self->bytes);
     catalog_note_number(self->index, "swept_bytes", self->swept_bytes);
@@ -607,7 +469,7 @@ catch_up(struct manifest *self, struct blocking place, struct segment *segment, 
 
     if (!segment->is_valid ||
         catalog_number(self->index, "checksum") !=
-            number_of(
+            index_key(
                 view_after(bytes_view(&segment->file), segment->file.length - CONTENT_HASH_BYTES)))
         return outcome;
     self->oldest = catalog_number(self->index, "oldest");
@@ -623,9 +485,33 @@ catch_up(struct manifest *self, struct blocking place, struct segment *segment, 
     return outcome;
 }
 
-/* Collect the numbers of all segments, ascending. */
+/*
+ * Replay the readable segments since the last save of the index. The archived segments are a gap.
+ * But the index stays, because only its items can identify archived copies.
+ */
 static enum outcome
-list_segments(struct blocking place, struct bytes *numbers, struct report *report)
+skip_archived(struct manifest *self, struct blocking place, struct segment *segment,
+    struct report *report)
+{
+    enum outcome outcome;
+
+    self->oldest = self->head.first = catalog_number(self->index, "oldest");
+    for (uint64_t number = self->saved;; number++) {
+        outcome = read_segment(place, number, segment, report);
+        if (outcome == DONE ? segment->file.length == 0 : report->cause != CAUSE_ARCHIVED)
+            break;
+        if (segment->is_valid)
+            replay(self, segment);
+        self->head.number = number;
+    }
+    self->head.series = self->head.whole_ns = 0;
+    return outcome;
+}
+
+/* Collect the numbers of the segments, ascending. */
+static enum outcome
+list_segments(struct blocking place, bool with_archived, struct bytes *numbers,
+    struct report *report)
 {
     struct names names = { .has_more = true };
     enum outcome outcome = DONE;
@@ -637,6 +523,8 @@ list_segments(struct blocking place, struct bytes *numbers, struct report *repor
             char *end;
             const uint64_t number = strtoull(names.at[i].name, &end, 16);
 
+            if (names.at[i].entry.may_be_archived && !with_archived)
+                continue;
             if (end == names.at[i].name + 16 && !*end && number > 0 && number < INT64_MAX)
                 bytes_add(numbers, (struct view){ (const char *) &number, sizeof number });
         }
@@ -690,7 +578,7 @@ rebuild(struct manifest *self, struct blocking place, struct segment *segment,
     struct report *report)
 {
     struct bytes numbers = { NULL, 0, 0 };
-    enum outcome outcome = list_segments(place, &numbers, report);
+    enum outcome outcome = list_segments(place, true, &numbers, report);
 
     *self = (struct manifest){ .index = self->index,
         .has_segments = true,
@@ -745,7 +633,9 @@ manifest_open(struct manifest *self, struct blocking place, const char *director
     self->saved = catalog_checkpoint_seq(self->index);
     if (self->saved > 0)
         outcome = catch_up(self, place, &segment, &fits, report);
-    if (outcome == DONE && !fits)
+    if (outcome != DONE && report->cause == CAUSE_ARCHIVED)
+        outcome = skip_archived(self, place, &segment, report);
+    else if (outcome == DONE && !fits)
         outcome = rebuild(self, place, &segment, report);
     self->had_plain |= catalog_number(self->index, "secrets") != 0;
     self->has_gap |= self->head.number > 0 && self->head.series == 0;
@@ -757,25 +647,41 @@ manifest_open(struct manifest *self, struct blocking place, const char *director
     return outcome;
 }
 
+/*
+ * Read a segment, and have the manifest written again if the segment is lost. A denial may concern
+ * the new segments, too, and so causes only one rewrite.
+ */
+static void
+check_segment(struct manifest *self, struct blocking place, uint64_t number)
+{
+    struct segment segment = { .is_valid = false };
+    struct report report = { CAUSE_NONE, "" };
+    const enum outcome outcome = read_segment(place, number, &segment, &report);
+    const bool is_denied = outcome != DONE && report.cause == CAUSE_PERMISSION_DENIED;
+
+    bytes_free(&segment.file);
+    /* A sweep may begin, and even end, during the read. */
+    if ((outcome != DONE && !cause_withholds(report.cause)) || number < self->head.first ||
+        self->sweep.first > 0)
+        return;
+    if (!segment.is_valid && !(is_denied && self->refusal.text[0])) {
+        LOG(WARN, "manifest_damaged", "segment=%" PRIu64, number);
+        self->has_gap = true;
+    }
+    self->refusal = is_denied ? report : (struct report){ CAUSE_NONE, "" };
+}
+
 void
 manifest_check(struct manifest *self, struct blocking place)
 {
     const uint64_t number = self->checked < self->head.first || self->checked >= self->head.number
         ? self->head.first
         : self->checked + 1;
-    struct segment segment = { .is_valid = false };
-    struct report ignored;
 
     if (self->sweep.first > 0 || number > self->head.number)
         return;
     self->checked = number;
-    /* A sweep may begin, and even end, during the read. */
-    if (read_segment(place, number, &segment, &ignored) == DONE && !segment.is_valid &&
-        number >= self->head.first && self->sweep.first == 0) {
-        LOG(WARN, "manifest_damaged", "segment=%" PRIu64, number);
-        self->has_gap = true;
-    }
-    bytes_free(&segment.file);
+    check_segment(self, place, number);
 }
 
 void
@@ -785,7 +691,7 @@ manifest_check_missing(struct manifest *self, struct blocking place)
     uint64_t missing = self->head.first;
     struct report ignored;
 
-    if (self->has_segments && list_segments(place, &listed, &ignored) == DONE) {
+    if (self->has_segments && list_segments(place, false, &listed, &ignored) == DONE) {
         const uint64_t *numbers = (void *) listed.at;
 
         for (size_t i = 0; i < listed.length / sizeof *numbers; i++)

@@ -24,6 +24,13 @@
 /* The items of changes that intake_redo() has repeated, until a segment has these items. */
 #define MANIFEST_REDONE MANIFEST_DIRECTORY "/redone"
 
+/* True if the place answers, but delivers the file only after an operator has acted. */
+static inline bool
+cause_withholds(enum cause cause)
+{
+    return cause == CAUSE_PERMISSION_DENIED || cause == CAUSE_ARCHIVED;
+}
+
 struct manifest {
     struct catalog *index; /* NULL: closed */
     /* Of the last segment. The owner sets the series, the cursor and the whole point. */
@@ -33,6 +40,7 @@ struct manifest {
     bool has_secrets;     /* set by the owner: old items tell about content that is now encrypted */
     bool may_be_replaced; /* set by the owner: a late request may have replaced a segment */
     bool had_plain;       /* at the opening: old items may tell about former plain copies */
+    struct report refusal; /* the place has denied the last check; or an empty text */
 
     /* Private. */
     uint8_t checksum[CONTENT_HASH_BYTES]; /* of the last segment */
@@ -58,7 +66,8 @@ struct manifest {
 
 /*
  * Bring the index up to date. `directory` is for the index; NULL keeps the index in memory. A
- * missing or damaged manifest is no failure: its series is then 0.
+ * missing or damaged manifest is no failure: its series is then 0. An archived segment counts as
+ * damage only if an index exists. Otherwise that segment has the only record, and the call fails.
  */
 enum outcome manifest_open(struct manifest *, struct blocking, const char *directory,
     struct report *);
@@ -126,7 +135,7 @@ enum outcome manifest_write(struct manifest *, struct blocking, uint64_t seq, st
 
 /* Read one segment, a different segment each time. Damage begins a sweep. */
 void manifest_check(struct manifest *, struct blocking);
-/* The same, but a segment that a listing lacks comes first. The listing of a bucket may lag. */
+/* The same, but a segment that a listing lacks or shows as archived comes first. */
 void manifest_check_missing(struct manifest *, struct blocking);
 /* Notice a removed manifest, and let the disk sleep. `directory` is the place's root, or -1. */
 void manifest_watch(struct manifest *, struct blocking, int directory);
@@ -136,5 +145,9 @@ bool manifest_wants_save(const struct manifest *);
 enum outcome manifest_save(struct manifest *, struct report *);
 /* Remove the files that a saved index has made obsolete. A failure only wastes space. */
 void manifest_remove_obsolete(struct manifest *, struct blocking, uint64_t seq);
+
+/* manifest_index.c, only for manifest.c */
+uint64_t index_key(struct view hash); /* the first bytes, as a number */
+void index_put(struct manifest *, const struct item *, struct view packed, uint64_t due_ms);
 
 #endif

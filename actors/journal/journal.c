@@ -40,6 +40,7 @@ own_work(struct journal *self)
     due = earlier(due, offload_work(self));
     due = earlier(due, migrate_work(self));
     due = earlier(due, inspection_work(self));
+    due = earlier(due, primary_watch_lifecycle(self));
     return earlier(due, scans_work(self));
 }
 

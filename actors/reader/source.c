@@ -198,8 +198,8 @@ take_answer(struct job *job, struct envelope *answer, struct report *why)
 
     if (m->cause == CAUSE_CONFLICT)
         return report_set(why, RETRY, CAUSE_CONFLICT, "%.*s", VIEW(m->reason));
-    if (m->cause == CAUSE_DAMAGED)
-        return report_set(why, m->outcome, CAUSE_DAMAGED, "its content is kept elsewhere: %.*s",
+    if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_ARCHIVED)
+        return report_set(why, m->outcome, m->cause, "its content is kept elsewhere: %.*s",
             VIEW(m->reason));
     if (m->outcome != DONE)
         return report_set(why, RETRY, CAUSE_NETWORK,
@@ -377,6 +377,8 @@ is_about_file(const struct job *job)
 
     if (cause == CAUSE_DAMAGED || cause == CAUSE_IO)
         return job->reading->entry.version != 0 && !job->reading->shows_damage;
+    if (cause == CAUSE_ARCHIVED)
+        return fingerprint_is_known(&job->file.recorded) && job->choice != READ_STORED;
     return cause_is_absent(cause) || cause == CAUSE_IS_A_DIRECTORY;
 }
 
@@ -389,7 +391,7 @@ take_as_stored(struct reading *reading)
 
 /*
  * Read from a backup, because no change explains the primary's answer. Ask for a repair, unless
- * another program has edited the file.
+ * another program has edited the file, or the bucket has archived the file.
  */
 static enum outcome
 read_instead(struct job *job, enum outcome outcome, bool was_read)
@@ -400,7 +402,8 @@ read_instead(struct job *job, enum outcome outcome, bool was_read)
     const bool is_known = fingerprint_is_known(recorded);
     const bool is_unreadable =
         !was_read && !is_missing && job->report->cause != CAUSE_IS_A_DIRECTORY;
-    const bool is_edited = is_known && !is_missing &&
+    const bool is_archived = is_unreadable && job->report->cause == CAUSE_ARCHIVED;
+    const bool is_edited = is_known && !is_missing && !is_archived &&
         !fingerprint_covers(recorded, is_unreadable ? 0 : reading->entry.size,
             reading->entry.mtime_ns);
 
@@ -421,7 +424,7 @@ read_instead(struct job *job, enum outcome outcome, bool was_read)
         reading->entry = job->file.entry;
     else if (job->choice != READ_STORED)
         take_as_stored(reading);
-    job->repairs = !is_edited;
+    job->repairs = !is_edited && !is_archived;
     job->is_edited = is_edited;
     return read_backups(job, outcome);
 }

@@ -132,7 +132,8 @@ note_lack(struct choice *self, const struct candidate *taken)
     else if (run->is_beside_server && !run->is_recheck)
         inventory_add_suspect(run->inventory, attempt->path, seq);
     else
-        summary_note(run, taken ? NOTE_OLDER : NOTE_MISSING, attempt->path, NULL);
+        summary_note(run, taken ? NOTE_OLDER : NOTE_MISSING, attempt->path,
+            attempt->has_archived_copy ? "a copy is archived" : NULL);
     if (run->destination && !taken)
         destination_put_missing(attempt);
     else if (run->destination && seq > 0 && seq < run->destination->passed_seq)

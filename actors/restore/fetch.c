@@ -207,19 +207,23 @@ write_all(struct transfer *self, struct report *report)
     return outcome;
 }
 
-/* Remember a failed copy, and report the copy if a manifest has recorded it. */
+/* Remember a failed copy, and report a recorded or an archived copy. */
 static void
 note_failure(const struct transfer *self, bool is_recorded, const struct report *report)
 {
     struct attempt *attempt = self->attempt;
     struct restore_run *run = attempt->run;
     const bool is_bad = report->cause == CAUSE_DAMAGED || cause_is_absent(report->cause);
+    const bool is_archived = report->cause == CAUSE_ARCHIVED;
 
     attempt->may_have_copy |= restore_copy_may_exist(is_recorded, report->cause);
-    if (!is_recorded)
+    attempt->has_archived_copy |= is_archived;
+    if (!is_recorded && !is_archived)
         return;
     if (run->is_beside_server && !run->is_recheck)
         inventory_add_suspect(run->inventory, attempt->path, attempt->version->seq);
+    else if (is_archived)
+        summary_note(run, NOTE_ARCHIVED, self->reading.path, self->source->name);
     else if (self->source->answers)
         summary_note(run, NOTE_DAMAGED, attempt->path, report->text);
     if (run->is_recheck && self->source->answers && self->source->backup && is_bad)

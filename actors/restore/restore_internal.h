@@ -96,6 +96,7 @@ struct attempt {
     struct catalog_row row; /* in plain form */
     struct attributes attributes;
     bool may_have_copy; /* a copy is there, though damaged or unreadable */
+    bool has_archived_copy;
 };
 
 enum note_kind {
@@ -105,6 +106,7 @@ enum note_kind {
     NOTE_OLDER,
     NOTE_FAULTS, /* the kinds above fail the command */
     NOTE_DAMAGED = NOTE_FAULTS,
+    NOTE_ARCHIVED,
     NOTE_UNVERIFIED,
     NOTE_RETURNED,
     NOTE_DISPLACED,

@@ -306,6 +306,11 @@ read_manifest(struct restore_run *self, struct restore_source *source, struct fi
         add_items(self, source, fiber, &manifest);
     }
     manifest_close(&manifest);
+    if (outcome != DONE && report->cause == CAUSE_ARCHIVED)
+        return report_set(report, REFUSED, CAUSE_ARCHIVED,
+            "its manifest is archived. Retrieve the objects below %.200s" MANIFEST_DIRECTORY
+            "/ with the service's RestoreObject, then repeat the command",
+            source->backup->place);
     return outcome;
 }
 

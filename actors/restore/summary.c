@@ -25,6 +25,8 @@ static const struct {
     [NOTE_OLDER] = { "older", "only an older version has a right copy" },
     [NOTE_DAMAGED] = { "damaged",
         "these copies are wrong or unreadable. See knarr verify --repair" },
+    [NOTE_ARCHIVED] = { "archived",
+        "retrieve these objects with the service's RestoreObject, then repeat the command" },
     [NOTE_UNVERIFIED] = { "unproved", "taken as they are, because no hash is recorded" },
     [NOTE_RETURNED] = { "returned", "removed after the last whole point, and kept to be safe" },
     [NOTE_DISPLACED] = { "displaced",

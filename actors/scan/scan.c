@@ -127,6 +127,8 @@ classify_failure(struct scanner *self, enum outcome outcome, const struct report
         return FINDING_BLOCKED;
     if (report->cause == CAUSE_DAMAGED)
         return FINDING_DAMAGED;
+    if (report->cause == CAUSE_ARCHIVED)
+        return FINDING_ARCHIVED;
     if (outcome == RETRY && report->cause != CAUSE_CONFLICT &&
         !(self->source.place.kind->traits & HAS_NO_NETWORK))
         self->failure = *report;

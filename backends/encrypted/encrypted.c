@@ -240,6 +240,13 @@ encrypted_space(struct backend *self, struct space *space, struct report *report
     return self->args.kind->space(self->inner, space, report);
 }
 
+static enum outcome
+encrypted_lifecycle(struct backend *self, struct fiber *fiber, struct lifecycle *rules,
+    struct report *report)
+{
+    return self->args.kind->lifecycle(self->inner, fiber, rules, report);
+}
+
 static int
 encrypted_directory(struct backend *self)
 {
@@ -327,6 +334,7 @@ encrypted_kind(const struct backend_kind *inner)
             .read = encrypted_read,
             .list = encrypted_list,
             .space = encrypted_space,
+            .lifecycle = inner->lifecycle ? encrypted_lifecycle : NULL,
             .directory = inner->directory ? encrypted_directory : NULL,
         };
         wrapped[i] = inner;

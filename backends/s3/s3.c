@@ -144,4 +144,5 @@ const struct backend_kind backend_s3 = {
     .list = s3_list,
     .space = s3_space,
     .versions = s3_versions,
+    .lifecycle = s3_lifecycle,
 };

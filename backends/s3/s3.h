@@ -20,6 +20,9 @@ struct s3_traits {
  */
 enum outcome s3_examine(const struct backend_args *, struct s3_traits *, struct report *);
 
+/* Read the lifecycle rules. Not DONE: the rules are unknown. */
+enum outcome s3_examine_lifecycle(const struct backend_args *, struct lifecycle *, struct report *);
+
 /* How the bucket keeps the versions below the prefix. */
 struct s3_retention {
     uint64_t expiry_days; /* the shortest lifecycle rule for old versions; 0: none */

@@ -71,6 +71,7 @@ add_labels(const struct copying *self, struct s3_request *request)
     for (const char *const *name = label_names; self->source && *name; name++)
         if (label_of(self, *name))
             s3_request_header(request, *name, "%s", label_of(self, *name));
+    object_add_storage_class(request->place, request, self->copy->to);
     s3_request_configured_headers(request->place, request);
 }
 

@@ -7,6 +7,8 @@
  */
 #include "backends/s3/s3_internal.h"
 
+#include "backends/place/aside.h"
+#include "backends/place/place.h"
 #include "backends/s3/directory/s3_past.h"
 #include "base/clock.h"
 #include "base/hex.h"
@@ -38,7 +40,32 @@ s3_request_configured_headers(const struct backend *self, struct s3_request *req
     char *const *header = self->bucket->headers;
 
     for (; header && *header; header += 2)
-        s3_request_header(request, header[0], "%s", header[1]);
+        if (strcmp(header[0], STORAGE_CLASS_HEADER) != 0)
+            s3_request_header(request, header[0], "%s", header[1]);
+}
+
+/*
+ * Return true if the object holds a file's content for long. A cheaper class charges for reads and
+ * for early removals, so stages, priors and knarr's own objects keep the bucket's default.
+ */
+static bool
+is_content(const struct bucket *bucket, const char *key)
+{
+    char *text = memory_print("%s%s", *bucket->prefix ? "" : "/", key + strlen(bucket->prefix));
+    const struct view path = view_of(text);
+    const bool is_marker = text[path.length - 1] == '/';
+    const bool is_of_user = !path_is_internal(path) ||
+        view_begins(path, REDIRECTED_DIRECTORY "/") || view_begins(path, ASIDE_DIRECTORY "/");
+
+    free(text);
+    return is_of_user && !is_marker;
+}
+
+void
+object_add_storage_class(const struct backend *self, struct s3_request *request, const char *key)
+{
+    if (self->bucket->storage_class && is_content(self->bucket, key))
+        s3_request_header(request, STORAGE_CLASS_HEADER, "%s", self->bucket->storage_class);
 }
 
 void
@@ -78,6 +105,7 @@ object_describe(const struct task *task, uint64_t part_bytes, struct s3_request 
         if (!task->job.place->is_encrypted)
             s3_request_header(request, S3_BLOCKS_LABEL, S3_BLOCKS_IN_SIDECAR);
     }
+    object_add_storage_class(task->job.place, request, task->key);
     s3_request_configured_headers(task->job.place, request);
     if (task->job.place->bucket->guesses_type)
         s3_request_header(request, "content-type", "%s", name_type(task->key));

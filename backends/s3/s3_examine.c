@@ -80,6 +80,17 @@ try_upload(struct job *job, const char *probe)
     return outcome;
 }
 
+/* Write the probe with the configured storage class. Internal objects get no class otherwise. */
+static enum outcome
+try_storage_class(struct job *job, const char *probe)
+{
+    struct s3_request *request = s3_next_request(job);
+
+    request->body = view_of("a probe");
+    s3_request_header(request, STORAGE_CLASS_HEADER, "%s", job->place->bucket->storage_class);
+    return s3_send(job, HTTP_PUT, probe);
+}
+
 static enum outcome
 examine(struct job *job)
 {
@@ -93,6 +104,8 @@ examine(struct job *job)
         honours_condition(job, self->probe, "if-match", ANOTHER_TAG);
     self->traits->checks_content = refuses_damage(job, self->probe);
     outcome = try_upload(job, self->probe);
+    if (outcome == DONE && job->place->bucket->storage_class)
+        outcome = try_storage_class(job, self->probe);
     if (outcome == DONE)
         outcome = s3_send_query(job, HTTP_DELETE, self->probe, NULL);
     date = outcome == DONE ? http_header(&job->request.http, "Date") : NULL;
@@ -115,48 +128,71 @@ s3_examine(const struct backend_args *args, struct s3_traits *traits, struct rep
     return outcome;
 }
 
+/* ---- lifecycle rules ------------------------------------------------------------------------ */
+
+/* Read the rules. rclone's server has none, and would answer with a listing of all files. */
+static enum outcome
+read_lifecycle(struct job *job, struct lifecycle *rules)
+{
+    const struct bucket *bucket = job->place->bucket;
+    enum outcome outcome;
+
+    *rules = (struct lifecycle){ .version_days = 0 };
+    if (bucket->loses_metadata)
+        return DONE;
+    outcome = s3_send_query(job, HTTP_GET, NULL, query_of("lifecycle", "", (char *) NULL));
+    if (outcome != DONE)
+        return is_missing(job, outcome) || job->report.cause == CAUSE_UNSUPPORTED ? DONE : outcome;
+    if (lifecycle_parse(s3_response_body(&job->request), bucket, rules))
+        return DONE;
+    return report_set(&job->report, REFUSED, CAUSE_DAMAGED,
+        "%s: the answer of %.80s is no valid LifecycleConfiguration", job->place->name,
+        bucket->server);
+}
+
+enum outcome
+s3_lifecycle(struct backend *self, struct fiber *fiber, struct lifecycle *rules,
+    struct report *report)
+{
+    struct job job = { 0 };
+
+    job_init(&job, self, waiting_fiber(self, fiber));
+    return job_fini(&job, read_lifecycle(&job, rules), report);
+}
+
+struct lifecycle_job {
+    struct job job; /* must be first */
+    struct lifecycle *rules;
+};
+
+static enum outcome
+examine_lifecycle(struct job *job)
+{
+    return read_lifecycle(job, ((struct lifecycle_job *) job)->rules);
+}
+
+enum outcome
+s3_examine_lifecycle(const struct backend_args *args, struct lifecycle *rules,
+    struct report *report)
+{
+    struct lifecycle_job self = { .rules = rules };
+
+    return run_alone(args, &self.job, examine_lifecycle, report);
+}
+
 /* ---- old versions -------------------------------------------------------------------------- */
 
 struct settings {
-    const char *prefix; /* of the place */
     bool is_versioned;
     struct s3_retention retention;
-    /* of the lifecycle rule that is being read */
-    uint64_t rule_days;
-    bool is_rule_off;
 };
 
-#define RULE "LifecycleConfiguration/Rule"
 #define RETENTION "ObjectLockConfiguration/Rule/DefaultRetention/"
-
-/* Can a rule for this prefix meet a file of the place? */
-static bool
-overlaps(const char *rule, const char *place)
-{
-    const size_t length = strlen(place);
-
-    if (strlen(rule) <= length)
-        return strncmp(rule, place, strlen(rule)) == 0;
-    return length == 0 || (strncmp(rule, place, length) == 0 && rule[length] == '/');
-}
-
-static void
-end_rule(struct settings *settings)
-{
-    uint64_t *days = &settings->retention.expiry_days;
-
-    if (!settings->is_rule_off && settings->rule_days > 0 &&
-        (*days == 0 || settings->rule_days < *days))
-        *days = settings->rule_days;
-    settings->rule_days = 0;
-    settings->is_rule_off = false;
-}
 
 static void
 on_setting(void *context, const char *path, char *text)
 {
     struct settings *settings = context;
-    const char *last = strrchr(path, '/');
 
     if (strcmp(path, "VersioningConfiguration/Status") == 0)
         settings->is_versioned = strcmp(text, "Enabled") == 0;
@@ -164,14 +200,6 @@ on_setting(void *context, const char *path, char *text)
         settings->retention.lock_days = strtoull(text, NULL, 10);
     else if (strcmp(path, RETENTION "Years") == 0)
         settings->retention.lock_days = 365 * strtoull(text, NULL, 10);
-    else if (strcmp(path, RULE "/NoncurrentVersionExpiration/NoncurrentDays") == 0)
-        settings->rule_days = strtoull(text, NULL, 10);
-    else if (strcmp(path, RULE "/Status") == 0)
-        settings->is_rule_off |= strcmp(text, "Enabled") != 0;
-    else if (last && strcmp(last, "/Prefix") == 0)
-        settings->is_rule_off |= !overlaps(text, settings->prefix);
-    else if (strcmp(path, RULE) == 0)
-        end_rule(settings);
 }
 
 static enum outcome
@@ -179,7 +207,6 @@ read_settings(struct job *job, char *take_query, struct settings *settings)
 {
     const enum outcome outcome = s3_send_query(job, HTTP_GET, NULL, take_query);
 
-    settings->prefix = job->place->bucket->prefix;
     if (outcome == DONE)
         xml_read(s3_response_body(&job->request), on_setting, settings);
     return outcome;
@@ -212,6 +239,7 @@ examine_retention(struct job *job)
     struct settings *settings = &((struct retention_job *) job)->settings;
     const char *prefix = job->place->bucket->prefix;
     enum outcome outcome = versioning_require(job);
+    struct lifecycle rules;
 
     if (outcome == DONE)
         outcome = s3_send_query(job, HTTP_GET, NULL,
@@ -219,8 +247,8 @@ examine_retention(struct job *job)
     if (outcome != DONE)
         return outcome;
     read_settings(job, query_of("object-lock", "", (char *) NULL), settings);
-    outcome = read_settings(job, query_of("lifecycle", "", (char *) NULL), settings);
-    settings->retention.is_expiry_known = outcome == DONE || is_missing(job, outcome);
+    settings->retention.is_expiry_known = read_lifecycle(job, &rules) == DONE;
+    settings->retention.expiry_days = rules.version_days;
     return DONE;
 }
 

@@ -265,6 +265,7 @@ void s3_drop(struct backend *, struct draft *);
 
 /* s3_examine.c: RETRY unless the bucket keeps versions. */
 enum outcome versioning_require(struct job *);
+enum outcome s3_lifecycle(struct backend *, struct fiber *, struct lifecycle *, struct report *);
 
 /* ---- s3_read.c, s3_list.c, s3_cleanup.c ---- */
 

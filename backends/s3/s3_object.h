@@ -20,6 +20,8 @@ enum { S3_HASH_TEXT_BYTES = 2 * CONTENT_HASH_BYTES + 1 };
 void object_hash(const struct change *, char text[S3_HASH_TEXT_BYTES]); /* "" if unknown */
 /* Add the configured headers. Call after adding knarr's headers: see s3_request_header(). */
 void s3_request_configured_headers(const struct backend *, struct s3_request *);
+/* Add the configured class, if the key is for content. A copy does not inherit its class. */
+void object_add_storage_class(const struct backend *, struct s3_request *, const char *key);
 /* Add the metadata headers of a PUT. `part_bytes` 0: the request's body is the whole object. */
 void object_describe(const struct task *, uint64_t part_bytes, struct s3_request *);
 /*

@@ -42,6 +42,7 @@ bucket_free(struct bucket **freed)
     free(bucket->keys_profile);
     free(bucket->ca_file);
     free(bucket->escaped);
+    free(bucket->storage_class);
     for (char **header = bucket->headers; header && *header; header++)
         free(*header);
     free(bucket->headers);
@@ -74,10 +75,19 @@ bucket_equal(const struct bucket *a, const struct bucket *b)
         is_same(a->ca_file, b->ca_file);
     const bool has_same_layout = is_same(a->escaped, b->escaped) && a->marker == b->marker &&
         a->guesses_type == b->guesses_type && a->loses_metadata == b->loses_metadata &&
-        is_same_list(a->headers, b->headers);
+        is_same_list(a->headers, b->headers) && is_same(a->storage_class, b->storage_class);
     const bool has_same_limits = a->part_bytes == b->part_bytes && a->copy_bytes == b->copy_bytes &&
         a->connections == b->connections && a->connect_ms == b->connect_ms &&
         a->stall_ms == b->stall_ms && a->deletes_singly == b->deletes_singly;
 
     return is_same_address && has_same_keys && has_same_layout && has_same_limits;
+}
+
+const char *
+bucket_header(const struct bucket *bucket, const char *name)
+{
+    for (char *const *header = bucket->headers; header && *header; header += 2)
+        if (strcmp(header[0], name) == 0)
+            return header[1];
+    return NULL;
 }

@@ -12,6 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define STORAGE_CLASS_HEADER "x-amz-storage-class"
+
 /* A directory has no object, an empty object "dir/", or an object "dir/" with a line end. */
 enum bucket_marker { MARKER_NONE, MARKER_EMPTY, MARKER_NONEMPTY };
 
@@ -25,8 +27,9 @@ struct bucket {
     char *ca_file;                  /* certificates of trusted authorities; or NULL */
     char *escaped;                  /* ASCII characters that become !HH in a key */
     enum bucket_marker marker;
-    char **headers;     /* for each uploaded object: name, value, ..., NULL */
-    bool is_path_style; /* server/bucket/key instead of bucket.server/key */
+    char **headers;      /* for each uploaded object: name, value, ..., NULL */
+    char *storage_class; /* of the content of files; or NULL */
+    bool is_path_style;  /* server/bucket/key instead of bucket.server/key */
     bool deletes_singly;
     bool guesses_type;    /* Content-Type follows from the file name */
     bool loses_metadata;  /* an object without metadata may still be ours */
@@ -45,6 +48,7 @@ struct bucket {
 struct bucket *bucket_new(void);
 struct bucket *bucket_hold(struct bucket *);
 void bucket_free(struct bucket **);
-bool bucket_equal(const struct bucket *, const struct bucket *); /* in all settings */
+bool bucket_equal(const struct bucket *, const struct bucket *);    /* in all settings */
+const char *bucket_header(const struct bucket *, const char *name); /* a value, or NULL */
 
 #endif

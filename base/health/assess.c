@@ -300,6 +300,7 @@ static const char *const finding_phrases[HEALTH_CODES] = {
     [HEALTH_VERSIONS_DAMAGED] = "damaged among the kept versions",
     [HEALTH_FILES_LOST] = "that the primary has lost",
     [HEALTH_FILES_UNKNOWN] = "that the primary never had",
+    [HEALTH_FILES_ARCHIVED] = "archived",
     [HEALTH_FILES_SET_ASIDE] = "set aside by a repair",
 };
 
@@ -320,6 +321,13 @@ assess_place(const struct place_facts *place, struct health *health)
         add(health, HEALTH_NO_WHOLE_POINT, name, NULL, "%s: no space for a whole point", name);
     if (place->is_scan_overdue)
         add(health, HEALTH_SCAN_OVERDUE, name, NULL, "%s: the scan is overdue", name);
+    if (place->expiry && *place->expiry)
+        add(health, HEALTH_BUCKET_EXPIRES, name, NULL, "%s: %s", name, place->expiry);
+    if (place->archiving && *place->archiving)
+        add(health, HEALTH_BUCKET_ARCHIVES, name, NULL, "%s: %s", name, place->archiving);
+    if (place->manifest_refusal && *place->manifest_refusal)
+        add(health, HEALTH_MANIFEST_UNREADABLE, name, NULL,
+            "a restore cannot use the manifest of %s", place->manifest_refusal);
 }
 
 static void

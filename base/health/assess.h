@@ -65,6 +65,8 @@ struct place_facts {
     const char *name;
     uint64_t findings[HEALTH_CODES]; /* the number of files, by the code in findings.def */
     bool is_scan_overdue;
+    const char *expiry, *archiving; /* as in struct lifecycle */
+    const char *manifest_refusal;   /* or "" */
 };
 
 struct folder_facts {

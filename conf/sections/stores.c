@@ -112,6 +112,7 @@ static const struct key store_keys[] = {
     /* Settings that OpenViking does not have. */
     { ROW_READ("session_token", read_session_token) },
     { ROW_TEXT("ca_file", store_parameters, ca_file, NULL) },
+    { ROW_TEXT("storage_class", store_parameters, storage_class, NULL) },
     { ROW_READ("headers", read_headers) },
     { ROW_NUMBER("part_bytes", store_parameters, part_bytes, 8 * MIB, 5 * MIB, 1 * GIB, "bytes") },
     { ROW_NUMBER("connections", store_parameters, connections, 32, 1, 200, NULL) },
@@ -134,6 +135,7 @@ static const struct key bucket_keys[] = {
     { ROW_TEXT("normalize_encoding_chars", bucket, escaped, NULL), .needs_restart = true },
     { ROW_FLAG("auto_detect_content_type", bucket, guesses_type, false), .needs_restart = true },
     { ROW_TEXT("ca_file", bucket, ca_file, NULL), .needs_restart = true },
+    { ROW_TEXT("storage_class", bucket, storage_class, NULL), .needs_restart = true },
     { ROW_NUMBER("part_bytes", bucket, part_bytes, 0, 0, 0, "bytes"), .needs_restart = true },
     { ROW_NUMBER("connections", bucket, connections, 0, 0, 0, NULL), .needs_restart = true },
     { ROW_NUMBER("connect_ms", bucket, connect_ms, 0, 0, 0, "ms"), .needs_restart = true },
@@ -296,6 +298,26 @@ check_apart(struct conf_reader *self, const struct json_path *where,
     }
 }
 
+/* Take the class from its setting, or else from the headers. A primary must serve reads. */
+static void
+resolve_storage_class(struct conf_reader *self, const struct json_path *above,
+    const struct conf_backend *backend)
+{
+    const struct json_path where = { above, "storage_class", 0 };
+    const char *header = bucket_header(backend->bucket, STORAGE_CLASS_HEADER), *name;
+
+    if (header && !backend->bucket->storage_class)
+        backend->bucket->storage_class = memory_print("%s", header);
+    name = backend->bucket->storage_class;
+    if (!name)
+        return;
+    if (!*name || name[strspn(name, HEADER_BYTES "_")])
+        complain(self, &where, "that is not the name of a storage class, such as STANDARD_IA");
+    else if (backend == &self->conf->primary &&
+        (strcmp(name, "GLACIER") == 0 || strcmp(name, "DEEP_ARCHIVE") == 0))
+        complain(self, &where, "the class %s serves no reads, so it suits only a backup", name);
+}
+
 void
 resolve_store(struct conf_reader *self, const struct json_path *where,
     struct store_parameters *given, struct conf_backend *backend)
@@ -317,6 +339,7 @@ resolve_store(struct conf_reader *self, const struct json_path *where,
         .ca_file = given->ca_file,
         .escaped = given->normalize_encoding_chars,
         .headers = given->headers,
+        .storage_class = given->storage_class,
         .marker = (enum bucket_marker) given->directory_marker_mode,
         .is_path_style = given->use_path_style,
         .deletes_singly = given->disable_batch_delete,
@@ -332,6 +355,7 @@ resolve_store(struct conf_reader *self, const struct json_path *where,
     check_server(self, where, bucket->server);
     free(given->endpoint);
     backend->bucket = bucket;
+    resolve_storage_class(self, where, backend);
     backend->place = memory_print("%s/%s/%s", bucket->server, bucket->name, bucket->prefix);
     check_apart(self, where, backend);
 }

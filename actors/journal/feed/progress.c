@@ -15,6 +15,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -215,6 +216,9 @@ feed_begin_report(struct journal *self, unsigned b, const struct message_progres
     feed->probe_ms = feed->received_ms + m->probe_ms;
     feed->keep_days = m->keep_days;
     feed->versions_bytes = m->versions_bytes;
+    snprintf(feed->lifecycle.expiry, LIFECYCLE_TEXT_BYTES, "%.*s", VIEW(m->expiry));
+    snprintf(feed->lifecycle.archiving, LIFECYCLE_TEXT_BYTES, "%.*s", VIEW(m->archiving));
+    report_set(&feed->refusal, REFUSED, CAUSE_NONE, "%.*s", VIEW(m->refusal));
     report_set(&feed->down, RETRY, m->state == PLACE_ABSENT ? CAUSE_NOT_FOUND : CAUSE_IO, "%.*s",
         VIEW(m->reason));
     if (m->promoted)

@@ -77,6 +77,8 @@ struct feed {
     uint64_t received_ms, probe_ms;
     char address[48];                     /* as in LAG */
     uint64_t keep_days, versions_bytes;   /* as in PROGRESS */
+    struct lifecycle lifecycle;           /* the same */
+    struct report refusal;                /* the same */
     bool awaits_report;                   /* after an ASSIGN; the cursor may differ */
     struct report down;                   /* an empty text: the backup has reported no fault */
     uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */

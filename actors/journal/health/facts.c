@@ -9,6 +9,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
+#include "actors/journal/feed/state.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/findings.h"
@@ -68,6 +69,19 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     backup->shares_disk = feed_shares_disk(self, b);
 }
 
+static struct place_facts
+collect_place(struct journal *self, unsigned place)
+{
+    const struct feed *feed = place > 0 ? feed_of(self, place - 1) : NULL;
+    const struct lifecycle *rules = feed ? &feed->lifecycle : primary_lifecycle(self);
+    struct place_facts facts = findings_facts(self, place, scan_is_overdue(self, place));
+
+    facts.expiry = rules->expiry;
+    facts.archiving = rules->archiving;
+    facts.manifest_refusal = feed ? feed->refusal.text : "";
+    return facts;
+}
+
 static void
 collect_files(struct journal *self, struct collection *all)
 {
@@ -87,7 +101,7 @@ collect_files(struct journal *self, struct collection *all)
     facts->places = all->places;
     facts->place_count = 1 + self->backup_count;
     for (unsigned place = 0; place < facts->place_count; place++)
-        all->places[place] = findings_facts(self, place, scan_is_overdue(self, place));
+        all->places[place] = collect_place(self, place);
     facts->folders = all->folders = folders_facts(self, &facts->folder_count);
 }
 

@@ -93,7 +93,9 @@ void on_unstage(void *, struct envelope *);
 /* probe.c */
 void primary_note_failure(struct journal *, const char *path, const struct report *);
 const struct write_failure *primary_failure(const struct journal *);
-void primary_probe(struct journal *); /* starts a test write, if a write has failed */
+void primary_probe(struct journal *);               /* starts a test write, if a write has failed */
+uint64_t primary_watch_lifecycle(struct journal *); /* returns the next due time */
+const struct lifecycle *primary_lifecycle(const struct journal *);
 
 /* rollback.c */
 void rollback_note_primary(struct journal *); /* before the flush of a checkpoint */

@@ -6,6 +6,7 @@
  */
 
 #include "actors/journal/primary/primary.h"
+#include "backends/place/lifecycle_watch.h"
 #include "backends/place/prefixes.h"
 
 /* The last write of the primary's highest change. */
@@ -25,6 +26,7 @@ struct primary {
     struct fetch *fetches;
     struct prefixes prefixes;
     struct write_failure failure;
+    struct lifecycle_watch lifecycle;
     struct rollback rollback;
 };
 

@@ -1,5 +1,5 @@
 /*
- * probe - a test write, which shows whether the primary takes writes again.
+ * probe - the verdict's own requests to the primary: a test write, and a bucket's lifecycle rules.
  *
  * A single failure shows little: the file may have been too large, or the fault may be over. So
  * after a failure, each verdict first tries a small test write, until a test write succeeds.
@@ -82,4 +82,31 @@ primary_probe(struct journal *self)
             .ended = on_probed,
             .path = STAGE_DIRECTORY "/" PROBE_NAME,
             .is_long = true });
+}
+
+/* ---- lifecycle rules ------------------------------------------------------------------------ */
+
+static enum outcome
+step_read_lifecycle(struct journal *self, struct step *step)
+{
+    lifecycle_watch_read(&self->primary->lifecycle, step->place);
+    return DONE;
+}
+
+uint64_t
+primary_watch_lifecycle(struct journal *self)
+{
+    if (!lifecycle_watch_begin(&self->primary->lifecycle, self->primary_kind))
+        return self->primary->lifecycle.due_ms;
+    primary_start(self,
+        (struct step){ .run = step_read_lifecycle,
+            .path = STAGE_DIRECTORY "/" PROBE_NAME,
+            .is_long = true });
+    return 0;
+}
+
+const struct lifecycle *
+primary_lifecycle(const struct journal *self)
+{
+    return &self->primary->lifecycle.rules;
 }

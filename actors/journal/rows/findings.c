@@ -91,7 +91,8 @@ finding_note(struct journal *self, unsigned place, const char *path, enum findin
 
     strcpy(finding.path, path);
     catalog_finding_get(self->catalog, id, path, &finding);
-    if (finding.kind == FINDING_DAMAGED && (kind == FINDING_UNREAD || kind == FINDING_NO_KEY))
+    if (finding.kind == FINDING_DAMAGED &&
+        (kind == FINDING_UNREAD || kind == FINDING_ARCHIVED || kind == FINDING_NO_KEY))
         kind = FINDING_DAMAGED;
     if (finding.kind != kind && is_fault(kind) &&
         catalog_finding_count(self->catalog, id, kind) < LOGGED_MAX)

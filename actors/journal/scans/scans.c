@@ -344,7 +344,8 @@ static void
 take_seen(struct journal *self, unsigned place, const char *path, const struct message_seen *m)
 {
     const struct scanning *scan = scanning_of(self, place);
-    enum finding_kind kind = m->kind <= FINDING_HELD ? (enum finding_kind) m->kind : FINDING_KINDS;
+    const bool is_difference = m->kind <= FINDING_HELD || m->kind == FINDING_ARCHIVED;
+    enum finding_kind kind = is_difference ? (enum finding_kind) m->kind : FINDING_KINDS;
     struct catalog_row row;
 
     if (m->has_header && scan->order.keys && !count_key(self, place, path, m->header) &&
@@ -385,6 +386,7 @@ would_have_seen(struct journal *self, unsigned place, const struct catalog_findi
     case FINDING_DAMAGED:
     case FINDING_BAD_VERSION: return order->depth == SCAN_CONTENT;
     case FINDING_UNREAD:
+    case FINDING_ARCHIVED:
     case FINDING_NO_KEY: return order->depth == SCAN_CONTENT || order->keys;
     case FINDING_LOST:
     case FINDING_HELD:

@@ -75,12 +75,18 @@ is_busy(struct journal *self, unsigned place)
     return feed->suspects || (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS);
 }
 
+/* Say why the scan is incomplete. An archived file may be damaged, or may need a retired key. */
 static void
 describe_unseen(struct journal *self, unsigned place, struct report *unseen)
 {
+    const uint64_t archived =
+        catalog_finding_count(self->catalog, place_id(self, place), FINDING_ARCHIVED);
     const struct backlog *backlog;
 
     *unseen = scanning_of(self, place)->asked.unseen;
+    if (!unseen->text[0] && archived > 0 && self->scans->verifying.depth >= SCAN_KEYS)
+        report_set(unseen, REFUSED, CAUSE_ARCHIVED, "%" PRIu64 " archived file%s; %s", archived,
+            archived == 1 ? "" : "s", health_kinds[HEALTH_FILES_ARCHIVED].remedy);
     if (place == 0 || unseen->text[0])
         return;
     backlog = feed_backlog(self, place - 1);

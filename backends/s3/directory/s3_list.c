@@ -57,6 +57,8 @@ on_element(void *context, const char *path, char *text)
         snprintf(page->now.tag, sizeof page->now.tag, "%s", text);
     else if (strcmp(path, "ListBucketResult/Contents/LastModified") == 0)
         page->now.mtime_ns = listed_time(text);
+    else if (strcmp(path, "ListBucketResult/Contents/StorageClass") == 0)
+        page->now.may_be_archived = storage_class_may_archive(text);
     else if (strcmp(path, "ListBucketResult/Contents") == 0)
         add(page, page->key, false);
     else if (strcmp(path, "ListBucketResult/CommonPrefixes/Prefix") == 0)
@@ -185,6 +187,7 @@ add_item(struct directory *directory, const struct listed *listed)
             .size = listed->size,
             .mtime_ns = listed->mtime_ns,
             .is_dated_late = true,
+            .may_be_archived = listed->may_be_archived,
             .version = listed->is_prefix ? 1 : version_of(listed->tag) });
 }
 

@@ -10,6 +10,7 @@ struct listed {
     char *key; /* or a common prefix */
     bool is_prefix;
     bool is_recent; /* not listed, but added by recents_add() */
+    bool may_be_archived;
     uint64_t size, mtime_ns;
     char tag[S3_TAG_BYTES];
 };

@@ -26,6 +26,7 @@ struct verify {
     uint64_t faults;
     uint64_t lacking; /* the faults that are no extra files */
     bool is_restore;  /* extra files do not fail the command */
+    bool reads_files; /* so archived files are named */
 };
 
 static int reads_content, repairs;
@@ -112,11 +113,14 @@ print_fault(void *context, const struct knarr_finding *finding)
 {
     struct verify *self = context;
     const bool is_redirected = path_is_internal(view_of(finding->path)) && *finding->uri != '/';
+    const bool is_unread =
+        self->reads_files && !*self->prefix && strcmp(finding->kind, "archived") == 0;
 
-    if (!finding->is_fault || !is_in_tree(self, finding))
+    if (!(finding->is_fault || is_unread) || !is_in_tree(self, finding))
         return true;
-    self->faults++;
-    self->lacking += strcmp(finding->kind, "held") != 0 && strcmp(finding->kind, "added") != 0;
+    self->faults += finding->is_fault;
+    self->lacking += finding->is_fault && strcmp(finding->kind, "held") != 0 &&
+        strcmp(finding->kind, "added") != 0;
     if (!options.json) {
         text_line(stdout, "%s%-9s  %s  %s%s", self->prefix, finding->kind, self->place,
             finding->uri, is_redirected ? "  (its redirected content)" : "");
@@ -299,7 +303,7 @@ verify_places(struct call *call, enum verify_work scan, enum verify_work remedy,
     struct verify self = { call,
         { .run = clock_wall_ns(), .uri = view_of(uri), .local = remedy == VERIFY_ADOPT },
         .is_restore = scan == VERIFY_ENTRIES && remedy == VERIFY_REPAIR,
-        .json = { stdout, false } };
+        .reads_files = scan != VERIFY_ENTRIES, .json = { stdout, false } };
     struct knarr_result result;
     struct report report;
     bool is_well = false;

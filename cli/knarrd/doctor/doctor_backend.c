@@ -414,6 +414,7 @@ check_store(struct tested *self)
     char label[CHECK_LABEL_BYTES];
 
     doctor_check_service(self->doctor, &self->args, label_of(self, "service", label));
+    doctor_check_lifecycle(self->doctor, &self->args, label_of(self, "lifecycle", label));
     if (self->conf->keep_days > 0)
         doctor_check_versions(self->doctor, &self->args, self->conf->keep_days,
             label_of(self, "versions", label));

@@ -103,6 +103,7 @@ char *find_unmounted(const struct resolved_path *, bool *is_listed);
 /* doctor_store.c: only for object stores. */
 const char *remedy_at_store(enum cause);
 void doctor_check_service(struct doctor *, const struct backend_args *, const char *label);
+void doctor_check_lifecycle(struct doctor *, const struct backend_args *, const char *label);
 
 /* Check that the bucket keeps versions for `keep_days` days. */
 void doctor_check_versions(struct doctor *, const struct backend_args *, uint64_t keep_days,

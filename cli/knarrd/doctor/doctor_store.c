@@ -5,6 +5,7 @@
 #include "backends/s3/s3.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
+#include "base/health/health.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
@@ -21,6 +22,7 @@ remedy_at_store(enum cause cause)
     case CAUSE_PERMISSION_DENIED:
         return "correct the keys, or grant the missing right; docs/users/buckets.md lists the "
                "rights";
+    case CAUSE_ARCHIVED: return health_kinds[HEALTH_BUCKET_ARCHIVES].remedy;
     case CAUSE_CONFIG: return "correct that setting";
     case CAUSE_NO_SPACE: return "remove objects, or raise the bucket's quota";
     case CAUSE_NETWORK:
@@ -103,6 +105,33 @@ doctor_check_service(struct doctor *doctor, const struct backend_args *args, con
         report_traits(doctor, &traits, label);
     else
         checks_fail(doctor->checks, label, remedy_at_store(report.cause), "%s", report.text);
+}
+
+void
+doctor_check_lifecycle(struct doctor *doctor, const struct backend_args *args, const char *label)
+{
+    const char *storage_class = args->bucket->storage_class;
+    struct lifecycle rules;
+    struct report report;
+
+    if (storage_class && storage_class_may_archive(storage_class))
+        checks_warn(doctor->checks, label, health_kinds[HEALTH_BUCKET_ARCHIVES].remedy,
+            "the storage_class %s may archive the files", storage_class);
+    if (s3_examine_lifecycle(args, &rules, &report) != DONE) {
+        checks_warn(doctor->checks, label,
+            "let the keys read the rules, or make sure yourself that no rule removes objects",
+            "the rules cannot be read: %s", report.text);
+        return;
+    }
+    if (rules.expiry[0])
+        checks_fail(doctor->checks, label, health_kinds[HEALTH_BUCKET_EXPIRES].remedy, "%s",
+            rules.expiry);
+    if (rules.archiving[0])
+        checks_warn(doctor->checks, label, health_kinds[HEALTH_BUCKET_ARCHIVES].remedy, "%s",
+            rules.archiving);
+    if (!rules.expiry[0] && !rules.archiving[0])
+        checks_pass(doctor->checks, label,
+            "no rule removes present objects, or makes objects unreadable");
 }
 
 void

@@ -145,6 +145,25 @@ keeps_versions(const struct conf *conf, const struct conf_backend *backup)
         (keeping.expiry_days == 0 || keeping.expiry_days >= KEEP_DAYS);
 }
 
+/* Refuse a bucket that would remove the copies. Unreadable rules are left to doctor. */
+static enum outcome
+check_lifecycle(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+{
+    struct backend_args args;
+    struct lifecycle rules;
+
+    backend_args_of(conf, backup, &args);
+    if (s3_examine_lifecycle(&args, &rules, report) != DONE)
+        return DONE;
+    if (rules.expiry[0])
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%s. Remove the rule, or choose a prefix that the rule does not cover", rules.expiry);
+    if (rules.archiving[0])
+        fprintf(stderr, "knarr: warning: %s, so a restore may need a retrieval first\n",
+            rules.archiving);
+    return DONE;
+}
+
 static enum outcome
 check_bucket(struct draft *self, const struct conf *conf, const struct conf_backend *backup,
     struct report *report)
@@ -156,8 +175,10 @@ check_bucket(struct draft *self, const struct conf *conf, const struct conf_back
     backend_args_of(conf, backup, &args);
     outcome = place_inspect(backend_kind_of(conf, backup), &args, &place, report);
     self->has_versioning = outcome == DONE && keeps_versions(conf, backup);
-    if (outcome != DONE || self->is_for_restore || (place.is_empty && !place.marker.id[0]))
+    if (outcome != DONE || self->is_for_restore)
         return outcome;
+    if (place.is_empty && !place.marker.id[0])
+        return check_lifecycle(conf, backup, report);
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "%.200s has files, and init imports no files. Choose a new prefix, such as "
         "%.100s/knarr" RESTORE_HINT,
@@ -239,7 +260,7 @@ check_added(const struct conf *conf, const struct conf_backend *backup, struct r
         check_unused(conf, backup, report) != DONE)
         return REFUSED;
     if (backup->bucket)
-        return DONE;
+        return check_lifecycle(conf, backup, report);
     point = find_unmounted(&backup->resolved, &(bool){ false });
     if (point)
         fprintf(stderr, "knarr: warning: nothing is mounted at %s\n", point);

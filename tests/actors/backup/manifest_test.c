@@ -183,6 +183,95 @@ a_segment_that_the_listing_lacks_is_no_gap(void)
     end();
 }
 
+static struct withheld {
+    uint64_t first, last; /* segments */
+    enum cause cause;
+} withheld;
+
+static enum outcome
+read_unless_withheld(struct backend *backend, struct fiber *fiber, struct reading *reading,
+    struct report *why)
+{
+    const uint64_t number = strtoull(strrchr(reading->path, '/') + 1, NULL, 16);
+
+    if (number >= withheld.first && number <= withheld.last)
+        return report_set(why, REFUSED, withheld.cause, "b1: withheld");
+    return backend_kind_find("local")->read(backend, fiber, reading, why);
+}
+
+static void
+withhold(uint64_t first, uint64_t last, enum cause cause)
+{
+    static struct backend_kind kind;
+
+    withheld = (struct withheld){ first, last, cause };
+    kind = *backend_kind_find("local");
+    kind.read = read_unless_withheld;
+    place.kind = &kind;
+}
+
+static void
+rewrite(void)
+{
+    check(manifest.has_gap);
+    manifest.head.series = SERIES;
+    run_round();
+    run_round();
+    check(!manifest.has_gap);
+}
+
+static void
+an_archived_manifest_is_written_again_from_the_index(void)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        begin();
+        write_segments(1, 3);
+        save();
+        write_segments(4, 5);
+        withhold(1, 3, CAUSE_ARCHIVED);
+        if (restarts)
+            reopen_after("true");
+        else
+            manifest_check(&manifest, place);
+        check(manifest.head.series == (restarts ? 0 : SERIES) && !manifest.refusal.text[0]);
+        rewrite();
+        reopen_after("rm index/*");
+        check(ends_at(5));
+        end();
+    }
+}
+
+static void
+an_archived_manifest_stays_if_no_index_exists(void)
+{
+    begin();
+    write_segments(1, 3);
+    withhold(2, 2, CAUSE_ARCHIVED);
+    manifest_close(&manifest);
+    check(manifest_open(&manifest, place, NULL, &report) == REFUSED);
+    check(report.cause == CAUSE_ARCHIVED);
+    end();
+}
+
+static void
+a_denied_manifest_is_reported_and_written_again_once(void)
+{
+    begin();
+    write_segments(1, 3);
+    withhold(1, 99, CAUSE_NETWORK);
+    manifest_check(&manifest, place);
+    check(!manifest.has_gap && !manifest.refusal.text[0]);
+    withhold(1, 99, CAUSE_PERMISSION_DENIED);
+    manifest_check(&manifest, place);
+    rewrite();
+    manifest_check(&manifest, place);
+    check(!manifest.has_gap && manifest.refusal.text[0]);
+    withhold(1, 3, CAUSE_PERMISSION_DENIED);
+    manifest_check(&manifest, place);
+    check(!manifest.has_gap && !manifest.refusal.text[0]);
+    end();
+}
+
 static void
 a_torn_last_segment_is_written_again(void)
 {
@@ -347,6 +436,12 @@ static const struct test tests[] = {
         a_result_is_written_only_after_the_flush_of_its_file },
     { "an announcement keeps the copy, and a late result keeps the announcement",
         an_announcement_keeps_the_copy_and_a_late_result_keeps_the_announcement },
+    { "an archived manifest is written again from the index",
+        an_archived_manifest_is_written_again_from_the_index },
+    { "an archived manifest stays if no index exists",
+        an_archived_manifest_stays_if_no_index_exists },
+    { "a denied manifest is reported and written again once",
+        a_denied_manifest_is_reported_and_written_again_once },
     { "garbage is an empty manifest", garbage_is_an_empty_manifest },
     { "an illegal path is dropped despite a right checksum",
         an_illegal_path_is_dropped_despite_a_right_checksum },

@@ -219,6 +219,8 @@ answer_of_bucket(const struct service_request *request, struct answer *answer)
         delete_many(request, answer);
     else if (service_request_has(request, "uploads"))
         service_list_uploads(request, answer);
+    else if (service_request_has(request, "lifecycle"))
+        answer_refuse(answer, 404, "NoSuchLifecycleConfiguration");
     else
         service_list(request, answer);
 }

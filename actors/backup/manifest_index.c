@@ -1,0 +1,142 @@
+/* manifest_index - stores the items of a manifest in its index, and finds the items there. */
+#include "actors/backup/manifest.h"
+
+#include "actors/backup/backup.h"
+
+#include <stdlib.h>
+
+enum { PAGE_ITEMS = 256, SMALL_BYTES = 64 << 10 };
+
+uint64_t
+index_key(struct view hash)
+{
+    uint64_t number = 0;
+
+    for (size_t i = 0; i < sizeof number && i < hash.length; i++)
+        number = number << 8 | (uint8_t) hash.at[i];
+    return number;
+}
+
+/*
+ * Return the index key for finding content. Small files sort by time, which a rename keeps: a
+ * random key would cost a page of the index for each file.
+ */
+static uint64_t
+content_key(const struct copy *copy, bool is_small)
+{
+    const uint64_t number = index_key(content_hash_view(copy->hash));
+
+    return is_small ? copy->mtime_ns + (number & 0xfffff) : number;
+}
+
+void
+index_put(struct manifest *self, const struct item *item, struct view packed, uint64_t due_ms)
+{
+    const struct copy *copy = &item->copy;
+    struct catalog_item entry = { .path = item->path,
+        .packed = packed,
+        .seq = copy->seq,
+        .content = copy->exists ? content_key(copy, copy->stored.size <= SMALL_BYTES) : 0 };
+
+    if (item->row.state != ITEM_APPLIED) {
+        char *cause = view_dup(item->row.cause);
+
+        entry.wanted = index_key(item->row.hash);
+        entry.due_ms = due_ms;
+        entry.lack = item_is_lacking(item) ? 1 + item->row.seq : 0;
+        entry.position = item->row.position;
+        cause_find(cause, &entry.cause);
+        free(cause);
+    }
+    if (item->row.state == ITEM_APPLIED && item->row.kind >= REMOVE && !copy->exists)
+        catalog_item_delete(self->index, item->path);
+    else
+        catalog_item_put(self->index, &entry);
+}
+
+bool
+manifest_get(struct manifest *self, const char *path, struct item *item)
+{
+    struct bytes found = { NULL, 0, 0 };
+    bool is_found;
+
+    catalog_items(self->index, &(struct item_search){ ITEMS_AT, path, .limit = 1 }, &found);
+    is_found = item_next(&(struct view){ found.at, found.length }, item);
+    bytes_free(&found);
+    return is_found;
+}
+
+/*
+ * Search with both kinds of key near the limit: the size may be the plain size, which is a little
+ * less than the stored size.
+ */
+void
+manifest_find(struct manifest *self, const struct copy *wanted, uint64_t seq, size_t limit,
+    struct bytes *found)
+{
+    struct item_search search = { ITEMS_WITH, .number = content_key(wanted, true), .seq = seq,
+        .limit = limit };
+
+    if (wanted->stored.size <= SMALL_BYTES)
+        catalog_items(self->index, &search, found);
+    search.number = content_key(wanted, false);
+    if (wanted->stored.size > SMALL_BYTES / 2)
+        catalog_items(self->index, &search, found);
+}
+
+bool
+manifest_wants(struct manifest *self, struct view hash, const char *except)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    bool is_wanted = false;
+
+    catalog_items(self->index,
+        &(struct item_search){ ITEMS_WANTING, .number = index_key(hash), .limit = 2 }, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
+        is_wanted |= strcmp(item.path, except) != 0;
+    bytes_free(&found);
+    return is_wanted;
+}
+
+bool
+manifest_has_below(struct manifest *self, enum item_query query, const char *path)
+{
+    struct bytes found = { NULL, 0, 0 };
+    const size_t count =
+        catalog_items(self->index, &(struct item_search){ query, path, .limit = 1 }, &found);
+
+    bytes_free(&found);
+    return count > 0;
+}
+
+/*
+ * Read the next page. A page without a valid item ends the pages, so a damaged index causes no
+ * endless loop.
+ */
+bool
+manifest_next_page(struct manifest *self, struct item_pages *pages)
+{
+    pages->page.length = 0;
+    catalog_items(self->index,
+        &(struct item_search){ pages->query, pages->directory, pages->after, .limit = PAGE_ITEMS },
+        &pages->page);
+    pages->rest = bytes_view(&pages->page);
+    return item_next(&(struct view){ pages->rest.at, pages->rest.length }, &pages->item);
+}
+
+bool
+item_pages_next(struct item_pages *self)
+{
+    if (!item_next(&self->rest, &self->item))
+        return false;
+    strcpy(self->after, self->item.path);
+    return true;
+}
+
+void
+item_pages_fini(struct item_pages *self)
+{
+    item_fini(&self->item);
+    bytes_free(&self->page);
+}

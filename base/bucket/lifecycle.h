@@ -1,0 +1,35 @@
+#ifndef BASE_BUCKET_LIFECYCLE_H
+#define BASE_BUCKET_LIFECYCLE_H
+
+/*
+ * lifecycle - what the lifecycle rules of a bucket do to the objects below a prefix.
+ *
+ * The service applies these rules without a request from knarr. A rule counts if it is enabled and
+ * may match any object of the place. A limit on the size excuses no rule, because files have any
+ * size. A tag excuses a rule, unless the configured header x-amz-tagging has that tag.
+ *
+ * Source: Amazon S3 API Reference, GetBucketLifecycleConfiguration.
+ */
+
+#include "base/bucket/bucket.h"
+#include "base/view.h"
+
+enum { LIFECYCLE_TEXT_BYTES = 256 };
+
+/* Each text is a sentence about the first rule of its kind; or "". */
+struct lifecycle {
+    char expiry[LIFECYCLE_TEXT_BYTES];    /* removes present objects */
+    char archiving[LIFECYCLE_TEXT_BYTES]; /* moves objects or old versions to an archive class */
+    uint64_t version_days;                /* the shortest life of old versions; 0: no limit */
+};
+
+/*
+ * Read the answer to GET ?lifecycle. False: the answer says nothing about the rules. A service
+ * without lifecycle rules may ignore the query and send a listing, which means: no rules.
+ */
+bool lifecycle_parse(struct view document, const struct bucket *, struct lifecycle *);
+
+/* False if the class is known to serve reads at once. A service may define any other class. */
+bool storage_class_may_archive(const char *name);
+
+#endif

@@ -1,0 +1,223 @@
+#!/usr/bin/python3
+"""Lifecycle rules, storage classes and archived objects. Ceph has no archive, so a proxy plays that part."""
+
+import os
+import urllib.parse
+
+import paths  # noqa: F401
+from encryption_story import configure as encrypt
+from health_support import doctor, ends_ok, expect, follow
+from proxy import Proxy
+from restore_story import lose_primary
+from s3_answers_story import error
+from s3_story import ROOT, content, objects, on, store
+from services import Ceph
+from support import backup, has, main, same, until
+from versions_s3_story import VERSIONING, set_up
+
+RULE = ("<LifecycleConfiguration><Rule><ID>tidy</ID><Filter><Prefix>%s</Prefix></Filter><Status>Enabled</Status>%s</Rule>"
+        "</LifecycleConfiguration>")
+EXPIRES = "<Expiration><Days>30</Days></Expiration>"
+ARCHIVES = "<Transition><Days>30</Days><StorageClass>GLACIER</StorageClass></Transition>"
+FILES, MANIFEST = "openviking/default/resources/", "openviking/.knarr-manifest/"
+
+
+class Archive(Proxy):
+    """Refuses to read or copy the `archived` keys. An upload or a removal ends that state."""
+
+    def __init__(self, service):
+        super().__init__(service)
+        self.archived, self.denied, self.rules = set(), (), None
+        self.classes = {}  # of the last upload or copy to each key
+        self.choose_fault = lambda method, path: lambda ask: self.serve(method, path, ask)
+
+    def take(self, prefix):
+        self.archived |= {prefix + name for name in objects(self.target, prefix) if not (prefix + name).endswith("/")}
+
+    def serve(self, method, path, ask):
+        def key_of(url):
+            return urllib.parse.unquote(url.partition("?")[0])[len(self.bucket) + 2:]
+
+        key, query = key_of(path), path.partition("?")[2]
+        if query == "lifecycle=" and self.rules:
+            return self.rules
+        if method == "GET" and key.startswith(self.denied):
+            return error(403, "AccessDenied")
+        if (key if method == "GET" else key_of(ask.headers.get("x-amz-copy-source", ""))) in self.archived:
+            return error(403, "InvalidObjectState")
+        if (method, query) in (("PUT", ""), ("POST", "uploads=")):
+            self.classes[key] = ask.headers.get("x-amz-storage-class")
+        status, headers, body = ask()
+        if method not in ("GET", "HEAD") and status < 300:
+            self.archived.discard(key)
+        if "list-type=" in query:
+            body = b"<Contents>".join(map(self.mark, body.split(b"<Contents>")))
+            headers = [header for header in headers if header[0].lower() != "content-length"]
+        return status, headers, body
+
+    def mark(self, listed):
+        key = urllib.parse.unquote(listed.partition(b"<Key>")[2].partition(b"<")[0].decode())
+        return listed.replace(b">STANDARD<", b">GLACIER<") if key in self.archived else listed
+
+
+def behind_archive(story):
+    def run(site, service):
+        with Archive(service) as archive:
+            story(site, archive)
+    return on(Ceph, run)
+
+
+def fill(site, *names, size=200000):
+    files = {name: os.urandom(size) for name in names}
+    for name, data in files.items():
+        site.knarr("put", "-", ROOT + name, "--wait", stdin=data)
+    return files
+
+
+def read(site, name):
+    return site.run("cat", ROOT + name).stdout
+
+
+def failure(site, *words):
+    done = site.run(*words)
+    said = (done.stdout + done.stderr).decode()
+    same(done.returncode, 1, said)
+    return said
+
+
+def lifecycle_checks(site):
+    return [check["status"] for check in doctor(site) if any(str(value).endswith(" lifecycle") for value in check.values())]
+
+
+# ---- rules and classes -------------------------------------------------------------------
+
+def expiry(site, service):
+    set_up(service, service.bucket, "lifecycle", RULE % ("doomed/", EXPIRES))
+    site.configure([store(service, "b1", "doomed/b1"), store(service, "b2", "doomed2")],
+                   agfs={"backend": "s3", "s3": store(service, prefix="doomed/primary")["s3"]})
+    same(sorted(lifecycle_checks(site)), ["FAIL", "FAIL", "PASS"])
+    site.start()
+    for place in "primary", "b1":
+        remedy = expect(site, "bucket_expires", place, "'tidy'", "30 days")
+    added = site.run("backup", "add", "s3", "b3", service.bucket + "/doomed/b3", "--s3-endpoint", service.url,
+                     "--access-key", service.key, stdin=service.secret.encode())
+    same((added.returncode, b"'tidy' expires" in added.stderr), (1, True), added.stderr)
+    service.ask("DELETE", "/" + service.bucket, "lifecycle=")
+    follow(site, remedy, "knarr verify")
+    ends_ok(site)
+
+
+def other_answers(site, archive):
+    site.configure([store(archive, "b1")])
+    for archive.rules, status in ((None, "PASS"), (error(501, "NotImplemented"), "PASS"), (error(403, "AccessDenied"), "WARN"),
+                                  ((200, [], b"<Lifecycle"), "WARN"), ((200, [], (RULE % ("", ARCHIVES)).encode()), "WARN")):
+        same(lifecycle_checks(site), [status], archive.rules)
+    site.start()
+    expect(site, "bucket_archives", "b1", "GLACIER")
+    ends_ok(site, "bucket_archives")
+
+
+def storage_class(site, archive):
+    """Ceph knows only the class STANDARD. An internal object gets no header at all."""
+    site.configure([store(archive, "b1", s3={"storage_class": "UNKNOWN"})])
+    has([check["status"] for check in doctor(site)], "FAIL")
+    archive.classes.clear()
+    primary = store(archive, prefix="primary", s3={"headers": {"X-Amz-Storage-Class": "STANDARD"}})
+    site.configure([store(archive, "b1", s3={"storage_class": "STANDARD"})], agfs={"backend": "s3", "s3": primary["s3"]})
+    site.start()
+    fill(site, "d/small")
+    fill(site, "d/large", size=9 << 20)
+    site.knarr("mv", ROOT + "d", ROOT + "e", "--wait")
+    site.knarr("chmod", "600", ROOT + "e/small", "--wait")
+    same({key for key, name in list(archive.classes.items()) if name},
+         {"%s/default/resources/%s" % (place, name) for place in ("primary", "openviking")
+          for name in ("d/small", "d/large", "e/small", "e/large")})
+
+
+# ---- archived objects --------------------------------------------------------------------
+
+def checks_and_restore(site, archive):
+    encrypt(site, store(archive, "b1"))
+    site.start()
+    files = fill(site, "cold", "warm")
+    archive.take(FILES + "cold")
+    site.knarr("verify")
+    for command in ("verify", "--repair"), ("key", "audit"), ("drill",):
+        has(failure(site, *command), "archived", ROOT + "cold", "RestoreObject")
+    expect(site, "files_archived", "b1", "1 file")
+    ends_ok(site, "files_archived")
+    site.stop()
+    lose_primary(site, catalog=True)
+    has(failure(site, "restore"), ROOT + "cold (b1)", "RestoreObject")
+    site.start()
+    assert read(site, "warm") == files["warm"]
+    fill(site, "later")
+    site.stop()
+    archive.archived.clear()
+    site.knarr("restore")
+    site.start()
+    assert read(site, "cold") == files["cold"]
+    site.knarr("verify", "--content")
+    ends_ok(site)
+
+
+def new_key(site, archive):
+    encrypt(site, store(archive, "b1"))
+    site.start()
+    fill(site, "cold")
+    archive.take(FILES)
+    site.knarr("key", "rotate")
+    site.stop()
+    site.start()
+    site.knarr("plan", "--apply")
+    until(lambda: not archive.archived, "the copy has the new key")
+    ends_ok(site)
+
+
+def reads(site, archive):
+    site.configure([backup("b1", site.path("b1")), store(archive, "b2", "target")],
+                   agfs={"backend": "s3", "s3": store(archive)["s3"],
+                         "redirects": [{"type": "FileExtensionPolicy", "extensions": ["film"], "target": ["b2"]}]})
+    site.start()
+    files = fill(site, "plain", "a.film")
+    until(lambda: "a.film" not in objects(archive.target), "the primary releases the content")
+    archive.take(FILES + "plain")
+    archive.take("target/.knarr-kept/")
+    archive.take("target/default/resources/a.film")
+    assert read(site, "plain") == files["plain"]
+    has(failure(site, "mv", ROOT + "plain", ROOT + "other"), "archived", "RestoreObject")
+    has(failure(site, "cat", ROOT + "a.film"), "archived", "RestoreObject")
+    site.knarr("mv", ROOT + "a.film", ROOT + "b.film")
+    fill(site, "plain")
+    archive.archived.clear()
+    site.knarr("sync", "retry")
+    site.in_sync()
+    assert read(site, "b.film") == files["a.film"]
+    ends_ok(site)
+
+
+def unreadable_manifest(site, archive):
+    site.configure([store(archive, "b1")])
+    site.start()
+    fill(site, "first")
+    for archive.denied, archive.archived, word in (MANIFEST, set(), "s3:GetObject"), ((), {"openviking/.knarr-place"}, "archived"):
+        fill(site, word)
+        site.run("verify")
+        remedy = expect(site, "manifest_unreadable", "b1", word)
+        archive.denied, archive.archived = (), set()
+        follow(site, remedy, "knarr verify")
+        ends_ok(site)
+
+
+stories = [
+    ("a rule that expires objects is a problem at a primary and at a backup", on(Ceph, expiry)),
+    ("doctor warns of archiving and of unreadable rules", behind_archive(other_answers)),
+    ("only content gets the storage class, also in parts and in a copy", behind_archive(storage_class)),
+    ("checks and a restore name archived files, and go on", behind_archive(checks_and_restore)),
+    ("an archived copy gets a new key", behind_archive(new_key)),
+    ("a read takes another copy, or names the archived object", behind_archive(reads)),
+    ("an unreadable manifest or marker is a problem", behind_archive(unreadable_manifest)),
+]
+
+if __name__ == "__main__":
+    main(stories)
