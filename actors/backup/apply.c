@@ -168,8 +168,10 @@ set_leftover_aside(struct job *job, struct item *leftover, struct report *report
     struct backup *self = job->backup;
     char *const path = leftover->path;
     struct lookup found = { .path = path };
-    enum outcome outcome = blocking_lookup(job_place(job), &found, report);
+    enum outcome outcome = prior_keep_extra_file(job, leftover, report);
 
+    if (outcome == DONE)
+        outcome = blocking_lookup(job_place(job), &found, report);
     if (leftover->row.kind == PUT && item_is_in_whole(leftover, &self->whole.saved))
         whole_give_up(self);
     if (outcome == DONE && !found.entry.is_directory) {
@@ -360,6 +362,16 @@ is_refused_copy(const struct job *job, enum outcome outcome, const struct report
         (outcome == REFUSED || (outcome == RETRY && report->cause == CAUSE_PERMISSION_DENIED));
 }
 
+/* Return true if the copy stays, but old rows would no longer find that copy. */
+static bool
+hides_old_version(const struct job *job)
+{
+    const struct copy *copy = &job->old.copy;
+
+    return backup_keeps_versions(job->backup) && copy_has(copy, job->item.row.hash) &&
+        (!manifest_finds_after(copy, &job->item.row) || copy->chain != job->item.row.chain);
+}
+
 static enum outcome
 apply_file(struct job *job, struct inspection *here, struct report *report)
 {
@@ -372,7 +384,9 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
     if (here->occupant.kind == A_FILE && row_is_comparison(&job->facts))
         outcome = ask_primary(job, here, PULL_PRESENCE, report);
     if (has_version) {
-        outcome = keep_file(job, here, report);
+        outcome = hides_old_version(job) ? prior_keep_content(job, false, report) : DONE;
+        if (outcome == DONE)
+            outcome = keep_file(job, here, report);
         if (!is_refused_copy(job, outcome, report))
             return outcome;
         outcome = DONE;

@@ -317,7 +317,9 @@ on_feed(void *arg, struct envelope *envelope)
 
     if (self->phase != OPENING || m->session != self->session)
         return;
+    record_begin(self, m->series);
     whole_begin(self, m->series);
+    expiry_begin(self);
     if (head->series != m->series)
         head->compares = !self->claim->was_empty || head->series != 0;
     head->series = m->series;

@@ -13,7 +13,7 @@
  *     pulls.c        content from the server, within the window and the rate
  *     moved.c        content that a renamed file still needs
  *     whole.c        whole points
- *     prior.c        earlier rows and content, until the next whole point
+ *     history/       earlier rows and content: until the next whole point, or for keep_days
  *     retries.c      failed paths
  *     tasks.c        redirected content, and prunes
  *     backup_scan.c  compares the place with the manifest
@@ -22,6 +22,8 @@
  */
 #include "actors/backup/backup.h"
 #include "actors/backup/decide.h"
+#include "actors/backup/history/history.h"
+#include "actors/backup/history/thinning.h"
 #include "actors/backup/manifest.h"
 #include "backends/place/lifecycle_watch.h"
 #include "backends/place/ownership.h"
@@ -118,24 +120,26 @@ struct rounds {
 
 /* A state of the primary: the backup has got all rows up to the end of the catalog. */
 struct moment {
-    uint64_t seq, wall_ns; /* as in OFFERED */
+    uint64_t seq, wall_ns;      /* as in OFFERED */
+    uint64_t arrival, since_ns; /* as in a row */
 };
 
 struct whole {
     struct bytes moments;         /* that may become whole points, the oldest first */
+    struct moment reached;        /* the whole point in the head, if this session has reached it */
     uint64_t newest_seq;          /* of all offered rows */
     uint64_t least_seq;           /* of a new moment */
     uint64_t pinned_seq;          /* of the last OFFERED with `pins` */
     struct message_segment saved; /* the last durable head */
     bool is_reached, is_saved;    /* a whole point of this session: in the head; durable */
     bool lacks_room;              /* since the last whole point */
+};
 
-    /* prior.c */
-    bool has_priors, has_old_rows;
-    bool had_secrets;       /* a released prior is from before the encryption */
-    bool may_have_unlisted; /* an earlier session has left priors */
-    bool is_release_due;
-    uint64_t release_ms; /* the earliest time for a release; UINT64_MAX: a release runs */
+struct expiry {
+    bool is_due;
+    uint64_t next_ms;       /* the earliest time for the next reviews; UINT64_MAX: reviews run */
+    bool had_secrets;       /* a removed prior is from before the encryption */
+    bool may_have_unlisted; /* a crash may have come between a prior and its item */
 };
 
 struct claim {
@@ -199,6 +203,7 @@ struct backup {
     struct jobs jobs;
     struct rounds rounds;
     struct whole whole;
+    struct expiry expiry;
     struct pulls pulls;
     struct retries retries;
     struct prefixes prefixes;
@@ -239,6 +244,12 @@ static inline bool
 backup_is_volatile(const struct backup *self)
 {
     return !backup_has(self, IS_PERSISTENT);
+}
+
+static inline bool
+backup_keeps_versions(const struct backup *self)
+{
+    return self->manifest.head.keep_days > 0;
 }
 
 /* Rounds rely on a disk that does nothing else during its flush. */
@@ -335,6 +346,7 @@ enum outcome content_write_inlined(struct job *, struct report *);
 enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);
 /* False: the place has no right copy. */
 bool content_reuse(struct job *, enum outcome *, struct report *);
+bool content_can_extend(const struct backup *);
 bool content_extend(struct job *, const struct entry *head, enum outcome *, struct report *);
 enum outcome content_fetch(struct job *, struct report *);
 
@@ -375,15 +387,45 @@ bool whole_has_news(const struct backup *);
 void whole_note_saved(struct backup *);                     /* the head is durable */
 bool whole_has_passed(const struct backup *, uint64_t seq); /* durably, and in this session */
 void whole_note_full(struct backup *);
-void whole_give_up(struct backup *); /* a prior goes too early */
+void whole_give_up(struct backup *);      /* a prior goes too early */
+void whole_drop_moments(struct backup *); /* only a later state can become a whole point */
 
-/* prior.c */
-void prior_keep_row(struct backup *, const struct item *old, uint64_t until);
+/* history/record.c */
+void record_begin(struct backup *, uint64_t series); /* before the head gets this series */
+uint64_t record_use_ns(struct backup *);             /* read the time of use: see thinning.h */
+uint64_t record_arrival(struct backup *);            /* take the next number */
+uint64_t record_since_ns(const struct backup *, uint64_t claimed_ns);
+void record_offer(struct job *); /* date a row when the row arrives */
+/* Before the announcement: keep the path's old row, and complete the new row. */
+void record_succession(struct job *, const struct item *old);
+void record_left_behind(struct backup *, const struct item *); /* end a row of an earlier series */
+/* After a successful job: let the new encryption of a file stand for the old form, too. */
+void record_new_form(struct job *);
+/* Give a file whose item is lost the hash and the chain of the old row that fits. */
+void record_recognize(struct job *, const struct entry *, struct copy *found);
+void record_point(struct backup *); /* put the whole point in force; all rows must be announced */
+
+/* history/prior.c */
 /*
  * Before the old copy is destroyed. `is_moved`: the content may be the last copy of a present file.
  */
 enum outcome prior_keep_content(struct job *, bool is_moved, struct report *);
-uint64_t priors_release(struct backup *); /* returns the next due time */
+/* The same before a file without a present row is destroyed. The item may be empty. */
+enum outcome prior_keep_extra_file(struct job *, const struct item *, struct report *);
+/* True if every old row with the content of the old copy would find that content as a head. */
+bool prior_allows_extension(struct job *);
+/*
+ * Make a recorded internal file a prior, in place. The file goes when a whole point has passed the
+ * change `until`, and no old row needs the content. Call job_await_index() first.
+ */
+void prior_retire(struct backup *, const struct item *file, uint64_t until);
+enum outcome priors_adopt_unlisted(struct job *,
+    struct report *); /* record files without an item */
+
+/* history/expiry.c */
+void expiry_begin(struct backup *);
+void expiry_note_prior(struct backup *, uint64_t until);
+uint64_t expiry_work(struct backup *); /* returns the next due time */
 
 /* retries.c */
 void retries_begin(struct backup *); /* reports the failed paths */

@@ -154,6 +154,7 @@ on_scan(void *arg, struct envelope *envelope)
     self->scans_manifest = m->depth == SCAN_CONTENT ||
         (m->depth > SCAN_EXTRAS &&
             (backup_has(self, HAS_NO_NETWORK) || self->manifest.read_until_ms > 0));
+    self->expiry.is_due = true;
     self->manifest.may_be_replaced |= m->rewrites && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0) {
         claim_want_read(self);

@@ -3,7 +3,7 @@
  *
  *     source                      checked against
  *     ------------------------    ---------------------------------------------------------
- *     the OFFER                   nothing: the row's hash was computed from these bytes
+ *     the OFFER                   only at a worker, the row's hash, which was computed from these bytes
  *     a copy in this place        the manifest's hash of its stored bytes; in a bucket, its ETag
  *     the server, plain           the row's hash; after an append, together with the old copy
  *     the server, encrypted       the reader's hash of the sent bytes; the reader has
@@ -149,19 +149,23 @@ content_record(struct job *job, struct fingerprint stored)
     job->item.copy.etag = job->etag;
 }
 
+/* A worker does not trust the row's hash: wrong bytes could take the name of a prior. */
 enum outcome
 content_write_inlined(struct job *job, struct report *report)
 {
     const struct view content = body_view(&job->body);
     struct fingerprint stored = { .size = content.length };
-    const enum outcome outcome = job_change(job, content_change(job, content.length), report);
+    enum outcome outcome;
 
-    if (outcome != DONE)
-        return outcome;
-    if (is_plain(job))
+    if (is_plain(job) && !job->backup->args.relay)
         content_hash_from(stored.hash, job->item.row.hash);
     else
         content_hash_of(content, stored.hash);
+    if (is_plain(job) && !view_equal(content_hash_view(stored.hash), job->item.row.hash))
+        return refuse(job, "primary", report);
+    outcome = job_change(job, content_change(job, content.length), report);
+    if (outcome != DONE)
+        return outcome;
     content_record(job, stored);
     job->result.size = job->item.row.size;
     return DONE;
@@ -295,6 +299,12 @@ content_fetch(struct job *job, struct report *report)
     return outcome;
 }
 
+bool
+content_can_extend(const struct backup *self)
+{
+    return backup_has(self, EXTENDS) && !is_encrypting(&self->args.backend.encrypted);
+}
+
 /*
  * Append the new bytes to the copy. False: transfer the whole file. Only the row's hash shows that
  * the copy is the head of the file.
@@ -306,7 +316,7 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     struct backup *self = job->backup;
     const struct message_item *row = &job->item.row;
     struct content_source source = { .path = job->item.path, .whole.size = head->size };
-    const bool can_extend = backup_has(self, EXTENDS) && is_plain(job);
+    const bool can_extend = content_can_extend(self) && prior_allows_extension(job);
     const bool has_same_metadata =
         job->old.row.mode == row->mode && job->old.copy.label == row->label;
     struct body body;
@@ -407,9 +417,8 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
     char prior[PRIOR_PATH_BYTES];
 
     manifest_find(&self->manifest, &wanted, 0, CANDIDATES_MAX, &found);
-    if (self->whole.has_priors)
-        catalog_items(self->manifest.index,
-            &(struct item_search){ ITEMS_AT, prior_path(wanted.hash, prior), .limit = 1 }, &found);
+    catalog_items(self->manifest.index,
+        &(struct item_search){ ITEMS_AT, prior_path(wanted.hash, prior), .limit = 1 }, &found);
     *outcome = REFUSED;
     for (struct view rest = bytes_view(&found); item_next(&rest, &other);) {
         if (*outcome == DONE || !copy_has(&other.copy, job->item.row.hash) ||

@@ -233,6 +233,14 @@ decide_needs_prior(const struct row_facts *f, const struct whole_facts *whole)
     return is_change_after_whole_point(f, whole) || may_be_renamed_after_whole_point(f, whole);
 }
 
+bool
+decide_keeps_version(const struct version_need *f)
+{
+    const bool content_stays = f->is_rewritten && (f->can_verify || f->is_repair);
+
+    return !content_stays && (f->has_old_row || f->has_heads || f->is_unrecorded);
+}
+
 enum disposal
 decide_prior_disposal(const struct prior_facts *f)
 {

@@ -104,6 +104,20 @@ struct whole_facts {
 /* True if the old copy must become a prior before the row replaces or removes that copy. */
 bool decide_needs_prior(const struct row_facts *, const struct whole_facts *);
 
+/* With keep_days, these facts replace the whole point. */
+struct version_need {
+    bool
+        has_old_row; /* with the copy's hash; for a repair, apart from rows that only a new key ends */
+    bool has_heads;     /* earlier versions may be heads of the copy */
+    bool is_unrecorded; /* a crash has lost the item, so the copy's row is uncertain */
+    bool is_rewritten;  /* the new file has the same hash, and old rows will find that file */
+    bool is_repair;     /* the copy is damaged, or right in an outdated form */
+    bool can_verify;    /* the new file: the place is plain, or trusts its server */
+};
+
+/* True if the old copy must stay as a version. */
+bool decide_keeps_version(const struct version_need *);
+
 struct prior_facts {
     bool has_content; /* a file; else only a row */
     bool is_wanted;   /* an unfinished row has the hash */

@@ -21,6 +21,12 @@ copy_is_plain(const struct copy *copy)
 }
 
 bool
+copy_has_same_bytes(const struct copy *one, const struct copy *other)
+{
+    return memcmp(one->stored.hash, other->stored.hash, CONTENT_HASH_BYTES) == 0;
+}
+
+bool
 copy_matches_object(const struct copy *copy, const struct entry *object)
 {
     return copy->exists && copy->etag != 0 && copy->etag == object->version &&
@@ -34,7 +40,8 @@ item_copy(const struct item *self, struct fingerprint stored)
         .seq = self->row.seq,
         .mtime_ns = self->row.mtime_ns,
         .label = self->row.label,
-        .stored = stored };
+        .stored = stored,
+        .chain = self->row.chain };
 
     content_hash_from(copy.hash, self->row.hash);
     return copy;
@@ -56,6 +63,7 @@ read_copy(struct item *self)
     content_hash_from(copy->stored.hash,
         m->stored_hash.length > 0 ? m->stored_hash : content_hash_view(copy->hash));
     copy->etag = m->etag;
+    copy->chain = m->copy_chain;
     copy->exists = fingerprint_is_known(&copy->stored);
 }
 
@@ -115,6 +123,7 @@ item_pack(const struct item *self, struct bytes *packed)
     m->stored_size = copy->exists ? copy->stored.size : 0;
     m->stored_hash = copy->exists && !copy_has(copy, stored) ? stored : view_of("");
     m->etag = copy->exists ? copy->etag : 0;
+    m->copy_chain = copy->exists ? copy->chain : 0;
     m->copy_seq = other.seq;
     m->copy_hash = content_hash_view(other.hash);
     m->copy_mtime_ns = other.mtime_ns;
@@ -131,10 +140,17 @@ item_fini(struct item *self)
 
 /* ---- whole points -------------------------------------------------------------------------- */
 
+bool
+item_is_prior(const struct item *self)
+{
+    return self->row.end_use_ns > 0 || self->row.until > 0;
+}
+
 struct view
 item_origin(const struct item *self)
 {
-    return self->row.origin.length > 0 ? self->row.origin : self->row.path;
+    return self->row.origin.length > 0 && self->row.kind != NO_ROW ? self->row.origin
+                                                                   : self->row.path;
 }
 
 /* Accept rows of the present series, and of the series of the last whole point. */
@@ -142,8 +158,9 @@ bool
 item_is_valid_row(const struct item *self, const struct message_segment *head)
 {
     const struct message_item *row = &self->row;
+    const bool is_only_history = item_is_prior(self) && row->until <= row->seq;
 
-    return row->kind != NO_ROW &&
+    return row->kind != NO_ROW && !is_only_history &&
         (row->state == ITEM_ANNOUNCED || head->series == 0 || row->series == head->series ||
             row->series == head->whole_series);
 }

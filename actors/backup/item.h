@@ -19,7 +19,8 @@ struct copy {
     uint64_t seq, mtime_ns, label;    /* of the row that has brought the file */
     uint8_t hash[CONTENT_HASH_BYTES]; /* of that row */
     struct fingerprint stored;        /* size and SHA-256 of the bytes in the place */
-    uint64_t etag; /* in a bucket: an object with this entry.version has these bytes; 0: unknown */
+    uint64_t etag;  /* in a bucket: an object with this entry.version has these bytes; 0: unknown */
+    uint64_t chain; /* old rows with this chain may be heads of the file; or 0 */
 };
 
 struct item {
@@ -37,9 +38,12 @@ void item_fini(struct item *);
 struct copy item_copy(const struct item *, struct fingerprint stored);
 bool copy_has(const struct copy *, struct view hash);
 bool copy_is_plain(const struct copy *);
+bool copy_has_same_bytes(const struct copy *, const struct copy *); /* by the backup's own hashes */
 /* True if its ETag and its size show that the object has the copy's bytes. */
 bool copy_matches_object(const struct copy *, const struct entry *);
 
+/* True for an old row, a kept point, and content that stays only for such items. */
+bool item_is_prior(const struct item *);
 /* The path of the row for clients. A prior row has another path in the manifest. */
 struct view item_origin(const struct item *);
 /* False for an item that only describes a file, such as a row of an earlier series. */

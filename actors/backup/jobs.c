@@ -155,7 +155,8 @@ receive(struct backup *self, uint64_t session, struct view item, struct envelope
         return NULL;
     job = job_new(self, is_row ? apply_row : task_run);
     body_move(&job->body, envelope_body(envelope));
-    if (item_next(&item, &job->item))
+    if (item_next(&item, &job->item) &&
+        !path_is_under(job->item.row.path, view_of(PRIOR_DIRECTORY)))
         return job;
     job_free(job);
     backup_fail(self,
@@ -172,6 +173,7 @@ on_offer(void *arg, struct envelope *envelope)
     if (!job)
         return;
     job->offer = *m;
+    record_offer(job);
     job->reserved = memory_for(job);
 }
 
@@ -254,6 +256,8 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
         whole_note_skipped(self, &job->old, item);
     if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
         whole_note_full(self);
+    if (outcome == DONE && backup_keeps_versions(self))
+        record_new_form(job);
     item->row.series = self->manifest.head.series;
     if (retries_is_unchanged(job))
         manifest_put_again(&self->manifest, item, due_ms);
@@ -335,7 +339,7 @@ announce(struct job *job)
         manifest_get(&self->manifest, job->item.path, &job->old);
     HASH_ADD_KEYPTR(hh, self->jobs.by_path, job->item.path, job->item.row.path.length, job);
     whole_note_row(self, old, &job->item);
-    prior_keep_row(self, old, job->item.row.seq);
+    record_succession(job, old);
     if (!is_announced)
         manifest_announce(&self->manifest, &job->item);
     if (earlier && may_supersede(earlier, job))

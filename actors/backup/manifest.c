@@ -296,7 +296,7 @@ manifest_save(struct manifest *self, struct report *report)
     enum outcome outcome;
 
     catalog_note_number(self->index, "secrets", self->has_secrets || self->is_erasing);
-    catalog_note_number(self->index, "checksum", index_key(content_hash_view(self->checksum)));
+    catalog_note_number(self->index, "checksum", manifest_key(content_hash_view(self->checksum)));
     catalog_note_number(self->index, "oldest", self->oldest);
     catalog_note_number(self->index, "bytes", self->bytes);
     catalog_note_number(self->index, "swept_bytes", self->swept_bytes);
@@ -469,7 +469,7 @@ catch_up(struct manifest *self, struct blocking place, struct segment *segment, 
 
     if (!segment->is_valid ||
         catalog_number(self->index, "checksum") !=
-            index_key(
+            manifest_key(
                 view_after(bytes_view(&segment->file), segment->file.length - CONTENT_HASH_BYTES)))
         return outcome;
     self->oldest = catalog_number(self->index, "oldest");

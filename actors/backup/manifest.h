@@ -73,10 +73,14 @@ enum outcome manifest_open(struct manifest *, struct blocking, const char *direc
     struct report *);
 void manifest_close(struct manifest *); /* the index returns to its last save */
 
-bool manifest_get(struct manifest *, const char *path, struct item *); /* as item_next() */
+bool manifest_get(struct manifest *, const char *path, struct item *);     /* as item_next() */
+bool manifest_first(struct manifest *, struct item_search, struct item *); /* the same */
+uint64_t manifest_key(struct view hash); /* for a search; 0 for an empty hash */
 /* Append up to `limit` items whose copies may have this content, from this change on. */
 void manifest_find(struct manifest *, const struct copy *wanted, uint64_t seq, size_t limit,
     struct bytes *found);
+/* True if manifest_find() still finds the copy after that copy has got the time of the row. */
+bool manifest_finds_after(const struct copy *, const struct message_item *row);
 /* True if an unfinished item at another path has a row that may have this hash. */
 bool manifest_wants(struct manifest *, struct view hash, const char *except);
 bool manifest_has_below(struct manifest *, enum item_query, const char *path);
@@ -147,7 +151,6 @@ enum outcome manifest_save(struct manifest *, struct report *);
 void manifest_remove_obsolete(struct manifest *, struct blocking, uint64_t seq);
 
 /* manifest_index.c, only for manifest.c */
-uint64_t index_key(struct view hash); /* the first bytes, as a number */
 void index_put(struct manifest *, const struct item *, struct view packed, uint64_t due_ms);
 
 #endif

@@ -2,13 +2,14 @@
 #include "actors/backup/manifest.h"
 
 #include "actors/backup/backup.h"
+#include "actors/backup/history/thinning.h"
 
 #include <stdlib.h>
 
 enum { PAGE_ITEMS = 256, SMALL_BYTES = 64 << 10 };
 
 uint64_t
-index_key(struct view hash)
+manifest_key(struct view hash)
 {
     uint64_t number = 0;
 
@@ -24,9 +25,32 @@ index_key(struct view hash)
 static uint64_t
 content_key(const struct copy *copy, bool is_small)
 {
-    const uint64_t number = index_key(content_hash_view(copy->hash));
+    const uint64_t number = manifest_key(content_hash_view(copy->hash));
 
     return is_small ? copy->mtime_ns + (number & 0xfffff) : number;
+}
+
+bool
+manifest_finds_after(const struct copy *copy, const struct message_item *row)
+{
+    return copy->stored.size > SMALL_BYTES || copy->mtime_ns == row->mtime_ns;
+}
+
+/* Add the keys by which the history finds a prior. */
+static void
+describe_prior(const struct item *item, struct catalog_item *entry)
+{
+    const struct message_item *row = &item->row;
+
+    entry->review_ns = row->end_use_ns + HOUR_NS;
+    if (item->copy.exists) {
+        entry->version = manifest_key(content_hash_view(item->copy.hash));
+    } else if (row->kind != NO_ROW) {
+        entry->origin = row->origin;
+        entry->arrival = row->arrival > 0 ? row->arrival : 1;
+        entry->version = row->excluded ? 0 : manifest_key(row->hash);
+        entry->chain = row->chain;
+    }
 }
 
 void
@@ -36,34 +60,44 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
     struct catalog_item entry = { .path = item->path,
         .packed = packed,
         .seq = copy->seq,
+        .chain = copy->exists ? copy->chain : 0,
         .content = copy->exists ? content_key(copy, copy->stored.size <= SMALL_BYTES) : 0 };
 
     if (item->row.state != ITEM_APPLIED) {
         char *cause = view_dup(item->row.cause);
 
-        entry.wanted = index_key(item->row.hash);
+        entry.wanted = manifest_key(item->row.hash);
         entry.due_ms = due_ms;
         entry.lack = item_is_lacking(item) ? 1 + item->row.seq : 0;
         entry.position = item->row.position;
         cause_find(cause, &entry.cause);
         free(cause);
     }
-    if (item->row.state == ITEM_APPLIED && item->row.kind >= REMOVE && !copy->exists)
+    if (item_is_prior(item))
+        describe_prior(item, &entry);
+    if (item->row.state == ITEM_APPLIED && item->row.kind >= REMOVE && !copy->exists && !item_is_prior(item))
         catalog_item_delete(self->index, item->path);
     else
         catalog_item_put(self->index, &entry);
 }
 
 bool
-manifest_get(struct manifest *self, const char *path, struct item *item)
+manifest_first(struct manifest *self, struct item_search search, struct item *item)
 {
     struct bytes found = { NULL, 0, 0 };
     bool is_found;
 
-    catalog_items(self->index, &(struct item_search){ ITEMS_AT, path, .limit = 1 }, &found);
+    search.limit = 1;
+    catalog_items(self->index, &search, &found);
     is_found = item_next(&(struct view){ found.at, found.length }, item);
     bytes_free(&found);
     return is_found;
+}
+
+bool
+manifest_get(struct manifest *self, const char *path, struct item *item)
+{
+    return manifest_first(self, (struct item_search){ ITEMS_AT, .path = path }, item);
 }
 
 /*
@@ -92,7 +126,7 @@ manifest_wants(struct manifest *self, struct view hash, const char *except)
     bool is_wanted = false;
 
     catalog_items(self->index,
-        &(struct item_search){ ITEMS_WANTING, .number = index_key(hash), .limit = 2 }, &found);
+        &(struct item_search){ ITEMS_WANTING, .number = manifest_key(hash), .limit = 2 }, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
         is_wanted |= strcmp(item.path, except) != 0;
     bytes_free(&found);

@@ -31,6 +31,7 @@ moved_identify(struct job *job, const struct entry *entry, struct report *report
     if (outcome == DONE && !content_hash_is(verification.hash, job->old.copy.stored.hash)) {
         job->old.copy = content_found(&verification, entry->mtime_ns);
         job->old.copy.label = LABEL_UNKNOWN;
+        record_recognize(job, entry, &job->old.copy);
         job->item.copy = job->old.copy;
     }
     verification_fini(&verification);
@@ -58,13 +59,15 @@ has_arrived(const struct job *job)
 {
     struct bytes found = { NULL, 0, 0 };
     struct item other = { .path = NULL };
+    const bool trusts_rows = !job->backup->args.relay || !backup_keeps_versions(job->backup);
     bool is_there = false;
 
     manifest_find(&job->backup->manifest, &job->old.copy, job->item.row.seq, 1, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &other);)
         is_there |= other.copy.seq == job->item.row.seq &&
             strcmp(other.path, job->item.path) != 0 &&
-            copy_has(&other.copy, content_hash_view(job->old.copy.hash));
+            copy_has(&other.copy, content_hash_view(job->old.copy.hash)) &&
+            (trusts_rows || copy_has_same_bytes(&other.copy, &job->old.copy));
     bytes_free(&found);
     return is_there;
 }
@@ -96,8 +99,9 @@ collect_facts(const struct job *job)
     facts.may_be_wanted = !facts.has_arrived && may_be_needed(job, &job->old.copy);
     facts.can_wait = facts.may_be_wanted && job->item.row.kind == REMOVE && !is_in_the_way(job);
     facts.is_recent_rename = job->offer.moved && !whole_has_passed(self, job->item.row.seq);
-    facts.may_have_extended =
-        backup_has(self, EXTENDS) && job->old.copy.seq > self->whole.saved.whole_seq;
+    facts.may_have_extended = backup_keeps_versions(self)
+        ? job->old.copy.chain > 0
+        : backup_has(self, EXTENDS) && job->old.copy.seq > self->whole.saved.whole_seq;
     return facts;
 }
 

@@ -206,6 +206,7 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
         announce_again(self);
     whole_advance(self);
     jobs_announce(self);
+    record_point(self);
     outcome = manifest_write(&self->manifest, backup_place(self, fiber), ++self->number, report);
     rounds->written_ms = clock_ms();
     rounds->is_full = outcome != DONE && report->cause == CAUSE_NO_SPACE;
@@ -373,7 +374,7 @@ may_log(struct backup *self)
     size_t bytes = 0;
 
     if (!self->intake || !self->jobs.unannounced || !intake_accepts_changes(self->intake) ||
-        needs_round)
+        needs_round || backup_keeps_versions(self))
         return false;
     for (const struct job *job = self->jobs.all; job && job->state != JOB_OFFERED;
          job = job->newer) {
@@ -495,7 +496,7 @@ round_due_ms(const struct backup *self)
     return has_logged_changes(self) ? intake_due_ms(self->intake) : segment_due_ms(self);
 }
 
-/* Start the release of priors. That changes the place without a row, so the log must be empty. */
+/* Start the expiry of priors. That changes the place without a row, so the log must be empty. */
 static void
 start_own_work(struct backup *self)
 {
@@ -503,7 +504,7 @@ start_own_work(struct backup *self)
 
     if (rounds->flushed == 0 || has_logged_changes(self))
         return;
-    host_wake_at(self->host, priors_release(self));
+    host_wake_at(self->host, expiry_work(self));
 }
 
 uint64_t

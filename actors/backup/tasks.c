@@ -187,6 +187,14 @@ remove_empty_parents(struct job *job)
     free(path);
 }
 
+/* Return true if the file belongs to a present row or to the history. */
+static bool
+is_in_use(const struct job *job)
+{
+    return item_is_prior(&job->old) ||
+        (has_row(&job->old, &job->backup->manifest.head) && !job->old.row.excluded);
+}
+
 /*
  * Remove a file without a row, and its empty parents. The server may be hostile, so no task reaches
  * the versions or the manifest.
@@ -205,7 +213,12 @@ prune(struct job *job, struct report *report)
     if (job->task.kind == TASK_REMOVE_EMPTY &&
         (blocking_lookup(job_place(job), &here, report) != DONE || !here.entry.is_directory))
         return DONE;
-    outcome = remove_file(job, job->item.path, report);
+    manifest_get(&job->backup->manifest, job->item.path, &job->old);
+    if (backup_keeps_versions(job->backup) && is_in_use(job))
+        return DONE;
+    outcome = prior_keep_extra_file(job, &job->old, report);
+    if (outcome == DONE)
+        outcome = remove_file(job, job->item.path, report);
     if (outcome == DONE && job_await_index(job))
         forget_newer(job);
     if (outcome == DONE)

@@ -78,7 +78,9 @@ whole_note_offered(struct backup *backup, const struct message_offered *m)
         self->least_seq = self->newest_seq;
     if (!m->is_last || m->seq < self->least_seq || backup_is_volatile(backup))
         return;
-    add_moment(self, (struct moment){ m->seq, m->wall_ns });
+    add_moment(self,
+        (struct moment){ m->seq, m->wall_ns, record_arrival(backup),
+            record_since_ns(backup, m->wall_ns) });
     if (m->pins)
         self->pinned_seq = m->seq;
 }
@@ -105,15 +107,12 @@ whole_note_skipped(struct backup *self, const struct item *old, const struct ite
 static uint64_t
 first_failed_seq(struct backup *self)
 {
-    struct bytes found = { NULL, 0, 0 };
     struct item item = { .path = NULL };
     uint64_t seq = UINT64_MAX;
 
-    catalog_items(self->manifest.index, &(struct item_search){ ITEMS_LACKING, .limit = 1 }, &found);
-    if (item_next(&(struct view){ found.at, found.length }, &item))
+    if (manifest_first(&self->manifest, (struct item_search){ .query = ITEMS_LACKING }, &item))
         seq = item.row.seq;
     item_fini(&item);
-    bytes_free(&found);
     return seq;
 }
 
@@ -145,6 +144,8 @@ whole_advance(struct backup *self)
         self->whole.lacks_room = self->rounds.is_full;
     while (count > 0 && moments[count - 1].seq >= lacking)
         count--;
+    if (count > 0)
+        self->whole.reached = moments[count - 1];
     if (count == 0 ||
         (self->whole.is_reached && head->whole_seq == moments[count - 1].seq &&
             head->whole_ns == moments[count - 1].wall_ns))
@@ -186,8 +187,6 @@ whole_begin(struct backup *self, uint64_t series)
         head->whole_ns = 0;
     self->whole.saved = *head;
     self->whole.saved.series = series;
-    self->whole.has_priors = manifest_has_below(&self->manifest, ITEMS_BELOW, PRIOR_DIRECTORY);
-    self->whole.may_have_unlisted = self->whole.has_priors;
 }
 
 bool
@@ -205,8 +204,7 @@ whole_note_saved(struct backup *backup)
     const struct message_segment *head = &backup->manifest.head;
     struct whole *self = &backup->whole;
 
-    self->has_old_rows |= head->whole_series != self->saved.whole_series && head->compares;
-    self->is_release_due |=
+    backup->expiry.is_due |=
         head->whole_seq != self->saved.whole_seq || self->is_reached != self->is_saved;
     self->is_saved = self->is_reached;
     self->saved = *head;
@@ -226,14 +224,21 @@ whole_give_up(struct backup *self)
     if (self->manifest.head.whole_ns > 0)
         manifest_want_segment(&self->manifest);
     self->manifest.head.whole_ns = self->whole.saved.whole_ns = 0;
+    whole_drop_moments(self);
+}
+
+void
+whole_drop_moments(struct backup *self)
+{
     self->whole.least_seq = self->whole.newest_seq;
+    self->whole.reached = (struct moment){ .arrival = 0 };
     drop_moments(&self->whole, 0, self->whole.least_seq);
 }
 
 void
 whole_note_full(struct backup *self)
 {
-    self->whole.lacks_room = self->whole.is_release_due = true;
+    self->whole.lacks_room = self->expiry.is_due = true;
 }
 
 /*

@@ -53,7 +53,12 @@ static const char common_schema[] =
 
 static const char index_schema[] =
     "CREATE TABLE item (path BLOB PRIMARY KEY, content INTEGER, seq INTEGER, wanted INTEGER,"
-    " due INTEGER, position INTEGER, cause INTEGER, packed BLOB, lack INTEGER) WITHOUT ROWID;"
+    " due INTEGER, position INTEGER, cause INTEGER, packed BLOB, lack INTEGER,"
+    " origin BLOB, arrival INTEGER, version INTEGER, chain INTEGER, review INTEGER) WITHOUT ROWID;"
+    "CREATE INDEX item_origin ON item (origin, arrival) WHERE origin IS NOT NULL;"
+    "CREATE INDEX item_version ON item (version, arrival) WHERE version <> 0;"
+    "CREATE INDEX item_chain ON item (chain, arrival) WHERE chain <> 0;"
+    "CREATE INDEX item_review ON item (review) WHERE review > 0;"
     "CREATE INDEX item_content ON item (content, seq) WHERE content <> 0;"
     "CREATE INDEX item_failed ON item (path) WHERE due > 0;"
     "CREATE INDEX item_due ON item (due, position) WHERE due > 0;"

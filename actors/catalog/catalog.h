@@ -86,6 +86,11 @@ struct catalog_item {
     uint64_t wanted, due_ms, position; /* of a failed path */
     uint64_t lack;                     /* of a failed path that delays a whole point: 1 + its seq */
     enum cause cause;
+    struct view origin; /* of an old row; else empty */
+    uint64_t arrival;   /* of an old row */
+    uint64_t version,
+        chain;          /* the content that an old row needs, or that a file offers to old rows */
+    uint64_t review_ns; /* of a prior or a kept point */
     struct view packed;
 };
 
@@ -302,6 +307,14 @@ enum item_query {
     ITEMS_WITH,    /* the content `number`, from `seq` on, in that order */
     ITEMS_WANTING, /* the content `number` */
     ITEMS_LACKING, /* with a `lack`, the lowest first */
+
+    ITEMS_LATER,     /* the old rows of the path after `arrival`, the oldest first */
+    ITEMS_EARLIER,   /* the old rows of the path before `arrival`, the newest first */
+    ITEMS_ROWS_WITH, /* the old rows with the version `number` after `arrival`, the oldest first */
+    ITEMS_PRIORS_WITH, /* the files with the version `number` */
+    ITEMS_CHAIN_ROWS,  /* the same two for the chain `number` */
+    ITEMS_CHAIN_COPIES,
+    ITEMS_TO_REVIEW, /* up to the time `number`, the earliest first */
 };
 
 struct item_search {
@@ -309,6 +322,7 @@ struct item_search {
     const char *path, *after; /* `after` may be NULL */
     uint64_t number, seq;
     size_t limit;
+    uint64_t arrival;
 };
 
 /* Append the packed items to `found`. Returns their number. */
@@ -319,6 +333,9 @@ void catalog_item_delay(struct catalog *, const char *path, uint64_t due_ms);
 /* Make the failed paths at and below `path` due, if they have this cause. CAUSES: any cause. */
 void catalog_items_make_due(struct catalog *, const char *path, enum cause);
 uint64_t catalog_items_due_ms(struct catalog *); /* UINT64_MAX: no path has failed */
+void catalog_item_postpone(struct catalog *, const char *path, uint64_t review_ns);
+/* Make the priors with content of this version or this chain due for a review. */
+void catalog_priors_make_due(struct catalog *, uint64_t version, uint64_t chain);
 void catalog_items_clear(struct catalog *);
 
 /*

@@ -38,6 +38,9 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
 #define MOVED_PATH "CAST(?5 || substr(path, ?6) AS BLOB)"
 
+#define OF_ORIGIN "SELECT packed FROM item WHERE origin = ?1"
+#define OF_VERSION "SELECT packed FROM item WHERE version <> 0 AND version = ?1"
+#define OF_CHAIN "SELECT packed FROM item WHERE chain <> 0 AND chain = ?1"
 #define OF_PLACE "SELECT kind, size, since_ns, scan, path FROM finding WHERE place = ?1"
 
 #define STATEMENTS(STATEMENT)                                                                      \
@@ -130,7 +133,9 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(FAILED_COUNT, "SELECT count(*) FROM failed WHERE backup = ?1")                       \
     STATEMENT(FAILED_BELOW,                                                                        \
         "SELECT * FROM failed WHERE path > ?1 AND path < ?2 AND backup = ?3 ORDER BY path")        \
-    STATEMENT(ITEM_PUT, "INSERT OR REPLACE INTO item VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)") \
+    STATEMENT(ITEM_PUT,                                                                            \
+        "INSERT OR REPLACE INTO item"                                                              \
+        " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14)")                   \
     STATEMENT(ITEM_GET, "SELECT packed FROM item WHERE path = ?1")                                 \
     STATEMENT(ITEM_BELOW, "SELECT packed FROM item WHERE path > ?1 AND path < ?2 ORDER BY path")   \
     STATEMENT(ITEM_FAILED,                                                                         \
@@ -143,6 +148,21 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(ITEM_WANTING,                                                                        \
         "SELECT packed FROM item INDEXED BY item_wanted WHERE due > 0 AND wanted = ?1")            \
     STATEMENT(ITEM_LACKING, "SELECT packed FROM item WHERE lack > 0 AND lack >= ?1 ORDER BY lack") \
+    STATEMENT(ITEM_LATER, OF_ORIGIN " AND arrival > ?2 ORDER BY arrival")                          \
+    STATEMENT(ITEM_EARLIER, OF_ORIGIN " AND arrival < ?2 ORDER BY arrival DESC")                   \
+    STATEMENT(ITEM_ROWS_WITH, OF_VERSION " AND arrival > ?2 ORDER BY arrival")                     \
+    STATEMENT(ITEM_PRIORS_WITH, OF_VERSION " AND arrival = 0")                                     \
+    STATEMENT(ITEM_CHAIN_ROWS, OF_CHAIN " AND arrival > ?2 ORDER BY arrival")                      \
+    STATEMENT(ITEM_CHAIN_COPIES, OF_CHAIN " AND arrival = 0")                                      \
+    STATEMENT(ITEM_TO_REVIEW,                                                                      \
+        "SELECT packed FROM item WHERE review > 0 AND review <= ?1 ORDER BY review")               \
+    STATEMENT(ITEM_POSTPONE, "UPDATE item SET review = ?2 WHERE path = ?1 AND review > 0")         \
+    STATEMENT(ITEM_REVIEW_VERSION,                                                                 \
+        "UPDATE item INDEXED BY item_version SET review = 1"                                       \
+        " WHERE version <> 0 AND version = ?1 AND arrival = 0")                                    \
+    STATEMENT(ITEM_REVIEW_CHAIN,                                                                   \
+        "UPDATE item INDEXED BY item_chain SET review = 1"                                         \
+        " WHERE chain <> 0 AND chain = ?1 AND arrival = 0 AND review > 0")                         \
     STATEMENT(ITEM_DELETE, "DELETE FROM item WHERE path = ?1")                                     \
     STATEMENT(ITEM_DELAY, "UPDATE item SET due = ?2 WHERE path = ?1 AND due > 0")                  \
     STATEMENT(ITEM_MAKE_DUE,                                                                       \

@@ -10,12 +10,19 @@ catalog_items(struct catalog *self, const struct item_search *search, struct byt
         [ITEMS_DUE] = ITEM_DUE,
         [ITEMS_WITH] = ITEM_WITH,
         [ITEMS_WANTING] = ITEM_WANTING,
-        [ITEMS_LACKING] = ITEM_LACKING };
+        [ITEMS_LACKING] = ITEM_LACKING,
+        [ITEMS_LATER] = ITEM_LATER,
+        [ITEMS_EARLIER] = ITEM_EARLIER,
+        [ITEMS_ROWS_WITH] = ITEM_ROWS_WITH,
+        [ITEMS_PRIORS_WITH] = ITEM_PRIORS_WITH,
+        [ITEMS_CHAIN_ROWS] = ITEM_CHAIN_ROWS,
+        [ITEMS_CHAIN_COPIES] = ITEM_CHAIN_COPIES,
+        [ITEMS_TO_REVIEW] = ITEM_TO_REVIEW };
     sqlite3_stmt *statement = catalog_begin(self, statements[search->query]);
     struct catalog_range range;
     size_t count = 0;
 
-    if (search->query == ITEMS_AT)
+    if (search->query == ITEMS_AT || search->query == ITEMS_LATER || search->query == ITEMS_EARLIER)
         catalog_bind_path(statement, 1, search->path);
     else if (search->path)
         catalog_bind_below(statement, 1, &range, search->path, search->after ? search->after : "");
@@ -23,6 +30,8 @@ catalog_items(struct catalog *self, const struct item_search *search, struct byt
         catalog_bind_number(statement, 1, search->number);
     if (search->query == ITEMS_WITH)
         catalog_bind_number(statement, 2, search->seq);
+    else if (search->query >= ITEMS_LATER && sqlite3_bind_parameter_count(statement) > 1)
+        catalog_bind_number(statement, 2, search->arrival);
     for (; count < search->limit && catalog_step(statement); count++)
         bytes_add(found, catalog_column_bytes(statement, 0));
     catalog_end_or_break(self, statement);
@@ -42,6 +51,12 @@ catalog_item_put(struct catalog *self, const struct catalog_item *item)
     catalog_bind_number(statement, 6, item->position);
     catalog_bind_number(statement, 7, item->cause);
     catalog_bind_number(statement, 9, item->lack);
+    sqlite3_bind_blob(statement, 10, item->origin.length > 0 ? item->origin.at : NULL,
+        (int) item->origin.length, SQLITE_STATIC);
+    catalog_bind_number(statement, 11, item->arrival);
+    catalog_bind_number(statement, 12, item->version);
+    catalog_bind_number(statement, 13, item->chain);
+    catalog_bind_number(statement, 14, item->review_ns);
     sqlite3_bind_blob(statement, 8, item->packed.at, (int) item->packed.length, SQLITE_STATIC);
     catalog_run_or_break(self, statement);
 }
@@ -87,6 +102,28 @@ catalog_items_due_ms(struct catalog *self)
 
     catalog_end_or_break(self, statement);
     return due_ms;
+}
+
+void
+catalog_item_postpone(struct catalog *self, const char *path, uint64_t review_ns)
+{
+    sqlite3_stmt *statement = catalog_begin(self, ITEM_POSTPONE);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_bind_number(statement, 2, review_ns);
+    catalog_run_or_break(self, statement);
+}
+
+void
+catalog_priors_make_due(struct catalog *self, uint64_t version, uint64_t chain)
+{
+    sqlite3_stmt *statement = catalog_begin(self, ITEM_REVIEW_VERSION);
+
+    catalog_bind_number(statement, 1, version);
+    catalog_run_or_break(self, statement);
+    statement = catalog_begin(self, ITEM_REVIEW_CHAIN);
+    catalog_bind_number(statement, 1, chain);
+    catalog_run_or_break(self, statement);
 }
 
 void

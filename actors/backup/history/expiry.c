@@ -1,0 +1,397 @@
+/*
+ * expiry - removes the priors and points that are due.
+ *
+ * The index has a time of review for each such item. A review removes the item, or sets a later
+ * time. So the work does not grow with the number of versions. Content has no time of its own while
+ * a row needs that content: the removal of the row makes the content due.
+ *
+ * Only a change, a start and a scan begin the reviews, so an idle disk can sleep.
+ *
+ * A full place without keep_days frees its priors, and gives its whole point up. Content that a
+ * renamed or failed file may need stays even then.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "base/clock.h"
+
+#include <sys/param.h>
+
+enum { PAUSE_MS = 1000, TURN_ITEMS = 64 };
+
+#define NEVER_NS ((uint64_t) INT64_MAX)
+
+void
+expiry_note_prior(struct backup *self, uint64_t until)
+{
+    self->expiry.is_due |= self->whole.lacks_room || whole_has_passed(self, until);
+}
+
+static struct retention
+retention_of(struct backup *self)
+{
+    return (struct retention){ .term_ns = self->manifest.head.keep_days * DAY_NS,
+        .now_ns = record_use_ns(self),
+        .is_full = self->whole.lacks_room };
+}
+
+/* Return the latest time of review that is due. An item's first time is an hour after its end. */
+static uint64_t
+horizon_ns(const struct retention *r)
+{
+    return r->now_ns + (r->is_full || r->term_ns == 0 ? HOUR_NS : 0);
+}
+
+static bool
+is_passed(const struct backup *self, const struct item *prior)
+{
+    const struct message_segment *saved = &self->whole.saved;
+
+    return whole_has_passed(self,
+               prior->row.series == self->manifest.head.series ? prior->row.until : 0) &&
+        (!backup_keeps_versions(self) || prior->row.end_arrival <= saved->point_arrival);
+}
+
+static enum disposal
+disposal_of(struct backup *self, const struct item *prior)
+{
+    return decide_prior_disposal(&(struct prior_facts){ .has_content = prior->copy.exists,
+        .is_wanted = prior->copy.exists &&
+            manifest_wants(&self->manifest, content_hash_view(prior->copy.hash), ""),
+        .is_passed = is_passed(self, prior),
+        .is_moved = prior->row.moved,
+        .is_of_old_series = prior->row.series != self->manifest.head.series,
+        .is_place_full = self->whole.lacks_room,
+        .has_whole_point = self->manifest.head.whole_ns > 0 });
+}
+
+/* ---- points --------------------------------------------------------------------------------- */
+
+/* Each review returns the time until which its item stays; or 0, if the item is removed. */
+static uint64_t
+review_point(struct backup *self, const struct retention *r, const struct item *point)
+{
+    const uint64_t until_ns = thinning_of_point(r, point->row.period_ns, point->row.end_use_ns);
+
+    if (until_ns > r->now_ns)
+        return until_ns;
+    manifest_forget(&self->manifest, point->path);
+    return 0;
+}
+
+/* Review the kept points that have the row, up to the first point that stays. */
+static uint64_t
+review_points_of(struct backup *self, const struct retention *r, const struct message_item *row)
+{
+    struct item point = { .path = NULL };
+    uint64_t until_ns = 0;
+
+    for (uint64_t arrival = row->arrival;
+         until_ns == 0 && history_point_from(&self->manifest, arrival, &point) &&
+         point.row.arrival >= arrival && history_point_has(point.row.arrival, row);
+         arrival = point.row.arrival + 1)
+        until_ns = review_point(self, r, &point);
+    item_fini(&point);
+    return until_ns;
+}
+
+/* ---- rows ----------------------------------------------------------------------------------- */
+
+/* Return false for a tombstone, and for a version that the backup has skipped. */
+static bool
+is_version(struct manifest *manifest, const struct message_item *row)
+{
+    struct bytes found = { NULL, 0, 0 };
+
+    if (row->kind != PUT || row->excluded)
+        return row->kind != REMOVE;
+    history_find_content(manifest, row, 1, &found);
+    free(found.at);
+    return found.length > 0;
+}
+
+/* Return true if only a few versions on one side of this version have ended on the same day. */
+static bool
+is_outermost(struct manifest *manifest, const char *path, const struct message_item *row,
+    bool (*next)(struct manifest *, const char *, uint64_t, struct item *))
+{
+    struct item other = { .row.arrival = row->arrival };
+    unsigned count = 0;
+
+    while (count < DAILY_VERSIONS && next(manifest, path, other.row.arrival, &other) &&
+        other.row.end_use_ns / DAY_NS == row->end_use_ns / DAY_NS)
+        count += is_version(manifest, &other.row);
+    item_fini(&other);
+    return count < DAILY_VERSIONS;
+}
+
+static bool
+is_in_force(const struct message_segment *head, const struct message_item *row)
+{
+    return head->point_arrival > 0 && history_point_has(head->point_arrival, row);
+}
+
+static uint64_t
+version_until_ns(struct backup *self, const struct retention *r, const char *path,
+    const struct item *old)
+{
+    struct manifest *manifest = &self->manifest;
+    struct version_facts facts = { .end_ns = old->row.end_use_ns,
+        .is_passed = is_passed(self, old),
+        .is_in_force =
+            is_in_force(&manifest->head, &old->row) || item_is_in_whole(old, &self->whole.saved) };
+    uint64_t until_ns;
+
+    if (is_version(manifest, &old->row)) {
+        facts.is_first = is_outermost(manifest, path, &old->row, history_row_before);
+        facts.is_last =
+            !facts.is_first && is_outermost(manifest, path, &old->row, history_row_after);
+    }
+    until_ns = thinning_of_version(r, &facts);
+    return until_ns > r->now_ns ? until_ns : review_points_of(self, r, &old->row);
+}
+
+static uint64_t
+tombstone_until_ns(struct backup *self, const struct retention *r, const char *path,
+    const struct item *old)
+{
+    struct manifest *manifest = &self->manifest;
+    struct tombstone_facts facts = { .end_ns = old->row.end_use_ns,
+        .is_passed = is_passed(self, old) };
+    struct item other = { .path = NULL };
+
+    facts.ends_kept_row = history_row_before(manifest, path, old->row.arrival, &other) &&
+        other.row.end_arrival == old->row.arrival;
+    facts.is_newest = !history_row_after(manifest, path, old->row.arrival, &other);
+    item_fini(&other);
+    return thinning_of_tombstone(r, &facts);
+}
+
+/* Remove an old row. No present or future point may have that row. */
+static void
+remove_row(struct backup *self, const struct retention *r, const struct item *old)
+{
+    struct message_segment *head = &self->manifest.head;
+
+    if (!is_passed(self, old))
+        whole_drop_moments(self);
+    if (!is_passed(self, old) && item_is_in_whole(old, head))
+        whole_give_up(self);
+    if (is_in_force(head, &old->row))
+        head->point_arrival = 0;
+    if (old->row.end_use_ns + r->term_ns <= r->now_ns)
+        head->complete_ns = MAX(head->complete_ns, MIN(old->row.end_ns, head->clock_ns));
+    manifest_forget(&self->manifest, old->path);
+    catalog_priors_make_due(self->manifest.index, manifest_key(old->row.hash), old->row.chain);
+}
+
+static uint64_t
+review_row(struct backup *self, const struct retention *r, const struct item *old)
+{
+    char *path = view_dup(old->row.origin);
+    uint64_t until_ns;
+
+    if (!backup_keeps_versions(self))
+        until_ns = disposal_of(self, old) == DISPOSAL_NONE ? r->now_ns + 1 : 0;
+    else if (old->row.kind == REMOVE)
+        until_ns = tombstone_until_ns(self, r, path, old);
+    else
+        until_ns = version_until_ns(self, r, path, old);
+    free(path);
+    if (until_ns > r->now_ns)
+        return until_ns;
+    remove_row(self, r, old);
+    return 0;
+}
+
+/* ---- content -------------------------------------------------------------------------------- */
+
+/* Return true if an old row needs the content. A row that has come later has its own copy. */
+static bool
+is_needed_by_row(struct manifest *manifest, const struct item *prior)
+{
+    struct item old = { .path = NULL };
+    const bool is_needed = (history_row_with(manifest, prior->copy.hash, 0, &old) &&
+                               old.row.arrival <= prior->row.end_arrival) ||
+        history_row_of_chain(manifest, prior->copy.chain, &old);
+
+    item_fini(&old);
+    return is_needed;
+}
+
+static enum outcome
+remove_content(struct job *job, const struct item *prior, enum disposal disposal)
+{
+    const struct verification lost = { .path = prior->path,
+        .entry = { .size = prior->copy.stored.size, .mode = 0600 } };
+    struct report report;
+    const enum outcome outcome =
+        disposal == DISPOSAL_SET_ASIDE ? content_set_aside(job, &lost, false, &report) : DONE;
+
+    if (outcome != DONE && !is_absent(outcome, &report))
+        return outcome;
+    return job_change(job,
+        (struct change){ .kind = REMOVE, .path = prior->path, .is_path_clear = true }, &report);
+}
+
+static uint64_t
+review_content(struct job *job, const struct retention *r, const struct item *prior)
+{
+    struct backup *self = job->backup;
+    const bool may_have_lost_row = prior->row.end_ns <= self->manifest.head.complete_ns;
+    const enum disposal disposal = disposal_of(self, prior);
+    bool is_removed;
+
+    if (backup_keeps_versions(self) && is_needed_by_row(&self->manifest, prior))
+        return NEVER_NS;
+    if (r->term_ns > 0 && may_have_lost_row && r->now_ns < prior->row.end_use_ns + r->term_ns)
+        return prior->row.end_use_ns + r->term_ns;
+    if (disposal == DISPOSAL_NONE)
+        return r->now_ns + HOUR_NS;
+    if (!backup_keeps_versions(self) && !is_passed(self, prior))
+        whole_give_up(self);
+    self->expiry.had_secrets |=
+        is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
+    job_hold_source(job, prior->path);
+    is_removed = remove_content(job, prior, disposal) != RETRY && job_await_index(job);
+    if (is_removed)
+        manifest_forget(&self->manifest, prior->path);
+    else
+        expiry_note_prior(self, prior->row.until);
+    job_drop_source(job);
+    return is_removed ? 0 : r->now_ns + 1;
+}
+
+/* ---- all items ------------------------------------------------------------------------------ */
+
+/* Review one item. Another job may need the content again, so the item is read after that job. */
+static void
+review(struct job *job, const struct retention *r, const char *path)
+{
+    struct backup *self = job->backup;
+    struct item *item = &job->old;
+    uint64_t until_ns;
+
+    do
+        job_await_source(job, path);
+    while (self->rounds.is_saving && job_await_index(job));
+    if (fiber_is_cancelled(job->fiber) || !manifest_get(&self->manifest, path, item))
+        return;
+    if (item->copy.exists)
+        until_ns = review_content(job, r, item);
+    else
+        until_ns =
+            item->row.kind == NO_ROW ? review_point(self, r, item) : review_row(self, r, item);
+    if (until_ns > 0)
+        catalog_item_postpone(self->manifest.index, path, MAX(until_ns, horizon_ns(r) + 1));
+}
+
+static bool
+next_due(struct backup *self, const struct retention *r, struct item *item)
+{
+    struct report ignored;
+
+    return !catalog_is_broken(self->manifest.index, &ignored) &&
+        manifest_first(&self->manifest,
+            (struct item_search){ ITEMS_TO_REVIEW, .number = horizon_ns(r) }, item);
+}
+
+static void
+review_all(struct job *job)
+{
+    const struct retention retention = retention_of(job->backup);
+    struct item due = { .path = NULL };
+
+    for (unsigned count = 1; job_await_index(job) && next_due(job->backup, &retention, &due);
+         count++) {
+        review(job, &retention, due.path);
+        if (count % TURN_ITEMS == 0)
+            fiber_pause(job->fiber);
+    }
+    item_fini(&due);
+}
+
+/* End the rows that the present series has not brought again. Their items only describe files. */
+static void
+end_old_series(struct job *job)
+{
+    struct manifest *manifest = &job->backup->manifest;
+    struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
+    struct item *item = &pages.item;
+
+    while (job_await_index(job) && manifest_next_page(manifest, &pages)) {
+        while (item_pages_next(&pages)) {
+            const bool is_present = item->row.kind != NO_ROW && !item_is_prior(item) &&
+                item->row.state == ITEM_APPLIED && !job_of_path(job->backup, item->path);
+
+            if (!is_present || item->row.series == manifest->head.series)
+                continue;
+            record_left_behind(job->backup, item);
+            item->row.kind = NO_ROW;
+            manifest_put(manifest, item, 0);
+        }
+        fiber_pause(job->fiber);
+    }
+    item_pages_fini(&pages);
+}
+
+static bool
+has_old_series(const struct backup *self)
+{
+    return self->whole.is_saved && self->manifest.head.series_arrival > 0;
+}
+
+static enum outcome
+expiry_job(struct job *job, struct report *report)
+{
+    struct backup *self = job->backup;
+    struct expiry *expiry = &self->expiry;
+
+    if (has_old_series(self)) {
+        end_old_series(job);
+        if (job_await_flush(job, false, report) == DONE) /* the head must not precede the items */
+            self->manifest.head.series_arrival = 0;
+    }
+    if (expiry->may_have_unlisted && priors_adopt_unlisted(job, report) == DONE)
+        expiry->may_have_unlisted = false;
+    if (!expiry->may_have_unlisted ||
+        self->whole.lacks_room) /* else a row may seem to lack content */
+        review_all(job);
+    if (expiry->had_secrets && job_await_flush(job, true, report) == DONE) {
+        expiry->had_secrets = false;
+        self->manifest.has_secrets = true; /* even the last item of a prior has the hash */
+    }
+    expiry->next_ms = clock_ms() + PAUSE_MS;
+    return DONE;
+}
+
+void
+expiry_begin(struct backup *self)
+{
+    struct manifest *manifest = &self->manifest;
+    const bool was_interrupted =
+        manifest->has_gap || manifest_has_below(manifest, ITEMS_FAILED, "/");
+
+    self->expiry = (struct expiry){ .may_have_unlisted = backup_keeps_versions(self)
+            ? was_interrupted
+            : manifest_has_below(manifest, ITEMS_BELOW, PRIOR_DIRECTORY) };
+}
+
+uint64_t
+expiry_work(struct backup *self)
+{
+    const struct retention retention = retention_of(self);
+    struct expiry *expiry = &self->expiry;
+    struct item due = { .path = NULL };
+
+    if (!expiry->is_due)
+        return UINT64_MAX;
+    if (clock_ms() < expiry->next_ms)
+        return expiry->next_ms;
+    expiry->is_due = false;
+    if (has_old_series(self) || expiry->may_have_unlisted || next_due(self, &retention, &due)) {
+        expiry->next_ms = UINT64_MAX;
+        job_start_own(self, expiry_job);
+    }
+    item_fini(&due);
+    return UINT64_MAX;
+}

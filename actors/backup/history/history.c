@@ -1,0 +1,99 @@
+#include "actors/backup/history/history.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+const char *
+history_point_path(uint64_t arrival, char path[PRIOR_PATH_BYTES])
+{
+    snprintf(path, PRIOR_PATH_BYTES, KEPT_POINTS "/%016" PRIx64, arrival);
+    return path;
+}
+
+bool
+history_point_has(uint64_t arrival, const struct message_item *row)
+{
+    return row->kind < REMOVE && row->arrival <= arrival &&
+        (row->origin.length == 0 || arrival < row->end_arrival);
+}
+
+uint64_t
+history_since_ns(const struct message_item *row)
+{
+    return row->since_ns > 0 ? row->since_ns : row->changed_ns;
+}
+
+bool
+history_is_left_behind(const struct message_item *row, const struct message_segment *head)
+{
+    const bool is_of_old_series = row->state == ITEM_APPLIED && row->series != head->series;
+
+    return row->origin.length == 0 && is_of_old_series && head->series_arrival > 0 &&
+        head->point_arrival > head->series_arrival;
+}
+
+/* ---- searches ------------------------------------------------------------------------------ */
+
+bool
+history_point_from(struct manifest *manifest, uint64_t arrival, struct item *point)
+{
+    char before[PRIOR_PATH_BYTES];
+
+    history_point_path(arrival - (arrival > 0), before);
+    return manifest_first(manifest,
+        (struct item_search){ ITEMS_BELOW, KEPT_POINTS, .after = before }, point);
+}
+
+bool
+history_row_after(struct manifest *manifest, const char *path, uint64_t arrival, struct item *row)
+{
+    return manifest_first(manifest, (struct item_search){ ITEMS_LATER, path, .arrival = arrival },
+        row);
+}
+
+bool
+history_row_before(struct manifest *manifest, const char *path, uint64_t arrival, struct item *row)
+{
+    return manifest_first(manifest, (struct item_search){ ITEMS_EARLIER, path, .arrival = arrival },
+        row);
+}
+
+bool
+history_row_with(struct manifest *manifest, const uint8_t hash[CONTENT_HASH_BYTES],
+    uint64_t arrival, struct item *row)
+{
+    return manifest_first(manifest,
+        (struct item_search){ ITEMS_ROWS_WITH, .number = manifest_key(content_hash_view(hash)),
+            .arrival = arrival },
+        row);
+}
+
+bool
+history_row_of_chain(struct manifest *manifest, uint64_t chain, struct item *row)
+{
+    return manifest_first(manifest, (struct item_search){ ITEMS_CHAIN_ROWS, .number = chain }, row);
+}
+
+void
+history_find_content(struct manifest *manifest, const struct message_item *row, size_t limit,
+    struct bytes *found)
+{
+    const struct copy wanted =
+        item_copy(&(struct item){ .row = *row }, (struct fingerprint){ .size = row->size });
+    const struct view origin = row->origin.length > 0 ? row->origin : row->path;
+    struct item present = { .path = NULL };
+    char *path = view_dup(origin);
+
+    if (manifest_get(manifest, path, &present) && copy_has(&present.copy, row->hash))
+        item_pack(&present, found);
+    catalog_items(manifest->index,
+        &(struct item_search){ ITEMS_PRIORS_WITH, .number = manifest_key(row->hash),
+            .limit = limit },
+        found);
+    manifest_find(manifest, &wanted, 0, limit, found);
+    catalog_items(manifest->index,
+        &(struct item_search){ ITEMS_CHAIN_COPIES, .number = row->chain, .limit = limit }, found);
+    item_fini(&present);
+    free(path);
+}

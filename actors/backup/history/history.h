@@ -1,0 +1,68 @@
+#ifndef ACTORS_BACKUP_HISTORY_HISTORY_H
+#define ACTORS_BACKUP_HISTORY_HISTORY_H
+/*
+ * history - the past of a backup, as items of its manifest (docs/reference/manifest.md).
+ *
+ * Every backup keeps a replaced row and its content as a prior, until a whole point has passed the
+ * successor. With keep_days, the priors stay, and so do the tombstones and some whole points.
+ *
+ *     history.c     this interface: finds these items, and needs only a manifest
+ *     record.c      dates new rows, and keeps old rows and points
+ *     prior.c       keeps old content
+ *     thinning.c    how long does each item stay? Pure functions
+ *     expiry.c      removes the items that are due
+ *
+ * A restore, a lost catalog or a hostile server can repeat or lower a seq. So the backup orders its
+ * past by a rising number of its own, the arrival:
+ *
+ *     arrival      1        2         3        4          5         6
+ *     /a           v1 ─────────────▶  v2 ──▶  removed
+ *     points                first                         second    in force
+ *
+ * Two rules hold. An old row stays while a kept point has that row. Content stays while an old row
+ * needs that content, also as the head of a longer file.
+ */
+#include "actors/backup/backup.h"
+#include "actors/backup/manifest.h"
+
+#define OLD_ROWS PRIOR_DIRECTORY "/rows"      /* no file has these paths */
+#define KEPT_POINTS PRIOR_DIRECTORY "/points" /* without the point in force, which is in the head */
+
+/* The path of the item of a kept point. The paths sort by arrival. */
+const char *history_point_path(uint64_t arrival, char path[PRIOR_PATH_BYTES]);
+
+/* True if the point with this arrival has the present or old row. No point has a tombstone. */
+bool history_point_has(uint64_t arrival, const struct message_item *row);
+
+/* The time from which a row counts. */
+uint64_t history_since_ns(const struct message_item *row);
+
+/*
+ * True if a new series has reached a point without this row. The row has then ended with the start
+ * of the series (head.series_arrival), although its item may still be at its path.
+ */
+bool history_is_left_behind(const struct message_item *row, const struct message_segment *head);
+
+/* Each of these fills a zeroed or used item, as item_next() does. False: no such item exists. */
+
+/* The oldest kept point with at least this arrival. */
+bool history_point_from(struct manifest *, uint64_t arrival, struct item *);
+/* The nearest old row or tombstone of a path, after or before this arrival. */
+bool history_row_after(struct manifest *, const char *path, uint64_t arrival, struct item *);
+bool history_row_before(struct manifest *, const char *path, uint64_t arrival, struct item *);
+/* The oldest old row after this arrival that may have this hash; that has this chain. */
+bool history_row_with(struct manifest *, const uint8_t hash[CONTENT_HASH_BYTES], uint64_t arrival,
+    struct item *);
+bool history_row_of_chain(struct manifest *, uint64_t chain, struct item *);
+
+#define ARRIVAL_MAX ((uint64_t) INT64_MAX)
+
+/*
+ * Append the packed items whose copies may be the content of the row, or may begin with that
+ * content; up to `limit` from each kind of search. Only a hash tells. After a crash, the content may
+ * also be at prior_path() or at the row's own path without an item.
+ */
+void history_find_content(struct manifest *, const struct message_item *row, size_t limit,
+    struct bytes *found);
+
+#endif

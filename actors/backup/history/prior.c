@@ -1,0 +1,336 @@
+/*
+ * prior - keeps the content of a replaced or removed version, durably before its path changes.
+ *
+ * The content stays until a whole point has passed its successor (I14), and with keep_days while an
+ * old row needs the content. Its name is /.knarr-prior/HASH, with the hash of the row. So a reader
+ * finds the content even if a crash has lost its item. The first file with a name stays. Other bytes
+ * get a suffix from the backup's own hash, so a hostile server can displace no content.
+ *
+ * Some versions need no file. After a new mode or a rename, the content is still in the place.
+ * After an append, the version is the head of the longer file.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "backends/place/aside.h"
+#include "base/clock.h"
+#include "base/hex.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+enum { PAGE_NAMES = 256, SUFFIX_BYTES = 17 };
+
+const char *
+prior_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[PRIOR_PATH_BYTES])
+{
+    memcpy(path, PRIOR_DIRECTORY "/", sizeof PRIOR_DIRECTORY);
+    hex_write(path + sizeof PRIOR_DIRECTORY, hash, CONTENT_HASH_BYTES);
+    return path;
+}
+
+/* Return the row of an item that keeps content from now on. */
+static struct message_item
+prior_row(struct backup *self, const char *path, uint64_t until)
+{
+    return (struct message_item){ .path = view_of(path),
+        .kind = NO_ROW,
+        .state = ITEM_APPLIED,
+        .series = self->manifest.head.series,
+        .until = until,
+        .end_arrival = self->manifest.head.arrival,
+        .end_ns = clock_wall_ns(),
+        .end_use_ns = record_use_ns(self) };
+}
+
+void
+prior_retire(struct backup *self, const struct item *file, uint64_t until)
+{
+    struct item prior = { prior_row(self, file->path, until), file->copy, file->path };
+
+    prior.row.origin = file->row.origin;
+    manifest_put(&self->manifest, &prior, 0);
+    expiry_note_prior(self, until);
+}
+
+/* ---- keeping ------------------------------------------------------------------------------- */
+
+/* Return true if a kept copy serves all rows that need the new copy. */
+static bool
+serves_for(const struct backup *self, const struct copy *kept, const struct copy *new)
+{
+    const bool is_hash_reliable = !self->args.relay && kept->label != LABEL_UNKNOWN;
+
+    return (is_hash_reliable || copy_has_same_bytes(kept, new)) &&
+        (new->chain == 0 || new->chain == kept->chain);
+}
+
+/* Add the suffix to the name, if other content has that name. */
+static void
+choose_name(struct backup *self, const struct copy *copy,
+    char path[PRIOR_PATH_BYTES + SUFFIX_BYTES])
+{
+    struct item kept = { .path = NULL };
+
+    if (backup_keeps_versions(self) && manifest_get(&self->manifest, path, &kept) &&
+        !serves_for(self, &kept.copy, copy))
+        snprintf(path + strlen(path), SUFFIX_BYTES + 1, "-%016" PRIx64,
+            manifest_key(content_hash_view(copy->stored.hash)) ^ copy->chain);
+    item_fini(&kept);
+}
+
+/*
+ * Link the file to the prior's name, unless that name exists. After a crash, the path may already
+ * have its new file. A first attempt can have made no link, so a bucket saves the lookup then.
+ */
+static enum outcome
+link_content(struct job *job, const struct item *old, const char *name, bool is_listed,
+    bool *is_new, struct report *report)
+{
+    const bool is_bucket = backup_is_bucket(job->backup);
+    enum outcome outcome = DONE;
+
+    if (!is_bucket || is_listed || old->row.state != ITEM_APPLIED) {
+        outcome = blocking_lookup(job_place(job),
+            &(struct lookup){ .path = name, .only_files = true }, report);
+        if (!is_absent(outcome, report))
+            return outcome;
+    }
+    *is_new = true;
+    outcome = is_bucket
+        ? DONE
+        : job_change(job,
+              (struct change){ .kind = MKDIR, .path = PRIOR_DIRECTORY, .mode = ASIDE_MODE },
+              report);
+    if (outcome != DONE)
+        return outcome;
+    return job_change(job,
+        (struct change){ .kind = LINK, .path = old->path, .to = name, .mode = 0600 }, report);
+}
+
+/* Record the prior. An earlier item of that name keeps its claims. */
+static void
+put_prior(struct job *job, const struct item *old, char *name, bool is_new, bool is_moved)
+{
+    struct backup *self = job->backup;
+    struct item prior = { prior_row(self, name, job->item.row.seq), old->copy, name };
+    struct item kept = { .path = NULL };
+    const bool is_listed = manifest_get(&self->manifest, name, &kept);
+    const bool is_of_series = is_listed && kept.row.series == prior.row.series;
+    const bool is_repeated = is_of_series && !is_new && kept.row.until >= prior.row.until &&
+        kept.row.end_arrival >= job->item.row.arrival && job->run == apply_row;
+
+    prior.copy = is_listed && !is_new ? kept.copy : prior.copy;
+    prior.copy.chain = MAX(prior.copy.chain, kept.copy.chain);
+    prior.row.origin = old->row.path;
+    prior.row.moved = is_moved || kept.row.moved;
+    prior.row.until = MAX(prior.row.until, is_of_series ? kept.row.until : 0);
+    if (!is_repeated || prior.row.moved != kept.row.moved)
+        manifest_put(&self->manifest, &prior, 0);
+    expiry_note_prior(self, prior.row.until);
+    item_fini(&kept);
+}
+
+/* Hold the name of the copy's prior, so that no other job links or removes that name. */
+static void
+hold_name(struct job *job, const struct copy *copy, char name[PRIOR_PATH_BYTES + SUFFIX_BYTES])
+{
+    job_await_source(job, prior_path(copy->hash, name));
+    choose_name(job->backup, copy, name);
+    job_await_source(job, name);
+    job_hold_source(job, name);
+}
+
+/* Make the copy a durable prior. Only a renamed file must also wait for the item. */
+static enum outcome
+keep_content(struct job *job, const struct item *old, bool is_moved, struct report *report)
+{
+    struct backup *self = job->backup;
+    char name[PRIOR_PATH_BYTES + SUFFIX_BYTES];
+    struct item kept = { .path = NULL };
+    enum outcome outcome;
+    bool is_new = false;
+
+    assert(old->copy.exists && !backup_is_volatile(self));
+    hold_name(job, &old->copy, name);
+    outcome =
+        link_content(job, old, name, manifest_get(&self->manifest, name, &kept), &is_new, report);
+    if (outcome == DONE && job_await_index(job))
+        put_prior(job, old, name, is_new, is_moved);
+    job_drop_source(job);
+    item_fini(&kept);
+    if (outcome != DONE)
+        return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
+                                                                                       : outcome;
+    if (is_moved)
+        return job_await_flush(job, true, report);
+    return backup_is_bucket(self) ? DONE : job_await_round(job, report);
+}
+
+/* ---- with keep_days ------------------------------------------------------------------------ */
+
+/* Return true if an old row has the copy's hash. `except_forms`: apart from rows of a new key. */
+static bool
+has_old_row(struct manifest *manifest, const struct copy *copy, bool except_forms)
+{
+    struct item old = { .path = NULL };
+    bool is_found;
+
+    while ((is_found = history_row_with(manifest, copy->hash, old.row.arrival, &old)) &&
+        except_forms && old.row.until == old.row.seq)
+        ;
+    item_fini(&old);
+    return is_found;
+}
+
+bool
+prior_allows_extension(struct job *job)
+{
+    const uint64_t chain = job->item.row.chain;
+    struct item old = { .path = NULL };
+    bool is_allowed = chain > 0 && (job->old.copy.chain == 0 || job->old.copy.chain == chain);
+
+    if (!backup_keeps_versions(job->backup))
+        return true;
+    while (is_allowed &&
+        history_row_with(&job->backup->manifest, job->old.copy.hash, old.row.arrival, &old))
+        is_allowed = old.row.chain == chain;
+    item_fini(&old);
+    return is_allowed;
+}
+
+/* Keep a version. A full disk gives up no version. An object that cannot be copied stalls nothing. */
+static enum outcome
+keep_version(struct job *job, const struct item *old, struct report *report)
+{
+    const enum outcome outcome = keep_content(job, old, false, report);
+
+    return outcome == REFUSED && backup_is_bucket(job->backup) ? DONE : outcome;
+}
+
+static bool
+is_version(struct job *job)
+{
+    struct backup *self = job->backup;
+    const struct message_item *row = &job->item.row;
+    const struct copy *copy = &job->old.copy;
+
+    return decide_keeps_version(
+        &(struct version_need){ .has_old_row = has_old_row(&self->manifest, copy, job->is_repair),
+            .has_heads = copy->chain > 0,
+            .is_unrecorded = copy->label == LABEL_UNKNOWN,
+            .is_rewritten = row->kind == PUT && !row->excluded && copy_has(copy, row->hash) &&
+                manifest_finds_after(copy, row) && copy->chain == row->chain,
+            .is_repair = job->is_repair,
+            .can_verify = !self->args.relay || !is_encrypting(&self->args.backend.encrypted) });
+}
+
+enum outcome
+prior_keep_extra_file(struct job *job, const struct item *extra, struct report *report)
+{
+    struct backup *self = job->backup;
+
+    if (!backup_keeps_versions(self) || !extra->path || path_is_internal(extra->row.path))
+        return DONE;
+    if (extra->row.series != self->manifest.head.series && job_await_index(job))
+        record_left_behind(self, extra);
+    return extra->copy.exists ? keep_version(job, extra, report) : DONE;
+}
+
+/* ---- for the whole point ------------------------------------------------------------------- */
+
+static enum outcome
+keep_for_whole_point(struct job *job, struct report *report)
+{
+    struct backup *self = job->backup;
+    const struct whole_facts facts = { .exists = self->whole.saved.whole_ns > 0,
+        .is_of_session = self->whole.is_saved,
+        .seq = self->whole.saved.whole_seq };
+    enum outcome outcome;
+
+    if (!decide_needs_prior(&job->facts, &facts))
+        return DONE;
+    if (!self->whole.lacks_room) {
+        outcome = keep_content(job, &job->old, false, report);
+        if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
+            whole_note_full(self);
+        else if (outcome != REFUSED)
+            return outcome;
+    }
+    whole_give_up(self);
+    return DONE;
+}
+
+enum outcome
+prior_keep_content(struct job *job, bool is_moved, struct report *report)
+{
+    if (is_moved)
+        return keep_content(job, &job->old, true, report);
+    if (!job->item.copy.exists)
+        return DONE;
+    if (!backup_keeps_versions(job->backup))
+        return keep_for_whole_point(job, report);
+    return is_version(job) ? keep_version(job, &job->old, report) : DONE;
+}
+
+/* ---- files without an item ----------------------------------------------------------------- */
+
+static bool
+parse_name(const char *name, uint8_t hash[CONTENT_HASH_BYTES])
+{
+    if (strspn(name, "0123456789abcdef") != 2 * CONTENT_HASH_BYTES)
+        return false;
+    for (size_t i = 0; i < CONTENT_HASH_BYTES; i++)
+        sscanf(name + 2 * i, "%2" SCNx8, &hash[i]);
+    return true;
+}
+
+/* Give a prior its item again. Its time is unknown, so with keep_days the file stays for the term. */
+static enum outcome
+adopt(struct job *job, char *path, const struct name *file, struct report *report)
+{
+    struct backup *self = job->backup;
+    struct verification verification = { .path = path };
+    struct item prior = { prior_row(self, path, 0), .path = path };
+    const enum outcome outcome = verify_copy(job_place(job), &verification,
+        &(struct fingerprint){ .size = file->entry.size }, report);
+
+    if (outcome == DONE && job_await_index(job)) {
+        prior.copy = content_found(&verification, verification.entry.mtime_ns);
+        prior.copy.label = LABEL_UNKNOWN;
+        if (parse_name(file->name, prior.copy.hash) &&
+            history_row_with(&self->manifest, prior.copy.hash, 0, &job->old)) {
+            prior.copy.chain = job->old.row.chain;
+            prior.row.origin = job->old.row.origin;
+        }
+        prior.row.end_ns = 0;
+        manifest_put(&self->manifest, &prior, 0);
+    }
+    verification_fini(&verification);
+    return outcome == RETRY && report->cause != CAUSE_PERMISSION_DENIED ? RETRY : DONE;
+}
+
+enum outcome
+priors_adopt_unlisted(struct job *job, struct report *report)
+{
+    struct names names = { .has_more = true };
+    enum outcome outcome = DONE;
+
+    while (outcome == DONE && names.has_more) {
+        outcome = blocking_list(job_place(job),
+            &(struct listing){ .path = PRIOR_DIRECTORY, .limit = PAGE_NAMES }, &names, report);
+        for (size_t i = 0; i < names.count && outcome == DONE; i++) {
+            char *path = memory_print(PRIOR_DIRECTORY "/%s", names.at[i].name);
+
+            job_await_source(job, path);
+            job_hold_source(job, path);
+            if (!manifest_get(&job->backup->manifest, path, &job->old))
+                outcome = adopt(job, path, &names.at[i], report);
+            job_drop_source(job);
+            free(path);
+        }
+        fiber_pause(job->fiber);
+    }
+    names_free(&names);
+    return outcome == RETRY ? RETRY : DONE;
+}

@@ -1,0 +1,312 @@
+/*
+ * record - dates new rows, and keeps old rows and points.
+ *
+ * An old row goes into the same segment as the announcement of its successor. So no crash separates
+ * the two, and the old row is durable before its file changes.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "base/clock.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+/* ---- the backup's own clocks ---------------------------------------------------------------- */
+
+uint64_t
+record_use_ns(struct backup *self)
+{
+    struct message_segment *head = &self->manifest.head;
+    const uint64_t now_ns = clock_wall_ns();
+
+    head->use_ns +=
+        head->use_ns == 0 ? now_ns : MAX(thinning_use_between(head->clock_ns, now_ns), 1);
+    head->clock_ns = now_ns;
+    return head->use_ns;
+}
+
+/* The number starts from the time, so a manifest that has lost its head repeats no number. */
+uint64_t
+record_arrival(struct backup *self)
+{
+    struct message_segment *head = &self->manifest.head;
+    const uint64_t now_us = clock_wall_ns() / 1000;
+
+    head->arrival = MAX(head->arrival + 1, now_us);
+    return head->arrival;
+}
+
+uint64_t
+record_since_ns(const struct backup *self, uint64_t claimed_ns)
+{
+    return thinning_since_ns(claimed_ns, self->manifest.head.point_ns, clock_wall_ns());
+}
+
+void
+record_begin(struct backup *self, uint64_t series)
+{
+    struct message_segment *head = &self->manifest.head;
+
+    if (!backup_is_volatile(self))
+        head->keep_days = MAX(head->keep_days, self->args.backend.keep_days);
+    if (self->manifest.has_gap) /* the kept points may lack rows */
+        head->complete_ns = clock_wall_ns();
+    if (series != head->series && head->number > 0) {
+        head->series_arrival = record_arrival(self);
+        head->series_ns = clock_wall_ns();
+    }
+}
+
+/* ---- new rows ------------------------------------------------------------------------------- */
+
+void
+record_offer(struct job *job)
+{
+    struct message_item *row = &job->item.row;
+
+    /* A hostile server may have set the backup's own fields, or hints that fit no change. */
+    job->item.copy = (struct copy){ .exists = false };
+    row->state = ITEM_ANNOUNCED;
+    row->origin = view_of("");
+    row->series = row->until = row->chain = row->arrival = row->since_ns = 0;
+    row->end_arrival = row->end_ns = row->end_use_ns = 0;
+    job->offer.appended &= row->kind == PUT && !row->excluded && !job->offer.inlined;
+    row->previous_seq = job->offer.previous_seq;
+    if (!backup_keeps_versions(job->backup))
+        return;
+    row->arrival = record_arrival(job->backup);
+    row->since_ns = record_since_ns(job->backup, row->changed_ns);
+}
+
+/*
+ * Return true if the row only repeats the old row. The hash may come later, and a lost catalog
+ * knows no seq.
+ */
+static bool
+is_same_version(const struct message_item *old, const struct message_item *new)
+{
+    const bool is_same_change = new->seq == old->seq || new->seq == 0;
+    const bool has_same_entry = old->kind == new->kind && old->size == new->size &&
+        old->mode == new->mode && (old->mtime_ns == new->mtime_ns || old->kind == MKDIR);
+    const bool has_same_content = old->hash.length == 0 || view_equal(old->hash, new->hash);
+
+    return is_same_change && has_same_entry && has_same_content && old->label == new->label &&
+        old->excluded == new->excluded;
+}
+
+static void
+inherit(struct message_item *new, const struct message_item *old)
+{
+    new->arrival = old->arrival;
+    new->since_ns = history_since_ns(old);
+    new->previous_seq = old->previous_seq;
+}
+
+/* Return the chain of a new row. The rows of a chain are heads of one file. */
+static uint64_t
+chain_of(const struct job *job, const struct message_item *old)
+{
+    const struct message_item *new = &job->item.row;
+
+    if (old->kind != PUT || new->excluded)
+        return 0;
+    if (view_equal(old->hash, new->hash))
+        return old->chain;
+    if (!job->offer.appended || !content_can_extend(job->backup))
+        return 0;
+    return old->chain > 0 ? old->chain : new->arrival;
+}
+
+/* ---- old rows ------------------------------------------------------------------------------- */
+
+/* Store a row as an old row. Only the seq, the arrival and the time of `successor` count. */
+static void
+put_old_row(struct backup *self, struct message_item row, const struct message_item *successor)
+{
+    const uint64_t number = record_arrival(self);
+    char path[PRIOR_PATH_BYTES];
+
+    snprintf(path, sizeof path, OLD_ROWS "/%016" PRIx64, number);
+    row.origin = row.path;
+    row.path = view_of(path);
+    row.series = row.state == ITEM_ANNOUNCED ? self->manifest.head.series : row.series;
+    row.state = ITEM_APPLIED;
+    row.reason = view_of("");
+    if (row.arrival == 0) /* from before keep_days: a low and unique number */
+        row.arrival = 1 + MIN(row.position, UINT32_MAX);
+    row.until = successor->seq;
+    row.end_arrival = successor->arrival;
+    row.end_ns = successor->since_ns;
+    row.end_use_ns = record_use_ns(self);
+    manifest_put_now(&self->manifest, &(struct item){ .row = row, .path = path });
+    expiry_note_prior(self, row.until);
+}
+
+void
+record_left_behind(struct backup *self, const struct item *item)
+{
+    const struct message_segment *head = &self->manifest.head;
+
+    if (backup_keeps_versions(self) && item->row.kind < REMOVE)
+        put_old_row(self, item->row,
+            &(struct message_item){ .arrival = head->series_arrival, .since_ns = head->series_ns });
+}
+
+/* Without keep_days: keep the old row only if the last whole point may need that row. */
+static void
+keep_for_whole_point(struct backup *self, const struct item *old, const struct message_item *new)
+{
+    const struct message_segment *head = &self->manifest.head;
+    const bool existed = old->row.kind != REMOVE && item_is_valid_row(old, head);
+    const bool is_passed = self->whole.is_reached && new->seq <= head->whole_seq;
+
+    if (!backup_is_volatile(self) && existed && new->seq > old->row.seq && !is_passed)
+        put_old_row(self, old->row, new);
+}
+
+/* Let the job's row follow a file or a directory. */
+static void
+follow_present(struct job *job, struct message_item old)
+{
+    struct message_item *new = &job->item.row;
+
+    new->chain = chain_of(job, &old);
+    if (is_same_version(&old, new)) {
+        inherit(new, &old);
+        return;
+    }
+    new->previous_seq = MAX(new->previous_seq, old.seq);
+    old.chain = new->chain > 0 ? new->chain : old.chain;
+    put_old_row(job->backup, old, new);
+    if (new->kind == REMOVE)
+        put_old_row(job->backup, *new, new);
+}
+
+/* Let the job's row follow an absence. The catalog may have forgotten the tombstone. */
+static void
+follow_absence(struct job *job)
+{
+    struct message_item *new = &job->item.row;
+    struct item last = { .path = NULL };
+
+    history_row_before(&job->backup->manifest, job->item.path, ARRIVAL_MAX, &last);
+    if (new->kind == REMOVE && last.row.kind == REMOVE &&last.row.seq == new->seq) {
+        inherit(new, &last.row);
+    } else {
+        new->previous_seq = MAX(new->previous_seq, last.row.seq);
+        if (new->kind == REMOVE)
+            put_old_row(job->backup, *new, new);
+    }
+    item_fini(&last);
+}
+
+void
+record_succession(struct job *job, const struct item *old)
+{
+    struct backup *self = job->backup;
+
+    if (!backup_keeps_versions(self)) {
+        keep_for_whole_point(self, old, &job->item.row);
+    } else if (old->row.kind < REMOVE && !history_is_left_behind(&old->row, &self->manifest.head)) {
+        follow_present(job, old->row);
+    } else {
+        record_left_behind(self, old);
+        follow_absence(job);
+    }
+}
+
+/*
+ * A new key first makes a version like any other, because its file may never arrive. If a newer row
+ * has followed meanwhile, the first row stays, and gets the new hash.
+ */
+void
+record_new_form(struct job *job)
+{
+    struct backup *self = job->backup;
+    struct message_item *new = &job->item.row;
+    struct item old = { .path = NULL };
+
+    if (job->is_repair && history_row_before(&self->manifest, job->item.path, new->arrival, &old) &&
+        old.row.end_arrival == new->arrival &&old.row.seq ==
+            new->seq &&copy_has(&job->old.copy, old.row.hash)) {
+        old.row.hash = new->hash;
+        old.row.label = new->label;
+        old.row.attributes = new->attributes;
+        if (job_of_path(self, job->item.path) != job) {
+            manifest_put(&self->manifest, &old, 0);
+        } else {
+            inherit(new, &old.row);
+            manifest_forget(&self->manifest, old.path);
+        }
+    }
+    item_fini(&old);
+}
+
+/*
+ * The manifest does not explain an encrypted file by its bytes, but the time shows its row. A file
+ * with a torn tail still has the heads of its chain.
+ */
+void
+record_recognize(struct job *job, const struct entry *entry, struct copy *found)
+{
+    enum { ROWS_MAX = 64 };
+    const bool is_encrypted = is_encrypting(&job->backup->args.backend.encrypted);
+    struct item old = { .row.arrival = job->item.row.arrival };
+
+    for (int i = 0; i < ROWS_MAX &&
+         history_row_before(&job->backup->manifest, job->item.path, old.row.arrival, &old);
+         i++) {
+        const bool has_time = occupant_resembles(&(struct occupant){ .entry = *entry }, entry->size,
+            old.row.mtime_ns);
+
+        if (is_encrypted && has_time && old.row.hash.length > 0 && old.row.size < entry->size)
+            content_hash_from(found->hash, old.row.hash);
+        if (found->chain == 0 || copy_has(found, old.row.hash))
+            found->chain = old.row.chain;
+        if (copy_has(found, old.row.hash))
+            break;
+    }
+    item_fini(&old);
+}
+
+/* ---- points --------------------------------------------------------------------------------- */
+
+/* Keep the point that was in force so far, unless its time was too short. */
+static void
+end_point(struct backup *self)
+{
+    const struct message_segment *head = &self->manifest.head;
+    const uint64_t now_ns = record_use_ns(self);
+    char path[PRIOR_PATH_BYTES];
+    const struct item point = { .path = path,
+        .row = { .path = view_of(history_point_path(head->point_arrival, path)),
+            .kind = NO_ROW,
+            .state = ITEM_APPLIED,
+            .seq = head->point_seq,
+            .arrival = head->point_arrival,
+            .since_ns = head->point_ns,
+            .end_use_ns = now_ns,
+            .period_ns = thinning_period_ns(head->point_use_ns, now_ns) } };
+
+    if (point.row.period_ns > 0)
+        manifest_put_now(&self->manifest, &point);
+}
+
+/* The first point counts as the end of a day, because the first versions need a base. */
+void
+record_point(struct backup *self)
+{
+    struct message_segment *head = &self->manifest.head;
+    const struct moment *reached = &self->whole.reached;
+    const bool is_first = head->point_arrival == 0 || head->point_ns < head->complete_ns;
+
+    if (!backup_keeps_versions(self) || reached->arrival <= head->point_arrival)
+        return;
+    if (head->point_arrival > 0)
+        end_point(self);
+    head->point_arrival = reached->arrival;
+    head->point_seq = reached->seq;
+    head->point_ns = reached->since_ns;
+    head->point_use_ns = is_first ? 0 : head->use_ns;
+}

@@ -1,0 +1,73 @@
+#include "actors/backup/history/thinning.h"
+
+#include <stddef.h>
+#include <sys/param.h>
+
+uint64_t
+thinning_use_between(uint64_t earlier_ns, uint64_t now_ns)
+{
+    const uint64_t elapsed_ns = now_ns > earlier_ns ? now_ns - earlier_ns : 0;
+
+    return elapsed_ns < DAY_NS ? elapsed_ns : DAY_NS + elapsed_ns % DAY_NS;
+}
+
+uint64_t
+thinning_since_ns(uint64_t claimed_ns, uint64_t last_point_ns, uint64_t now_ns)
+{
+    return claimed_ns > 0 && last_point_ns <= claimed_ns && claimed_ns <= now_ns ? claimed_ns
+                                                                                 : now_ns;
+}
+
+uint64_t
+thinning_period_ns(uint64_t begin_ns, uint64_t end_ns)
+{
+    static const uint64_t periods[] = { DAY_NS, HOUR_NS, SECOND_NS };
+
+    for (size_t i = 0; i < sizeof periods / sizeof *periods; i++)
+        if (begin_ns / periods[i] != end_ns / periods[i])
+            return periods[i];
+    return 0;
+}
+
+/* Return the end of the hour that every item gets, if there is space. */
+static uint64_t
+first_hour(const struct retention *r, uint64_t end_ns)
+{
+    return r->is_full ? 0 : end_ns + MIN(HOUR_NS, r->term_ns);
+}
+
+uint64_t
+thinning_of_point(const struct retention *r, uint64_t period_ns, uint64_t end_ns)
+{
+    if (period_ns >= DAY_NS)
+        return end_ns + r->term_ns;
+    return period_ns >= HOUR_NS ? end_ns + MIN(2 * DAY_NS, r->term_ns) : first_hour(r, end_ns);
+}
+
+/*
+ * A full place may never reach another point. So there, the point in force keeps a version only for
+ * the term.
+ */
+uint64_t
+thinning_of_version(const struct retention *r, const struct version_facts *f)
+{
+    const uint64_t term_end_ns = f->end_ns + r->term_ns, soon_ns = r->now_ns + HOUR_NS;
+    const bool is_day_over = r->now_ns / DAY_NS > f->end_ns / DAY_NS;
+    uint64_t until_ns = first_hour(r, f->end_ns);
+
+    if (f->is_first || (f->is_last && is_day_over))
+        until_ns = term_end_ns;
+    else if (f->is_last || f->is_in_force) /* a later version or point may change that */
+        until_ns = MIN(soon_ns, term_end_ns);
+    return f->is_passed || r->is_full ? until_ns : MAX(until_ns, soon_ns);
+}
+
+uint64_t
+thinning_of_tombstone(const struct retention *r, const struct tombstone_facts *f)
+{
+    const uint64_t term_end_ns = f->end_ns + r->term_ns;
+
+    if (f->ends_kept_row || !f->is_passed)
+        return r->now_ns + DAY_NS;
+    return f->is_newest ? term_end_ns : first_hour(r, f->end_ns);
+}

@@ -1,0 +1,70 @@
+#ifndef ACTORS_BACKUP_HISTORY_THINNING_H
+#define ACTORS_BACKUP_HISTORY_THINNING_H
+/*
+ * thinning - how long each part of the past stays. All functions are pure.
+ *
+ *     stays for            what
+ *     -----------------    -----------------------------------------------------------
+ *     keep_days            the point in force at each day's end; a path's first three
+ *                            and last three versions that end on each day
+ *     two days             the point in force at each hour's end
+ *     an hour, if there    the point in force at each second's end; every version
+ *       is space
+ *
+ * So an attack costs a busy path at most an hour's work; noticed after two days, a day's work.
+ *
+ * These times are times of use. That clock follows the backup's own wall clock, but never goes
+ * back, and skips the days without a session. So neither a wrong date nor months in a drawer end
+ * all versions at once.
+ */
+#include <stdbool.h>
+#include <stdint.h>
+
+#define SECOND_NS UINT64_C(1000000000)
+#define HOUR_NS (3600 * SECOND_NS)
+#define DAY_NS (24 * HOUR_NS)
+
+enum { DAILY_VERSIONS = 3 }; /* the first, and the last */
+
+/* Return the time of use between two readings of the wall clock. Keeps the time of day. */
+uint64_t thinning_use_between(uint64_t earlier_ns, uint64_t now_ns);
+
+/*
+ * Return the time from which a row or a point counts: the server's claim, if that lies between the
+ * backup's last point and now. A claim of 0 is unknown.
+ */
+uint64_t thinning_since_ns(uint64_t claimed_ns, uint64_t last_point_ns, uint64_t now_ns);
+
+struct retention {
+    uint64_t term_ns; /* keep_days */
+    uint64_t now_ns;
+    bool is_full;
+};
+
+/* Return the longest of day, hour and second that has ended between these times; or 0. */
+uint64_t thinning_period_ns(uint64_t begin_ns, uint64_t end_ns);
+
+/* Each of these returns a time until which the item stays. Ask again then. */
+
+uint64_t thinning_of_point(const struct retention *, uint64_t period_ns, uint64_t end_ns);
+
+struct version_facts {
+    uint64_t end_ns;
+    bool is_passed;         /* a durable whole point has the successor */
+    bool is_in_force;       /* the newest point has the row */
+    bool is_first, is_last; /* of its day: see above. A version without content is neither */
+};
+
+/* For an old row, apart from the kept points. */
+uint64_t thinning_of_version(const struct retention *, const struct version_facts *);
+
+struct tombstone_facts {
+    uint64_t end_ns;
+    bool is_passed;
+    bool ends_kept_row;
+    bool is_newest; /* of its path */
+};
+
+uint64_t thinning_of_tombstone(const struct retention *, const struct tombstone_facts *);
+
+#endif

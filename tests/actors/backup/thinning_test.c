@@ -1,0 +1,156 @@
+/* How long the past stays, as tables. */
+
+#include "actors/backup/history/thinning.h"
+
+#include "actors/backup/decide.h"
+#include "tests/check.h"
+
+#define NOON (1000 * DAY_NS + 12 * HOUR_NS)
+
+static void
+expect(bool found, bool wanted, const char *reason)
+{
+    if (found != wanted)
+        fprintf(stderr, "%s\n", reason);
+    check(found == wanted);
+}
+
+/* A term of 30 days, some hours after NOON. */
+static struct retention
+after(unsigned hours, bool is_full)
+{
+    return (struct retention){ 30 * DAY_NS, NOON + hours * HOUR_NS, is_full };
+}
+
+static void
+the_time_of_use_skips_days_and_never_goes_back(void)
+{
+    check(thinning_use_between(NOON, NOON + HOUR_NS) == HOUR_NS);
+    check(thinning_use_between(NOON, NOON + 400 * DAY_NS + HOUR_NS) == DAY_NS + HOUR_NS);
+    check(thinning_use_between(NOON, NOON - HOUR_NS) == 0);
+}
+
+static void
+a_claimed_time_counts_only_between_the_last_point_and_now(void)
+{
+    check(thinning_since_ns(15, 10, 20) == 15);
+    check(thinning_since_ns(9, 10, 20) == 20);
+    check(thinning_since_ns(21, 10, 20) == 20);
+    check(thinning_since_ns(0, 0, 20) == 20);
+}
+
+static void
+a_point_stays_by_the_period_that_has_ended_in_its_time(void)
+{
+    static const struct {
+        uint64_t begin_ns, end_ns;
+        unsigned hours;
+        bool is_full, stays;
+        const char *reason;
+    } rows[] = {
+        { NOON - DAY_NS, NOON, 719, true, true, "a day's end" },
+        { NOON - DAY_NS, NOON, 720, false, false, "after the term" },
+        { NOON - 1, NOON, 47, true, true, "an hour's end" },
+        { NOON - 1, NOON, 48, false, false, "after two days" },
+        { NOON, NOON + SECOND_NS, 1, false, true, "any other point" },
+        { NOON, NOON + SECOND_NS, 1, true, false, "without space" },
+        { NOON, NOON + SECOND_NS, 2, false, false, "after an hour" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct retention r = after(rows[i].hours, rows[i].is_full);
+        const uint64_t period_ns = thinning_period_ns(rows[i].begin_ns, rows[i].end_ns);
+
+        expect(thinning_of_point(&r, period_ns, rows[i].end_ns) > r.now_ns, rows[i].stays,
+            rows[i].reason);
+    }
+}
+
+static void
+the_first_and_last_versions_of_a_day_stay_for_the_term(void)
+{
+    static const struct {
+        struct version_facts facts;
+        unsigned hours;
+        bool is_full, stays;
+        const char *reason;
+    } rows[] = {
+        { { NOON, .is_passed = true }, 0, false, true, "any version" },
+        { { NOON, .is_passed = true }, 0, true, false, "without space" },
+        { { NOON, .is_passed = true }, 1, false, false, "after an hour" },
+        { { NOON, true, .is_first = true }, 719, true, true, "a first version" },
+        { { NOON, true, .is_first = true }, 720, false, false, "after the term" },
+        { { NOON, true, .is_last = true }, 2, true, true, "the last version so far" },
+        { { NOON, true, .is_last = true }, 719, true, true, "a last version" },
+        { { NOON, .is_passed = false }, 900, false, true, "a future point may have the row" },
+        { { NOON, .is_passed = false }, 0, true, false, "a full place waits for no point" },
+        { { NOON, .is_in_force = true }, 719, true, true, "but keeps its last point" },
+        { { NOON, .is_in_force = true }, 720, true, false, "for the term" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct retention r = after(rows[i].hours, rows[i].is_full);
+
+        expect(thinning_of_version(&r, &rows[i].facts) > r.now_ns, rows[i].stays, rows[i].reason);
+    }
+}
+
+static void
+a_tombstone_stays_with_the_version_before(void)
+{
+    static const struct {
+        struct tombstone_facts facts;
+        unsigned hours;
+        bool stays;
+        const char *reason;
+    } rows[] = {
+        { { NOON, true, .ends_kept_row = true }, 900, true, "the version stays" },
+        { { NOON, .is_passed = true }, 1, false, "a busy path" },
+        { { NOON, .is_passed = false }, 900, true, "no point has the removal" },
+        { { NOON, true, .is_newest = true }, 719, true, "the only trace of earlier versions" },
+        { { NOON, true, .is_newest = true }, 720, false, "after the term" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct retention r = after(rows[i].hours, false);
+
+        expect(thinning_of_tombstone(&r, &rows[i].facts) > r.now_ns, rows[i].stays, rows[i].reason);
+    }
+}
+
+static void
+a_copy_stays_if_an_old_row_may_need_it(void)
+{
+    static const struct {
+        struct version_need facts;
+        bool stays;
+        const char *reason;
+    } rows[] = {
+        { { .has_old_row = true }, true, "an overwrite" },
+        { { .is_repair = true }, false, "only a new key" },
+        { { .has_old_row = true, .is_repair = true }, true, "a new key after a rename" },
+        { { .has_heads = true }, true, "a log" },
+        { { .is_unrecorded = true }, true, "after a crash" },
+        { { true, .is_rewritten = true, .can_verify = true }, false, "the same content again" },
+        { { true, .is_rewritten = true }, true, "only the server says so" },
+        { { true, .is_rewritten = true, .is_repair = true }, false, "a damaged copy" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        expect(decide_keeps_version(&rows[i].facts), rows[i].stays, rows[i].reason);
+}
+
+static const struct test tests[] = {
+    { "the time of use skips days and never goes back",
+        the_time_of_use_skips_days_and_never_goes_back },
+    { "a claimed time counts only between the last point and now",
+        a_claimed_time_counts_only_between_the_last_point_and_now },
+    { "a point stays by the period that has ended in its time",
+        a_point_stays_by_the_period_that_has_ended_in_its_time },
+    { "the first and last versions of a day stay for the term",
+        the_first_and_last_versions_of_a_day_stay_for_the_term },
+    { "a tombstone stays with the version before", a_tombstone_stays_with_the_version_before },
+    { "a copy stays if an old row may need it", a_copy_stays_if_an_old_row_may_need_it },
+};
+
+TEST_MAIN(tests)
