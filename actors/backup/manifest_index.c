@@ -75,7 +75,8 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
     }
     if (item_is_prior(item))
         describe_prior(item, &entry);
-    if (item->row.state == ITEM_APPLIED && item->row.kind >= REMOVE && !copy->exists && !item_is_prior(item))
+    if (item->row.state == ITEM_APPLIED && item->row.kind >= REMOVE && !copy->exists &&
+        !item_is_prior(item))
         catalog_item_delete(self->index, item->path);
     else
         catalog_item_put(self->index, &entry);

@@ -1,0 +1,270 @@
+/* A worker keeps and thins its versions, whatever its server says. */
+
+#include "actors/backup/history/history.h"
+#include "actors/backup/history/thinning.h"
+#include "base/clock.h"
+#include "base/memory.h"
+#include "tests/actors/support/backup_fixture.h"
+#include "tests/check.h"
+
+#define NOON (20000 * DAY_NS + 12 * HOUR_NS)
+
+static _Atomic uint64_t now_ns, skipped_ns;
+static const struct clock_source *real_clock;
+static uint64_t position;
+
+static uint64_t
+monotonic_ns(void)
+{
+    return real_clock->monotonic_ns() + skipped_ns;
+}
+
+static uint64_t
+wall_ns(void)
+{
+    return now_ns;
+}
+
+/* The term is four days, and /a has the content "old". */
+static void
+begin(void)
+{
+    static const struct clock_source source = { monotonic_ns, wall_ns };
+
+    real_clock = real_clock ? real_clock : clock_source;
+    clock_source = &source;
+    now_ns = NOON;
+    backup_keep_days = 4;
+    position = 1;
+    begin_backup();
+}
+
+static void
+change(const char *path, const char *content)
+{
+    offer_file(++position, path, content, content ? inlined : plain);
+    check(result_of(position) == DONE);
+}
+
+static void
+append(const char *path, const char *whole)
+{
+    reported.pull = 0;
+    offer_file(++position, path, whole, (struct message_offer){ .appended = true });
+    while (!reported.pull)
+        receive_report();
+    supply_content(whole + reported.offset);
+    check(result_of(position) == DONE);
+}
+
+static void
+rename_file(const char *from, const char *to, const char *content)
+{
+    struct message_item tombstone = row_at(position + 2, from, REMOVE);
+
+    tombstone.seq = ++position;
+    check(!offer_pulls(position, to, content));
+    offer_row(tombstone, NULL, (struct message_offer){ .moved = true });
+    check(result_of(++position) == DONE);
+}
+
+/* Reach a new point with a new directory, and so begin the reviews. */
+static void
+tick(void)
+{
+    char path[32];
+
+    snprintf(path, sizeof path, "/tick%d", (int) ++position);
+    skipped_ns += SECOND_NS;
+    offer_row(row_at(position, path, MKDIR), NULL, plain);
+    check(result_of(position) == DONE);
+}
+
+static void
+pass(uint64_t ns)
+{
+    tick();
+    now_ns += ns;
+    tick();
+    tick();
+}
+
+static void
+pass_days(unsigned days)
+{
+    while (days-- > 0)
+        pass(DAY_NS);
+}
+
+/* Compare the contents of all priors, sorted and joined by spaces. */
+static bool
+keeps(const char *contents)
+{
+    char *command =
+        memory_print("test \"$(grep -rsh '' .knarr-prior | sort | xargs)\" = '%s'", contents);
+    const bool is_equal = in_place(command);
+
+    free(command);
+    return is_equal;
+}
+
+/* Read the oldest old row of a path from the segments. The caller frees the item. */
+static struct item
+oldest_row(const char *path)
+{
+    struct blocking reader = { .kind = backend_kind_find("local") };
+    struct manifest manifest = { .index = NULL };
+    struct item row = { .path = NULL };
+    struct report report;
+
+    stop_backup();
+    check(reader.kind->open(&reader.backend,
+              &(struct backend_args){ .name = "b1", .place = backup_directory, .is_reader = true },
+              &report) == DONE);
+    check(manifest_open(&manifest, reader, NULL, &report) == DONE);
+    history_row_after(&manifest, path, 0, &row);
+    manifest_close(&manifest);
+    reader.kind->close(&reader.backend);
+    start_backup();
+    return row;
+}
+
+static void
+a_busy_path_keeps_its_first_and_last_versions_and_an_hourly_point(void)
+{
+    begin();
+    for (char content[] = "a"; *content <= 'j'; content[0]++) {
+        change("/a", content);
+        if (*content == 'e')
+            pass(HOUR_NS);
+    }
+    check(keeps("a b c d e f g h i old"));
+    pass_days(1);
+    check(keeps("a b e g h i old"));
+    pass_days(2);
+    check(keeps("a b g h i old"));
+    pass_days(2);
+    check(keeps("") && in_place("grep -qx j a") && !oldest_row("/a").path);
+    end_backup();
+}
+
+static void
+a_jump_of_the_clock_and_a_lower_setting_end_no_version(void)
+{
+    begin();
+    change("/a", NULL);
+    stop_backup();
+    backup_keep_days = 0;
+    start_backup();
+    pass(400 * DAY_NS);
+    check(keeps("old"));
+    end_backup();
+}
+
+static void
+a_repeated_seq_and_forged_fields_do_not_rewrite_the_past(void)
+{
+    struct message_item forged = row_at(5, "/a", PUT);
+    struct item old;
+
+    begin();
+    pass(HOUR_NS);
+    forged.seq = 1;
+    forged.end_use_ns = forged.arrival = forged.since_ns = 1;
+    offer_row(forged, "junk", (struct message_offer){ .inlined = true, .appended = true });
+    check(result_of(++position) == DONE);
+    pass_days(1);
+    old = oldest_row("/a");
+    check(keeps("old") && old.row.size == 3 && old.row.end_ns == NOON + HOUR_NS);
+    item_fini(&old);
+    end_backup();
+}
+
+static void
+a_renamed_file_is_stored_once_and_stays_after_its_removal(void)
+{
+    begin();
+    rename_file("/a", "/b", "old");
+    check(keeps(""));
+    change("/b", NULL);
+    pass_days(1);
+    check(keeps("old"));
+    end_backup();
+}
+
+static void
+a_file_stays_while_a_kept_version_is_its_head(void)
+{
+    begin();
+    append("/a", "old1");
+    append("/a", "old12");
+    append("/a", "old123");
+    check(keeps(""));
+    for (char content[] = "a"; *content <= 'e'; content[0]++)
+        change("/a", content);
+    pass_days(1);
+    check(keeps("b c d old123"));
+    pass_days(4);
+    check(keeps(""));
+    end_backup();
+}
+
+static void
+the_first_append_after_a_rename_keeps_the_renamed_version(void)
+{
+    begin();
+    rename_file("/a", "/b", "old");
+    append("/b", "older");
+    append("/b", "older2");
+    check(keeps("old") && reported.offset == 5);
+    end_backup();
+}
+
+static void
+prune(const char *path)
+{
+    struct bytes packed = { NULL, 0, 0 };
+
+    item_pack(&(struct item){ .row = row_at(0, path, NO_ROW) }, &packed);
+    send_to_backup((struct message){ .tag = TASK,
+                       .task = { .session = reported.session,
+                           .kind = TASK_REMOVE,
+                           .item = bytes_view(&packed) } },
+        view_of(""));
+    bytes_free(&packed);
+    pass_days(1);
+}
+
+static void
+a_new_series_and_a_prune_of_files_destroy_no_version(void)
+{
+    begin();
+    prune("/a");
+    check(in_place("grep -qx old a"));
+    stop_backup();
+    offered_series++;
+    start_backup();
+    pass(HOUR_NS);
+    prune("/a");
+    check(in_place("test ! -e a") && keeps("old"));
+    end_backup();
+}
+
+static const struct test tests[] = {
+    { "a busy path keeps its first and last versions and an hourly point",
+        a_busy_path_keeps_its_first_and_last_versions_and_an_hourly_point },
+    { "a jump of the clock and a lower setting end no version",
+        a_jump_of_the_clock_and_a_lower_setting_end_no_version },
+    { "a repeated seq and forged fields do not rewrite the past",
+        a_repeated_seq_and_forged_fields_do_not_rewrite_the_past },
+    { "a renamed file is stored once and stays after its removal",
+        a_renamed_file_is_stored_once_and_stays_after_its_removal },
+    { "a file stays while a kept version is its head",
+        a_file_stays_while_a_kept_version_is_its_head },
+    { "the first append after a rename keeps the renamed version",
+        the_first_append_after_a_rename_keeps_the_renamed_version },
+    { "a new series and a prune of files destroy no version",
+        a_new_series_and_a_prune_of_files_destroy_no_version },
+};
+
+TEST_MAIN(tests)

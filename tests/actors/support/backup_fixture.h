@@ -1,0 +1,53 @@
+#ifndef TESTS_ACTORS_SUPPORT_BACKUP_FIXTURE_H
+#define TESTS_ACTORS_SUPPORT_BACKUP_FIXTURE_H
+/* backup_fixture - a worker's backup in a directory. The test acts as the journal and the reader. */
+#include "actors/backup/backup.h"
+#include "actors/backup/manifest.h"
+
+enum { HOUR_MS = 3600000, ROWS_MAX = 64 };
+
+/* The messages of the backup so far. */
+struct reported {
+    uint64_t session, followed, cursor, saved;
+    uint64_t resends, reports;
+    uint64_t pull;   /* the ticket of an unanswered PULL */
+    uint64_t offset; /* of that PULL */
+    uint64_t failed; /* the position of a failed path of an earlier session */
+    struct {
+        bool has_ended, is_orphaned;
+        enum outcome outcome;
+    } rows[ROWS_MAX]; /* by position */
+    bool is_open, is_down, was_accessed;
+    enum outcome access;
+    char read[8];
+};
+
+extern struct reported reported;
+extern char backup_directory[64];
+extern uint64_t backup_keep_days, offered_series; /* for the next start */
+extern uint64_t deadline_ms;                      /* for the answer to the last message */
+
+static const struct message_offer plain, inlined = { .inlined = true },
+                                         moved = { .inlined = true, .moved = true };
+
+void send_to_backup(struct message message, struct view bytes);
+void receive_report(void);
+void start_backup(void);
+void stop_backup(void);
+void offer_row(struct message_item row, const char *content, struct message_offer m);
+struct message_item row_at(uint64_t position, const char *path, uint64_t kind);
+/* Without content, the row is a tombstone. */
+void offer_file(uint64_t position, const char *path, const char *content, struct message_offer m);
+enum outcome result_of(uint64_t position);
+/* False: the row has ended without a transfer. */
+bool offer_pulls(uint64_t position, const char *path, const char *content);
+void supply_content(const char *content);
+enum outcome ask_backup(uint64_t kind, const char *path);
+bool in_place(const char *what);
+/* The state that a start after a crash would find. */
+bool manifest_says(const char *path, uint64_t position, enum item_state state);
+/* Row 1 is the file /a with the content "old". */
+void begin_backup(void);
+void end_backup(void);
+
+#endif
