@@ -197,14 +197,14 @@ send_response(struct journal *self, uint64_t request, enum outcome outcome,
         NULL);
 }
 
-/* Find a backup by its name. False: the request is refused and answered. */
+/* Find a backup, but no standby. False: the request is refused and answered. */
 static bool
 find_backup(struct journal *self, uint64_t request, struct view name, unsigned *backup)
 {
     struct report report;
 
     for (*backup = 0; *backup < self->backup_count; ++*backup)
-        if (view_is(name, self->backups[*backup].name))
+        if (!self->conf->backups[*backup].is_standby && view_is(name, self->backups[*backup].name))
             return true;
     report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "there is no backup '%.*s'", VIEW(name));
     send_response(self, request, REFUSED, &report);
