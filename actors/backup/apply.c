@@ -214,7 +214,7 @@ give_up_directory(struct job *job, struct report *report)
 
 /*
  * Identify the file by its hash. A mode may forbid every read. Such a file stays if nothing shows a
- * difference.
+ * difference. An archived object gets no identity, and so is replaced or set aside.
  */
 static enum outcome
 identify_by_hash(struct job *job, struct inspection *here, struct report *report)
@@ -229,6 +229,10 @@ identify_by_hash(struct job *job, struct inspection *here, struct report *report
         if (copy->exists && occupant_resembles(&here->occupant, copy->stored.size, copy->mtime_ns))
             here->occupant.copy = *copy;
         here->occupant.is_right = copy_has(&here->occupant.copy, job->item.row.hash);
+        return DONE;
+    }
+    if (outcome != DONE && report->cause == CAUSE_ARCHIVED) {
+        here->occupant.is_right = decide_is_upload_of_row(&job->facts, &here->occupant);
         return DONE;
     }
     return is_wrong_copy(outcome, report) ? DONE : outcome;
@@ -385,7 +389,7 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
     if (outcome == DONE)
         outcome = check_parents(job, report);
     if (outcome != DONE)
-        return outcome;
+        return moved_unblock(job, outcome, report);
     outcome = bring_content(job, here, report);
     assert(outcome != DONE || (job->item.copy.exists && job->item.copy.seq == job->item.row.seq));
     job->result.rearranged = outcome == DONE && row_is_comparison(&job->facts);

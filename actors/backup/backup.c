@@ -338,8 +338,8 @@ lifecycle_job(struct fiber *fiber, void *owner, void *arg, struct report *report
     const bool has_segments = self->manifest.head.number > 0;
 
     (void) arg, (void) report;
-    lifecycle_watch_read(&self->lifecycle, backup_place(self, fiber));
-    if (has_segments && !self->lifecycle.rules.expiry[0]) /* else this job runs too often */
+    lifecycle_watch_read(&self->claim->lifecycle, backup_place(self, fiber));
+    if (has_segments && !self->claim->lifecycle.rules.expiry[0]) /* else this job runs too often */
         manifest_check_missing(&self->manifest, backup_place(self, fiber));
     self->rounds.reported_ms = 0;
     return DONE;
@@ -354,7 +354,7 @@ follow(struct backup *self)
         claim_want_read(self);
     scanner_work(self->scanner);
     versions_work(self);
-    if (lifecycle_watch_begin(&self->lifecycle, self->args.kind))
+    if (lifecycle_watch_begin(&self->claim->lifecycle, self->args.kind))
         fiber_start(&self->jobs.fibers, lifecycle_job, NULL, NULL);
     has_more |= jobs_start(self);
     host_wake_at(self->host, rounds_work(self));

@@ -151,6 +151,7 @@ struct claim {
     bool is_foreign, is_promoted, was_empty; /* at the last check */
     bool is_absent;        /* the last checked place had no marker, and was refused */
     struct report refusal; /* of the last read of the marker; or an empty text */
+    struct lifecycle_watch lifecycle;
 };
 
 struct pulls {
@@ -205,7 +206,6 @@ struct backup {
     struct scanner *scanner;
     bool scans_manifest;
     struct version_usage versions;
-    struct lifecycle_watch lifecycle;
     struct fibers readers;
     struct access *accesses;    /* not answered yet */
     struct bookmark *bookmarks; /* of unfinished listings, the oldest first */
@@ -337,6 +337,7 @@ enum outcome content_rewrite(struct job *, const char *path, const struct copy *
 bool content_reuse(struct job *, enum outcome *, struct report *);
 bool content_extend(struct job *, const struct entry *head, enum outcome *, struct report *);
 enum outcome content_fetch(struct job *, struct report *);
+enum outcome content_fetch_to(struct job *, const char *target, struct copy *, struct report *);
 
 /* pulls.c */
 struct piece {
@@ -358,6 +359,8 @@ uint64_t pulls_work(struct backup *); /* returns the next due time */
 /* moved.c */
 /* Hash the file at the path, and record the result in both of the job's items. */
 enum outcome moved_identify(struct job *, const struct entry *, struct report *);
+/* Call if the row cannot write its file. Returns the given outcome, or a new failure. */
+enum outcome moved_unblock(struct job *, enum outcome, struct report *);
 enum outcome moved_protect(struct job *, struct report *); /* before the old copy is destroyed */
 bool moved_is_possible(const struct job *);                /* the old copy may have a new name */
 
@@ -383,7 +386,8 @@ void prior_keep_row(struct backup *, const struct item *old, uint64_t until);
  * Before the old copy is destroyed. `is_moved`: the content may be the last copy of a present file.
  */
 enum outcome prior_keep_content(struct job *, bool is_moved, struct report *);
-uint64_t priors_release(struct backup *); /* returns the next due time */
+enum outcome prior_fetch(struct job *, struct report *); /* the row's content, from the server */
+uint64_t priors_release(struct backup *);                /* returns the next due time */
 
 /* retries.c */
 void retries_begin(struct backup *); /* reports the failed paths */

@@ -157,7 +157,7 @@ on_scan(void *arg, struct envelope *envelope)
     self->manifest.may_be_replaced |= m->rewrites && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0) {
         claim_want_read(self);
-        self->lifecycle.due_ms = 0;
+        self->claim->lifecycle.due_ms = 0;
     }
     versions_note_activity(self);
     if (claim_check_path(self, &report) != DONE)

@@ -174,6 +174,7 @@ struct content_source {
     uint64_t offset;
     struct fingerprint whole;  /* of the stored bytes */
     struct content_hash *hash; /* of the bytes before `offset` */
+    const char *target;        /* NULL: the path of the row */
     bool has_failed;
 };
 
@@ -238,6 +239,7 @@ write_from(struct job *job, struct content_source *source, struct report *report
     enum outcome outcome = next_piece(job, source, &body, report);
     struct upload upload = { .change = content_change(job, source->whole.size - head) };
 
+    upload.change.path = source->target ? source->target : job->item.path;
     upload.change.whole = head > 0 ? source->whole.size : 0;
     upload.change.hash = is_plain(job) ? source->whole.hash : NULL;
     if (outcome == DONE)
@@ -291,6 +293,19 @@ content_fetch(struct job *job, struct report *report)
     struct content_source source = { .hash = content_hash_new() };
     const enum outcome outcome = fetch_rest(job, &source, report);
 
+    content_hash_free(&source.hash);
+    return outcome;
+}
+
+enum outcome
+content_fetch_to(struct job *job, const char *target, struct copy *copy, struct report *report)
+{
+    const struct copy at_own_path = job->item.copy;
+    struct content_source source = { .target = target, .hash = content_hash_new() };
+    const enum outcome outcome = fetch_rest(job, &source, report);
+
+    *copy = job->item.copy;
+    job->item.copy = at_own_path;
     content_hash_free(&source.hash);
     return outcome;
 }

@@ -116,6 +116,23 @@ decide_identification(const struct row_facts *f, const struct occupant *here)
                                                                              : IDENTIFY_BY_HASH;
 }
 
+/*
+ * A bucket keeps the exact time, and encryption only adds bytes. A row from a scan may describe a
+ * damaged file with the time of the right file. So may a row that contradicts the recorded copy.
+ */
+bool
+decide_is_upload_of_row(const struct row_facts *f, const struct occupant *here)
+{
+    const struct copy *copy = &f->old->copy;
+    const bool is_written_by_client = f->row->kind == PUT && f->row->seq > 0;
+    const bool looks_like_row =
+        here->entry.mtime_ns == f->row->mtime_ns && here->entry.size >= f->row->size;
+    const bool may_be_other_content =
+        copy->exists && copy->mtime_ns == f->row->mtime_ns && !copy_has(copy, f->row->hash);
+
+    return is_written_by_client && looks_like_row && !may_be_other_content;
+}
+
 /* ---- disposing of the occupant ------------------------------------------------------------- */
 
 /* Return true if the file's time is after the row's. A torn write has such a time, too. */
@@ -199,6 +216,12 @@ decide_moved(const struct moved_facts *f)
     if (f->may_be_wanted)
         return f->can_wait ? MOVED_DEFER : MOVED_KEEP;
     return f->is_recent_rename ? MOVED_KEEP : MOVED_ORDINARY;
+}
+
+enum moved_action
+decide_moved_without_prior(const struct moved_facts *f, bool may_lack_newer_files)
+{
+    return f->may_be_wanted || may_lack_newer_files ? MOVED_DEFER : MOVED_ORDINARY;
 }
 
 /* ---- priors -------------------------------------------------------------------------------- */

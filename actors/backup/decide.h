@@ -62,6 +62,9 @@ enum identification {
 /* Choose how to learn whether the occupant is right. */
 enum identification decide_identification(const struct row_facts *, const struct occupant *);
 
+/* True if an unreadable object is knarr's upload of the row, so that a new upload loses nothing. */
+bool decide_is_upload_of_row(const struct row_facts *, const struct occupant *);
+
 enum disposal {
     DISPOSAL_NONE,    /* leave the path as it is */
     DISPOSAL_HOLD,    /* the same, and report a held file */
@@ -91,6 +94,8 @@ enum moved_action {
 };
 
 enum moved_action decide_moved(const struct moved_facts *);
+/* The action instead of MOVED_KEEP, if the bucket cannot copy the object. */
+enum moved_action decide_moved_without_prior(const struct moved_facts *, bool may_lack_newer_files);
 
 /* ---- priors (prior.c) ---- */
 

@@ -14,8 +14,13 @@
  * A client may also have changed the renamed file, as a log rotation does. The copy is then the last
  * good version until the newer files have arrived, and is kept, too. Unlike other priors,
  * moved content also stays in a bucket and in a full place.
+ *
+ * An archived object cannot become a prior, so any row of its name waits. After a swap, two rows
+ * would wait for each other. So a waiting row uploads its own content as the other row's prior.
  */
 #include "actors/backup/backup_internal.h"
+
+enum { SOURCES_MAX = 4 };
 
 /*
  * Hash a file whose item was lost in a crash. An unreadable file is no failure, because its bytes
@@ -101,6 +106,41 @@ collect_facts(const struct job *job)
     return facts;
 }
 
+/*
+ * Return true if the changed successor of a renamed file may not have arrived. A second attempt
+ * follows all rows that existed at the first attempt. Rows that only wait do not count.
+ */
+static bool
+may_lack_newer_files(const struct job *job)
+{
+    struct backup *self = job->backup;
+    struct item_pages failed = { ITEMS_FAILED, .directory = "/" };
+    bool may_lack = job->old.row.state != ITEM_FAILED;
+
+    for (const struct job *other = self->jobs.all; other != job; other = other->newer)
+        may_lack |= other->run == apply_row && other->state < JOB_ENDED &&
+            other->old.row.state != ITEM_FAILED;
+    while (!may_lack && manifest_next_page(&self->manifest, &failed))
+        while (item_pages_next(&failed))
+            may_lack |= failed.item.row.kind == PUT && failed.item.row.seq > job->item.row.seq &&
+                !view_is(failed.item.row.cause, cause_name(CAUSE_NONE));
+    item_pages_fini(&failed);
+    return may_lack;
+}
+
+/* Keep the old copy as a prior, or else at its path. */
+static enum outcome
+keep(struct job *job, const struct moved_facts *facts, struct report *report)
+{
+    const enum outcome outcome = prior_keep_content(job, true, report);
+
+    if (outcome == DONE || report->cause != CAUSE_ARCHIVED)
+        return outcome;
+    if (decide_moved_without_prior(facts, may_lack_newer_files(job)) == MOVED_ORDINARY)
+        return prior_keep_content(job, false, report);
+    return job_defer(job, "is archived, and stays until the renamed file has arrived", report);
+}
+
 static enum outcome
 protect(struct job *job, struct report *report)
 {
@@ -112,7 +152,7 @@ protect(struct job *job, struct report *report)
     if (action == MOVED_DEFER)
         return job_defer(job, "stays until the file has arrived under its new name", report);
     if (action == MOVED_KEEP)
-        return prior_keep_content(job, true, report);
+        return keep(job, &facts, report);
     if (rounds->placed > rounds->flushed) /* the new name must be durable first */
         outcome = job_await_flush(job, false, report);
     if (outcome != DONE || action == MOVED_DESTROY)
@@ -150,4 +190,45 @@ moved_protect(struct job *job, struct report *report)
         job_await_source(job, job->item.path);
     job->is_replacing = outcome == DONE;
     return outcome;
+}
+
+/* Return true if the row's content is archived under another name. */
+static bool
+has_archived_source(struct job *job)
+{
+    const struct copy wanted =
+        item_copy(&job->item, (struct fingerprint){ .size = job->item.row.size });
+    struct bytes found = { NULL, 0, 0 };
+    struct item other = { .path = NULL };
+    bool is_archived = false;
+    struct report why;
+
+    manifest_find(&job->backup->manifest, &wanted, 0, SOURCES_MAX, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &other);) {
+        struct reading first_byte = { .path = other.path,
+            .into = &(char){ 0 },
+            .length = 1,
+            .shows_damage = true };
+
+        is_archived |=
+            blocking_read(job_place(job), &first_byte, &why) != DONE && why.cause == CAUSE_ARCHIVED;
+    }
+    bytes_free(&found);
+    return is_archived;
+}
+
+enum outcome
+moved_unblock(struct job *job, enum outcome outcome, struct report *report)
+{
+    const bool waits_again = report->cause == CAUSE_NONE && job->old.row.state == ITEM_FAILED;
+    struct report failure;
+    enum outcome fetched;
+
+    if (!waits_again || !backup_is_bucket(job->backup) || !has_archived_source(job))
+        return outcome;
+    fetched = prior_fetch(job, &failure);
+    if (fetched == DONE)
+        return outcome;
+    *report = failure;
+    return fetched;
 }

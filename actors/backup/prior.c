@@ -110,6 +110,19 @@ link_content(struct job *job, struct item *prior, struct report *report)
         report);
 }
 
+static struct item
+content_item(const struct job *job, struct copy copy, bool is_moved, char path[PRIOR_PATH_BYTES])
+{
+    return (struct item){ .path = path,
+        .copy = copy,
+        .row = { .path = view_of(prior_path(copy.hash, path)),
+            .kind = NO_ROW,
+            .state = ITEM_APPLIED,
+            .series = job->backup->manifest.head.series,
+            .until = job->item.row.seq,
+            .moved = is_moved } };
+}
+
 /*
  * Make the old copy a durable prior. A restore finds the content by its name. Only a renamed file
  * needs the item.
@@ -119,14 +132,7 @@ keep_content(struct job *job, bool is_moved, struct report *report)
 {
     struct backup *self = job->backup;
     char path[PRIOR_PATH_BYTES];
-    struct item prior = { .path = path,
-        .copy = job->old.copy,
-        .row = { .path = view_of(prior_path(job->old.copy.hash, path)),
-            .kind = NO_ROW,
-            .state = ITEM_APPLIED,
-            .series = self->manifest.head.series,
-            .until = job->item.row.seq,
-            .moved = is_moved } };
+    struct item prior = content_item(job, job->old.copy, is_moved, path);
     enum outcome outcome;
 
     assert(job->old.copy.exists && !backup_is_volatile(self));
@@ -175,6 +181,28 @@ prior_keep_content(struct job *job, bool is_moved, struct report *report)
     }
     whole_give_up(self);
     return DONE;
+}
+
+enum outcome
+prior_fetch(struct job *job, struct report *report)
+{
+    char path[PRIOR_PATH_BYTES];
+    struct item prior =
+        content_item(job, item_copy(&job->item, (struct fingerprint){ .size = 0 }), true, path);
+    enum outcome outcome;
+
+    job_await_source(job, path);
+    job_hold_source(job, path);
+    outcome = blocking_lookup(job_place(job), &(struct lookup){ .path = path, .only_files = true },
+        report);
+    if (is_absent(outcome, report)) {
+        outcome = content_fetch_to(job, path, &prior.copy, report);
+        if (outcome == DONE && job_await_index(job))
+            manifest_put(&job->backup->manifest, &prior, 0);
+        note_prior(job->backup, prior.row.until);
+    }
+    job_drop_source(job);
+    return outcome;
 }
 
 /* ---- release ------------------------------------------------------------------------------- */

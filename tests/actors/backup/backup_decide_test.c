@@ -284,6 +284,40 @@ renamed_content_stays_until_the_new_name_has_the_content(void)
 }
 
 static void
+an_archived_object_goes_only_if_nothing_is_lost(void)
+{
+    static const struct {
+        unsigned flags;
+        unsigned later_ns;
+        bool wanted;
+        const char *reason;
+    } rows[] = {
+        { NO_COPY, 0, true, "only the item is lost" },
+        { SAME_CONTENT, 0, true, "the recorded copy has the row's content" },
+        { NO_COPY, 1, false, "another time" },
+        { NO_COPY | FROM_SCAN, 0, false, "a scan may have hashed a damaged file" },
+        { NO_COPY | TOMBSTONE, 0, false, "a tombstone has no upload" },
+        { 0, 0, false, "the recorded copy has this time, and other content" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct row_facts given = *facts_of(rows[i].flags);
+        struct item recorded = *given.old;
+        const struct occupant object = { A_FILE,
+            .entry = { .size = given.row->size,
+                .mtime_ns = given.row->mtime_ns + rows[i].later_ns } };
+
+        recorded.copy.mtime_ns = given.row->mtime_ns;
+        given.old = &recorded;
+        expect(decide_is_upload_of_row(&given, &object), rows[i].wanted, rows[i].reason);
+    }
+    for (unsigned needs = 0; needs < 4; needs++)
+        expect(decide_moved_without_prior(&(struct moved_facts){ .may_be_wanted = needs & 1 },
+                   needs & 2),
+            needs ? MOVED_DEFER : MOVED_ORDINARY, "a renamed file");
+}
+
+static void
 content_that_the_whole_point_may_need_becomes_a_prior(void)
 {
     static const struct whole_facts none, before_copy = { true, true, 9 },
@@ -356,6 +390,8 @@ static const struct test tests[] = {
         content_that_the_whole_point_may_need_becomes_a_prior },
     { "a prior goes after the whole point or in a full place",
         a_prior_goes_after_the_whole_point_or_in_a_full_place },
+    { "an archived object goes only if nothing is lost",
+        an_archived_object_goes_only_if_nothing_is_lost },
 };
 
 TEST_MAIN(tests)

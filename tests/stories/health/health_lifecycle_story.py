@@ -10,7 +10,7 @@ from health_support import doctor, ends_ok, expect, follow
 from proxy import Proxy
 from restore_story import lose_primary
 from s3_answers_story import error
-from s3_story import ROOT, content, objects, on, store
+from s3_story import ROOT, objects, on, store
 from services import Ceph
 from support import backup, has, main, same, until
 from versions_s3_story import VERSIONING, set_up
@@ -136,6 +136,34 @@ def storage_class(site, archive):
 
 # ---- archived objects --------------------------------------------------------------------
 
+def changes(site, archive, is_encrypted=False):
+    set_up(archive.target, archive.bucket, "versioning", VERSIONING)
+    encrypt(site, store(archive, "b1", keep_days=7), on=is_encrypted)
+    site.start()
+    files = fill(site, "mode", "same", "removed", "replaced", "d/1", "d/2", "log", "left", "right", "edited", "tree", "flat/leaf")
+    archive.take(FILES)
+    site.knarr("chmod", "600", ROOT + "mode", "--wait")
+    site.knarr("put", "-", ROOT + "same", "--wait", stdin=files["same"])
+    site.knarr("rm", ROOT + "removed", "--wait")
+    fill(site, "replaced")
+    site.knarr("mv", ROOT + "d", ROOT + "e", "--wait")
+    site.knarr("sync", "pause", "b1")
+    for old, new in ("log", "log.1"), ("left", "swap"), ("right", "left"), ("swap", "right"), ("edited", "final"):
+        site.knarr("mv", ROOT + old, ROOT + new)
+    for name in "log", "final":
+        site.write(ROOT + name, "new")
+    for command in "mv tree swap", "mkdir tree", "mv swap tree/leaf", "mv flat/leaf swap", "rm -r flat", "mv swap flat":
+        verb, *words = command.split()
+        site.knarr(verb, *(word if word == "-r" else ROOT + word for word in words))
+    site.knarr("sync", "resume", "b1")
+    site.in_sync()
+    same(archive.archived, set())
+    site.knarr("verify", "--content")
+    site.knarr("drill")
+    until(lambda: not any(objects(archive.target, "openviking/.knarr-prior/").values()), "the priors are gone")
+    ends_ok(site)
+
+
 def checks_and_restore(site, archive):
     encrypt(site, store(archive, "b1"))
     site.start()
@@ -196,6 +224,27 @@ def reads(site, archive):
     ends_ok(site)
 
 
+def archived_manifest(site, archive):
+    site.configure([store(archive, "b1")])
+    site.start()
+    fill(site, "a", "b", "c")
+    archive.take(MANIFEST + sorted(objects(archive.target, MANIFEST))[-2])
+    site.knarr("verify")
+    site.knarr("drill")
+    fill(site, "d")
+    site.stop()
+    archive.take(MANIFEST)
+    archive.take(FILES)
+    has(failure(site, "drill"), "manifest is archived", MANIFEST)
+    site.start()
+    fill(site, "e")
+    site.in_sync()
+    ends_ok(site)
+    archive.archived -= {FILES + name for name in "abcd"}
+    site.knarr("verify")
+    site.knarr("drill")
+
+
 def unreadable_manifest(site, archive):
     site.configure([store(archive, "b1")])
     site.start()
@@ -213,9 +262,12 @@ stories = [
     ("a rule that expires objects is a problem at a primary and at a backup", on(Ceph, expiry)),
     ("doctor warns of archiving and of unreadable rules", behind_archive(other_answers)),
     ("only content gets the storage class, also in parts and in a copy", behind_archive(storage_class)),
+    ("all changes of archived files reach the backup", behind_archive(changes)),
+    ("all changes of archived files reach an encrypted backup", behind_archive(lambda *scene: changes(*scene, True))),
     ("checks and a restore name archived files, and go on", behind_archive(checks_and_restore)),
     ("an archived copy gets a new key", behind_archive(new_key)),
     ("a read takes another copy, or names the archived object", behind_archive(reads)),
+    ("an archived manifest is written again, also after a restart", behind_archive(archived_manifest)),
     ("an unreadable manifest or marker is a problem", behind_archive(unreadable_manifest)),
 ]
 
