@@ -233,6 +233,7 @@ def written_again(site):
     before = manifest.segment_files(site.path("b1"))[-1]
     site.start()
     site.write(ROOT + "new", "2", "--wait")
+    site.knarr("verify")
     until(lambda: not os.path.exists(before), "a sweep replaces the segments")
     pause(site)
     assert {INSIDE + "old", INSIDE + "new"} <= set(manifest.rows_of(site.path("b1")))
@@ -258,6 +259,10 @@ def start_lists_nothing(site):
     site.configure([steered(site)])
     site.start()
     import_files(site, "old", 50)
+    site.in_sync()
+    same(site.stop(), 0)  # the import may have left a prior, and a start then lists the priors
+    site.start()
+    site.write(ROOT + "first", "1", "--wait")
     site.in_sync()
     below = "/default" if AT_WORKERS else "/"  # a worker keeps the index of a flaky place in memory
     for how in signal.SIGTERM, signal.SIGKILL:

@@ -1,0 +1,105 @@
+#!/usr/bin/python3
+"""A backup in a bucket needs few requests. bench/requests prints the same counts."""
+
+import os
+import signal
+import time
+
+import paths  # noqa: F401
+from costs import WRITES, Knarr, Meter, each_second, make_files
+from s3_endpoint import Endpoint
+from services import Ceph
+from support import Site, main, same
+from versions_s3_story import VERSIONING, set_up
+
+
+def at_most(bill, limit, what):
+    assert len(bill) <= limit, "%s: more than %d requests: %s" % (what, limit, bill)
+
+
+def lone_changes(knarr, meter):
+    meter.bill(lambda: (knarr.start(), knarr.put_large()))
+    for act, writes in ((knarr.write, 3), (knarr.write, 3), (knarr.chmod, 3), (knarr.remove, 2), (knarr.put_large, 3),
+                        (knarr.rename, 3)):
+        bill = meter.bill(act).about("file", "segment")
+        assert bill.about("file"), act.__name__
+        at_most(bill.of(*WRITES), writes, act.__name__)
+        same(bill.downloaded(), 0, act.__name__)
+
+
+def versioned(knarr, meter):
+    set_up(meter.target, meter.bucket, "versioning", VERSIONING)
+    lone_changes(knarr, meter)
+
+
+def steady_writes(knarr, meter):
+    """The writes are enough for a sweep of the manifest."""
+    meter.bill(lambda: (knarr.start(), knarr.write()))
+    at_most(meter.bill(lambda: each_second(knarr.write, 70)).of(*WRITES), 2.2 * 70, "70 writes")
+    last = knarr.site.knarr("read", "note")
+    knarr.site.stop(signal.SIGKILL)
+    knarr.restore("--whole")
+    knarr.start()
+    same(knarr.site.knarr("read", "note"), last, "the whole point")
+
+
+def failing_file(knarr, meter):
+    knarr.start()
+    meter.bill(knarr.begin_failure)
+    at_most(meter.bill(lambda: knarr.await_attempts(20)).about("segment"), 0, "20 attempts")
+
+
+def fill_and_rest(knarr, meter):
+    make_files(knarr.site.path("tree"), 1000)
+    knarr.load(knarr.site.path("tree"))
+    at_most(meter.bill(knarr.start, 12), 1200, "the first fill")
+    rest = meter.bill(lambda: time.sleep(60))
+    at_most(rest.about("file", "segment"), 0, "a minute of rest")
+    at_most(rest, 2, "a minute of rest")
+    at_most(meter.bill(knarr.restart), 50, "a restart")
+    knarr.stop()
+    at_most(meter.bill(knarr.restore), 1200, "a restore")
+    same(meter.bill(knarr.start).about("file").downloaded(), 0, "the start after a restore")
+
+
+def metered(story, **settings):
+    def run_story(site):
+        with Ceph() as service, Meter(service) as meter:
+            story(Knarr(site, meter, **settings), meter)
+    return run_story
+
+
+def without_service(site):
+    """A second server is the bucket, so the quick tier needs no other service."""
+    os.mkdir(site.path("bucket"))
+    other = Site(site.programs, site.path("bucket"))
+    try:
+        with Meter(Endpoint(other)) as meter:
+            same(meter.target.ask("PUT", "/" + meter.bucket)[0], 200)
+            knarr = Knarr(site, meter)
+            knarr.start()
+            knarr.put_large()
+            site.in_sync()
+            for act in knarr.put_large, knarr.rename:
+                bill = meter.bill(lambda act=act: (act(), site.in_sync()), 0.5)
+                at_most(bill.about("file").of(*WRITES), 1, act.__name__)
+                same(bill.about("file", "segment").downloaded(), 0, act.__name__)
+                if act == knarr.put_large:  # the two rows of a rename may end far apart on a busy machine
+                    at_most(bill.about("segment"), 2, "an overwrite")
+    finally:
+        other.close()
+
+
+stories = [
+    ("an overwrite costs three writes, and a rename no download", without_service),
+    ("a lone change costs two segments, and no download", metered(lone_changes)),
+    ("a lone change costs the same in sync mode", metered(lone_changes, sync_type="sync", write_ack_count=1)),
+    ("a lone change costs the same with encryption", metered(lone_changes, is_encrypted=True)),
+    ("a lone change costs the same with versioning", metered(versioned)),
+    ("steady writes share their segments, and end in a whole point", metered(steady_writes)),
+    ("a file that keeps failing costs no segment", metered(failing_file)),
+    ("a fill and a restore cost about a request for each file, and rest costs only the marker", metered(fill_and_rest)),
+]
+
+if __name__ == "__main__":
+    main(stories)
