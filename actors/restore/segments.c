@@ -9,12 +9,14 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 enum { AHEAD = 32, SMALL_BYTES = 128 << 10 };
 
 struct ahead {
     const struct restore_source *source;
     uint64_t first; /* the number of the first slot; 0: none */
+    uint64_t last; /* the highest listed number; 0: no listing */
     struct slot {
         size_t length; /* 0: failed, or too large */
         char bytes[SMALL_BYTES];
@@ -32,6 +34,9 @@ fill_slot(struct fiber *fiber, size_t index, void *context)
         .shows_damage = true };
     struct report ignored;
 
+    self->slots[index].length = 0;
+    if (self->last > 0 && self->first + index > self->last)
+        return;
     snprintf(path, sizeof path, MANIFEST_DIRECTORY "/%016" PRIx64, self->first + index);
     self->slots[index].length =
         blocking_read(source_place(self->source, fiber), &reading, &ignored) == DONE &&
@@ -64,9 +69,12 @@ static enum outcome
 ahead_list(struct backend *backend, struct fiber *fiber, const struct listing *listing,
     struct names *names, struct report *report)
 {
-    const struct ahead *self = (void *) backend;
+    struct ahead *self = (void *) backend;
+    const enum outcome outcome = proxy_kind.list(self->source->place.backend, fiber, listing, names, report);
 
-    return proxy_kind.list(self->source->place.backend, fiber, listing, names, report);
+    for (size_t i = 0; i < names->count; i++)
+        self->last = MAX(self->last, strtoull(names->at[i].name, NULL, 16));
+    return outcome;
 }
 
 /* Return no descriptor. The place may be a directory with an intake log, but not in this thread. */
