@@ -1,4 +1,4 @@
-"""costs - counts the requests of a backup in a bucket, for cost_story.py and bench/requests.
+"""costs - counts the requests of a backup in a bucket, for cost_story.py and bench/peers/cost.
 
     with Meter(service) as meter:       a proxy; meter.bill(act) returns the requests that `act` causes
         knarr = Knarr(site, meter)      a server with this bucket; each method is one thing that users do

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A backup in a bucket needs few requests. bench/requests prints the same counts."""
+"""A backup in a bucket needs few requests. bench/peers/cost prints the same counts."""
 
 import os
 import signal
@@ -47,6 +47,10 @@ def failing_file(knarr, meter):
     knarr.start()
     meter.bill(knarr.begin_failure)
     at_most(meter.bill(lambda: knarr.await_attempts(20)).about("segment"), 0, "20 attempts")
+    knarr.put_large()
+    knarr.site.knarr("mkdir", "d")
+    meter.bill(lambda: knarr.site.knarr("mv", "large", "d/denied"), 5)
+    at_most(meter.bill(lambda: knarr.await_attempts(20)).about("segment"), 0, "a rename that keeps failing")
 
 
 def fill_and_rest(knarr, meter):
