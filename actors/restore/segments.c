@@ -16,7 +16,7 @@ enum { AHEAD = 32, SMALL_BYTES = 128 << 10 };
 struct ahead {
     const struct restore_source *source;
     uint64_t first; /* the number of the first slot; 0: none */
-    uint64_t last; /* the highest listed number; 0: no listing */
+    uint64_t last;  /* the highest listed number; 0: no listing */
     struct slot {
         size_t length; /* 0: failed, or too large */
         char bytes[SMALL_BYTES];
@@ -70,7 +70,8 @@ ahead_list(struct backend *backend, struct fiber *fiber, const struct listing *l
     struct names *names, struct report *report)
 {
     struct ahead *self = (void *) backend;
-    const enum outcome outcome = proxy_kind.list(self->source->place.backend, fiber, listing, names, report);
+    const enum outcome outcome =
+        proxy_kind.list(self->source->place.backend, fiber, listing, names, report);
 
     for (size_t i = 0; i < names->count; i++)
         self->last = MAX(self->last, strtoull(names->at[i].name, NULL, 16));
