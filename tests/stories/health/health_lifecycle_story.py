@@ -215,6 +215,7 @@ def reads(site, archive):
     assert read(site, "plain") == files["plain"]
     has(failure(site, "mv", ROOT + "plain", ROOT + "other"), "archived", "RestoreObject")
     has(failure(site, "cat", ROOT + "a.film"), "archived", "RestoreObject")
+    has(failure(site, "write", ROOT + "a.film", "--append", "--content", "x"), "archived", "RestoreObject")
     site.knarr("mv", ROOT + "a.film", ROOT + "b.film")
     fill(site, "plain")
     archive.archived.clear()
