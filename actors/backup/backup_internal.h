@@ -155,6 +155,7 @@ struct claim {
     bool is_foreign, is_promoted, was_empty; /* at the last check */
     bool is_absent;        /* the last checked place had no marker, and was refused */
     struct report refusal; /* of the last read of the marker; or an empty text */
+    struct lifecycle_watch lifecycle;
 };
 
 struct pulls {
@@ -210,7 +211,6 @@ struct backup {
     struct scanner *scanner;
     bool scans_manifest;
     struct version_usage versions;
-    struct lifecycle_watch lifecycle;
     struct fibers readers;
     struct access *accesses;    /* not answered yet */
     struct bookmark *bookmarks; /* of unfinished listings, the oldest first */
@@ -349,6 +349,7 @@ bool content_reuse(struct job *, enum outcome *, struct report *);
 bool content_can_extend(const struct backup *);
 bool content_extend(struct job *, const struct entry *head, enum outcome *, struct report *);
 enum outcome content_fetch(struct job *, struct report *);
+enum outcome content_fetch_to(struct job *, const char *target, struct copy *, struct report *);
 
 /* pulls.c */
 struct piece {
@@ -370,6 +371,8 @@ uint64_t pulls_work(struct backup *); /* returns the next due time */
 /* moved.c */
 /* Hash the file at the path, and record the result in both of the job's items. */
 enum outcome moved_identify(struct job *, const struct entry *, struct report *);
+/* Call if the row cannot write its file. Returns the given outcome, or a new failure. */
+enum outcome moved_unblock(struct job *, enum outcome, struct report *);
 enum outcome moved_protect(struct job *, struct report *); /* before the old copy is destroyed */
 bool moved_is_possible(const struct job *);                /* the old copy may have a new name */
 
@@ -410,6 +413,7 @@ void record_point(struct backup *); /* put the whole point in force; all rows mu
  * Before the old copy is destroyed. `is_moved`: the content may be the last copy of a present file.
  */
 enum outcome prior_keep_content(struct job *, bool is_moved, struct report *);
+enum outcome prior_fetch(struct job *, struct report *); /* the row's content, from the server */
 /* The same before a file without a present row is destroyed. The item may be empty. */
 enum outcome prior_keep_extra_file(struct job *, const struct item *, struct report *);
 /* True if every old row with the content of the old copy would find that content as a head. */

@@ -167,6 +167,27 @@ keep_content(struct job *job, const struct item *old, bool is_moved, struct repo
     return backup_is_bucket(self) ? DONE : job_await_round(job, report);
 }
 
+enum outcome
+prior_fetch(struct job *job, struct report *report)
+{
+    struct item fetched = { .row = job->item.row,
+        .copy = item_copy(&job->item, (struct fingerprint){ .size = 0 }) };
+    char name[PRIOR_PATH_BYTES];
+    enum outcome outcome;
+
+    job_await_source(job, prior_path(fetched.copy.hash, name));
+    job_hold_source(job, name);
+    outcome = blocking_lookup(job_place(job), &(struct lookup){ .path = name, .only_files = true },
+        report);
+    if (is_absent(outcome, report)) {
+        outcome = content_fetch_to(job, name, &fetched.copy, report);
+        if (outcome == DONE && job_await_index(job))
+            put_prior(job, &fetched, name, true, true);
+    }
+    job_drop_source(job);
+    return outcome;
+}
+
 /* ---- with keep_days ------------------------------------------------------------------------ */
 
 /* Return true if an old row has the copy's hash. `except_forms`: apart from rows of a new key. */
