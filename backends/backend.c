@@ -4,6 +4,7 @@
 #include "backends/request.h"
 #include "base/memory.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 
 /* Return `outcome`, or RETRY in a cancelled job: an interrupted call is no fault of the place. */
@@ -135,6 +136,14 @@ blocking_read(struct blocking place, struct reading *reading, struct report *rep
         return report_cancelled(report);
     return conclude(place, place.kind->read(place.backend, place.fiber, reading, &why), &why,
         report);
+}
+
+uint64_t
+ahead_key_new(void)
+{
+    static atomic_uint_least64_t next = UINT64_C(1) << 63;
+
+    return atomic_fetch_add(&next, 1);
 }
 
 void

@@ -192,6 +192,11 @@ struct reading {
     bool may_yield;      /* other jobs may run meanwhile, also on a disk; implied for a reader */
     bool is_bounded;     /* ELSEWHERE if the place would have to read much more than `length` */
     bool only_files;     /* as in a lookup */
+    /*
+     * Reads of a path with the same key want the same content. So a read may get bytes that were
+     * fetched for an earlier read (read_ahead.h). 0: every read asks the place.
+     */
+    uint64_t ahead_key;
 
     /* Results. */
     size_t got;                    /* short only at the end of the file */
@@ -202,6 +207,7 @@ struct reading {
 };
 
 enum outcome blocking_read(struct blocking, struct reading *, struct report *);
+uint64_t ahead_key_new(void); /* for one pass through a file; above every row's position */
 
 struct listing {
     const char *path;

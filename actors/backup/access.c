@@ -11,7 +11,7 @@
 #include "backends/shorthand.h"
 #include "base/clock.h"
 
-enum { READ_BYTES_MAX = 4 << 20, NAMES_MAX = 256, BOOKMARKS_MAX = 16, BOOKMARK_MS = 60000 };
+enum { NAMES_MAX = 256, BOOKMARKS_MAX = 16, BOOKMARK_MS = 60000 };
 
 struct access {
     struct access *prev, *next;
@@ -85,7 +85,10 @@ answer(struct backup *self, struct access *access, enum outcome outcome,
         const size_t length =
             rest.length < self->args.piece_bytes ? rest.length : self->args.piece_bytes;
 
-        body_copy(&body, (struct view){ rest.at, length });
+        if (length > 0 && length == access->body.length)
+            body_take(&body, &access->body);
+        else
+            body_copy(&body, (struct view){ rest.at, length });
         rest = view_after(rest, length);
         m->continues = rest.length > 0;
         backup_post(self,
@@ -125,7 +128,7 @@ read_file(struct backup *self, struct fiber *fiber, struct access *access,
     struct reading reading = { .path = access->path,
         .offset = m->offset,
         .if_version = m->version,
-        .length = m->limit < READ_BYTES_MAX ? (size_t) m->limit : READ_BYTES_MAX,
+        .length = m->limit < ACCESS_READ_MAX ? (size_t) m->limit : ACCESS_READ_MAX,
         .attributes = m->attributes ? &attributes : NULL,
         .shows_damage = m->shows_damage };
     struct lookup lookup = { .path = access->path, .attributes = reading.attributes };

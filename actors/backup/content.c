@@ -175,6 +175,7 @@ struct content_source {
     struct fingerprint whole;  /* of the stored bytes */
     struct content_hash *hash; /* of the bytes before `offset` */
     const char *target;        /* NULL: the path of the row */
+    uint64_t ahead_key;        /* of the reads at `path` */
     bool has_failed;
 };
 
@@ -186,7 +187,8 @@ read_here(struct job *job, const struct content_source *source, struct body *bod
     struct reading reading = { .path = source->path,
         .offset = source->offset,
         .length = left < PIECE_BYTES ? (size_t) left : PIECE_BYTES,
-        .shows_damage = true };
+        .shows_damage = true,
+        .ahead_key = source->ahead_key };
     enum outcome outcome;
 
     if (source->offset > 0)
@@ -259,6 +261,7 @@ enum outcome
 content_rewrite(struct job *job, const char *path, const struct copy *copy, struct report *report)
 {
     struct content_source source = { .path = path,
+        .ahead_key = ahead_key_new(),
         .whole = copy->stored,
         .hash = content_hash_new() };
     const enum outcome outcome = write_from(job, &source, report);

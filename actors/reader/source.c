@@ -441,6 +441,7 @@ read_primary(struct job *job, bool is_second_try)
     enum outcome stored, outcome;
 
     reading->entry = (struct entry){ .version = 0 };
+    reading->ahead_key = job->file.is_uncertain ? 0 : job->file.position;
     stored = outcome = blocking_read(source_primary(job->all, job->fiber), reading, job->report);
     if (outcome == DONE ? job->choice == READ_STORED : !is_about_file(job))
         return outcome;

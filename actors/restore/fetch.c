@@ -253,6 +253,7 @@ fetch_from(struct attempt *attempt, const struct copy_address *copy)
         .owner = attempt->path,
         .length = length,
         .shows_damage = has_hash,
+        .ahead_key = ahead_key_new(),
         .attributes = attempt->version->excluded ? &self.attributes : NULL };
     attempt_fill_row(attempt);
     outcome = read_piece(&self, &report);

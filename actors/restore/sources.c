@@ -49,6 +49,7 @@ add_backup(struct restore_run *self, const struct conf_backend *backup)
     source->route = (struct proxy_route){ .host = self->host,
         .backup = backup->serial,
         .for_restore = true,
+        .is_far = !(place_kind(backup->kind)->traits & HAS_NO_NETWORK),
         .is_unassigned = !self->is_beside_server,
         .silence_ms = self->is_beside_server ? SILENCE_MS : FIRST_ANSWER_MS };
     strcpy(source->route.mailbox, backup_mailbox(backup, name));

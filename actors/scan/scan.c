@@ -201,6 +201,7 @@ classify_content(struct comparison *self)
     struct reading reading = { .path = self->path,
         .into = memory_resize(NULL, length),
         .length = length,
+        .ahead_key = ahead_key_new(),
         .attributes = &attributes };
     struct content_hash *hash = content_hash_new();
     enum outcome outcome;

@@ -2,12 +2,15 @@
 
 #include "actors/backup/backup.h"
 #include "actors/worker/hub.h"
+#include "backends/read_ahead.h"
 #include "base/clock.h"
 
+#include <sys/param.h>
 #include <uthash.h>
 
 enum {
-    PIECE_BYTES = 1 << 20, /* of one request; also the most for a PUT and for a listing */
+    PIECE_BYTES = 1 << 20, /* the most for a PUT and for a listing */
+    READS_AHEAD = 12,
     SPACE_MS = 5000,
     TICK_MS = 1000,
     ADDRESS_BYTES = 128, /* the kernel accepts only shorter paths of sockets */
@@ -16,7 +19,9 @@ enum {
 struct call {
     UT_hash_handle hh;
     struct message_access asked;
-    struct bytes body;   /* of the request, and then of the answer */
+    struct bytes body; /* of the request, and then of the answer */
+    char *into;        /* gets the answer to a read, instead of `body` */
+    size_t got;
     struct entry *entry; /* gets the answer's entry; or NULL */
     struct attributes *attributes;
     struct message_accessed answer; /* only numbers and flags */
@@ -38,6 +43,7 @@ struct backend {
     struct call *calls;
     uint64_t ticket;
     uint64_t answers;
+    struct read_ahead ahead;
 };
 
 static char address[ADDRESS_BYTES] = HUB_ENDPOINT;
@@ -91,10 +97,13 @@ take_answer(struct call *call, struct view found, struct view body)
     const uint64_t most = call->asked.kind == ACCESS_READ ? call->asked.limit : PIECE_BYTES;
     struct view name;
 
-    if (body.length > most - call->body.length)
+    if (body.length > most - call->got)
         return false;
-    if (body.length > 0)
+    if (body.length > 0 && call->into)
+        memcpy(call->into + call->got, body.at, body.length);
+    else if (body.length > 0)
         bytes_add(&call->body, body);
+    call->got += body.length;
     return !call->entry || found_next(&found, &name, call->entry, call->attributes);
 }
 
@@ -176,10 +185,7 @@ await_answer(struct backend *self, struct call *call, uint64_t silence_ms)
     }
 }
 
-/*
- * Send a request, and wait for its answer. The caller frees the body of a successful read or
- * listing.
- */
+/* Send a request, and wait for its answer. The caller frees the body of a successful listing. */
 static enum outcome
 ask(struct backend *self, struct fiber *fiber, struct call *call, struct report *report)
 {
@@ -200,7 +206,7 @@ ask(struct backend *self, struct fiber *fiber, struct call *call, struct report 
     if (!call->has_ended)
         call->answer.outcome = report_set(report, RETRY, CAUSE_TIMEOUT, "%s does not answer",
             self->route ? self->name : "the worker");
-    if (call->answer.outcome != DONE || (kind != ACCESS_READ && kind != ACCESS_LIST))
+    if (call->answer.outcome != DONE || kind != ACCESS_LIST)
         bytes_free(&call->body);
     return call->answer.outcome;
 }
@@ -219,31 +225,36 @@ proxy_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
 }
 
 static enum outcome
-proxy_read(struct backend *self, struct fiber *fiber, struct reading *reading,
-    struct report *report)
+fetch(struct backend *self, struct fiber *fiber, struct reading *reading, struct report *report)
 {
     for (;;) {
         const size_t left = reading->length - reading->got;
         struct call call = { .asked = { .kind = ACCESS_READ,
                                  .path = view_of(reading->path),
                                  .offset = reading->offset + reading->got,
-                                 .limit = left < 2 * PIECE_BYTES ? left : PIECE_BYTES,
+                                 .limit = MIN(left, ACCESS_READ_MAX),
                                  .version = reading->got > 0 ? reading->entry.version
                                                              : reading->if_version,
                                  .attributes = reading->attributes != NULL,
                                  .shows_damage = reading->shows_damage },
+            .into = left > 0 ? (char *) reading->into + reading->got : NULL,
             .entry = &reading->entry,
             .attributes = reading->attributes };
         const enum outcome outcome = ask(self, fiber, &call, report);
-        const size_t came = call.body.length;
 
-        if (came > 0)
-            memcpy((char *) reading->into + reading->got, call.body.at, came);
-        reading->got += came;
-        bytes_free(&call.body);
-        if (outcome != DONE || came < call.asked.limit || came == left)
+        if (outcome != DONE)
             return outcome;
+        reading->got += call.got;
+        if (call.got < call.asked.limit || call.got == left)
+            return DONE;
     }
+}
+
+static enum outcome
+proxy_read(struct backend *self, struct fiber *fiber, struct reading *reading,
+    struct report *report)
+{
+    return read_ahead_read(&self->ahead, fiber, reading, report);
 }
 
 /*
@@ -365,6 +376,10 @@ proxy_open(struct backend **backend, const struct backend_args *args, struct rep
     self->ticket =
         self->route && self->route->for_restore ? clock_ns() : 0; /* above an earlier run */
     self->pool = args->pool ? args->pool : self->own_pool;
+    self->ahead = (struct read_ahead){ .fetch = fetch,
+        .backend = self,
+        .pool = self->pool,
+        .requests_max = self->route && self->route->is_far ? READS_AHEAD : 0 };
     if (self->route) {
         self->route->handle = self;
         return DONE;
@@ -386,6 +401,7 @@ proxy_close(struct backend **backend)
     *backend = NULL;
     if (!self)
         return;
+    read_ahead_fini(&self->ahead);
     assert(!self->calls);
     pool_free(&self->own_pool);
     zsock_destroy(&self->socket);

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/mtime.h"
 #include "conf/conf.h"
+#include <xxhash.h>
 
 enum {
     JOBS_MAX = 256,
@@ -157,7 +158,8 @@ read_job(struct fiber *fiber, void *handle, void *arg, struct report *report)
         .offset = read->offset,
         .into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES),
         .length = read->length < CHUNK_BYTES ? (size_t) read->length : CHUNK_BYTES,
-        .shows_damage = read->shows_damage };
+        .shows_damage = read->shows_damage,
+        .ahead_key = XXH3_64bits(read->wanted.hash, sizeof read->wanted.hash) };
     enum outcome outcome;
     struct body body;
 
@@ -268,6 +270,7 @@ handle_new(struct verifier *verifier, unsigned b)
     strcpy(self->route.mailbox, backup_mailbox(backup, name));
     self->form = form; /* the handle holds the keys */
     self->verified.is_near = place_kind(backup->kind)->traits & HAS_NO_NETWORK;
+    self->route.is_far = !self->verified.is_near;
     self->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     self->verifications = (struct fibers){ .owner = self, .limit = VERIFICATIONS_MAX };
     self->browses = (struct fibers){ .owner = self, .limit = BROWSES_MAX };

@@ -72,12 +72,13 @@ has_other_form(const struct backend *self, bool is_encrypted, const char *header
  * stored size.
  */
 static enum outcome
-examine_header(struct backend *self, struct fiber *fiber, const char *path, bool *is_outdated,
-    struct entry *entry, struct report *report)
+examine_header(struct backend *self, struct fiber *fiber, const char *path, uint64_t ahead_key,
+    bool *is_outdated, struct entry *entry, struct report *report)
 {
     const struct reading reading = { .path = path,
         .if_version = entry->version,
-        .shows_damage = true };
+        .shows_damage = true,
+        .ahead_key = ahead_key };
     struct report ignored;
     struct entry read;
     char header[CIPHER_HEADER];
@@ -97,8 +98,8 @@ examine_header(struct backend *self, struct fiber *fiber, const char *path, bool
 }
 
 enum outcome
-encrypted_plain_size(struct backend *self, struct fiber *fiber, const char *path, bool *is_outdated,
-    struct entry *entry, struct report *report)
+encrypted_plain_size(struct backend *self, struct fiber *fiber, const char *path,
+    uint64_t ahead_key, bool *is_outdated, struct entry *entry, struct report *report)
 {
     const bool is_encrypting_here = !self->args.is_plain;
     const bool may_be_old = is_outdated && keys_count(self->args.keys) > 1;
@@ -107,7 +108,7 @@ encrypted_plain_size(struct backend *self, struct fiber *fiber, const char *path
     if (entry->is_directory || encrypted_is_marker(path))
         return DONE;
     if (self->args.allows_other || (is_encrypting_here && (may_be_old || may_have_segments)))
-        return examine_header(self, fiber, path, is_outdated, entry, report);
+        return examine_header(self, fiber, path, ahead_key, is_outdated, entry, report);
     if (is_encrypting_here && entry->size >= CIPHER_OVERHEAD)
         entry->size -= CIPHER_OVERHEAD;
     return DONE;
@@ -127,8 +128,8 @@ lookup_plain(struct backend *self, struct fiber *fiber, struct lookup *lookup, b
     do {
         outcome = blocking_lookup(encrypted_inner(self, fiber), lookup, report);
         if (outcome == DONE)
-            outcome = encrypted_plain_size(self, fiber, lookup->path, is_outdated, &lookup->entry,
-                report);
+            outcome = encrypted_plain_size(self, fiber, lookup->path, 0, is_outdated,
+                &lookup->entry, report);
     } while (outcome != DONE && report->cause == CAUSE_CONFLICT && ++tries < ENCRYPTED_TRIES);
     if (outcome == DONE)
         encrypted_plain_attributes(self, encrypted_owner(self, lookup->path, NULL),
@@ -164,7 +165,7 @@ resize_page(struct backend *self, struct fiber *fiber, const char *directory, st
         struct lookup found = { .path = path, .entry = names->at[i].entry };
 
         snprintf(path, sizeof path, "%s/%s", directory[1] ? directory : "", names->at[i].name);
-        if (encrypted_plain_size(self, fiber, path, NULL, &found.entry, report) == DONE ||
+        if (encrypted_plain_size(self, fiber, path, 0, NULL, &found.entry, report) == DONE ||
             lookup_plain(self, fiber, &found, NULL, report) == DONE) {
             names->at[i++].entry = found.entry;
             continue;

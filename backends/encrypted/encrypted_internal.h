@@ -56,7 +56,7 @@ bool encrypted_is_marker(const char *path);
  * `is_outdated` may be NULL.
  */
 enum outcome encrypted_plain_size(struct backend *, struct fiber *, const char *path,
-    bool *is_outdated, struct entry *, struct report *);
+    uint64_t ahead_key, bool *is_outdated, struct entry *, struct report *);
 
 /* Read at most `length` stored bytes, without decryption. */
 enum outcome encrypted_read_raw(struct backend *, struct fiber *, const struct reading *,

@@ -32,6 +32,7 @@ encrypted_read_raw(struct backend *self, struct fiber *fiber, const struct readi
         .attributes = reading->attributes,
         .shows_damage = reading->shows_damage,
         .is_bounded = reading->is_bounded,
+        .ahead_key = reading->ahead_key,
     };
     enum outcome outcome = blocking_read(encrypted_inner(self, fiber), &raw, report);
 
@@ -63,7 +64,8 @@ read_stored(struct backend *self, struct fiber *fiber, struct reading *reading,
     if (reading->offset == 0 && reading->length >= CIPHER_OVERHEAD && !cipher_is_encrypted(begin))
         return self->args.allows_other ? DONE : not_encrypted(self, reading, report);
     reading->stored_size = reading->entry.size;
-    return encrypted_plain_size(self, fiber, reading->path, NULL, &reading->entry, report);
+    return encrypted_plain_size(self, fiber, reading->path, reading->ahead_key, NULL,
+        &reading->entry, report);
 }
 
 /* ---- plain content ------------------------------------------------------------------------ */
@@ -94,7 +96,9 @@ damaged(const struct content *c, struct report *report)
 static enum outcome
 fetch(struct content *c, uint64_t offset, uint64_t length, struct report *report)
 {
-    const struct reading same = { .path = c->reading->path, .if_version = c->version };
+    const struct reading same = { .path = c->reading->path,
+        .if_version = c->version,
+        .ahead_key = c->reading->ahead_key };
     struct bytes *scratch = &c->scratch;
     struct entry entry;
     size_t got;

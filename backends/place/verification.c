@@ -68,14 +68,16 @@ classify_failure(struct blocking place, struct verification *self, enum outcome 
 }
 
 static enum outcome
-read_piece(struct blocking place, struct verification *self, size_t length, struct report *report)
+read_piece(struct blocking place, struct verification *self, size_t length, uint64_t ahead_key,
+    struct report *report)
 {
     struct reading reading = { .path = self->path,
         .owner = self->owner,
         .offset = self->hashed,
         .into = memory_resize(NULL, length),
         .length = length,
-        .if_version = self->entry.version };
+        .if_version = self->entry.version,
+        .ahead_key = ahead_key };
     const enum outcome outcome = blocking_read(place, &reading, report);
 
     if (outcome == DONE)
@@ -87,19 +89,27 @@ read_piece(struct blocking place, struct verification *self, size_t length, stru
 }
 
 enum outcome
+verification_read_gap(struct blocking place, struct verification *self, size_t length,
+    struct report *report)
+{
+    return read_piece(place, self, length, 0, report);
+}
+
+enum outcome
 verify_copy(struct blocking place, struct verification *self, const struct fingerprint *wanted,
     struct report *report)
 {
     const bool is_known = fingerprint_is_known(wanted);
+    const uint64_t ahead_key = ahead_key_new();
     const size_t first = wanted->size < PIECE_BYTES ? (size_t) wanted->size + 1 : PIECE_BYTES;
-    enum outcome outcome = self->hash ? DONE : read_piece(place, self, first, report);
+    enum outcome outcome = self->hash ? DONE : read_piece(place, self, first, ahead_key, report);
 
     if (outcome == DONE && is_known && self->entry.size != wanted->size)
         return refuse(self, report);
     while (outcome == DONE && self->hashed < self->entry.size) {
         if (self->entry.size > UNPAUSED_BYTES)
             fiber_pause(place.fiber);
-        outcome = read_piece(place, self, PIECE_BYTES, report);
+        outcome = read_piece(place, self, PIECE_BYTES, ahead_key, report);
     }
     if (outcome == DONE && is_known && !content_hash_is(self->hash, wanted->hash))
         return refuse(self, report);

@@ -26,6 +26,9 @@ void verification_fini(struct verification *); /* a new verification of the same
 
 /* Use the bytes of a finished reading, as far as they continue the hashed bytes. */
 void verification_add(struct verification *, const struct reading *);
+/* Read and hash so many bytes behind the hashed bytes. Fails as verify_copy() does. */
+enum outcome verification_read_gap(struct blocking, struct verification *, size_t length,
+    struct report *);
 
 /*
  * Read the rest of the copy, and compare its size and hash. If the wanted hash is unknown, every

@@ -10,6 +10,7 @@
 
 enum {
     SMALL_BYTES = 64 << 10, /* every read of such a file has a verification of its own */
+    GAP_MAX = 4 << 20,      /* the reads that a client has in flight */
     COPIES_MAX = 256,
     IDLE_MS = 300000,
 };
@@ -87,6 +88,24 @@ renew(struct verified_copy *copy, const struct reading *reading, const struct fi
     verification->owner = reading->owner;
 }
 
+/*
+ * Hash a piece. If the piece has overtaken other pieces of its download, read those pieces again.
+ * Otherwise the hash would stop at the gap, and the download would end without a comparison.
+ */
+static enum outcome
+hash_piece(struct blocking place, struct verification *verification, const struct reading *reading,
+    struct report *report)
+{
+    const uint64_t hashed = verification->hashed;
+    const uint64_t gap = reading->offset > hashed ? reading->offset - hashed : 0;
+    enum outcome outcome = DONE;
+
+    if (hashed > 0 && gap > 0 && gap <= GAP_MAX && reading->got > 0)
+        outcome = verification_read_gap(place, verification, (size_t) gap, report);
+    verification_add(verification, reading);
+    return outcome;
+}
+
 /* Hash a piece, and verify the whole copy if verified_read.h demands that now. */
 static enum outcome
 verify_piece(const struct verified_copies *self, struct verified_copy *copy, struct blocking place,
@@ -102,10 +121,11 @@ verify_piece(const struct verified_copies *self, struct verified_copy *copy, str
     if (copy->result != UNVERIFIED)
         verifies_first = copy->result == WRONG || is_cheap;
     copy->used_ms = clock_ms();
-    verification_add(&copy->verification, reading);
-    if (!verifies_first && copy->verification.hashed < wanted->size)
+    outcome = hash_piece(place, &copy->verification, reading, report);
+    if (outcome == DONE && !verifies_first && copy->verification.hashed < wanted->size)
         return DONE;
-    outcome = verify_copy(place, &copy->verification, wanted, report);
+    if (outcome == DONE)
+        outcome = verify_copy(place, &copy->verification, wanted, report);
     copy->used_ms = clock_ms();
     if (outcome != DONE && !is_wrong_copy(outcome, report))
         return outcome;

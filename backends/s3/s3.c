@@ -43,6 +43,10 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->idle = memory_new((size_t) self->bucket->connections * sizeof *self->idle);
     self->window = self->bucket->connections < FIRST_WINDOW ? (double) self->bucket->connections
                                                             : FIRST_WINDOW;
+    self->ahead = (struct read_ahead){ .fetch = object_read,
+        .backend = self,
+        .pool = self->pool,
+        .requests_max = (size_t) (self->bucket->connections + 2) / 3 };
     self->random = clock_ns() | 1;
     self->opened_ns = clock_wall_ns();
     self->is_encrypted = is_encrypting(&args->encrypted);
@@ -67,6 +71,7 @@ s3_close(struct backend **backend)
     *backend = NULL;
     if (!self)
         return;
+    read_ahead_fini(&self->ahead);
     fibers_cancel(&self->background);
     assert(!self->jobs);
     pool_free(&self->own_pool);
@@ -104,10 +109,7 @@ s3_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup, stru
 static enum outcome
 s3_read(struct backend *self, struct fiber *fiber, struct reading *reading, struct report *report)
 {
-    struct job job = { 0 };
-
-    job_init(&job, self, waiting_fiber(self, fiber));
-    return job_fini(&job, object_read(&job, reading), report);
+    return read_ahead_read(&self->ahead, waiting_fiber(self, fiber), reading, report);
 }
 
 static enum outcome

@@ -38,6 +38,7 @@
  */
 
 #include "backends/backend.h"
+#include "backends/read_ahead.h"
 #include "backends/s3/s3_job.h"
 #include "backends/s3/s3_object.h"
 #include "base/bucket/bucket.h"
@@ -96,9 +97,9 @@ struct backend {
     struct etag_check *etag_checks;     /* s3_etag.c */
     struct sidecar *sidecars;
     struct job cleanup;
-    uint64_t cleaned_ns;  /* start of the last cleanup; since the epoch */
-    struct piece *pieces; /* s3_read.c: running reads */
-    unsigned ranges_due;  /* s3_read.c */
+    uint64_t cleaned_ns; /* start of the last cleanup; since the epoch */
+    struct read_ahead ahead;
+    unsigned ranges_due; /* s3_read.c */
 };
 
 /* The handle's own pool has a turn only while the thread waits. */
@@ -271,7 +272,7 @@ enum outcome s3_lifecycle(struct backend *, struct fiber *, struct lifecycle *, 
 
 /* A lookup is a reading of length 0 that also accepts a directory. */
 enum outcome object_lookup(struct job *, struct reading *);
-enum outcome object_read(struct job *, struct reading *);
+enum outcome object_read(struct backend *, struct fiber *, struct reading *, struct report *);
 
 enum outcome directory_list(struct job *, const struct listing *, struct names *);
 

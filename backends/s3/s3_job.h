@@ -18,6 +18,7 @@ struct job {
     struct report report;      /* of the last failure */
     struct waiter waiter;
     struct job *prev, *next;
+    const struct reading *reading; /* of object_read(); else NULL */
     bool is_running;
     enum outcome (*run)(struct job *); /* of job_start() */
     void (*release)(struct job *);

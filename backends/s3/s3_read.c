@@ -17,13 +17,11 @@
 #include "base/names/past.h"
 
 #include <inttypes.h>
-#include <utlist.h>
 
 enum { RANGES_AFTER_MORE = 64 };
 
 /* A read in progress. */
 struct piece {
-    struct piece *prev, *next;
     struct job *job;
     struct reading *reading;
     const char *key;
@@ -31,8 +29,7 @@ struct piece {
     /* The requested range: the wanted bytes, or more. */
     uint64_t from;
     size_t capacity;
-    char *into;    /* the caller's buffer, unless the range is extended */
-    bool is_early; /* waits for the previous piece */
+    char *into; /* the caller's buffer, unless the range is extended */
 };
 
 /* ---- lookup --------------------------------------------------------------------------------- */
@@ -228,13 +225,20 @@ fetch(const struct piece *piece)
 
 /* ---- verifying a piece ---------------------------------------------------------------------- */
 
-/* Is a read of the directly preceding bytes running? */
+/* Return true if two jobs read adjacent pieces of a file. */
 static bool
-has_predecessor(const struct piece *piece)
+precedes(const struct job *first, const struct job *second)
 {
-    for (const struct piece *other = piece->job->place->pieces; other; other = other->next)
-        if (other->reading->offset + other->reading->length == piece->reading->offset &&
-            strcmp(other->key, piece->key) == 0)
+    return first->reading && second->reading &&
+        first->reading->offset + first->reading->length == second->reading->offset &&
+        strcmp(first->reading->path, second->reading->path) == 0;
+}
+
+static bool
+has_predecessor(const struct job *job)
+{
+    for (const struct job *other = job->place->jobs; other; other = other->next)
+        if (precedes(other, job))
             return true;
     return false;
 }
@@ -247,8 +251,7 @@ add_to_etag_check(struct piece *piece, const struct s3_request *response)
 
     if (piece->reading->offset == 0)
         etag_check_begin(job->place, piece->key, response, &piece->reading->entry);
-    piece->is_early = true;
-    while (has_predecessor(piece))
+    while (has_predecessor(job))
         if (job_wait(job, NO_DEADLINE) != DONE)
             return RETRY;
     return etag_check_add(job->place, piece->key, piece->reading, &job->report);
@@ -319,36 +322,34 @@ read_piece(struct piece *piece)
 static enum outcome
 read_file(struct job *job, const char *key, const char *version_id, struct reading *reading)
 {
-    struct backend *self = job->place;
-    struct piece *piece;
+    struct piece piece = { .job = job, .reading = reading, .key = key, .version_id = version_id };
     enum outcome outcome;
 
     if (reading->length == 0 || reading->offset > INT64_MAX)
         return head(job, key, version_id, reading);
-    piece = memory_new(sizeof *piece);
-    *piece = (struct piece){ .job = job, .reading = reading, .key = key, .version_id = version_id };
-    choose_range(piece);
-    DL_APPEND(self->pieces, piece);
-    outcome = read_piece(piece);
-    DL_DELETE(self->pieces, piece);
-    for (const struct piece *other = self->pieces; other; other = other->next)
-        if (other->is_early)
-            job_wake(other->job);
-    if (piece->into != reading->into)
-        free(piece->into);
-    free(piece);
+    choose_range(&piece);
+    outcome = read_piece(&piece);
+    if (piece.into != reading->into)
+        free(piece.into);
     return outcome;
 }
 
 enum outcome
-object_read(struct job *job, struct reading *reading)
+object_read(struct backend *self, struct fiber *fiber, struct reading *reading,
+    struct report *report)
 {
-    const enum outcome outcome = object_lookup(job, reading);
+    struct job job = { .reading = reading };
+    enum outcome outcome;
 
+    job_init(&job, self, fiber);
+    outcome = object_lookup(&job, reading);
+    for (struct job *other = self->jobs; other; other = other->next)
+        if (precedes(&job, other))
+            job_wake(other);
     if (outcome != DONE)
         reading->got = 0;
     else if (reading->entry.is_directory)
-        return report_set(&job->report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s: %s is a directory",
-            job->place->name, path_excerpt(past_plain(view_of(reading->path)).at).text);
-    return outcome;
+        outcome = report_set(&job.report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s: %s is a directory",
+            self->name, path_excerpt(past_plain(view_of(reading->path)).at).text);
+    return job_fini(&job, outcome, report);
 }

@@ -118,6 +118,20 @@ a_larger_wrong_copy_loses_its_last_piece_and_then_all(void)
     end();
 }
 
+static void
+pieces_out_of_order_do_not_skip_the_comparison(void)
+{
+    static const uint64_t order[] = { 0, 4, 2, 3, 1, 5, 7, 6, 8, 9, 10, 11, 12, 13 };
+
+    for (int is_right = 0; is_right < 2; is_right++) {
+        begin(is_right);
+        for (size_t i = 0; i < sizeof order / sizeof *order; i++)
+            check(read_piece(order[i], 0) == CAUSE_NONE);
+        check(read_piece(PIECES - 1, 0) == (is_right ? CAUSE_NONE : CAUSE_CONFLICT));
+        end();
+    }
+}
+
 static const struct test tests[] = {
     { "the hash decides", the_hash_decides },
     { "a file that is replaced in a pause is neither right nor wrong",
@@ -125,6 +139,8 @@ static const struct test tests[] = {
     { "no part of a wrong copy is read", no_part_of_a_wrong_copy_is_read },
     { "a larger wrong copy loses its last piece, and then all",
         a_larger_wrong_copy_loses_its_last_piece_and_then_all },
+    { "pieces out of order do not skip the comparison",
+        pieces_out_of_order_do_not_skip_the_comparison },
 };
 
 TEST_MAIN(tests)

@@ -72,6 +72,7 @@ static enum outcome
 copy_base(struct staging *self, uint64_t end, struct report *report)
 {
     enum outcome outcome = DONE;
+    const uint64_t ahead_key = ahead_key_new();
 
     while (outcome == DONE && self->size < end && goes_on(self)) {
         const size_t length =
@@ -80,7 +81,8 @@ copy_base(struct staging *self, uint64_t end, struct report *report)
             .offset = self->size,
             .into = memory_new(length),
             .length = length,
-            .may_yield = true };
+            .may_yield = true,
+            .ahead_key = ahead_key };
         struct body body;
 
         if (self->base[0])
