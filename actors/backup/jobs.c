@@ -17,9 +17,10 @@ enum {
     TURN_NS = 5000000, /* then the mailbox is read again */
     SMALL_BYTES = 64 << 10,
     RESERVED_MAX = 64 << 20,
-    RESERVED_MIN = 512 << 10,   /* for a file that is not small */
-    RESERVED_STREAM = 16 << 20, /* so a disk writes few large files at once */
-    PARTS_AHEAD = 5,            /* multipart upload: the parts being sent, and the next part */
+    RESERVED_BUCKET_MAX = 96 << 20, /* a second file uses the line while an upload begins or ends */
+    RESERVED_MIN = 512 << 10,       /* for a file that is not small */
+    RESERVED_STREAM = 16 << 20,     /* so a disk writes few large files at once */
+    PARTS_AHEAD = 5,                /* multipart upload: the parts being sent, and the next part */
 };
 
 static uint64_t
@@ -436,8 +437,9 @@ static struct job *
 next_ready(const struct backup *self)
 {
     const struct jobs *jobs = &self->jobs;
-    const bool has_memory = jobs->large &&
-        (jobs->reserved == 0 || jobs->reserved + jobs->large->reserved <= RESERVED_MAX);
+    const uint64_t most = self->args.backend.bucket ? RESERVED_BUCKET_MAX : RESERVED_MAX;
+    const bool has_memory =
+        jobs->large && (jobs->reserved == 0 || jobs->reserved + jobs->large->reserved <= most);
     struct job *job =
         has_memory && !(jobs->small && jobs->small->offer.awaited) ? jobs->large : jobs->small;
 

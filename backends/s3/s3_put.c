@@ -9,7 +9,7 @@
 #include "base/content_hash.h"
 #include "base/crypto/cipher.h"
 
-enum { PARTS_SENT = 4 /* at once */, UPLOADS_BYTES = 256 << 20 };
+enum { PARTS_SENT = 4 /* at once */, UPLOADS_BYTES = 128 << 20 };
 
 static const uint64_t object_max = S3_PARTS_MAX * (UINT64_C(5) << 30); /* bytes; limit of S3 */
 
