@@ -174,6 +174,14 @@ names_free(struct names *names)
     *names = (struct names){ 0 };
 }
 
+void
+flat_listing_fini(struct flat_listing *flat)
+{
+    names_free(&flat->keys);
+    free(flat->after);
+    flat->after = NULL;
+}
+
 enum outcome
 blocking_list(struct blocking place, const struct listing *listing, struct names *names,
     struct report *report)

@@ -214,6 +214,7 @@ struct listing {
     const char *after; /* begin after this name; NULL: after the last page */
     size_t limit;      /* of names; > 0 */
     bool is_raw; /* one page in any order, also with links and devices; the entries mean nothing */
+    struct flat_listing *flat; /* a hint: the caller walks the whole place; or NULL */
 };
 
 /* A page in byte order. Start with zeros. Later pages may lack changes since the first page. */
@@ -229,10 +230,21 @@ struct names {
     size_t rest_offset;
 };
 
+/*
+ * The keys that a bucket has read ahead for one walk. Start with zeros. A directory from these keys
+ * may lack changes since the start of the walk, and a missing directory is empty.
+ */
+struct flat_listing {
+    char *after; /* the keys follow this key */
+    struct names keys;
+    bool is_unsupported; /* by the service */
+};
+
 enum outcome blocking_list(struct blocking, const struct listing *, struct names *,
     struct report *);
 void names_add(struct names *, const char *name, const struct entry *);
 void names_free(struct names *); /* leaves zeros */
+void flat_listing_fini(struct flat_listing *);
 
 static inline bool
 is_absent(enum outcome outcome, const struct report *report)

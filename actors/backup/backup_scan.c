@@ -117,6 +117,7 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
 
     manifest_get(&self->manifest, path, &item);
     expected->position = item.row.position;
+    expected->etag = item.copy.etag;
     if (path_is_internal(view_of(path)))
         expect_internal(self, fiber, view_of(path), &item, expected);
     else if (item.row.state != ITEM_APPLIED || job_of_path(self, path))
@@ -154,7 +155,7 @@ on_scan(void *arg, struct envelope *envelope)
     self->scans_manifest = m->depth == SCAN_CONTENT ||
         (m->depth > SCAN_EXTRAS &&
             (backup_has(self, HAS_NO_NETWORK) || self->manifest.read_until_ms > 0));
-    self->manifest.may_be_replaced |= m->rewrites && m->after.length == 0;
+    self->manifest.may_be_replaced |= m->after_failover && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0) {
         claim_want_read(self);
         self->claim->lifecycle.due_ms = 0;

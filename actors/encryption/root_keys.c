@@ -25,6 +25,16 @@ root_keys_include(const struct keys *keys, uint64_t id)
     return id == 0;
 }
 
+uint64_t
+root_keys_set_id(const struct keys *keys)
+{
+    uint64_t id = 0;
+
+    for (unsigned root = 0; keys && root < keys_count(keys); root++)
+        id ^= keys_id(keys, root);
+    return id;
+}
+
 bool
 root_keys_have_changed(const struct keys *before, const struct keys *after)
 {

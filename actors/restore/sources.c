@@ -416,7 +416,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
         return DONE;
     walk_init(&walk, source->place.kind, source->place.backend, "/");
     walk.fiber = fiber;
-    walk.reports_denied = true;
+    walk.reports_denied = walk.reads_ahead = true;
     for (enum walk_step step = walk_next(&walk); step < WALK_OVER; step = walk_next(&walk)) {
         if (step == WALK_DENIED || is_foreign(&walk))
             walk_prune(&walk);

@@ -36,6 +36,7 @@ struct scanner {
     struct message_scan order; /* without `after` */
     struct fibers fibers;
     struct level *levels;
+    struct flat_listing flat;
     struct bytes rows, seen;
     size_t row; /* the offset of the next path in `rows` */
     char after[PATH_BYTES_MAX + 1];
@@ -45,11 +46,19 @@ struct scanner {
     struct report failure; /* an empty text: the scan goes on */
 };
 
+/* A path of the rows, of the listing, or of both. */
+struct merged {
+    char path[PATH_BYTES_MAX + 1];
+    bool is_listed;
+    struct entry entry; /* zeros unless listed */
+};
+
 /* One path. */
 struct comparison {
     struct scanner *scanner;
     struct blocking place;
     struct expected expected;
+    bool is_listed;
     struct entry entry;
     struct message_seen seen;
     const char *path;
@@ -239,18 +248,41 @@ read_header(struct comparison *self)
     return NO_DIFFERENCE;
 }
 
+static bool
+has_other_etag(const struct comparison *self)
+{
+    return self->expected.kind == EXPECT_FILE && self->expected.etag != 0 &&
+        self->expected.etag != self->entry.version;
+}
+
 /*
- * Compare one path to the depth of the scan. The listing may be old, so only a lookup shows a
- * difference.
+ * Return true if the listing shows that the path is right. A bucket lists neither the time nor the
+ * mode of a file. A late request of the last leader may have changed only these.
  */
-static enum finding_kind
-classify(struct comparison *self, bool is_listed)
+static bool
+is_right_as_listed(const struct comparison *self)
 {
     const struct message_scan *order = &self->scanner->order;
-    enum finding_kind kind = is_listed ? classify_entry(self) : FINDING_MISSING;
-    enum finding_kind unread;
+    const bool needs_metadata = order->after_failover || order->depth == SCAN_CONTENT;
 
-    if (kind != NO_DIFFERENCE) {
+    if (!self->is_listed || has_other_etag(self))
+        return false;
+    if (self->expected.kind == EXPECT_FILE && self->expected.etag != 0 && !needs_metadata)
+        return self->entry.size == self->expected.content.size;
+    return classify_entry(self) == NO_DIFFERENCE;
+}
+
+/*
+ * Compare one path to the depth of the scan. The listing may be old, so only a lookup shows a
+ * difference. Another ETag is a difference even with the right bytes: the repair records that ETag.
+ */
+static enum finding_kind
+classify(struct comparison *self)
+{
+    const struct message_scan *order = &self->scanner->order;
+    enum finding_kind kind = NO_DIFFERENCE, unread;
+
+    if (!is_right_as_listed(self)) {
         struct lookup lookup = { .path = self->path };
         const enum outcome outcome = blocking_lookup(self->place, &lookup, &self->report);
 
@@ -263,9 +295,10 @@ classify(struct comparison *self, bool is_listed)
                                                                               : NO_DIFFERENCE;
     if (kind != NO_DIFFERENCE)
         return kind;
-    return order->depth == SCAN_CONTENT && self->expected.kind >= EXPECT_FILE
+    kind = order->depth == SCAN_CONTENT && self->expected.kind >= EXPECT_FILE
         ? classify_content(self)
         : unread;
+    return kind == NO_DIFFERENCE && has_other_etag(self) ? FINDING_DIFFERENT : kind;
 }
 
 static bool
@@ -297,6 +330,7 @@ is_row_unchanged(struct comparison *self)
     if (!expect(self->scanner, self->place.fiber, self->path, &now))
         return false;
     return now.kind == before->kind && now.position == before->position &&
+        now.etag == before->etag &&
         memcmp(now.content.hash, before->content.hash, CONTENT_HASH_BYTES) == 0;
 }
 
@@ -323,7 +357,7 @@ compare_job(struct fiber *fiber, void *scanner, void *take_comparison, struct re
 
     (void) unused;
     comparison->place.fiber = fiber;
-    seen->kind = confirm(comparison, classify(comparison, comparison->entry.version != 0));
+    seen->kind = confirm(comparison, classify(comparison));
     seen->path = view_of(comparison->path);
     seen->position = comparison->expected.position;
     seen->size =
@@ -356,7 +390,8 @@ list_page(struct scanner *self, struct blocking place, struct level *level)
 {
     struct report report;
     const enum outcome outcome = blocking_list(place,
-        &(struct listing){ .path = level->directory, .limit = PAGE_NAMES }, &level->page, &report);
+        &(struct listing){ .path = level->directory, .limit = PAGE_NAMES, .flat = &self->flat },
+        &level->page, &report);
 
     level->at = 0;
     if (outcome != DONE && !level->directory[1])
@@ -433,12 +468,9 @@ load_rows(struct scanner *self, struct fiber *fiber, const char *after)
         self->failure = report;
 }
 
-/*
- * Take the next path of the rows and the listing. False at the end. The version of the entry is 0
- * if only a row has the path.
- */
+/* Take the next path of the rows and the listing. False at the end. */
 static bool
-next_path(struct scanner *self, struct blocking place, char *path, struct entry *entry)
+next_path(struct scanner *self, struct blocking place, struct merged *next)
 {
     struct level *level = first_level(self);
     const char *row = self->row < self->rows.length ? self->rows.at + self->row : NULL;
@@ -446,25 +478,25 @@ next_path(struct scanner *self, struct blocking place, char *path, struct entry 
 
     if (!level && !row)
         return false;
-    strcpy(path, order <= 0 ? level->path : row);
-    *entry = order <= 0 ? level->page.at[level->at - 1].entry : (struct entry){ .size = 0 };
-    entry->version = order <= 0;
+    strcpy(next->path, order <= 0 ? level->path : row);
+    next->entry = order <= 0 ? level->page.at[level->at - 1].entry : (struct entry){ .size = 0 };
+    next->is_listed = order <= 0;
     if (order <= 0)
         level_advance(self, place, level);
-    self->row += order >= 0 ? strlen(path) + 1 : 0;
+    self->row += order >= 0 ? strlen(next->path) + 1 : 0;
     if (order >= 0 && self->row == self->rows.length)
-        load_rows(self, place.fiber, path);
+        load_rows(self, place.fiber, next->path);
     return true;
 }
 
 static bool
-needs_comparison(const struct scanner *self, const char *path, const struct entry *entry,
+needs_comparison(const struct scanner *self, const struct merged *next,
     const struct expected *expected)
 {
-    const bool is_reported = strcmp(path, self->after) <= 0;
-    const bool is_rightly_absent = entry->version == 0 && !must_exist(self, expected);
-    const bool is_internal_directory =
-        entry->is_directory && expected->kind != EXPECT_FILE && path_is_internal(view_of(path));
+    const bool is_reported = strcmp(next->path, self->after) <= 0;
+    const bool is_rightly_absent = !next->is_listed && !must_exist(self, expected);
+    const bool is_internal_directory = next->entry.is_directory && expected->kind != EXPECT_FILE &&
+        path_is_internal(view_of(next->path));
     const bool is_beyond_depth =
         self->order.depth == SCAN_EXTRAS && expected->kind != EXPECT_NOTHING;
 
@@ -472,8 +504,9 @@ needs_comparison(const struct scanner *self, const char *path, const struct entr
 }
 
 static void
-visit(struct scanner *self, struct blocking place, const char *path, const struct entry *entry)
+visit(struct scanner *self, struct blocking place, const struct merged *next)
 {
+    const char *path = next->path;
     struct comparison *comparison = memory_new(sizeof *comparison + strlen(path) + 1);
     const struct expected *expected = &comparison->expected;
     const bool is_ours =
@@ -481,11 +514,12 @@ visit(struct scanner *self, struct blocking place, const char *path, const struc
 
     comparison->scanner = self;
     comparison->place = place;
-    comparison->entry = *entry;
+    comparison->is_listed = next->is_listed;
+    comparison->entry = next->entry;
     comparison->path = strcpy((char *) (comparison + 1), path);
-    if (is_ours && entry->is_directory)
+    if (is_ours && next->entry.is_directory)
         enter(self, place, path);
-    if (!is_ours || !needs_comparison(self, path, entry, expected))
+    if (!is_ours || !needs_comparison(self, next, expected))
         free(comparison);
     else if (place.kind->traits & HAS_NO_NETWORK)
         compare_job(place.fiber, self, comparison, NULL);
@@ -505,26 +539,26 @@ scan_job(struct fiber *fiber, void *scanner, void *arg, struct report *unused)
 {
     struct scanner *self = scanner;
     const struct blocking place = { self->source.place.kind, self->source.place.backend, fiber };
-    char path[PATH_BYTES_MAX + 1];
-    struct entry entry;
+    struct merged next;
 
     (void) arg, (void) unused;
     sleep_until(self, fiber, 0); /* a job that is still starting cannot start other jobs */
     load_rows(self, fiber, self->after);
     enter(self, place, "/");
-    while (goes_on(self, fiber) && next_path(self, place, path, &entry)) {
-        visit(self, place, path, &entry);
+    while (goes_on(self, fiber) && next_path(self, place, &next)) {
+        visit(self, place, &next);
         if (self->fibers.running_count > self->source.width)
             await_comparisons(self, fiber);
         if (self->fibers.running_count == 1 && goes_on(self, fiber) &&
-            strcmp(path, self->after) > 0)
-            strcpy(self->after, path);
+            strcmp(next.path, self->after) > 0)
+            strcpy(self->after, next.path);
         yield_if_due(self, fiber);
     }
     await_comparisons(self, fiber);
     send_report(self, fiber, true);
     while (self->levels)
         level_free(self, self->levels);
+    flat_listing_fini(&self->flat);
     return DONE;
 }
 

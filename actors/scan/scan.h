@@ -11,6 +11,9 @@
  * A scan changes no file, needs no lock, and can begin after any path.  A difference counts only if
  * the row is the same before and after the comparison.  The journal turns differences into findings
  * (actors/journal/scans/scans.h).  The scan works in short turns, so its actor goes on.
+ *
+ * In a bucket, all directories come from one flat listing.  An object with the expected ETag and
+ * size needs no request of its own.
  */
 #include "actors/catalog/catalog.h"
 #include "actors/runtime/actor.h"
@@ -36,6 +39,7 @@ struct expected {
     } kind;
     uint64_t position;
     struct fingerprint content; /* without a hash, any readable file is right; time 0: any time */
+    uint64_t etag;              /* the entry.version of an object with that content; 0: unknown */
     uint32_t mode;              /* 0: any mode */
     enum { ANY_ATTRIBUTES, SAME_LENGTH, SAME_ATTRIBUTES } compares;
     struct attributes attributes;

@@ -67,6 +67,7 @@ walk_fini(struct walk *self)
 {
     while (self->level_count > 0)
         pop(self);
+    flat_listing_fini(&self->flat);
     free(self->levels);
     self->levels = NULL;
 }
@@ -102,8 +103,10 @@ list(struct walk *self)
         strcpy(self->path, "/");
     self->path[level->path_bytes ? level->path_bytes : 1] = '\0';
     outcome = blocking_list((struct blocking){ self->kind, self->backend, self->fiber },
-        &(struct listing){ .path = self->path, .limit = level->limit }, &level->page,
-        &self->report);
+        &(struct listing){ .path = self->path,
+            .limit = level->limit,
+            .flat = self->reads_ahead ? &self->flat : NULL },
+        &level->page, &self->report);
     level->page.has_more &= level->page.count > 0;
     if (outcome != DONE && self->reports_denied && self->report.cause == CAUSE_PERMISSION_DENIED)
         return false;

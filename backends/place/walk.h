@@ -30,6 +30,7 @@ struct walk_level;
 struct walk {
     /* Set by the owner between init and the first next. */
     bool reports_denied, shows_internal;
+    bool reads_ahead;    /* for a walk to the end: see struct flat_listing */
     struct fiber *fiber; /* waits for the backend, as in backends/backend.h */
 
     /* Valid after WALK_ENTRY, until the next call. */
@@ -42,6 +43,7 @@ struct walk {
     /* Private. */
     const struct backend_kind *kind;
     struct backend *backend;
+    struct flat_listing flat;
     struct walk_level *levels;
     size_t level_count, level_capacity;
     bool descends; /* the next step enters the last returned entry */

@@ -103,6 +103,7 @@ walk_all(struct plan_preview *self, const struct backend_kind *kind, struct back
     enum outcome outcome;
 
     walk_init(walk, kind, primary, "/");
+    walk->reads_ahead = true;
     while (walk_next(walk) == WALK_ENTRY)
         if (!walk->entry.is_directory)
             count_file(self, was, is, walk->path, walk->entry.size);

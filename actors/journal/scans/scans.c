@@ -8,8 +8,8 @@
  *     failover    takeover_scan_s after an election      entries of a bucket      remedies
  *     asked       at a VERIFY; interrupts other scans    as the client says
  *
- * The catalog has the progress of a scheduled scan, so that scan goes on after a restart. Downloads
- * cost money, so the scheduled scan of a bucket reads only the headers.
+ * The catalog has the progress of a scheduled scan, so that scan goes on after a restart. Requests
+ * cost money, so the scheduled scan of a bucket reads no content, and rarely the headers.
  */
 #include "actors/journal/scans/scans_internal.h"
 
@@ -29,6 +29,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+
+#define KEY_SET "key_set/" /* in the catalog, with the id of a place */
 
 enum {
     SILENT_MS = 30000,
@@ -122,6 +124,43 @@ save_progress(struct journal *self, unsigned place, const char *after)
     journal_touch(self);
 }
 
+/* Record the set of root keys that the headers of a place were checked with. */
+static void
+save_key_set(struct journal *self, unsigned place, uint64_t key_set)
+{
+    char *name = memory_print(KEY_SET "%" PRIu32, place_id(self, place));
+
+    catalog_note_number(self->catalog, name, key_set);
+    journal_touch(self);
+    free(name);
+}
+
+/* Return true if the root keys have changed since that record, or else since the first call. */
+static bool
+has_new_key_set(struct journal *self, unsigned place)
+{
+    char *name = memory_print(KEY_SET "%" PRIu32, place_id(self, place));
+    const uint64_t saved = catalog_number(self->catalog, name);
+    const uint64_t current = root_keys_set_id(self->conf->keys);
+
+    free(name);
+    if (saved == 0 && current != 0)
+        save_key_set(self, place, current);
+    return saved != 0 && saved != current;
+}
+
+/* Choose the depth of a scheduled scan. The same keys still open an unchanged object. */
+static enum scan_depth
+scheduled_depth(struct journal *self, unsigned place)
+{
+    const bool is_bucket =
+        place > 0 ? self->backups[place - 1].args.bucket : self->primary_args.bucket;
+
+    if (!is_bucket)
+        return SCAN_CONTENT;
+    return has_new_key_set(self, place) ? SCAN_KEYS : SCAN_ENTRIES;
+}
+
 /* ---- orders -------------------------------------------------------------------------------- */
 
 /* Tell the place to go on with its scan, or to stop. */
@@ -161,7 +200,8 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
             .depth = depth,
             .keys = self->conf->keys && depth >= SCAN_KEYS,
             .throttled = purpose == SCHEDULED_SCAN,
-            .rewrites = purpose == FAILOVER_SCAN };
+            .after_failover = purpose == FAILOVER_SCAN };
+    scan->key_set = scan->order.keys && !after[0] ? root_keys_set_id(self->conf->keys) : 0;
     findings_set_ticket(self, place, scan->order.ticket);
     strcpy(scan->after, after);
     send_order(self, place);
@@ -193,21 +233,21 @@ static uint64_t
 follow_schedule(struct journal *self, unsigned place)
 {
     const uint64_t interval_s = self->conf->settings.scan_interval_s;
-    const bool is_bucket =
-        place > 0 ? self->backups[place - 1].args.bucket : self->primary_args.bucket;
     struct scanning *scan = scanning_of(self, place);
     struct catalog_scan saved;
+    enum scan_depth depth;
     uint64_t age_s;
 
     if (clock_ms() < scan->due_ms && scan->epoch == self->epoch)
         return scan->due_ms;
     age_s = load_schedule(self, place, &saved);
+    depth = scheduled_depth(self, place);
     scan->epoch = self->epoch;
     scan->due_ms = clock_ms();
     if (interval_s > 0 && (age_s >= interval_s || saved.after[0])) {
         LOG(INFO, "scan_begins", "place=%s after=%s", place_name(self, place),
             log_quote(saved.after));
-        begin(self, place, SCHEDULED_SCAN, is_bucket ? SCAN_KEYS : SCAN_CONTENT, saved.after);
+        begin(self, place, SCHEDULED_SCAN, depth, saved.after);
     } else {
         scan->due_ms += interval_s > 0 && interval_s - age_s < AGAIN_MS / 1000
             ? 1000 * (interval_s - age_s)
@@ -416,6 +456,8 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
     struct scanning *scan = scanning_of(self, place);
 
     clear_passed(self, place, NULL);
+    if (scan->key_set != 0)
+        save_key_set(self, place, scan->key_set);
     if (scan->ends_fill)
         feed_note_filled(self, place - 1);
     if (scan->running == SCHEDULED_SCAN || scan->order.depth == SCAN_CONTENT) {

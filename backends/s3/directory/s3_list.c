@@ -111,6 +111,26 @@ listed_next(struct job *job, const struct list_query *query, struct listed_page 
         job->place->name, query->prefix);
 }
 
+enum outcome
+listed_next_settled(struct job *job, const struct list_query *query, struct listed_page *page)
+{
+    const enum outcome outcome = job_sleep(job, uncertain_until_ms(job->place, query->prefix));
+
+    return outcome == DONE ? listed_next(job, query, page) : outcome;
+}
+
+struct entry
+listed_entry(const struct listed *listed)
+{
+    return (struct entry){ .is_directory = listed->is_prefix,
+        .mode = listed->is_prefix ? 0755 : 0644,
+        .size = listed->size,
+        .mtime_ns = listed->mtime_ns,
+        .is_dated_late = true,
+        .may_be_archived = listed->may_be_archived,
+        .version = listed->is_prefix ? 1 : version_of(listed->tag) };
+}
+
 void
 listed_free(struct listed_page *page)
 {
@@ -164,31 +184,46 @@ by_name(const void *a, const void *b)
     return strcmp(((const struct name *) a)->name, ((const struct name *) b)->name);
 }
 
+/* Add an object, or the prefix of a subdirectory. */
 static void
-add_item(struct directory *directory, const struct listed *listed)
+add_key(struct directory *directory, const char *key, struct entry entry)
 {
-    const size_t above = strlen(directory->key), length = strlen(listed->key);
+    const size_t above = strlen(directory->key), length = strlen(key);
     char name[NAME_BYTES_MAX + 1];
 
-    if (strcmp(listed->key + above, MOVED) == 0 ||
-        strcmp(listed->key + above, UPLOAD_RECORDS "/") == 0)
+    if (strcmp(key + above, MOVED) == 0 || strcmp(key + above, UPLOAD_RECORDS "/") == 0)
         return; /* knarr's own objects */
-    directory->exists = directory->exists || !is_internal_key(listed->key, above);
+    directory->exists = directory->exists || !is_internal_key(key, above);
     if (length <= above)
         return; /* the marker */
-    if ((listed->is_prefix && !key_fits_xml(listed->key)) ||
+    if ((entry.is_directory && !key_fits_xml(key)) ||
         !key_name(directory->place,
-            (struct view){ listed->key + above, length - above - listed->is_prefix }, name) ||
+            (struct view){ key + above, length - above - entry.is_directory }, name) ||
         name_is_temporary(name))
         return; /* a key without a legal path */
-    names_add(&directory->all, name,
-        &(struct entry){ .is_directory = listed->is_prefix,
-            .mode = listed->is_prefix ? 0755 : 0644,
-            .size = listed->size,
-            .mtime_ns = listed->mtime_ns,
-            .is_dated_late = true,
-            .may_be_archived = listed->may_be_archived,
-            .version = listed->is_prefix ? 1 : version_of(listed->tag) });
+    names_add(&directory->all, name, &entry);
+}
+
+/* Add the names that the window has. The keys below a subdirectory follow each other. */
+static void
+add_window(struct directory *directory, const struct flat_listing *flat)
+{
+    const size_t above = strlen(directory->key);
+    char *subdirectory = NULL;
+
+    for (size_t i = flat_index_after(flat, directory->key);
+         i < flat->keys.count && strncmp(flat->keys.at[i].name, directory->key, above) == 0; i++) {
+        const char *key = flat->keys.at[i].name, *slash = strchr(key + above, '/');
+
+        if (!slash) {
+            add_key(directory, key, flat->keys.at[i].entry);
+        } else if (!subdirectory || !view_begins(view_of(key), subdirectory)) {
+            free(subdirectory);
+            subdirectory = memory_copy(key, (size_t) (slash + 1 - key));
+            add_key(directory, subdirectory, listed_entry(&(struct listed){ .is_prefix = true }));
+        }
+    }
+    free(subdirectory);
 }
 
 /* Pack the names after names->last, each after its entry. A file hides a directory of its name. */
@@ -213,30 +248,41 @@ pack_sorted(struct names *all, struct names *names)
 
 /* ---- fetching the listing ------------------------------------------------------------------- */
 
-/*
- * List the whole directory. Each page waits until no key is uncertain. A writer lists in order to
- * compare; the comparison would miss a late object, and the object would stay.
- */
+/* List the directory with a delimiter: after a key, or from the start. */
 static enum outcome
-fill(struct job *job, struct directory *directory)
+fill(struct job *job, struct directory *directory, const char *after)
 {
-    const struct list_query query = { .prefix = directory->key, .is_shallow = true };
+    const struct list_query query = { .prefix = directory->key,
+        .after = after,
+        .is_shallow = true };
     struct listed_page page = { 0 };
     enum outcome outcome;
 
     do {
-        outcome = job_sleep(job, uncertain_until_ms(job->place, directory->key));
-        if (outcome == DONE)
-            outcome = listed_next(job, &query, &page);
+        outcome = listed_next_settled(job, &query, &page);
         if (outcome == DONE && directory->all.count > NAMES_MAX)
             outcome =
                 report_set(&job->report, REFUSED, CAUSE_TOO_LARGE, "%s: %s has more than %d names",
                     job->place->name, path_excerpt(directory->path).text, NAMES_MAX);
         for (size_t i = 0; i < page.count && outcome == DONE; i++)
-            add_item(directory, &page.at[i]);
+            add_key(directory, page.at[i].key, listed_entry(&page.at[i]));
     } while (outcome == DONE && page.has_more);
     listed_free(&page);
     return outcome;
+}
+
+static enum outcome
+fill_from_window(struct job *job, struct directory *directory, struct flat_listing *flat)
+{
+    const enum outcome outcome = flat_move_to(job, flat, directory->key);
+
+    if (outcome != DONE)
+        return outcome;
+    if (flat->is_unsupported)
+        return fill(job, directory, NULL);
+    directory->exists = true; /* the window may begin after the marker */
+    add_window(directory, flat);
+    return flat_has_tree(flat, directory->key) ? DONE : fill(job, directory, flat_last_key(flat));
 }
 
 static enum outcome
@@ -246,7 +292,7 @@ fill_from_past(struct job *job, struct directory *directory, uint64_t at_ns)
     const enum outcome outcome = versions_find(job, directory->key, at_ns, &versions);
 
     for (size_t i = 0; i < versions.count && outcome == DONE; i++)
-        add_item(directory, &versions.at[i].listed);
+        add_key(directory, versions.at[i].listed.key, listed_entry(&versions.at[i].listed));
     versions_fini(&versions);
     return outcome;
 }
@@ -269,9 +315,20 @@ refuse_missing(struct job *job, const struct directory *directory)
         job->place->name, path_excerpt(directory->path).text);
 }
 
-static enum outcome
-fetch_names(struct job *job, const char *path, struct names *names)
+/*
+ * Return true if a flat listing saves work. The root may have large trees of other programs. A
+ * service without metadata is a gateway to real directories, and walks them for a flat listing.
+ */
+static bool
+prefers_flat(const struct backend *place, const struct listing *listing)
 {
+    return listing->flat && listing->path[1] && !place->bucket->loses_metadata;
+}
+
+static enum outcome
+fetch_names(struct job *job, const struct listing *listing, struct names *names)
+{
+    const char *path = listing->path;
     uint64_t at_ns;
     struct directory directory = { .place = job->place,
         .path = path,
@@ -280,7 +337,12 @@ fetch_names(struct job *job, const char *path, struct names *names)
 
     if (!directory.key)
         return REFUSED;
-    outcome = at_ns > 0 ? fill_from_past(job, &directory, at_ns) : fill(job, &directory);
+    if (at_ns > 0)
+        outcome = fill_from_past(job, &directory, at_ns);
+    else if (prefers_flat(job->place, listing))
+        outcome = fill_from_window(job, &directory, listing->flat);
+    else
+        outcome = fill(job, &directory, NULL);
     if (outcome == DONE && at_ns == 0 && !directory.exists && path[1])
         outcome = refuse_missing(job, &directory);
     if (outcome == DONE)
@@ -293,8 +355,7 @@ fetch_names(struct job *job, const char *path, struct names *names)
 enum outcome
 directory_list(struct job *job, const struct listing *listing, struct names *names)
 {
-    const enum outcome outcome =
-        names->rest.length > 0 ? DONE : fetch_names(job, listing->path, names);
+    const enum outcome outcome = names->rest.length > 0 ? DONE : fetch_names(job, listing, names);
 
     while (names->rest_offset < names->rest.length && names->count < listing->limit) {
         const char *packed = names->rest.at + names->rest_offset;

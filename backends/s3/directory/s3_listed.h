@@ -24,6 +24,7 @@ struct listed_page {
     char key[3 * KEY_MAX + 1];
     bool is_listing, is_encoded;
 };
+struct entry listed_entry(const struct listed *);
 uint64_t listed_time(const char *text); /* parses a listing's time to ns since the epoch */
 
 /* The objects that a LIST asks for. */
@@ -39,6 +40,11 @@ struct list_query {
  * except the last page. After a failure the page is zeroed.
  */
 enum outcome listed_next(struct job *, const struct list_query *, struct listed_page *);
+/*
+ * The same, but first wait until no key below the prefix is uncertain. A writer lists in order to
+ * compare; the comparison would miss a late object, and the object would stay.
+ */
+enum outcome listed_next_settled(struct job *, const struct list_query *, struct listed_page *);
 void listed_free(struct listed_page *); /* also zeroes the page */
 
 /* The first objects below a key. Internal files may be late, and are no content. */
@@ -47,6 +53,15 @@ struct below {
 };
 enum outcome listed_below(struct job *, const char *key,
     struct below *); /* false after a failure */
+
+/*
+ * s3_flat.c: bring the first keys below a directory's prefix into the window. The other functions
+ * need DONE, and a service that supports flat listings.
+ */
+enum outcome flat_move_to(struct job *, struct flat_listing *, const char *prefix);
+bool flat_has_tree(const struct flat_listing *, const char *prefix); /* all keys below the prefix */
+size_t flat_index_after(const struct flat_listing *, const char *key);
+const char *flat_last_key(const struct flat_listing *);
 
 /*
  * s3_recent.c: objects that this handle uploaded in the last minute, and that a service may list

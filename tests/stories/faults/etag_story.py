@@ -10,7 +10,7 @@ from envelope import decrypt
 from proxy import Proxy
 from s3_story import MIB, content, objects, on, store
 from services import Ceph, Swift
-from support import has, main, same
+from support import has, main, same, until
 
 FILES = {"small": os.urandom(100), "staged": os.urandom(MIB), "in-parts": os.urandom(11 * MIB)}
 PARTS = {"part_bytes": 5 * MIB}
@@ -154,6 +154,72 @@ def refused_copies(site, service):
             same(objects(service, "openviking/default/resources/d/"), {})
 
 
+def scheduled_scan(site, proxy, item):
+    """Restart with encryption, and return the requests for files up to the end of a scheduled scan."""
+    def scans():
+        return site.logged().count("scan_done place=store")
+
+    same(site.stop(), 0)
+    configure(site, item, knarr={"scan_interval_s": 1})
+    proxy.count()
+    site.start()
+    before = scans()
+    until(lambda: scans() > before + 1, "two scans have ended")
+    return [request for request in proxy.count() if "/d/" in request]
+
+
+def cheap_scans(site, service):
+    for number in range(40):
+        os.makedirs(site.path("source", "%d+" % number))
+        with open(site.path("source", "%d+" % number, "f"), "w") as file:
+            file.write(str(number))
+    with Proxy(service) as proxy:
+        item = store(proxy, s3=PARTS)
+        configure(site, item)
+        site.knarr("key", "init")
+        site.start()
+        site.knarr("import", site.path("source"), "old")
+        put_files(site, "old")
+        site.knarr("mv", "old", "d")
+        site.in_sync()
+        same(scheduled_scan(site, proxy, item), [])
+        site.knarr("key", "rotate")
+        same(len(scheduled_scan(site, proxy, item)), 43, "each header once")
+        same(site.stop(), 0)
+        configure(site, item)
+        site.start()
+        site.knarr("verify")
+        proxy.count()
+        has(site.knarr("verify"), "store: 43 files, no findings")
+        requests = proxy.count()
+        assert len(requests) <= 12, requests
+
+
+def replace_with_same_metadata(service, key, data):
+    path = "/%s/openviking/%s" % (service.bucket, key)
+    headers = {name.lower(): value for name, value in service.ask("HEAD", path)[1].items()}
+    kept = {name: headers[name] for name in ("x-amz-meta-mtime", "x-amz-meta-mode")}
+    same(service.ask("PUT", path, body=data, headers=kept)[0], 200)
+
+
+def scan_findings(site, service):
+    site.configure([store(service, s3=PARTS)])
+    site.start()
+    put_files(site)
+    site.write("d/gone", "1", "--wait")
+    service.ask("DELETE", "/%s/openviking/default/resources/d/gone" % service.bucket)
+    put_foreign(service, "d-x/extra", b"2")
+    for name, data in ("small", FILES["small"][:50]), ("staged", bytes(MIB)), ("in-parts", FILES["in-parts"]):
+        replace_with_same_metadata(service, "default/resources/d/" + name, data)
+    lines = [line.split() for line in site.knarr("verify", code=1).splitlines() if "viking://" in line]
+    same({words[-1].split("/")[-1]: words[0] for words in lines},
+         {"gone": "missing", "extra": "held", "small": "damaged", "staged": "different", "in-parts": "different"})
+    service.ask("DELETE", "/%s/openviking/default/resources/d-x/extra" % service.bucket)
+    site.knarr("verify", "--repair")
+    site.knarr("verify")
+    check_files(service)
+
+
 stories = [
     ("a new time, mode or name and a comparison download no file from Ceph", on(Ceph, no_downloads)),
     ("a new time, mode or name and a comparison download no file from Swift", on(Swift, no_downloads)),
@@ -162,6 +228,9 @@ stories = [
     ("a rename copies no object that the service has not verified", on(Ceph, unverified_upload)),
     ("a new file or directory destroys no foreign object", on(Ceph, foreign_objects)),
     ("a refused COPY becomes an upload", on(Ceph, refused_copies)),
+    ("a scan asks Ceph for no single object, except once after a new key", on(Ceph, cheap_scans)),
+    ("a scan of Ceph finds missing, extra, replaced and truncated objects", on(Ceph, scan_findings)),
+    ("a scan of Swift finds missing, extra, replaced and truncated objects", on(Swift, scan_findings)),
 ]
 
 if __name__ == "__main__":

@@ -1,0 +1,196 @@
+/*
+ * A walk that reads ahead finds the same entries as a walk by directories, with few requests.
+ */
+#include "backends/place/walk.h"
+#include "backends/s3/s3_internal.h"
+#include "tests/backends/support/answers.h"
+#include "tests/backends/support/bucket.h"
+#include "tests/check.h"
+
+enum flaw { NO_FLAW, IGNORES_START, NEEDS_DELIMITER };
+
+static struct service {
+    struct names keys; /* sorted */
+    size_t page_keys;
+    enum flaw flaw;
+    struct bytes body;
+} service;
+
+static void
+take_key(char *key)
+{
+    names_add(&service.keys, key, &(struct entry){ .size = 0 });
+    free(key);
+}
+
+static int
+by_key(const void *a, const void *b)
+{
+    return strcmp(((const struct name *) a)->name, ((const struct name *) b)->name);
+}
+
+static void
+read_parameter(const char *url, const char *name, char value[KEY_MAX])
+{
+    const char *at = strstr(url, name) ? strstr(url, name) + strlen(name) : "";
+
+    snprintf(value, KEY_MAX, "%.*s", (int) strcspn(at, "&"), at);
+    key_decode(value);
+}
+
+static void
+take_text(char *text)
+{
+    bytes_add_text(&service.body, text);
+    free(text);
+}
+
+/* Answer a LIST. The token is the index of the next key. */
+static struct response
+list(const struct http_call *call)
+{
+    const bool is_shallow = strstr(call->url, "delimiter=");
+    char prefix[KEY_MAX], after[KEY_MAX], token[KEY_MAX], group[KEY_MAX] = "/";
+    size_t count = 0;
+
+    if (service.flaw == NEEDS_DELIMITER && !is_shallow)
+        return (struct response){ .status = 501, .body = "<Error><Code>NotImplemented</Code></Error>" };
+    read_parameter(call->url, "prefix=", prefix);
+    read_parameter(service.flaw == IGNORES_START ? "" : call->url, "start-after=", after);
+    read_parameter(call->url, "continuation-token=", token);
+    service.body.length = 0;
+    bytes_add_text(&service.body, "<ListBucketResult>");
+    for (size_t i = strtoul(token, NULL, 10); i < service.keys.count; i++) {
+        const char *key = service.keys.at[i].name, *slash;
+
+        if (strncmp(key, prefix, strlen(prefix)) != 0 || strcmp(key, after) <= 0 ||
+            view_begins(view_of(key), group))
+            continue;
+        if (count++ == service.page_keys) {
+            take_text(memory_print("<IsTruncated>true</IsTruncated>"
+                "<NextContinuationToken>%zu</NextContinuationToken>", i));
+            break;
+        }
+        slash = is_shallow ? strchr(key + strlen(prefix), '/') : NULL;
+        if (slash) {
+            snprintf(group, sizeof group, "%.*s/", (int) (slash - key), key);
+            take_text(memory_print("<CommonPrefixes><Prefix>%s</Prefix></CommonPrefixes>", group));
+        } else {
+            take_text(memory_print("<Contents><Key>%s</Key><Size>%zu</Size></Contents>", key, i));
+        }
+    }
+    bytes_add_text(&service.body, "</ListBucketResult>");
+    return (struct response){ .status = 200, .body = bytes_text(&service.body) };
+}
+
+/* Walk all trees but "/foreign", and return a line for each entry. */
+static char *
+walk_all(bool reads_ahead)
+{
+    struct backend *store = answers_open(bucket_at("http://store", "p", "key", "secret"));
+    struct bytes lines = { NULL, 0, 0 };
+    struct walk walk;
+
+    answers.to = list;
+    answers.asked = 0;
+    walk_init(&walk, backend_kind_find("s3"), store, "/");
+    walk.reads_ahead = reads_ahead;
+    while (walk_next(&walk) == WALK_ENTRY) {
+        char *line = memory_print("%s %d %zu\n", walk.path, walk.entry.is_directory, (size_t) walk.entry.size);
+
+        bytes_add_text(&lines, line);
+        free(line);
+        check(walk.flat.keys.count <= 17000);
+        if (strcmp(walk.path, "/foreign") == 0)
+            walk_prune(&walk);
+    }
+    check(walk.outcome == DONE && lines.length > 0);
+    walk_fini(&walk);
+    answers_close(&store);
+    return bytes_text(&lines);
+}
+
+/* Compare both walks, and remove the keys. Return the requests of the walk that reads ahead. */
+static unsigned
+compare_walks(size_t page_keys, enum flaw flaw)
+{
+    char *by_directories, *flat;
+
+    qsort(service.keys.at, service.keys.count, sizeof *service.keys.at, by_key);
+    service.page_keys = page_keys;
+    service.flaw = flaw;
+    by_directories = walk_all(false);
+    flat = walk_all(true);
+    check(strcmp(flat, by_directories) == 0);
+    free(by_directories);
+    free(flat);
+    names_free(&service.keys);
+    bytes_free(&service.body);
+    return answers.asked;
+}
+
+/* Add files, markers and directories whose keys sort differently from their names. */
+static void
+add_odd_keys(void)
+{
+    static const char *const names[] = { "!3F", "a", "a b", "a!3F", "a-b", "a.b", "a0", "b" };
+    const size_t count = sizeof names / sizeof *names;
+
+    for (size_t i = 0; i < count * count; i++) {
+        const char *upper = names[i / count], *lower = names[i % count];
+
+        if (i % 5 == 0)
+            take_key(memory_print("p/%s/%s", upper, lower));
+        if (i % 2 == 0)
+            take_key(memory_print("p/%s/%s/", upper, lower));
+        if (i % 3 != 0)
+            take_key(memory_print("p/%s/%s/d/f", upper, lower));
+    }
+}
+
+static void
+the_order_of_keys_hides_no_entry(void)
+{
+    for (size_t page_keys = 1; page_keys < 200; page_keys += 1 + page_keys / 2) {
+        add_odd_keys();
+        compare_walks(page_keys, NO_FLAW);
+    }
+}
+
+static void
+a_service_without_flat_listings_is_walked_by_directories(void)
+{
+    add_odd_keys();
+    compare_walks(3, IGNORES_START);
+    add_odd_keys();
+    compare_walks(3, NEEDS_DELIMITER);
+}
+
+static void
+a_walk_costs_its_pages_and_jumps_over_a_foreign_tree(void)
+{
+    for (unsigned i = 0; i < 10000; i++) {
+        take_key(memory_print("p/%s/d%u/f%u", i < 5000 ? "a" : "z", i / 50, i));
+        take_key(memory_print("p/foreign/%u", i));
+    }
+    check(compare_walks(1000, NO_FLAW) == 12);
+}
+
+static void
+a_tree_may_be_larger_than_the_window(void)
+{
+    for (unsigned i = 0; i < 20000; i++) {
+        take_key(memory_print("p/a/deep/d%u/f%u", i / 300, i));
+        take_key(memory_print("p/a/wide/f%u", i));
+    }
+    check(compare_walks(1000, NO_FLAW) <= 45);
+}
+
+static const struct test tests[] = {
+    { "the order of keys hides no entry", the_order_of_keys_hides_no_entry },
+    { "a service without flat listings is walked by directories", a_service_without_flat_listings_is_walked_by_directories },
+    { "a walk costs its pages and jumps over a foreign tree", a_walk_costs_its_pages_and_jumps_over_a_foreign_tree },
+    { "a tree may be larger than the window", a_tree_may_be_larger_than_the_window },
+};
+
+TEST_MAIN(tests)
