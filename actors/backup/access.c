@@ -120,6 +120,19 @@ found_pack(const char *name, const struct entry *entry, const struct attributes 
         packed);
 }
 
+/* Judge a drill's read of the manifest. The last piece of a large segment leaves a doubt. */
+static bool
+may_show_damaged_segment(const struct reading *reading, enum outcome outcome,
+    const struct report *report)
+{
+    if (!view_begins(view_of(reading->path), MANIFEST_DIRECTORY))
+        return false;
+    if (outcome != DONE)
+        return !is_absent(outcome, report);
+    return reading->offset + reading->got >= reading->entry.size &&
+        !segment_has_right_checksum((struct view){ reading->into, reading->got });
+}
+
 static enum outcome
 read_file(struct backup *self, struct fiber *fiber, struct access *access,
     const struct message_access *m, struct report *report)
@@ -139,6 +152,8 @@ read_file(struct backup *self, struct fiber *fiber, struct access *access,
     outcome = is_read ? versions_read(self, fiber, &reading, report)
                       : blocking_lookup(backup_place(self, fiber), &lookup, report);
     access->body.length = outcome == DONE ? reading.got : 0;
+    if (is_read && may_show_damaged_segment(&reading, outcome, report))
+        self->manifest.doubted_until = self->manifest.head.number + 1;
     found_pack("", is_read ? &reading.entry : &lookup.entry, &attributes, &access->found);
     return outcome;
 }

@@ -154,7 +154,8 @@ on_scan(void *arg, struct envelope *envelope)
     /* In a bucket, each segment costs a request. But a drill may have seen damage. */
     self->scans_manifest = m->depth == SCAN_CONTENT ||
         (m->depth > SCAN_EXTRAS &&
-            (backup_has(self, HAS_NO_NETWORK) || self->manifest.read_until_ms > 0));
+            (backup_has(self, HAS_NO_NETWORK) ||
+                self->manifest.head.first < self->manifest.doubted_until));
     self->manifest.may_be_replaced |= m->after_failover && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0) {
         claim_want_read(self);

@@ -362,6 +362,18 @@ read_file(struct blocking place, const char *path, struct bytes *file, struct re
         : outcome;
 }
 
+bool
+segment_has_right_checksum(struct view file)
+{
+    uint8_t checksum[CONTENT_HASH_BYTES];
+
+    if (file.length <= sizeof checksum)
+        return false;
+    file.length -= sizeof checksum;
+    content_hash_of(file, checksum);
+    return memcmp(checksum, file.at + file.length, sizeof checksum) == 0;
+}
+
 static enum outcome
 read_segment(struct blocking place, uint64_t number, struct segment *segment, struct report *report)
 {
@@ -369,16 +381,13 @@ read_segment(struct blocking place, uint64_t number, struct segment *segment, st
     const enum outcome outcome =
         read_file(place, segment_path(number, path), &segment->file, report);
     struct view items = bytes_view(&segment->file);
-    uint8_t checksum[CONTENT_HASH_BYTES];
     struct message head;
 
     segment->is_valid = false;
-    if (outcome != DONE || items.length <= sizeof checksum)
+    if (outcome != DONE || !segment_has_right_checksum(items))
         return outcome;
-    items.length -= sizeof checksum;
-    content_hash_of(items, checksum);
-    if (memcmp(checksum, items.at + items.length, sizeof checksum) != 0 ||
-        !message_next(&items, &head) || head.tag != SEGMENT)
+    items.length -= CONTENT_HASH_BYTES;
+    if (!message_next(&items, &head) || head.tag != SEGMENT)
         return DONE;
     if (head.segment.format != FORMAT)
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED,

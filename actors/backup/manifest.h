@@ -37,6 +37,7 @@ struct manifest {
     struct message_segment head;
     bool has_segments;
     uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
+    uint64_t doubted_until; /* set by the owner: a drill may have met damage in earlier segments */
     bool has_secrets;     /* set by the owner: old items tell about content that is now encrypted */
     bool may_be_replaced; /* set by the owner: a late request may have replaced a segment */
     bool had_plain;       /* at the opening: old items may tell about former plain copies */
@@ -149,5 +150,7 @@ void manifest_remove_obsolete(struct manifest *, struct blocking, uint64_t seq);
 /* manifest_index.c, only for manifest.c */
 uint64_t index_key(struct view hash); /* the first bytes, as a number */
 void index_put(struct manifest *, const struct item *, struct view packed, uint64_t due_ms);
+
+bool segment_has_right_checksum(struct view file);
 
 #endif

@@ -54,7 +54,8 @@ list(const struct http_call *call)
     size_t count = 0;
 
     if (service.flaw == NEEDS_DELIMITER && !is_shallow)
-        return (struct response){ .status = 501, .body = "<Error><Code>NotImplemented</Code></Error>" };
+        return (
+            struct response){ .status = 501, .body = "<Error><Code>NotImplemented</Code></Error>" };
     read_parameter(call->url, "prefix=", prefix);
     read_parameter(service.flaw == IGNORES_START ? "" : call->url, "start-after=", after);
     read_parameter(call->url, "continuation-token=", token);
@@ -68,7 +69,8 @@ list(const struct http_call *call)
             continue;
         if (count++ == service.page_keys) {
             take_text(memory_print("<IsTruncated>true</IsTruncated>"
-                "<NextContinuationToken>%zu</NextContinuationToken>", i));
+                                   "<NextContinuationToken>%zu</NextContinuationToken>",
+                i));
             break;
         }
         slash = is_shallow ? strchr(key + strlen(prefix), '/') : NULL;
@@ -83,31 +85,51 @@ list(const struct http_call *call)
     return (struct response){ .status = 200, .body = bytes_text(&service.body) };
 }
 
-/* Walk all trees but "/foreign", and return a line for each entry. */
-static char *
-walk_all(bool reads_ahead)
+struct listed_tree {
+    bool reads_ahead;
+    struct bytes lines; /* one for each entry */
+};
+
+/* Walk all trees but "/foreign". */
+static enum outcome
+walk_job(struct fiber *fiber, void *store, void *listed_tree, struct report *unused)
 {
-    struct backend *store = answers_open(bucket_at("http://store", "p", "key", "secret"));
-    struct bytes lines = { NULL, 0, 0 };
+    struct listed_tree *tree = listed_tree;
     struct walk walk;
 
-    answers.to = list;
-    answers.asked = 0;
+    (void) unused;
     walk_init(&walk, backend_kind_find("s3"), store, "/");
-    walk.reads_ahead = reads_ahead;
+    walk.fiber = fiber;
+    walk.reads_ahead = tree->reads_ahead;
     while (walk_next(&walk) == WALK_ENTRY) {
-        char *line = memory_print("%s %d %zu\n", walk.path, walk.entry.is_directory, (size_t) walk.entry.size);
+        char *line = memory_print("%s %d %zu\n", walk.path, walk.entry.is_directory,
+            (size_t) walk.entry.size);
 
-        bytes_add_text(&lines, line);
+        bytes_add_text(&tree->lines, line);
         free(line);
         check(walk.flat.keys.count <= 17000);
         if (strcmp(walk.path, "/foreign") == 0)
             walk_prune(&walk);
     }
-    check(walk.outcome == DONE && lines.length > 0);
+    check(walk.outcome == DONE && tree->lines.length > 0);
     walk_fini(&walk);
+    return DONE;
+}
+
+static char *
+walk_all(bool reads_ahead)
+{
+    struct backend *store = answers_open(bucket_at("http://store", "p", "key", "secret"));
+    struct fibers fibers = { .owner = store, .limit = 1 };
+    struct listed_tree tree = { .reads_ahead = reads_ahead };
+
+    answers.to = list;
+    answers.asked = 0;
+    for (fiber_start(&fibers, walk_job, NULL, &tree); fibers.running_count > 0; answers_turns(1))
+        fibers_resume(&fibers);
+    fibers_cancel(&fibers);
     answers_close(&store);
-    return bytes_text(&lines);
+    return bytes_text(&tree.lines);
 }
 
 /* Compare both walks, and remove the keys. Return the requests of the walk that reads ahead. */
@@ -188,8 +210,10 @@ a_tree_may_be_larger_than_the_window(void)
 
 static const struct test tests[] = {
     { "the order of keys hides no entry", the_order_of_keys_hides_no_entry },
-    { "a service without flat listings is walked by directories", a_service_without_flat_listings_is_walked_by_directories },
-    { "a walk costs its pages and jumps over a foreign tree", a_walk_costs_its_pages_and_jumps_over_a_foreign_tree },
+    { "a service without flat listings is walked by directories",
+        a_service_without_flat_listings_is_walked_by_directories },
+    { "a walk costs its pages and jumps over a foreign tree",
+        a_walk_costs_its_pages_and_jumps_over_a_foreign_tree },
     { "a tree may be larger than the window", a_tree_may_be_larger_than_the_window },
 };
 

@@ -150,7 +150,7 @@ def other_bytes(site, service):
     found = metadata_of(service, "a-b")
     same(service.ask("PUT", "/%s/openviking/default/resources/a-b" % service.bucket, body=b"a+b",
                      x_amz_meta_mtime=found["mtime"], x_amz_meta_mode=found["mode"])[0], 200)
-    same(verify(site), {})
+    same(verify(site), {("a-b", "store"): "different"}, "the ETag shows the change")
     same(verify(site, "--content"), {("a-b", "store"): "damaged"})
     same(repair(site), {("a-b", "store"): "damaged"})
     same(content(service, "a-b"), b"a-b")

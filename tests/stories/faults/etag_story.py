@@ -165,7 +165,7 @@ def scheduled_scan(site, proxy, item):
     site.start()
     before = scans()
     until(lambda: scans() > before + 1, "two scans have ended")
-    return [request for request in proxy.count() if "/d/" in request]
+    return [request for request in proxy.count().elements() if "/d/" in request]
 
 
 def cheap_scans(site, service):
@@ -188,18 +188,18 @@ def cheap_scans(site, service):
         same(site.stop(), 0)
         configure(site, item)
         site.start()
-        site.knarr("verify")
+        site.knarr("drill")
         proxy.count()
         has(site.knarr("verify"), "store: 43 files, no findings")
         requests = proxy.count()
-        assert len(requests) <= 12, requests
+        assert sum(requests.values()) <= 12, requests
 
 
 def replace_with_same_metadata(service, key, data):
     path = "/%s/openviking/%s" % (service.bucket, key)
     headers = {name.lower(): value for name, value in service.ask("HEAD", path)[1].items()}
     kept = {name: headers[name] for name in ("x-amz-meta-mtime", "x-amz-meta-mode")}
-    same(service.ask("PUT", path, body=data, headers=kept)[0], 200)
+    same(service.ask("PUT", path, body=data, **kept)[0], 200)
 
 
 def scan_findings(site, service):
