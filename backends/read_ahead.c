@@ -14,10 +14,11 @@ enum {
     NEAR_BYTES = 4 << 20,    /* the reads of a download may overtake each other by so much */
     START_BYTES = 512 << 10, /* a reader often wants no more of the start of a file */
     RANGE_BYTES = 16 << 20,  /* the same for a reader from the middle */
-    WINDOW_MIN = 4 << 20,
+    WINDOW_SMALL = 4 << 20,
     WINDOW_MAX = 32 << 20,
     WINDOW_MS = 500,
-    WINDOW_CHUNKS = 4, /* at least, so that the requests overlap */
+    SMALL_WINDOW_MS = 2000, /* a request in a small window may take so long */
+    WINDOW_CHUNKS = 4,      /* at least, so that the requests overlap */
     WINDOWS_MAX = 64,
 };
 
@@ -36,9 +37,10 @@ struct read_window {
     struct read_ahead *all;
     uint64_t ahead_key;
     bool shows_damage;
-    uint64_t size;     /* of the file */
-    uint64_t position; /* the end of the farthest read */
-    uint64_t opens_at; /* reads before this offset start no chunk */
+    uint64_t size;       /* of the file */
+    uint64_t position;   /* the end of the farthest read */
+    uint64_t opens_at;   /* reads before this offset start no chunk */
+    uint64_t line_bytes; /* the window that the line can carry */
     uint64_t recent_bytes, used_ms;
     struct waiter *lock;  /* reads take turns, and so end in order */
     struct chunk *chunks; /* in order, without a gap */
@@ -67,17 +69,32 @@ accepts_version(const struct reading *reading, const struct entry *entry)
 
 /* ---- chunks --------------------------------------------------------------------------------- */
 
+/*
+ * Double the window in a round of quick requests, and halve the window in a round of slow requests.
+ * Requests share the line, so too many requests would all miss the reader's timeout.
+ */
+static void
+adapt_to_line(struct read_window *window, size_t fetched_bytes, uint64_t took_ms)
+{
+    if (took_ms < (window->line_bytes > WINDOW_SMALL ? WINDOW_MS : SMALL_WINDOW_MS))
+        window->line_bytes = MIN(window->line_bytes + fetched_bytes, WINDOW_MAX);
+    else
+        window->line_bytes -= MIN(window->line_bytes, fetched_bytes) / 2;
+}
+
 static enum outcome
 chunk_job(struct fiber *fiber, void *owner, void *arg, struct report *unused)
 {
     struct read_window *window = owner;
     struct read_ahead *all = window->all;
     struct chunk *chunk = arg;
+    const uint64_t began_ms = clock_ms();
 
     (void) unused;
     all->request_count++;
     chunk->outcome = all->fetch(all->backend, fiber, &chunk->reading, &chunk->report);
     all->request_count--;
+    adapt_to_line(window, chunk->reading.got, clock_ms() - began_ms);
     if (window->lock)
         pool_wake(window->lock);
     return DONE;
@@ -174,7 +191,7 @@ make_room(struct read_ahead *self)
 
 /* Remember a finished read, if further pieces may follow. */
 static void
-add_window(struct read_ahead *self, const struct reading *first)
+add_window(struct read_ahead *self, const struct reading *first, uint64_t took_ms)
 {
     struct read_window *window;
 
@@ -188,6 +205,7 @@ add_window(struct read_ahead *self, const struct reading *first)
         .size = first->entry.size,
         .position = end_of(first),
         .opens_at = first->offset < NEAR_BYTES ? START_BYTES : first->offset + RANGE_BYTES,
+        .line_bytes = MIN(first->got * SMALL_WINDOW_MS / (took_ms + 1), 2 * WINDOW_SMALL),
         .recent_bytes = first->got,
         .used_ms = clock_ms() };
     strcpy(window->path, first->path);
@@ -232,13 +250,14 @@ static uint64_t
 resize_window(struct read_window *window, size_t read_bytes)
 {
     const uint64_t now_ms = clock_ms(), passed_ms = MIN(now_ms - window->used_ms, WINDOW_MS);
-    uint64_t sharers = 1;
+    uint64_t sharers = 1, most;
 
     for (const struct read_window *other = window->all->windows; other; other = other->next)
         sharers += other != window && other->chunks;
     window->recent_bytes = window->recent_bytes * (WINDOW_MS - passed_ms) / WINDOW_MS + read_bytes;
     window->used_ms = now_ms;
-    return MIN(WINDOW_MIN + window->recent_bytes, MIN(WINDOW_MAX, READ_AHEAD_BYTES / sharers));
+    most = MIN(window->line_bytes, READ_AHEAD_BYTES / sharers);
+    return MAX(read_bytes, MIN(WINDOW_SMALL + window->recent_bytes, most));
 }
 
 /* Request the chunks that fit into the window. A chunk holds a whole number of such reads. */
@@ -382,6 +401,7 @@ read_ahead_read(struct read_ahead *self, struct fiber *fiber, struct reading *re
 {
     const bool may_be_piece = reading->length > 0 && reading->length <= READ_AHEAD_CHUNK_MAX &&
         reading->offset <= INT64_MAX;
+    const uint64_t began_ms = clock_ms();
     struct read_window *window;
     enum outcome outcome;
 
@@ -394,7 +414,7 @@ read_ahead_read(struct read_ahead *self, struct fiber *fiber, struct reading *re
         return read_in_window(self, window, fiber, reading, report);
     outcome = read_directly(self, fiber, reading, report);
     if (outcome == DONE)
-        add_window(self, reading);
+        add_window(self, reading, clock_ms() - began_ms);
     return outcome;
 }
 

@@ -10,8 +10,8 @@
  *     ──── delivered ────┤ this read │ arrived │ requested │ requested ├──── the rest ────
  *                                    └──────────── the window ─────────┘
  *
- * The window is about as large as the reads of the last half second. So the window doubles with
- * each round trip until the line is full, and a slow line or a slow reader gets no long queue.
+ * The window doubles with each round trip, until the requests become slow: the line is full. The
+ * window is also little more than the reads of the last half second, so a slow reader holds little.
  * All windows of a process share READ_AHEAD_BYTES. Without room, a read goes straight to the place.
  *
  * A chunk is older than the read that gets its bytes. So only reads with an `ahead_key` (backend.h)

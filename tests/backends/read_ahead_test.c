@@ -14,6 +14,8 @@ static struct backend {
     uint64_t version;
     uint64_t fails_at; /* the next request for this byte fails; or 0 */
     enum cause failure;
+    uint64_t bytes_per_ms, line_free_ms; /* of a slow line; or 0 */
+    uint64_t longest_ms;                 /* of all requests */
     uint64_t requests, requested_bytes;
 } place;
 static struct read_ahead ahead;
@@ -33,6 +35,21 @@ mark(uint64_t offset, uint64_t version)
     return (char) (offset / MARK_BYTES % 251 + version);
 }
 
+/* Wait for the bytes. On a slow line, all requests end together. False: the job is cancelled. */
+static bool
+travel(struct backend *self, struct fiber *fiber, uint64_t bytes)
+{
+    struct waiter waiter = { .pool = ahead.pool, .fiber = fiber };
+    const uint64_t began_ms = now_ms;
+
+    if (self->bytes_per_ms > 0)
+        self->line_free_ms = MAX(self->line_free_ms, now_ms) + bytes / self->bytes_per_ms;
+    while (pool_wait(&waiter, now_ms + TRIP_MS) && now_ms < self->line_free_ms)
+        continue;
+    self->longest_ms = MAX(self->longest_ms, now_ms - began_ms);
+    return !fiber_is_cancelled(fiber);
+}
+
 static enum outcome
 fetch(struct backend *self, struct fiber *fiber, struct reading *r, struct report *report)
 {
@@ -41,7 +58,7 @@ fetch(struct backend *self, struct fiber *fiber, struct reading *r, struct repor
     self->requests++;
     self->requested_bytes += end - r->offset;
     r->entry = (struct entry){ .size = FILE_BYTES, .version = self->version };
-    if (!pool_wait(&(struct waiter){ .pool = ahead.pool, .fiber = fiber }, now_ms + TRIP_MS))
+    if (!travel(self, fiber, end - r->offset))
         return RETRY;
     if (r->if_version && r->if_version != r->entry.version)
         return report_set(report, RETRY, CAUSE_CONFLICT, "replaced");
@@ -244,6 +261,22 @@ a_range_or_a_slow_reader_wastes_few_bytes(void)
 }
 
 static void
+a_slow_line_gets_no_long_queue(void)
+{
+    static const struct {
+        uint64_t bytes_per_ms, longest_ms;
+    } rows[] = { { 150, 8000 }, { 1000, 5000 }, { 15000, 1000 } };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        begin();
+        place.bytes_per_ms = rows[i].bytes_per_ms;
+        check(read_pieces(1, 0, 60) == CAUSE_NONE);
+        check(place.longest_ms <= rows[i].longest_ms);
+        end();
+    }
+}
+
+static void
 all_readers_share_the_memory_and_idle_readers_return_it(void)
 {
     enum { READERS = 20, PIECES = 8 };
@@ -292,6 +325,7 @@ static const struct test tests[] = {
     { "a wrong ETag reaches the reader but damage is read again",
         a_wrong_etag_reaches_the_reader_but_damage_is_read_again },
     { "a range or a slow reader wastes few bytes", a_range_or_a_slow_reader_wastes_few_bytes },
+    { "a slow line gets no long queue", a_slow_line_gets_no_long_queue },
     { "all readers share the memory and idle readers return it",
         all_readers_share_the_memory_and_idle_readers_return_it },
     { "a waiting reader can be cancelled", a_waiting_reader_can_be_cancelled },
