@@ -4,6 +4,7 @@
 #include "backends/request.h"
 #include "base/memory.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 
 /* Return `outcome`, or RETRY in a cancelled job: an interrupted call is no fault of the place. */
@@ -137,6 +138,14 @@ blocking_read(struct blocking place, struct reading *reading, struct report *rep
         report);
 }
 
+uint64_t
+ahead_key_new(void)
+{
+    static atomic_uint_least64_t next = UINT64_C(1) << 63;
+
+    return atomic_fetch_add(&next, 1);
+}
+
 void
 names_add(struct names *names, const char *name, const struct entry *entry)
 {
@@ -163,6 +172,14 @@ names_free(struct names *names)
     free(names->at);
     free(names->last);
     *names = (struct names){ 0 };
+}
+
+void
+flat_listing_fini(struct flat_listing *flat)
+{
+    names_free(&flat->keys);
+    free(flat->after);
+    flat->after = NULL;
 }
 
 enum outcome

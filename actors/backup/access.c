@@ -11,7 +11,7 @@
 #include "backends/shorthand.h"
 #include "base/clock.h"
 
-enum { READ_BYTES_MAX = 4 << 20, NAMES_MAX = 256, BOOKMARKS_MAX = 16, BOOKMARK_MS = 60000 };
+enum { NAMES_MAX = 256, BOOKMARKS_MAX = 16, BOOKMARK_MS = 60000 };
 
 struct access {
     struct access *prev, *next;
@@ -85,7 +85,10 @@ answer(struct backup *self, struct access *access, enum outcome outcome,
         const size_t length =
             rest.length < self->args.piece_bytes ? rest.length : self->args.piece_bytes;
 
-        body_copy(&body, (struct view){ rest.at, length });
+        if (length > 0 && length == access->body.length)
+            body_take(&body, &access->body);
+        else
+            body_copy(&body, (struct view){ rest.at, length });
         rest = view_after(rest, length);
         m->continues = rest.length > 0;
         backup_post(self,
@@ -117,6 +120,19 @@ found_pack(const char *name, const struct entry *entry, const struct attributes 
         packed);
 }
 
+/* Judge a drill's read of the manifest. The last piece of a large segment leaves a doubt. */
+static bool
+may_show_damaged_segment(const struct reading *reading, enum outcome outcome,
+    const struct report *report)
+{
+    if (!view_begins(view_of(reading->path), MANIFEST_DIRECTORY))
+        return false;
+    if (outcome != DONE)
+        return !is_absent(outcome, report);
+    return reading->offset + reading->got >= reading->entry.size &&
+        !segment_has_right_checksum((struct view){ reading->into, reading->got });
+}
+
 static enum outcome
 read_file(struct backup *self, struct fiber *fiber, struct access *access,
     const struct message_access *m, struct report *report)
@@ -125,7 +141,7 @@ read_file(struct backup *self, struct fiber *fiber, struct access *access,
     struct reading reading = { .path = access->path,
         .offset = m->offset,
         .if_version = m->version,
-        .length = m->limit < READ_BYTES_MAX ? (size_t) m->limit : READ_BYTES_MAX,
+        .length = m->limit < ACCESS_READ_MAX ? (size_t) m->limit : ACCESS_READ_MAX,
         .attributes = m->attributes ? &attributes : NULL,
         .shows_damage = m->shows_damage };
     struct lookup lookup = { .path = access->path, .attributes = reading.attributes };
@@ -136,6 +152,8 @@ read_file(struct backup *self, struct fiber *fiber, struct access *access,
     outcome = is_read ? versions_read(self, fiber, &reading, report)
                       : blocking_lookup(backup_place(self, fiber), &lookup, report);
     access->body.length = outcome == DONE ? reading.got : 0;
+    if (is_read && may_show_damaged_segment(&reading, outcome, report))
+        self->manifest.doubted_until = self->manifest.head.number + 1;
     found_pack("", is_read ? &reading.entry : &lookup.entry, &attributes, &access->found);
     return outcome;
 }

@@ -49,6 +49,7 @@ add_backup(struct restore_run *self, const struct conf_backend *backup)
     source->route = (struct proxy_route){ .host = self->host,
         .backup = backup->serial,
         .for_restore = true,
+        .is_far = !(place_kind(backup->kind)->traits & HAS_NO_NETWORK),
         .is_unassigned = !self->is_beside_server,
         .silence_ms = self->is_beside_server ? SILENCE_MS : FIRST_ANSWER_MS };
     strcpy(source->route.mailbox, backup_mailbox(backup, name));
@@ -415,7 +416,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
         return DONE;
     walk_init(&walk, source->place.kind, source->place.backend, "/");
     walk.fiber = fiber;
-    walk.reports_denied = true;
+    walk.reports_denied = walk.reads_ahead = true;
     for (enum walk_step step = walk_next(&walk); step < WALK_OVER; step = walk_next(&walk)) {
         if (step == WALK_DENIED || is_foreign(&walk))
             walk_prune(&walk);
