@@ -308,6 +308,7 @@ enum item_query {
     ITEMS_WANTING, /* the content `number` */
     ITEMS_LACKING, /* with a `lack`, the lowest first */
 
+    ITEMS_OLD_BELOW, /* the old rows below the path, in the order of their origins */
     ITEMS_LATER,     /* the old rows of the path after `arrival`, the oldest first */
     ITEMS_EARLIER,   /* the old rows of the path before `arrival`, the newest first */
     ITEMS_ROWS_WITH, /* the old rows with the version `number` after `arrival`, the oldest first */

@@ -36,7 +36,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
 #define OUTLINE "SELECT path, position, seq, kind, size, mtime_ns FROM file"
 #define IS_RELEASED "EXISTS (SELECT 1 FROM redirected r WHERE r.path = file.path AND is_released)"
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
-#define MOVED_PATH "CAST(?5 || substr(path, ?6) AS BLOB)"
+#define MOVED_PATH "CAST(?5 || substr(file.path, ?6) AS BLOB)"
 
 #define OF_ORIGIN "SELECT packed FROM item WHERE origin = ?1"
 #define OF_VERSION "SELECT packed FROM item WHERE version <> 0 AND version = ?1"
@@ -89,7 +89,9 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         " (SELECT path FROM file WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT 256)")          \
     STATEMENT(BATCH_COPY,                                                                          \
         "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size, mtime_ns, mode,"   \
-        " is_doubted, hash, attributes, step(1), 0, 0 FROM file" IN_BATCH " AND " MAY_BE_SHOWN)    \
+        " is_doubted, hash, attributes, step(1), 0,"                                               \
+        " (SELECT iif(seq = ?3, previous_seq, seq) FROM file AS target"                            \
+        " WHERE target.path = " MOVED_PATH ") FROM file" IN_BATCH " AND " MAY_BE_SHOWN)            \
     STATEMENT(BATCH_REMOVE,                                                                        \
         "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
         " mode = 0, is_doubted = 0, hash = NULL, attributes = NULL,"                               \
@@ -148,6 +150,9 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(ITEM_WANTING,                                                                        \
         "SELECT packed FROM item INDEXED BY item_wanted WHERE due > 0 AND wanted = ?1")            \
     STATEMENT(ITEM_LACKING, "SELECT packed FROM item WHERE lack > 0 AND lack >= ?1 ORDER BY lack") \
+    STATEMENT(ITEM_OLD_BELOW,                                                                      \
+        "SELECT packed FROM item INDEXED BY item_origin"                                           \
+        " WHERE origin > ?1 AND origin < ?2 ORDER BY origin")                                      \
     STATEMENT(ITEM_LATER, OF_ORIGIN " AND arrival > ?2 ORDER BY arrival")                          \
     STATEMENT(ITEM_EARLIER, OF_ORIGIN " AND arrival < ?2 ORDER BY arrival DESC")                   \
     STATEMENT(ITEM_ROWS_WITH, OF_VERSION " AND arrival > ?2 ORDER BY arrival")                     \

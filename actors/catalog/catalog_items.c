@@ -11,6 +11,7 @@ catalog_items(struct catalog *self, const struct item_search *search, struct byt
         [ITEMS_WITH] = ITEM_WITH,
         [ITEMS_WANTING] = ITEM_WANTING,
         [ITEMS_LACKING] = ITEM_LACKING,
+        [ITEMS_OLD_BELOW] = ITEM_OLD_BELOW,
         [ITEMS_LATER] = ITEM_LATER,
         [ITEMS_EARLIER] = ITEM_EARLIER,
         [ITEMS_ROWS_WITH] = ITEM_ROWS_WITH,

@@ -7,6 +7,7 @@
  * successor. With keep_days, the priors stay, and so do the tombstones and some whole points.
  *
  *     history.c     this interface: finds these items, and needs only a manifest
+ *     query.c       answers readers: see query.h
  *     record.c      dates new rows, and keeps old rows and points
  *     prior.c       keeps old content
  *     thinning.c    how long does each item stay? Pure functions

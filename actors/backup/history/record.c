@@ -60,6 +60,15 @@ record_begin(struct backup *self, uint64_t series)
 
 /* ---- new rows ------------------------------------------------------------------------------- */
 
+/* Note how long the point in force was the state of the primary. No gap lies in that time. */
+static void
+note_first_change(struct message_segment *head, const struct message_item *row)
+{
+    if (row->seq == head->point_seq + 1 && head->point_end_ns == 0 &&
+        head->series_arrival < head->point_arrival)
+        head->point_end_ns = MIN(row->since_ns, row->changed_ns);
+}
+
 void
 record_offer(struct job *job)
 {
@@ -77,6 +86,7 @@ record_offer(struct job *job)
         return;
     row->arrival = record_arrival(job->backup);
     row->since_ns = record_since_ns(job->backup, row->changed_ns);
+    note_first_change(&job->backup->manifest.head, row);
 }
 
 /*
@@ -286,6 +296,7 @@ end_point(struct backup *self)
             .seq = head->point_seq,
             .arrival = head->point_arrival,
             .since_ns = head->point_ns,
+            .end_ns = head->point_end_ns,
             .end_use_ns = now_ns,
             .period_ns = thinning_period_ns(head->point_use_ns, now_ns) } };
 
@@ -308,5 +319,6 @@ record_point(struct backup *self)
     head->point_arrival = reached->arrival;
     head->point_seq = reached->seq;
     head->point_ns = reached->since_ns;
+    head->point_end_ns = 0;
     head->point_use_ns = is_first ? 0 : head->use_ns;
 }

@@ -1,0 +1,320 @@
+#include "actors/backup/history/query.h"
+
+#include "actors/backup/history/thinning.h"
+
+#include <stdio.h>
+#include <sys/param.h>
+
+enum { PAGE_STEPS = 512, PAGE_BYTES = 256 << 10, SOURCES_MAX = 4, FORMS_MAX = 4 };
+
+bool
+history_query_has(const struct history_query *query, struct view path)
+{
+    if (path_is_internal(path))
+        return false;
+    if (query->scope == SCOPE_PATH)
+        return view_is(path, query->path);
+    return path_is_under(path, view_of(query->path)) &&
+        (query->scope == SCOPE_TREE || view_is(path_parent(path), query->path));
+}
+
+/* A seq alone may repeat. A replay after a crash, or a lost catalog, gives a change a new time. */
+bool
+history_is_same_change(const struct message_item *one, const struct message_item *other)
+{
+    const bool has_same_entry = one->kind == other->kind && one->size == other->size &&
+        one->mode == other->mode && (one->kind != PUT || one->mtime_ns == other->mtime_ns);
+    const bool has_same_hash = one->hash.length > 0 && view_equal(one->hash, other->hash);
+
+    if (one->seq == 0 || other->seq == 0)
+        return has_same_entry && (has_same_hash || one->changed_ns == other->changed_ns);
+    return has_same_entry && one->seq == other->seq;
+}
+
+/* ---- points --------------------------------------------------------------------------------- */
+
+/* Take the points in the order of arrival. After a wrong clock, their times are in no order. */
+static void
+add_point(struct history_span *span, struct history_point point, uint64_t at_ns)
+{
+    if (point.since_ns <= at_ns && point.since_ns >= span->point.since_ns) {
+        span->point = point;
+        span->next_point = (struct history_point){ .arrival = 0 };
+    } else if (point.since_ns > at_ns && span->next_point.arrival == 0) {
+        span->next_point = point;
+    }
+}
+
+static struct history_span
+span_at(struct manifest *manifest, uint64_t at_ns)
+{
+    const struct message_segment *head = &manifest->head;
+    struct item_pages pages = { ITEMS_BELOW, .directory = KEPT_POINTS };
+    const struct message_item *kept = &pages.item.row;
+    struct history_span span = { .reached_ns = 0 };
+
+    while (manifest_next_page(manifest, &pages))
+        while (item_pages_next(&pages))
+            add_point(&span,
+                (struct history_point){ kept->arrival, kept->seq, kept->since_ns, kept->end_ns },
+                at_ns);
+    item_pages_fini(&pages);
+    if (head->point_arrival > 0)
+        add_point(&span,
+            (struct history_point){ head->point_arrival, head->point_seq, head->point_ns,
+                head->point_end_ns },
+            at_ns);
+    span.reached_ns = MAX(span.next_point.since_ns, MAX(span.point.since_ns, span.point.end_ns));
+    if (head->keep_days == 0)
+        span.reached_ns = head->whole_ns;
+    if (at_ns < head->complete_ns || head->series == 0)
+        span.point = (struct history_point){ .arrival = 0 };
+    return span;
+}
+
+/* ---- the rows of one path ------------------------------------------------------------------- */
+
+/* Return the number of pending rows up to this path. */
+static size_t
+pending_up_to(const struct history *self, const char *path)
+{
+    size_t low = 0, high = self->pending_count;
+
+    while (low < high) {
+        const size_t middle = (low + high) / 2;
+
+        if (strcmp(self->pending[middle]->path, path) <= 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Give a row the shape for an answer. */
+static void
+normalize(struct message_item *row)
+{
+    row->path = row->origin.length > 0 ? row->origin : row->path;
+    row->origin = row->reason = view_of("");
+    if (row->kind == REMOVE)
+        row->end_arrival = row->end_ns = 0;
+}
+
+static bool
+present_row(const struct history *self, const char *path, struct item *item)
+{
+    const struct message_segment *head = &self->manifest->head;
+    const size_t count = pending_up_to(self, path);
+    struct bytes packed = { NULL, 0, 0 };
+
+    if (count > 0 && strcmp(self->pending[count - 1]->path, path) == 0) {
+        item_pack(self->pending[count - 1], &packed);
+        item_next(&(struct view){ packed.at, packed.length }, item);
+        bytes_free(&packed);
+    } else if (manifest_get(self->manifest, path, item) &&
+        history_is_left_behind(&item->row, head)) {
+        item->row.end_arrival = head->series_arrival;
+        item->row.end_ns = head->series_ns;
+    }
+    if (item->row.kind == NO_ROW || (head->keep_days == 0 && !item_is_valid_row(item, head)))
+        item_fini(item);
+    normalize(&item->row);
+    return item->path;
+}
+
+/* Find the nearest old row. A prior from a time without keep_days has no dates, and does not count. */
+static bool
+old_row(const struct history *self, enum item_query side, const char *path, uint64_t arrival,
+    struct item *item)
+{
+    while (manifest_first(self->manifest, (struct item_search){ side, path, .arrival = arrival },
+               item) &&
+        item->row.end_arrival == 0)
+        arrival = MAX(item->row.arrival, 1);
+    item->row.arrival = MAX(item->row.arrival, 1); /* as in the index */
+    normalize(&item->row);
+    return item->path;
+}
+
+bool
+history_previous(const struct history *self, const char *path, struct item *row)
+{
+    const uint64_t arrival = row->path ? row->row.arrival : ARRIVAL_MAX;
+
+    return (!row->path && present_row(self, path, row)) ||
+        old_row(self, ITEMS_EARLIER, path, arrival, row);
+}
+
+/* Return true if the row has come into force. A date behind an earlier point is false. */
+static bool
+has_begun(const struct message_item *row, const struct history_point *point,
+    const struct history_query *query)
+{
+    const uint64_t since_ns = history_since_ns(row);
+
+    if (point->arrival > 0 && row->arrival <= point->arrival)
+        return true;
+    return !query->is_whole && since_ns <= query->at_ns && since_ns + SECOND_NS >= point->since_ns;
+}
+
+static void
+move_item(struct item *to, struct item *from)
+{
+    item_fini(to);
+    *to = *from;
+    from->path = NULL;
+    item_fini(from);
+}
+
+static void
+add_rows(const struct history *self, const struct history_query *query, const char *path,
+    struct history_page *page)
+{
+    const struct history_point *point = &page->span.point;
+    struct item last = { .path = NULL }, next = { .path = NULL };
+
+    old_row(self, ITEMS_EARLIER, path, point->arrival + 1, &last);
+    while (old_row(self, ITEMS_LATER, path, last.path ? last.row.arrival : 0, &next) &&
+        has_begun(&next.row, point, query))
+        move_item(&last, &next);
+    if (!next.path && present_row(self, path, &next) && has_begun(&next.row, point, query))
+        move_item(&last, &next);
+    if (last.path || next.path) {
+        last.row.path = next.row.path = view_of(path);
+        item_pack(&(struct item){ .row = last.row }, &page->rows);
+        item_pack(&(struct item){ .row = next.row }, &page->rows);
+    }
+    item_fini(&last);
+    item_fini(&next);
+}
+
+/* ---- pages ---------------------------------------------------------------------------------- */
+
+static struct view
+lower(struct view one, struct view other)
+{
+    return one.length == 0 || (other.length > 0 && view_compare(other, one) < 0) ? other : one;
+}
+
+/* Replace `path` with the next path below the directory that has a present, old or pending row. */
+static bool
+next_path(const struct history *self, const char *directory, char path[PATH_BYTES_MAX + 1])
+{
+    const size_t index = pending_up_to(self, path);
+    struct item present = { .path = NULL }, old = { .path = NULL };
+    struct view next;
+
+    manifest_first(self->manifest, (struct item_search){ ITEMS_BELOW, directory, .after = path },
+        &present);
+    manifest_first(self->manifest,
+        (struct item_search){ ITEMS_OLD_BELOW, directory, .after = path }, &old);
+    next = lower(present.row.path, old.row.origin);
+    if (index < self->pending_count &&
+        path_is_under(self->pending[index]->row.path, view_of(directory)))
+        next = lower(next, self->pending[index]->row.path);
+    if (next.length > 0)
+        snprintf(path, PATH_BYTES_MAX + 1, "%.*s", VIEW(next));
+    item_fini(&present);
+    item_fini(&old);
+    return next.length > 0;
+}
+
+/* Move `path` to the end of the child's tree in which the path lies, if the query omits that tree. */
+static void
+skip_tree(const struct history_query *query, char path[PATH_BYTES_MAX + 1])
+{
+    char *slash = strchr(path + strlen(query->path) + 1, '/');
+
+    if (slash && slash[1] != '\xff' &&
+        (query->scope == SCOPE_CHILDREN ||
+            path_is_internal((struct view){ path, (size_t) (slash - path) })))
+        strcpy(slash + 1, "\xff");
+}
+
+void
+history_page(const struct history *self, const struct history_query *query,
+    struct history_page *page)
+{
+    char path[PATH_BYTES_MAX + 1];
+
+    history_page_fini(page);
+    page->span = span_at(self->manifest, query->at_ns);
+    if (query->scope == SCOPE_PATH) {
+        add_rows(self, query, query->path, page);
+        return;
+    }
+    snprintf(path, sizeof path, "%s/", query->path[1] ? query->path : "");
+    if (query->after && strcmp(query->after, path) > 0)
+        snprintf(path, sizeof path, "%s", query->after);
+    for (size_t steps = 0; steps < PAGE_STEPS && page->rows.length < PAGE_BYTES; steps++) {
+        if (!next_path(self, query->path, path))
+            return;
+        if (history_query_has(query, view_of(path)))
+            add_rows(self, query, path, page);
+        else
+            skip_tree(query, path);
+    }
+    page->end = view_dup(view_of(path));
+}
+
+void
+history_page_fini(struct history_page *page)
+{
+    bytes_free(&page->rows);
+    free(page->end);
+    *page = (struct history_page){ .end = NULL };
+}
+
+/* ---- content -------------------------------------------------------------------------------- */
+
+/* Append a source, unless the list has that source. */
+static void
+add_source(struct item source, struct view hash, struct bytes *found)
+{
+    struct item known = { .path = NULL };
+    bool is_known = false;
+
+    for (struct view rest = bytes_view(found); item_next(&rest, &known);)
+        is_known |= view_equal(known.row.path, source.row.path) && view_equal(known.row.hash, hash);
+    source.row.hash = hash;
+    source.row.attributes = source.row.reason = view_of("");
+    if (!is_known)
+        item_pack(&source, found);
+}
+
+/* The prior's name comes last, because a job may just move the content there. */
+static void
+add_sources(struct manifest *manifest, const struct message_item *row, struct bytes *found)
+{
+    struct bytes items = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    char prior[PRIOR_PATH_BYTES];
+
+    if (row->hash.length == 0)
+        return;
+    history_find_content(manifest, row, SOURCES_MAX, &items);
+    for (struct view rest = bytes_view(&items); item_next(&rest, &item);)
+        add_source(item, row->hash, found);
+    item.row.path = row->path;
+    add_source(item, row->hash, found);
+    item.row.path = view_of(prior_path((const uint8_t *) row->hash.at, prior));
+    add_source(item, row->hash, found);
+    bytes_free(&items);
+}
+
+void
+history_sources(const struct history *self, const struct message_item *row, struct bytes *found)
+{
+    struct item own = { .path = NULL };
+    char *path = view_dup(row->path);
+
+    add_sources(self->manifest, row, found);
+    for (unsigned forms = 0; forms < FORMS_MAX && history_previous(self, path, &own);)
+        if (history_is_same_change(&own.row, row)) {
+            add_sources(self->manifest, &own.row, found);
+            forms++;
+        }
+    item_fini(&own);
+    free(path);
+}

@@ -1,0 +1,200 @@
+/* merge - decides from the rows of all backups what one path had at a time. */
+#include "actors/past/past.h"
+
+#include <sys/param.h>
+
+struct merge {
+    const struct past_rows *begin, *end;
+    const struct history_query *query;
+};
+
+/* ---- the view of one backup ---------------------------------------------------------------- */
+
+/* Return the backup's file or directory of that time; NULL for an absence. */
+static const struct message_item *
+live_row(const struct past_rows *rows)
+{
+    const struct message_item *last = rows->last;
+
+    if (!last || last->kind == REMOVE)
+        return NULL;
+    return last->end_arrival > 0 && last->end_arrival <= rows->span->point.arrival ? NULL : last;
+}
+
+/* Return the latest time at which the backup's view was right; 0: the backup has no view. */
+static uint64_t
+known_ns(const struct past_rows *rows)
+{
+    const struct history_point *point = &rows->span->point;
+
+    if (!rows->last || (point->arrival > 0 && rows->last->arrival <= point->arrival))
+        return point->since_ns;
+    return MAX(point->since_ns, history_since_ns(rows->last)) + 1;
+}
+
+/* Return true if the backup alone shows that its view was still right at the time. */
+static bool
+is_certain(const struct past_rows *rows, uint64_t at_ns)
+{
+    const struct history_span *span = rows->span;
+    const struct message_item *live = live_row(rows), *next = rows->next;
+    const uint64_t later = span->next_point.arrival;
+
+    if (span->point.arrival > 0 && at_ns < span->point.end_ns)
+        return true;
+    if (live && live->end_arrival == 0)
+        return span->reached_ns >= at_ns;
+    if (live)
+        return later > 0 && live->arrival <= later && later < live->end_arrival;
+    if (span->point.arrival == 0 || span->reached_ns < at_ns)
+        return false;
+    if (!next)
+        return true;
+    return !rows->last && later > 0 && later < next->arrival &&
+        next->previous_seq > span->next_point.seq;
+}
+
+/* Return true if the next row is a later change in the same line of seqs. */
+static bool
+has_later_change(const struct past_rows *rows)
+{
+    return rows->next && rows->next->seq > (rows->last ? rows->last->seq : 0);
+}
+
+/* ---- all backups --------------------------------------------------------------------------- */
+
+/* Return true if another backup dates this row, or an earlier change, after the time. */
+static bool
+is_dated_later(const struct merge *self, const struct message_item *row)
+{
+    for (const struct past_rows *other = self->begin; row && other < self->end; other++)
+        if (other->span->point.arrival > 0 && has_later_change(other) &&
+            history_since_ns(other->next) > self->query->at_ns && other->next->seq <= row->seq &&
+            other->next->changed_ns <= row->changed_ns)
+            return true;
+    return false;
+}
+
+/* Return the backup with the latest knowledge; or NULL. */
+static const struct past_rows *
+latest_view(const struct merge *self, bool compares_dates)
+{
+    const struct past_rows *best = NULL;
+
+    for (const struct past_rows *rows = self->begin; rows < self->end; rows++)
+        if (known_ns(rows) > (best ? known_ns(best) : 0) &&
+            !(compares_dates && is_dated_later(self, rows->last)))
+            best = rows;
+    return best;
+}
+
+static const struct past_rows *
+newest_point(const struct merge *self)
+{
+    const struct past_rows *best = self->begin;
+
+    for (const struct past_rows *rows = self->begin; rows < self->end; rows++)
+        if (rows->span->point.since_ns > best->span->point.since_ns)
+            best = rows;
+    return best;
+}
+
+/* Return the time of the next row. A row with a false date comes after all other rows. */
+static uint64_t
+next_ns(const struct past_rows *rows, uint64_t at_ns)
+{
+    return history_since_ns(rows->next) > at_ns ? history_since_ns(rows->next) : UINT64_MAX;
+}
+
+/* Return the backup with the first row after the time; or NULL. */
+static const struct past_rows *
+first_successor(const struct merge *self)
+{
+    const uint64_t at_ns = self->query->at_ns;
+    const struct past_rows *best = NULL;
+
+    for (const struct past_rows *rows = self->begin; rows < self->end; rows++) {
+        if (!rows->next)
+            continue;
+        if (!best || next_ns(rows, at_ns) < next_ns(best, at_ns) ||
+            (next_ns(rows, at_ns) == next_ns(best, at_ns) &&
+                rows->next->previous_seq > best->next->previous_seq))
+            best = rows;
+    }
+    return best;
+}
+
+/* Return true if a backup knows of a change after the chosen view, but has no row of that change. */
+static bool
+has_lost_successor(const struct merge *self, const struct past_rows *chosen)
+{
+    for (const struct past_rows *rows = self->begin; rows < self->end; rows++) {
+        const struct message_item *live = live_row(rows);
+
+        if (live && live->end_arrival > 0 && known_ns(chosen) <= live->end_ns &&
+            live->end_ns <= self->query->at_ns)
+            return true;
+    }
+    return false;
+}
+
+/* Return true if the rows do not lead from the chosen view to a change after the time. */
+static bool
+has_gap(const struct merge *self, const struct past_rows *chosen)
+{
+    const struct past_rows *successor = first_successor(self);
+    const struct message_item *live = live_row(chosen), *next;
+
+    if (has_lost_successor(self, chosen))
+        return true;
+    if (!successor)
+        return live && live->end_arrival > 0;
+    next = successor->next;
+    if (live && history_is_same_change(live, next))
+        return false;
+    if (next_ns(successor, self->query->at_ns) == UINT64_MAX || !has_later_change(successor))
+        return true;
+    if (live) /* a catalog forgets a tombstone, and the next row then names no predecessor */
+        return next->previous_seq != live->seq;
+    return next->previous_seq > MAX(chosen->span->point.seq, chosen->last ? chosen->last->seq : 0);
+}
+
+/* A backup that does not get a file lacks its attributes. The hash may come after the row. */
+static int
+detail_of(const struct message_item *row)
+{
+    return 2 * (row->hash.length > 0) + !row->excluded;
+}
+
+struct past_version
+past_merge(const struct past_rows *all, size_t count, const struct history_query *query)
+{
+    static const struct history_span no_span;
+    static const struct past_rows no_view = { .span = &no_span };
+    const struct merge self = { all, all + count, query };
+    const struct past_rows *latest =
+        query->is_whole ? newest_point(&self) : latest_view(&self, false);
+    const struct past_rows *chosen = query->is_whole ? latest : latest_view(&self, true);
+    struct past_version version = { .row = chosen ? live_row(chosen) : NULL };
+
+    version.backup = chosen ? (size_t) (chosen - all) : 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct message_item *live = live_row(&all[i]);
+
+        if (live && version.row ? !history_is_same_change(live, version.row) : live != version.row)
+            continue;
+        version.is_certain |= is_certain(&all[i], query->at_ns);
+        if (live && detail_of(live) > detail_of(version.row)) {
+            version.row = live;
+            version.backup = i;
+        }
+    }
+    if (query->is_whole)
+        return version;
+    /* A backup has believed the server's date, and another backup has not. Either may be right. */
+    version.has_gap =
+        latest != chosen && history_since_ns(latest->last) == latest->last->changed_ns;
+    version.is_certain &= !version.has_gap;
+    version.has_gap |= !version.is_certain && has_gap(&self, chosen ? chosen : &no_view);
+    return version;
+}

@@ -1,0 +1,97 @@
+/* pages - walks the pages of several backups side by side. A page may come from a hostile worker. */
+#include "actors/past/past.h"
+
+struct cursor {
+    struct view rest;
+    struct item last, next; /* of one path; no path: the page has ended */
+};
+
+size_t
+past_base(const struct history_page *pages, size_t count)
+{
+    size_t base = count;
+
+    for (size_t i = 0; i < count; i++)
+        if (pages[i].span.point.since_ns > (base < count ? pages[base].span.point.since_ns : 0))
+            base = i;
+    return base;
+}
+
+bool
+past_is_covered(const struct history_page *pages, size_t count, const struct history_query *query)
+{
+    for (size_t i = 0; i < count; i++)
+        if (pages[i].span.point.arrival > 0 &&
+            (query->is_whole || pages[i].span.reached_ns >= query->at_ns))
+            return true;
+    return false;
+}
+
+/* Move to the next path of the query after `after`. */
+static void
+advance(struct cursor *self, const struct history_query *query, const char *after)
+{
+    while (item_next(&self->rest, &self->last) && item_next(&self->rest, &self->next))
+        if (strcmp(self->last.path, after) > 0 && history_query_has(query, self->last.row.path))
+            return;
+    item_fini(&self->last);
+}
+
+static const char *
+lower(const char *one, const char *other)
+{
+    return !one || (other && strcmp(other, one) < 0) ? other : one;
+}
+
+static const struct message_item *
+row_at(const struct item *item, const char *path)
+{
+    return item->path && item->row.kind != NO_ROW && strcmp(item->path, path) == 0 ? &item->row
+                                                                                   : NULL;
+}
+
+bool
+past_merge_pages(const struct history_page *pages, size_t count, const struct history_query *query,
+    past_visitor *visit, void *context, char after[PATH_BYTES_MAX + 1])
+{
+    struct cursor *cursors = memory_new((count + 1) * sizeof *cursors);
+    struct past_rows *rows = memory_new((count + 1) * sizeof *rows);
+    const char *start = query->after ? query->after : "", *end = NULL;
+    bool is_stopped = false;
+
+    memmove(after, start, strlen(start) + 1);
+    for (size_t i = 0; i < count; i++) {
+        cursors[i].rest = bytes_view(&pages[i].rows);
+        advance(&cursors[i], query, after);
+        end = lower(end, pages[i].end);
+    }
+    for (;;) {
+        struct past_version version;
+        const char *path = NULL;
+
+        for (size_t i = 0; i < count; i++)
+            path = lower(path, cursors[i].last.path);
+        if (!path || lower(path, end) != path)
+            break;
+        for (size_t i = 0; i < count; i++)
+            rows[i] = (struct past_rows){ &pages[i].span, row_at(&cursors[i].last, path),
+                row_at(&cursors[i].next, path) };
+        version = past_merge(rows, count, query);
+        is_stopped = (version.row || version.has_gap) && !visit(context, path, &version);
+        if (is_stopped)
+            break;
+        strcpy(after, path);
+        for (size_t i = 0; i < count; i++)
+            if (cursors[i].last.path && strcmp(cursors[i].last.path, after) == 0)
+                advance(&cursors[i], query, after);
+    }
+    if (end && !is_stopped)
+        strcpy(after, end);
+    for (size_t i = 0; i < count; i++) {
+        item_fini(&cursors[i].last);
+        item_fini(&cursors[i].next);
+    }
+    free(cursors);
+    free(rows);
+    return end || is_stopped;
+}

@@ -1,0 +1,109 @@
+/* What a path had at the time 100, from the rows of two backups. */
+
+#include "actors/past/past.h"
+
+#include "tests/check.h"
+
+/* Arrivals are times here. A row has a seq, a time, and the seq of its predecessor. */
+#define ROW(number, time, ...)                                                          \
+    &(const struct message_item)                                                        \
+    {                                                                                   \
+        .seq = number, .changed_ns = time, .arrival = time, .previous_seq = __VA_ARGS__ \
+    }
+#define UNTIL(time) .end_arrival = time, .end_ns = time
+
+static const struct history_span none, current = { { 50, 5, 50, 0 }, .reached_ns = 200 },
+                                       away = { { 20, 2, 20, 0 }, .reached_ns = 200 },
+                                       quiet = { { 50, 5, 50, 110 }, .reached_ns = 200 },
+                                       between = { { 50, 5, 50, 0 }, { 120, 7, 120, 0 }, 200 },
+                                       mirror = { .reached_ns = 200 };
+
+static const struct {
+    const char *reason;
+    uint64_t seq; /* 0: absent */
+    bool has_gap;
+    struct past_rows one, other;
+} cases[] = {
+    { "an unchanged file", 1, false, { &current, ROW(1, 10, 0), NULL }, { &none, NULL, NULL } },
+    { "one backup was away", 4, false, { &away, ROW(1, 10, 0, UNTIL(150)), ROW(9, 150, 4) },
+        { &current, ROW(4, 40, 1, UNTIL(150)), ROW(9, 150, 4) } },
+    { "the only backup was away", 1, true, { &away, ROW(1, 10, 0, UNTIL(150)), ROW(9, 150, 4) },
+        { &none, NULL, NULL } },
+    { "the newest point lacks the path", 0, false, { &away, ROW(1, 10, 0), NULL },
+        { &current, NULL, NULL } },
+    { "a row has ended before the point", 0, false, { &current, ROW(1, 10, 0, UNTIL(30)), NULL },
+        { &none, NULL, NULL } },
+    { "a later tombstone of another backup", 0, false,
+        { &current, ROW(1, 10, 0, UNTIL(150)), ROW(9, 150, 6) },
+        { &away, ROW(6, 60, 1, .kind = REMOVE), ROW(9, 150, 6) } },
+    { "a backup without versions has a later row", 6, false, { &current, ROW(1, 10, 0), NULL },
+        { &mirror, ROW(6, 60, 1), NULL } },
+    { "only a tombstone shows a file", 0, true, { &current, NULL, ROW(9, 150, 8, .kind = REMOVE) },
+        { &none, NULL, NULL } },
+    { "nothing has changed between the point and the time", 0, false,
+        { &quiet, NULL, ROW(9, 150, 8) }, { &none, NULL, NULL } },
+    { "the gap is after the next point", 1, false,
+        { &between, ROW(1, 10, 0, UNTIL(150)), ROW(9, 150, 8) }, { &none, NULL, NULL } },
+    { "a new path has a gap after the next point", 0, false, { &between, NULL, ROW(9, 150, 8) },
+        { &none, NULL, NULL } },
+    { "a new path has a gap before the next point", 0, true, { &between, NULL, ROW(9, 150, 7) },
+        { &none, NULL, NULL } },
+    { "the gap is before the point", 0, false, { &current, NULL, ROW(9, 150, 4) },
+        { &none, NULL, NULL } },
+    { "the successor is thinned", 1, true, { &current, ROW(1, 10, 0, UNTIL(70)), ROW(9, 150, 1) },
+        { &none, NULL, NULL } },
+    { "another backup has that successor", 6, false,
+        { &current, ROW(1, 10, 0, UNTIL(70)), ROW(9, 150, 6) },
+        { &away, ROW(6, 70, 1, UNTIL(150)), ROW(9, 150, 6) } },
+    { "a new series has ended the row", 1, true, { &current, ROW(1, 10, 0, UNTIL(150)), NULL },
+        { &none, NULL, NULL } },
+    { "a lost catalog knows no predecessor", 1, true,
+        { &current, ROW(1, 10, 0, UNTIL(150)), ROW(0, 150, 1) }, { &none, NULL, NULL } },
+    { "a new key is no change", 1, false, { &current, ROW(1, 10, 0, UNTIL(150)), ROW(1, 150, 1) },
+        { &none, NULL, NULL } },
+    { "a false date alone", 1, true, { &current, ROW(1, 10, 0, UNTIL(150)), ROW(9, 3, 1) },
+        { &none, NULL, NULL } },
+    { "a worker corrects a false date", 1, false,
+        { &current, ROW(1, 10, 0, UNTIL(150)), ROW(9, 3, 1) },
+        { &away, ROW(1, 10, 0, UNTIL(150)), ROW(9, 3, 1, .since_ns = 150) } },
+    { "the later of two credible dates counts", 1, true, { &current, ROW(9, 90, 1), NULL },
+        { &away, ROW(1, 10, 0, UNTIL(150)), ROW(9, 90, 1, .since_ns = 150) } },
+    { "a worker's clock is slow", 1, false, { &current, ROW(9, 150, 1, .since_ns = 90), NULL },
+        { &away, ROW(1, 10, 0, UNTIL(150)), ROW(9, 150, 1) } },
+};
+
+static void
+a_version_is_right_or_has_a_gap(void)
+{
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const struct past_rows rows[] = { cases[i].one, cases[i].other, cases[i].one };
+
+        for (size_t first = 0; first < 2; first++) {
+            const struct past_version found =
+                past_merge(rows + first, 2, &(struct history_query){ .at_ns = 100 });
+            const bool is_right = (found.row ? found.row->seq : 0) == cases[i].seq &&
+                found.has_gap == cases[i].has_gap;
+
+            if (!is_right)
+                fprintf(stderr, "%s\n", cases[i].reason);
+            check(is_right);
+        }
+    }
+}
+
+static void
+the_row_comes_from_a_backup_that_gets_the_file(void)
+{
+    const struct past_rows rows[] = { { &current, ROW(1, 10, 0, .excluded = true), NULL },
+        { &away, ROW(1, 10, 0), NULL } };
+
+    check(past_merge(rows, 2, &(struct history_query){ .at_ns = 100 }).backup == 1);
+}
+
+static const struct test tests[] = {
+    { "a version is right, or has a gap", a_version_is_right_or_has_a_gap },
+    { "the row comes from a backup that gets the file",
+        the_row_comes_from_a_backup_that_gets_the_file },
+};
+
+TEST_MAIN(tests)
