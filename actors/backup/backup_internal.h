@@ -81,6 +81,8 @@ struct job {
     bool is_replacing;            /* the old file at the path may go at any moment */
     bool is_repair, is_extension; /* the old file does not become a kept version */
     bool assumes_no_file;         /* only the index says that the path is free */
+    bool has_succession;          /* the history has the old row */
+    struct bytes prior; /* for the intake log: the item of the old content, and the content */
     bool is_woken;
     uint64_t etag; /* the result of the last change */
     struct message_result result;
@@ -414,6 +416,8 @@ void record_point(struct backup *); /* put the whole point in force; all rows mu
  */
 enum outcome prior_keep_content(struct job *, bool is_moved, struct report *);
 enum outcome prior_fetch(struct job *, struct report *); /* the row's content, from the server */
+/* The same without a flush: put the small old copy into job->prior instead. */
+enum outcome prior_keep_for_log(struct job *, struct report *);
 /* The same before a file without a present row is destroyed. The item may be empty. */
 enum outcome prior_keep_extra_file(struct job *, const struct item *, struct report *);
 /* True if every old row with the content of the old copy would find that content as a head. */

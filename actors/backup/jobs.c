@@ -125,6 +125,7 @@ job_free(struct job *job)
     item_fini(&job->item);
     item_fini(&job->old);
     body_clear(&job->body);
+    bytes_free(&job->prior);
     free(job);
 }
 

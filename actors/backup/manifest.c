@@ -620,6 +620,8 @@ replay_redone(struct manifest *self, struct view items)
         return;
     items.length = replay_items(self, items);
     bytes_add(&self->ready, items);
+    if (logged.segment.arrival > self->head.arrival)
+        self->head.arrival = logged.segment.arrival;
     if (logged.segment.series != self->head.series ||
         logged.segment.whole_seq < self->head.whole_seq)
         return;

@@ -13,7 +13,8 @@
  * Small rows that a client waits for take a shorter way on a disk that has no other work. The rows
  * go into the log with their content (intake.h), and are applied and reported without a flush. The
  * next round empties the log. Every other row needs a round first, so the rules of the log hold. A
- * logged group leads from one whole point to the next, and needs no priors.
+ * logged group leads from one whole point to the next, and needs no priors. With keep_days, the log
+ * also has the old rows and the old content.
  *
  * If the place has no space for a segment, the rows go on without the segment. Otherwise no removal
  * could free space.
@@ -35,6 +36,7 @@ enum {
     RESULTS_BYTES = 64 << 10, /* in one PROGRESS */
     LOGGED_BYTES_MAX = 64 << 10, /* of a file; for a larger file, a flush is cheaper */
     GROUP_BYTES_MAX = 2 << 20,
+    ITEM_BYTES = 512, /* in the log, without its path and its attributes */
 };
 
 /* ---- reports ------------------------------------------------------------------------------- */
@@ -365,6 +367,54 @@ rounds_finish(struct fiber *fiber, void *owner, void *arg, struct report *report
 
 /* ---- the shorter way ----------------------------------------------------------------------- */
 
+/* Return true if the log can also take the versions that the new rows end. */
+static bool
+may_log_versions(const struct backup *self)
+{
+    uint64_t bytes = 0;
+
+    for (const struct job *job = self->jobs.unannounced; job; job = job->next) {
+        const struct copy *old = &job->old.copy;
+
+        /* Up to three items: an old row, a tombstone, and the content. */
+        bytes += old->stored.size + job->old.row.attributes.length +
+            3 * (job->item.row.path.length + ITEM_BYTES);
+        if (job->has_succession || old->stored.size > LOGGED_BYTES_MAX ||
+            bytes > GROUP_BYTES_MAX / 2)
+            return false;
+        for (const struct job *later = job->next; later; later = later->next)
+            if (path_overlaps(later->item.row.path, job->item.row.path) &&
+                (job->item.row.kind != MKDIR ||
+                    view_equal(later->item.row.path, job->item.row.path)))
+                return false;
+    }
+    return true;
+}
+
+/* Add the old rows and the old content to the history and to the log. */
+static enum outcome
+log_versions(struct backup *self, struct report *report)
+{
+    const size_t begin = self->manifest.ready.length;
+    enum outcome outcome = DONE;
+    struct message old;
+
+    for (struct job *job = self->jobs.unannounced; job && outcome == DONE; job = job->next) {
+        record_succession(job, &job->old);
+        outcome = prior_keep_for_log(job, report);
+    }
+    for (struct job *job = self->jobs.unannounced; job && outcome == DONE; job = job->next) {
+        struct view content = bytes_view(&job->prior);
+
+        if (content.length > 0 && message_next(&content, &old))
+            outcome = intake_add(self->intake, &old.item, content, report);
+    }
+    for (struct view rest = view_after(bytes_view(&self->manifest.ready), begin);
+         outcome == DONE && rest.length > 0 && message_next(&rest, &old);)
+        outcome = intake_add(self->intake, &old.item, view_of(""), report);
+    return outcome;
+}
+
 /* Return true if all new rows may go through the intake log. */
 static bool
 may_log(struct backup *self)
@@ -374,7 +424,7 @@ may_log(struct backup *self)
     size_t bytes = 0;
 
     if (!self->intake || !self->jobs.unannounced || !intake_accepts_changes(self->intake) ||
-        needs_round || backup_keeps_versions(self))
+        needs_round)
         return false;
     for (const struct job *job = self->jobs.all; job && job->state != JOB_OFFERED;
          job = job->newer) {
@@ -386,7 +436,8 @@ may_log(struct backup *self)
     for (struct job *job = self->jobs.unannounced; job; job = job->next)
         if (!apply_is_simple(job))
             return false;
-    return !self->jobs.running && !self->jobs.ended;
+    return !self->jobs.running && !self->jobs.ended &&
+        (!backup_keeps_versions(self) || may_log_versions(self));
 }
 
 /*
@@ -402,6 +453,9 @@ log_and_apply(struct backup *self)
     struct bytes results;
 
     assert(!self->jobs.running && !self->jobs.ended); /* no unlogged change awaits a flush */
+    if (outcome == DONE && backup_keeps_versions(self))
+        outcome = log_versions(self, &report);
+    head.arrival = self->manifest.head.arrival;
     for (struct job *job = self->jobs.unannounced; job && outcome == DONE; job = job->next)
         outcome = intake_add(self->intake, &job->item.row, body_view(&job->body), &report);
     if (outcome != DONE || intake_commit(self->intake, &head, &report) != DONE ||

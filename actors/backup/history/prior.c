@@ -79,33 +79,68 @@ choose_name(struct backup *self, const struct copy *copy,
     item_fini(&kept);
 }
 
+/* One copy on its way to a prior. */
+struct keeping {
+    const struct item *old;
+    bool is_moved;
+    enum change_kind way; /* LINK; or RENAME, if the path needs no file afterwards */
+
+    /* Results. */
+    char name[PRIOR_PATH_BYTES + SUFFIX_BYTES];
+    bool is_new;
+};
+
+static bool
+is_at_path(struct job *job, const struct item *old)
+{
+    struct verification verification = { .path = old->path };
+    struct report ignored;
+    const enum outcome outcome =
+        verify_copy(job_place(job), &verification, &old->copy.stored, &ignored);
+
+    verification_fini(&verification);
+    return outcome == DONE;
+}
+
 /*
- * Link the file to the prior's name, unless that name exists. After a crash, the path may already
- * have its new file. A first attempt can have made no link, so a bucket saves the lookup then.
+ * Find out whether the prior needs a new file. After a crash, the path may already have its next
+ * file, so an existing prior stays. But on a disk without hard links, that crash may have torn the
+ * prior. A first attempt can have made no prior, so a bucket saves the lookup then.
  */
 static enum outcome
-link_content(struct job *job, const struct item *old, const char *name, bool is_listed,
-    bool *is_new, struct report *report)
+find_prior(struct job *job, struct keeping *keeping, struct report *report)
 {
     const bool is_bucket = backup_is_bucket(job->backup);
-    enum outcome outcome = DONE;
+    struct item kept = { .path = NULL };
+    const bool is_listed = manifest_get(&job->backup->manifest, keeping->name, &kept);
+    enum outcome outcome;
 
-    if (!is_bucket || is_listed || old->row.state != ITEM_APPLIED) {
-        outcome = blocking_lookup(job_place(job),
-            &(struct lookup){ .path = name, .only_files = true }, report);
-        if (!is_absent(outcome, report))
-            return outcome;
-    }
-    *is_new = true;
-    outcome = is_bucket
-        ? DONE
-        : job_change(job,
-              (struct change){ .kind = MKDIR, .path = PRIOR_DIRECTORY, .mode = ASIDE_MODE },
-              report);
+    item_fini(&kept);
+    keeping->is_new = is_bucket && !is_listed && keeping->old->row.state == ITEM_APPLIED;
+    if (keeping->is_new)
+        return DONE;
+    outcome = blocking_lookup(job_place(job),
+        &(struct lookup){ .path = keeping->name, .only_files = true }, report);
+    keeping->is_new = is_absent(outcome, report) ||
+        (outcome == DONE && !is_bucket && !is_listed && is_at_path(job, keeping->old));
+    return keeping->is_new ? DONE : outcome;
+}
+
+static enum outcome
+create_prior(struct job *job, const struct keeping *keeping, struct report *report)
+{
+    const struct change directory = { .kind = MKDIR, .path = PRIOR_DIRECTORY, .mode = ASIDE_MODE };
+    const enum outcome outcome =
+        backup_is_bucket(job->backup) ? DONE : job_change(job, directory, report);
+
     if (outcome != DONE)
         return outcome;
     return job_change(job,
-        (struct change){ .kind = LINK, .path = old->path, .to = name, .mode = 0600 }, report);
+        (struct change){ .kind = keeping->way,
+            .path = keeping->old->path,
+            .to = keeping->name,
+            .mode = 0600 },
+        report);
 }
 
 /* Record the prior. An earlier item of that name keeps its claims. */
@@ -141,30 +176,43 @@ hold_name(struct job *job, const struct copy *copy, char name[PRIOR_PATH_BYTES +
     job_hold_source(job, name);
 }
 
-/* Make the copy a durable prior. Only a renamed file must also wait for the item. */
+static enum outcome
+make_prior(struct job *job, struct keeping *keeping, struct report *report)
+{
+    enum outcome outcome;
+
+    assert(keeping->old->copy.exists && !backup_is_volatile(job->backup));
+    hold_name(job, &keeping->old->copy, keeping->name);
+    outcome = find_prior(job, keeping, report);
+    if (outcome == DONE && keeping->is_new)
+        outcome = create_prior(job, keeping, report);
+    if (outcome == DONE && job_await_index(job))
+        put_prior(job, keeping->old, keeping->name, keeping->is_new, keeping->is_moved);
+    job_drop_source(job);
+    return outcome;
+}
+
+/*
+ * Make the copy a durable prior. Only a renamed file must also wait for the item. A removed version
+ * just moves, which needs neither a flush nor, without hard links, space for a copy.
+ */
 static enum outcome
 keep_content(struct job *job, const struct item *old, bool is_moved, struct report *report)
 {
     struct backup *self = job->backup;
-    char name[PRIOR_PATH_BYTES + SUFFIX_BYTES];
-    struct item kept = { .path = NULL };
-    enum outcome outcome;
-    bool is_new = false;
+    const bool is_removal = job->run == apply_row && job->item.row.kind == REMOVE && !is_moved;
+    const bool moves =
+        is_removal && backup_keeps_versions(self) && backup_has(self, RENAMES_ATOMICALLY);
+    struct keeping keeping = { old, is_moved, .way = moves ? RENAME : LINK };
+    const enum outcome outcome = make_prior(job, &keeping, report);
 
-    assert(old->copy.exists && !backup_is_volatile(self));
-    hold_name(job, &old->copy, name);
-    outcome =
-        link_content(job, old, name, manifest_get(&self->manifest, name, &kept), &is_new, report);
-    if (outcome == DONE && job_await_index(job))
-        put_prior(job, old, name, is_new, is_moved);
-    job_drop_source(job);
-    item_fini(&kept);
     if (outcome != DONE)
         return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
                                                                                        : outcome;
     if (is_moved)
         return job_await_flush(job, true, report);
-    return backup_is_bucket(self) ? DONE : job_await_round(job, report);
+    return backup_is_bucket(self) || (moves && keeping.is_new) ? DONE
+                                                               : job_await_round(job, report);
 }
 
 enum outcome
@@ -244,6 +292,27 @@ is_version(struct job *job)
                 manifest_finds_after(copy, row) && copy->chain == row->chain,
             .is_repair = job->is_repair,
             .can_verify = !self->args.relay || !is_encrypting(&self->args.backend.encrypted) });
+}
+
+enum outcome
+prior_keep_for_log(struct job *job, struct report *report)
+{
+    struct keeping keeping = { &job->old, .way = LINK };
+    struct reading reading = { .path = keeping.name,
+        .length = (size_t) job->old.copy.stored.size + 1 };
+
+    if (!job->item.copy.exists || !is_version(job))
+        return DONE;
+    if (make_prior(job, &keeping, report) != DONE ||
+        catalog_items(job->backup->manifest.index,
+            &(struct item_search){ ITEMS_AT, keeping.name, .limit = 1 }, &job->prior) == 0)
+        return RETRY;
+    reading.into = bytes_more(&job->prior, reading.length);
+    if (blocking_read(job_place(job), &reading, report) != DONE ||
+        reading.got != reading.entry.size)
+        return RETRY;
+    job->prior.length += reading.got;
+    return DONE;
 }
 
 enum outcome

@@ -216,6 +216,9 @@ record_succession(struct job *job, const struct item *old)
 {
     struct backup *self = job->backup;
 
+    if (job->has_succession) /* from a failed attempt with the intake log */
+        return;
+    job->has_succession = true;
     if (!backup_keeps_versions(self)) {
         keep_for_whole_point(self, old, &job->item.row);
     } else if (old->row.kind < REMOVE && !history_is_left_behind(&old->row, &self->manifest.head)) {

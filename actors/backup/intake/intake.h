@@ -26,7 +26,8 @@
  *   - An unlogged change begins only when the log is empty or ends with "flushed".
  *   - No change is logged while an unlogged change is not flushed. The logged change might depend
  *     on data that a power cut loses.
- *   - Only rows that one PUT, MKDIR or REMOVE applies are logged.
+ *   - Only rows that one PUT, MKDIR or REMOVE applies are logged. With keep_days, so are the
+ *     priors that these rows make.
  *
  * A log that fails is removed after the next flush. Changes are then flushed group by group, as
  * without a log. If the log is unreadable when the place is opened, the place stays closed, because

@@ -7,6 +7,7 @@
 
 #include "actors/backup/intake/intake_internal.h"
 
+#include "actors/backup/backup.h"
 #include "actors/backup/manifest.h"
 #include "backends/shorthand.h"
 #include "base/disk.h"
@@ -67,12 +68,18 @@ is_unknown(struct report *report)
 }
 
 static bool
+is_prior(const struct message_item *row)
+{
+    return item_is_prior(&(struct item){ .row = *row });
+}
+
+static bool
 is_change(const struct message *message)
 {
     const uint64_t kind = message->item.kind;
 
     return message->tag == ITEM && message->item.path.length <= PATH_BYTES_MAX &&
-        (kind == PUT || kind == MKDIR || kind == REMOVE);
+        (kind == PUT || kind == MKDIR || kind == REMOVE || is_prior(&message->item));
 }
 
 static enum outcome
@@ -169,6 +176,23 @@ add_item(struct redoing *self, const struct record *record, bool is_applied)
     item_pack(&item, &self->redone);
 }
 
+/* Append the item of a prior, and write its file. An old row has no file. */
+static enum outcome
+redo_prior(struct redoing *self, const struct record *record, struct report *report)
+{
+    const struct change change = { .kind = PUT,
+        .path = self->path,
+        .seq = 1,
+        .size = record->content.length,
+        .mode = 0600,
+        .mtime_ns = copy_mtime_ns(record->item.copy_mtime_ns) };
+
+    message_append(&(struct message){ .tag = ITEM, .item = record->item }, &self->redone);
+    if (record->item.kind != NO_ROW)
+        return DONE;
+    return backend_change(self->kind, self->backend, &change, record->content.at, report);
+}
+
 static enum outcome
 redo_one(struct redoing *self, const struct record *record, struct report *report)
 {
@@ -187,6 +211,8 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
 
     memcpy(self->path, m->path.at, m->path.length);
     self->path[m->path.length] = '\0';
+    if (is_prior(m))
+        return redo_prior(self, record, report);
     outcome = backend_change(self->kind, self->backend, &change, record->content.at, report);
     add_item(self, record, outcome == DONE);
     return outcome == DONE || is_harmless(m->kind, outcome, report->cause) ? DONE : RETRY;

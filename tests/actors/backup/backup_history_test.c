@@ -9,14 +9,14 @@
 
 #define NOON (20000 * DAY_NS + 12 * HOUR_NS)
 
-static _Atomic uint64_t now_ns, skipped_ns;
+static _Atomic uint64_t now_ns, skipped_ns, frozen_ns;
 static const struct clock_source *real_clock;
 static uint64_t position;
 
 static uint64_t
 monotonic_ns(void)
 {
-    return real_clock->monotonic_ns() + skipped_ns;
+    return frozen_ns > 0 ? frozen_ns : real_clock->monotonic_ns() + skipped_ns;
 }
 
 static uint64_t
@@ -250,7 +250,34 @@ a_new_series_and_a_prune_of_files_destroy_no_version(void)
     end_backup();
 }
 
+/* The power cut keeps only the log: no prior, and no segment since the first file. */
+static void
+the_intake_log_keeps_the_versions_of_awaited_changes(void)
+{
+    struct item old;
+
+    begin();
+    while (reported.saved < 1)
+        receive_report();
+    frozen_ns = monotonic_ns(); /* no round empties the log */
+    offer_file(2, "/a", "new", (struct message_offer){ .inlined = true, .awaited = true });
+    check(result_of(2) == DONE);
+    offer_file(3, "/a", NULL, (struct message_offer){ .awaited = true });
+    check(result_of(3) == DONE && keeps("new old"));
+    check(in_place("mkdir cut && cp -a .knarr-intake .knarr-manifest cut"));
+    frozen_ns = 0;
+    stop_backup();
+    check(in_place("rm -r .knarr-prior .knarr-manifest && mv cut/.knarr-* ."));
+    start_backup();
+    old = oldest_row("/a");
+    check(keeps("new old") && old.row.seq == 1 && old.row.until == 2);
+    item_fini(&old);
+    end_backup();
+}
+
 static const struct test tests[] = {
+    { "the intake log keeps the versions of awaited changes",
+        the_intake_log_keeps_the_versions_of_awaited_changes },
     { "a busy path keeps its first and last versions and an hourly point",
         a_busy_path_keeps_its_first_and_last_versions_and_an_hourly_point },
     { "a jump of the clock and a lower setting end no version",
