@@ -89,6 +89,11 @@ struct change {
     uint64_t size;     /* or SIZE_UNKNOWN */
     const char *owner; /* the path that the content belongs to; NULL: `path` */
     bool is_encrypted; /* already, by the caller */
+    /*
+     * If the kind RESUMES: the content collects at this path, and stays there if the upload ends
+     * early; or NULL. Needs `expected`. See upload.kept.
+     */
+    const char *partial;
 
     /* Hints for a PUT. A kind may ignore them. */
     uint64_t expected;   /* an estimate of an unknown size; or 0 */
@@ -124,6 +129,11 @@ struct upload {
     struct change change;
     struct blocking place;
     uint64_t written;
+    /*
+     * The bytes in change.partial at the start; fewer than change.expected. The caller reads and
+     * checks these bytes, and passes them to upload_write() first. They are not written again.
+     */
+    uint64_t kept;
     enum outcome outcome; /* so far */
     struct report report;
     struct draft *draft; /* each kind defines its own */
@@ -284,6 +294,7 @@ enum backend_trait {
     IS_PERSISTENT = 1 << 2,      /* flushed changes survive a restart */
     HAS_NO_NETWORK = 1 << 3,     /* other jobs run only during a sync or a cipher */
     EXTENDS = 1 << 4,            /* see change.whole */
+    RESUMES = 1 << 5,            /* see change.partial */
 };
 
 struct space {

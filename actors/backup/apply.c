@@ -252,7 +252,8 @@ identify_by_etag(struct job *job, struct inspection *here, struct report *report
 
     here->occupant.is_right = copy_has(copy, row->hash);
     if (!here->occupant.is_right && may_have_other_form) {
-        here->occupant.is_right = pull_ask(job, PULL_SAME_CONTENT, report) == DONE;
+        here->occupant.is_right = pull_ask(&job->backup->pulls, job->fiber, &job->item,
+                                      PULL_SAME_CONTENT, report) == DONE;
         if (!here->occupant.is_right && copy->seq >= row->seq)
             return identify_by_hash(job, here, report);
     }
@@ -323,12 +324,26 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
     return DONE;
 }
 
+/* Return true if the file is the recorded copy. An interrupted transfer has left that copy alone. */
+static bool
+has_recorded_head(const struct job *job, const struct occupant *here)
+{
+    const struct copy *copy = &job->old.copy;
+    const bool has_mode = here->entry.has_no_mode || here->entry.mode == job->item.row.mode;
+    const bool was_interrupted =
+        job->old.row.state == ITEM_ANNOUNCED || view_is(job->old.row.cause, cause_name(CAUSE_BUSY));
+
+    if (!was_interrupted)
+        return row_has_applied_predecessor(&job->facts);
+    return copy->exists && has_mode && occupant_resembles(here, copy->stored.size, copy->mtime_ns);
+}
+
 /* Write the content from the cheapest source. An append in place needs no prior. */
 static enum outcome
 bring_content(struct job *job, const struct inspection *here, struct report *report)
 {
     const bool may_extend = job->offer.appended && here->occupant.kind == A_FILE &&
-        row_has_applied_predecessor(&job->facts) && !row_is_comparison(&job->facts);
+        has_recorded_head(job, &here->occupant) && !row_is_comparison(&job->facts);
     enum outcome outcome;
 
     assert(job->is_replacing || here->occupant.kind == A_DIRECTORY); /* rule 4 */
@@ -347,7 +362,8 @@ static enum outcome
 ask_primary(struct job *job, const struct inspection *here, enum pull_kind kind,
     struct report *report)
 {
-    const enum outcome outcome = pull_ask(job, kind, report);
+    const enum outcome outcome =
+        pull_ask(&job->backup->pulls, job->fiber, &job->item, kind, report);
 
     job->result.orphaned = here->occupant.kind == A_FILE && is_absent(outcome, report);
     return outcome;

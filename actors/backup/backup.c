@@ -13,9 +13,11 @@
 #include "actors/backup/intake/intake.h"
 #include "actors/scan/scan.h"
 #include "backends/backend.h"
+#include "backends/request.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/hex.h"
 #include "conf/conf.h"
 
 #include <fcntl.h>
@@ -46,12 +48,38 @@ backup_mailbox(const struct conf_backend *backup, char name[MAILBOX_NAME_BYTES])
     return backup_has_worker(backup) ? "hub" : name;
 }
 
+/* Build the name from the path's hash, so that a hostile worker cannot name another file's pin. */
+const char *
+pin_path(uint64_t backup, const char *path, uint64_t position, char pin[PIN_PATH_BYTES])
+{
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    content_hash_of(view_of(path), hash);
+    hex_write(pin + sprintf(pin, STAGE_DIRECTORY "/%" PRIx64 "-%" PRIx64 "-", backup, position),
+        hash, sizeof hash);
+    return pin;
+}
+
+enum outcome
+report_wrong_content(struct report *report, const char *place, const char *path)
+{
+    return report_set(report, REFUSED, CAUSE_DAMAGED,
+        "%s: %s is damaged, or another program has changed the file. Run knarr verify --repair",
+        place, path_excerpt(path).text);
+}
+
 /* Send a message to the server. Each such message begins with the field `backup`. */
 void
 backup_post(struct backup *self, const char *to, struct message message, struct body *take)
 {
     message.progress.backup = self->assigned.backup;
     host_post(self->host, self->args.relay ? self->args.relay : to, &message, take);
+}
+
+static void
+post_pull(void *self, struct message message)
+{
+    backup_post(self, message.tag == PULL ? "reader" : "verifier", message, NULL);
 }
 
 uint64_t
@@ -299,13 +327,20 @@ on_tune(void *arg, struct envelope *envelope)
     if (self->tune.paused)
         self->open_ms = 0;
     self->tune = *m;
+    self->pulls.window_bytes = m->window_bytes;
     if (self->args.window_bytes > 0 && self->args.window_bytes < m->window_bytes)
-        self->tune.window_bytes = self->args.window_bytes;
+        self->pulls.window_bytes = self->args.window_bytes;
     rate_set(&self->pulls.rate, m->rate);
     if (!m->paused)
         return;
     end_session_cleanly(self);
     self->down.text[0] = '\0';
+}
+
+static void
+on_piece(void *arg, struct envelope *envelope)
+{
+    pulls_receive(&((struct backup *) arg)->pulls, envelope);
 }
 
 static void
@@ -346,6 +381,15 @@ lifecycle_job(struct fiber *fiber, void *owner, void *arg, struct report *report
 }
 
 static void
+sweep_partials(struct backup *self)
+{
+    partials_sweep(&self->jobs.partials, backup_place(self, NULL),
+        (struct sweep_facts){ .is_place_full = self->whole.lacks_room || self->rounds.is_full,
+            .has_caught_up = self->rounds.cursor.complete.position > 0,
+            .has_failed_paths = self->retries.due_ms != UINT64_MAX });
+}
+
+static void
 follow(struct backup *self)
 {
     bool has_more = fibers_resume(&self->jobs.fibers);
@@ -361,7 +405,8 @@ follow(struct backup *self)
     if (self->phase != FOLLOWING)
         return;
     host_wake_at(self->host, retries_work(self));
-    host_wake_at(self->host, pulls_work(self));
+    host_wake_at(self->host, pulls_work(&self->pulls));
+    sweep_partials(self);
     if (has_more || self->jobs.fibers.paused || self->jobs.fibers.woken)
         host_wake_at(self->host, 0);
 }
@@ -424,6 +469,7 @@ backup_open(void *arg, struct host *host, const void *backup_args, struct report
     backend_args_copy(&self->args.backend, &args->backend);
     self->args.backend.never_tears = true;
     self->number = clock_wall_ns() >> 2;
+    self->pulls = (struct pulls){ .owner = self, .post = post_pull, .ticket = self->number };
     self->jobs.locks = path_locks_new();
     self->jobs.fibers = (struct fibers){ .owner = self, .limit = FIBERS_MAX };
     self->rounds.fibers = (struct fibers){ .owner = self, .limit = 1 };

@@ -65,6 +65,9 @@ enum { PIN_PATH_BYTES = sizeof STAGE_DIRECTORY + 40 + 2 * CONTENT_HASH_BYTES };
 const char *pin_path(uint64_t backup, const char *path, uint64_t position,
     char pin[PIN_PATH_BYTES]);
 
+/* Report that the file at the path lacks the hash of its row. Returns REFUSED. */
+enum outcome report_wrong_content(struct report *, const char *place, const char *path);
+
 /* ---- values in the messages ---- */
 
 enum { REPORT_MS = 5000 };  /* the longest time between two PROGRESSes */

@@ -10,7 +10,7 @@
  *     apply.c        makes one path equal to its row
  *     decide.c       destroy, keep or set aside? Pure functions, without this state
  *     content.c      verifies, reuses and writes files
- *     pulls.c        content from the server, within the window and the rate
+ *     transfer/      content from the server. A standby uses this part, too
  *     moved.c        content that a renamed file still needs
  *     whole.c        whole points
  *     prior.c        earlier rows and content, until the next whole point
@@ -23,6 +23,7 @@
 #include "actors/backup/backup.h"
 #include "actors/backup/decide.h"
 #include "actors/backup/manifest.h"
+#include "actors/backup/transfer/transfer.h"
 #include "backends/place/lifecycle_watch.h"
 #include "backends/place/ownership.h"
 #include "backends/place/prefixes.h"
@@ -30,7 +31,6 @@
 #include "backends/place/verified_read.h"
 #include "base/memory.h"
 #include "base/path_locks.h"
-#include "base/rate.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -84,11 +84,20 @@ struct job {
     struct message_result result;
 };
 
+/* The jobs for large files of a similar size. */
+struct size_class {
+    struct job *ready;
+    uint64_t reserved; /* by the running jobs */
+};
+
+enum { SIZE_CLASSES = 10 };
+
 struct jobs {
     struct job *all;     /* in the order of arrival */
     struct job *by_path; /* the newest row of each path, from its announcement to its end */
-    struct job *offered, *unannounced, *announced, *locking, *small, *large, *running, *ended,
-        *sealed;
+    struct job *offered, *unannounced, *announced, *locking, *small, *running, *ended, *sealed;
+    struct size_class large[SIZE_CLASSES];
+    struct partials partials;
     struct path_locks *locks;
     struct fibers fibers;
     size_t running_count, source_count;
@@ -152,12 +161,6 @@ struct claim {
     bool is_absent;        /* the last checked place had no marker, and was refused */
     struct report refusal; /* of the last read of the marker; or an empty text */
     struct lifecycle_watch lifecycle;
-};
-
-struct pulls {
-    struct pull *by_ticket, *needing_credit; /* all; the pulls that lack credit, in order */
-    uint64_t under_way;                      /* bytes */
-    struct rate rate;
 };
 
 struct retries {
@@ -338,23 +341,6 @@ bool content_reuse(struct job *, enum outcome *, struct report *);
 bool content_extend(struct job *, const struct entry *head, enum outcome *, struct report *);
 enum outcome content_fetch(struct job *, struct report *);
 enum outcome content_fetch_to(struct job *, const char *target, struct copy *, struct report *);
-
-/* pulls.c */
-struct piece {
-    struct piece *prev, *next;
-    struct body body;
-    struct fingerprint whole; /* size and hash as in PIECE */
-};
-struct pull *pull_begin(struct job *, uint64_t offset);
-/* Wait for the next piece. The caller clears the body. */
-enum outcome pull_next(struct pull *, struct piece *, struct report *);
-void pull_end(struct pull **);
-enum outcome pull_ask(struct job *, enum pull_kind, struct report *);
-enum outcome pull_verification(struct backup *, struct fiber *, struct message_verify_copy,
-    bool *is_outdated, struct report *);
-void on_piece(void *, struct envelope *);
-size_t pulls_count(const struct backup *);
-uint64_t pulls_work(struct backup *); /* returns the next due time */
 
 /* moved.c */
 /* Hash the file at the path, and record the result in both of the job's items. */

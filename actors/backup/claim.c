@@ -39,7 +39,7 @@ ask_key(struct key_holder *holder, const char *path, struct view header, bool *i
 {
     const struct claim *self = (struct claim *) holder;
 
-    return pull_verification(self->backup, self->fiber,
+    return pull_verification(&self->backup->pulls, self->fiber,
         (struct message_verify_copy){ .path = view_of(path), .header = header }, is_retired,
         report);
 }

@@ -5,9 +5,7 @@
  *     ------------------------    ---------------------------------------------------------
  *     the OFFER                   nothing: the row's hash was computed from these bytes
  *     a copy in this place        the manifest's hash of its stored bytes; in a bucket, its ETag
- *     the server, plain           the row's hash; after an append, together with the old copy
- *     the server, encrypted       the reader's hash of the sent bytes; the reader has
- *                                   compared the plain content with the row
+ *     the server                  see transfer/transfer.h; a tail together with the old copy
  *
  * A file gets its last bytes only after the check. So wrong bytes never replace a copy.
  */
@@ -25,14 +23,6 @@ is_plain(const struct job *job)
     return !is_encrypting(&job->backup->args.backend.encrypted);
 }
 
-static enum outcome
-refuse(const struct job *job, const char *place, struct report *report)
-{
-    return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is damaged, or another program has changed the file. Run knarr verify --repair",
-        place, path_excerpt(job->item.path).text);
-}
-
 /* ---- verification -------------------------------------------------------------------------- */
 
 /* Have the server verify an encrypted file that the manifest does not explain. */
@@ -44,7 +34,7 @@ verify_with_key(struct job *job, const char *path, struct copy *found, struct re
     enum outcome outcome;
 
     item_pack(&job->item, &item);
-    outcome = pull_verification(job->backup, job->fiber,
+    outcome = pull_verification(&job->backup->pulls, job->fiber,
         (struct message_verify_copy){ .path = view_of(path), .item = bytes_view(&item) },
         &is_outdated, report);
     if (outcome == DONE && !is_outdated)
@@ -86,7 +76,7 @@ content_verify(struct job *job, struct verification *verification, const struct 
     if (job->backup->args.backend.encrypted.holder && row->hash.length > 0 &&
         found->stored.size >= row->size)
         return verify_with_key(job, verification->path, found, report);
-    return refuse(job, job->backup->args.backend.name, report);
+    return report_wrong_content(report, job->backup->args.backend.name, job->item.path);
 }
 
 enum outcome
@@ -167,16 +157,13 @@ content_write_inlined(struct job *job, struct report *report)
     return DONE;
 }
 
-/* Bytes from the server, or else from a file in this place. */
+/* Bytes from a file in this place. */
 struct content_source {
-    struct pull *pull;
     const char *path;
     uint64_t offset;
     struct fingerprint whole;  /* of the stored bytes */
     struct content_hash *hash; /* of the bytes before `offset` */
-    const char *target;        /* NULL: the path of the row */
     uint64_t ahead_key;        /* of the reads at `path` */
-    bool has_failed;
 };
 
 static enum outcome
@@ -203,7 +190,7 @@ read_here(struct job *job, const struct content_source *source, struct body *bod
 static bool
 is_wrong(struct content_source *source, size_t last_piece_bytes)
 {
-    const bool has_hash = source->pull || fingerprint_is_known(&source->whole);
+    const bool has_hash = fingerprint_is_known(&source->whole);
 
     if (source->offset < source->whole.size)
         return last_piece_bytes == 0;
@@ -217,32 +204,23 @@ is_wrong(struct content_source *source, size_t last_piece_bytes)
 static enum outcome
 next_piece(struct job *job, struct content_source *source, struct body *body, struct report *report)
 {
-    struct piece piece;
-    enum outcome outcome = source->pull ? pull_next(source->pull, &piece, report)
-                                        : read_here(job, source, &piece.body, report);
-    const struct view bytes = body_view(&piece.body);
+    const enum outcome outcome = read_here(job, source, body, report);
+    const struct view bytes = body_view(body);
 
-    if (outcome == DONE && source->pull && !is_plain(job))
-        source->whole = piece.whole;
     content_hash_add(source->hash, bytes.at, bytes.length);
     source->offset += bytes.length;
     if (outcome == DONE && is_wrong(source, bytes.length))
-        outcome = refuse(job, source->pull ? "primary" : job->backup->args.backend.name, report);
-    source->has_failed = outcome != DONE;
-    body_move(body, &piece.body);
+        return report_wrong_content(report, job->backup->args.backend.name, job->item.path);
     return outcome;
 }
 
 static enum outcome
 write_from(struct job *job, struct content_source *source, struct report *report)
 {
-    const uint64_t head = source->offset;
     struct body body;
     enum outcome outcome = next_piece(job, source, &body, report);
-    struct upload upload = { .change = content_change(job, source->whole.size - head) };
+    struct upload upload = { .change = content_change(job, source->whole.size) };
 
-    upload.change.path = source->target ? source->target : job->item.path;
-    upload.change.whole = head > 0 ? source->whole.size : 0;
     upload.change.hash = is_plain(job) ? source->whole.hash : NULL;
     if (outcome == DONE)
         upload_start(&upload, job_place(job));
@@ -272,31 +250,50 @@ content_rewrite(struct job *job, const char *path, const struct copy *copy, stru
 
 /* ---- content from the server --------------------------------------------------------------- */
 
+/* Describe the transfer of the row from `offset` on. Only a worker has a link that may break. */
+static struct transfer
+transfer_of(struct job *job, uint64_t offset, struct content_hash *hash)
+{
+    struct backup *self = job->backup;
+
+    return (struct transfer){ .pulls = &self->pulls,
+        .partials = self->args.relay ? &self->jobs.partials : NULL,
+        .place = job_place(job),
+        .item = &job->item,
+        .offset = offset,
+        .hash = hash,
+        .is_encrypted = !is_plain(job),
+        .is_awaited = job->offer.awaited };
+}
+
 static enum outcome
-fetch_rest(struct job *job, struct content_source *source, struct report *report)
+fetch_rest(struct job *job, struct transfer *transfer, const char *target, struct report *report)
 {
     const struct message_item *row = &job->item.row;
+    struct change change = content_change(job, 0);
     enum outcome outcome;
 
-    job->result.size = row->size - source->offset;
-    source->whole.size = row->size;
-    content_hash_from(source->whole.hash, row->hash);
-    source->pull = pull_begin(job, source->offset);
-    outcome = write_from(job, source, report);
-    pull_end(&source->pull);
-    if (outcome == DONE && job->offer.appended)
+    job->result.size = row->size - transfer->offset;
+    change.path = target;
+    change.whole = transfer->offset > 0 ? row->size : 0;
+    change.hash = is_plain(job) ? transfer->whole.hash : NULL;
+    outcome = transfer_to_file(transfer, change, report);
+    if (outcome != DONE)
+        return outcome;
+    content_record(job, transfer->whole);
+    if (job->offer.appended)
         prefixes_put(&job->backup->prefixes, job->item.path, row->size, row->mtime_ns,
-            source->hash);
-    return outcome;
+            transfer->hash);
+    return DONE;
 }
 
 enum outcome
 content_fetch(struct job *job, struct report *report)
 {
-    struct content_source source = { .hash = content_hash_new() };
-    const enum outcome outcome = fetch_rest(job, &source, report);
+    struct transfer transfer = transfer_of(job, 0, content_hash_new());
+    const enum outcome outcome = fetch_rest(job, &transfer, job->item.path, report);
 
-    content_hash_free(&source.hash);
+    content_hash_free(&transfer.hash);
     return outcome;
 }
 
@@ -304,12 +301,12 @@ enum outcome
 content_fetch_to(struct job *job, const char *target, struct copy *copy, struct report *report)
 {
     const struct copy at_own_path = job->item.copy;
-    struct content_source source = { .target = target, .hash = content_hash_new() };
-    const enum outcome outcome = fetch_rest(job, &source, report);
+    struct transfer transfer = transfer_of(job, 0, content_hash_new());
+    const enum outcome outcome = fetch_rest(job, &transfer, target, report);
 
     *copy = job->item.copy;
     job->item.copy = at_own_path;
-    content_hash_free(&source.hash);
+    content_hash_free(&transfer.hash);
     return outcome;
 }
 
@@ -327,6 +324,7 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     const bool can_extend = backup_has(self, EXTENDS) && is_plain(job);
     const bool has_same_metadata =
         job->old.row.mode == row->mode && job->old.copy.label == row->label;
+    struct transfer tail;
     struct body body;
 
     if (!can_extend || !has_same_metadata || head->size >= row->size || job->offer.moved)
@@ -337,11 +335,13 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     prefixes_forget(&self->prefixes, job->item.path);
     for (*outcome = DONE; *outcome == DONE && source.offset < head->size; body_clear(&body))
         *outcome = next_piece(job, &source, &body, report);
+    tail = transfer_of(job, head->size, source.hash);
+    tail.has_source_failed = *outcome != DONE;
     if (*outcome == DONE)
-        *outcome = fetch_rest(job, &source, report);
+        *outcome = fetch_rest(job, &tail, job->item.path, report);
     content_hash_free(&source.hash);
     job->is_extension = *outcome == DONE;
-    return !source.has_failed && *outcome != REFUSED;
+    return !tail.has_source_failed && *outcome != REFUSED;
 }
 
 /* ---- content that is already here ---------------------------------------------------------- */

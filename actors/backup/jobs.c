@@ -4,8 +4,9 @@
  *     offered ──OFFERED──▶ unannounced ──▶ announced ──flush──▶ locking ──▶ ready ──▶ running ──▶ ended
  *
  * A job locks its path with the whole subtree, so overlapping rows keep their order. Each job runs
- * in a fiber. Large files wait for memory in a queue of their own, and delay no small file. A row
- * that a client waits for goes to the front of its queue.
+ * in a fiber. Large files wait for memory, and delay no small file. At a worker they have a queue
+ * for each size class, so a file waits only for files of a similar size. A row that
+ * a client waits for goes to the front of its queue.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -15,9 +16,10 @@
 enum {
     RUNNING_MAX = 768,
     TURN_NS = 5000000, /* then the mailbox is read again */
-    SMALL_BYTES = 64 << 10,
     RESERVED_MAX = 64 << 20,
     RESERVED_BUCKET_MAX = 96 << 20, /* a second file uses the line while an upload begins or ends */
+    RESERVED_CLASS = 8 << 20,       /* for each size class, also above RESERVED_MAX */
+    CLASS_FACTOR = 4,               /* between the sizes of two classes */
     RESERVED_MIN = 512 << 10,       /* for a file that is not small */
     RESERVED_STREAM = 16 << 20,     /* so a disk writes few large files at once */
     PARTS_AHEAD = 5,                /* multipart upload: the parts being sent, and the next part */
@@ -30,9 +32,20 @@ memory_for(const struct job *job)
     const uint64_t most = bucket ? PARTS_AHEAD * bucket->part_bytes : RESERVED_STREAM;
     const uint64_t size = job->item.row.size;
 
-    if (job->offer.inlined || job->item.row.excluded || size <= SMALL_BYTES)
+    if (job->offer.inlined || job->item.row.excluded || size <= SMALL_FILE_BYTES)
         return 0;
     return size > most ? most : size > RESERVED_MIN ? size : RESERVED_MIN;
+}
+
+static struct size_class *
+class_of(const struct job *job)
+{
+    uint64_t size = job->backup->args.relay ? job->item.row.size : 0;
+    size_t index = 0;
+
+    for (; size > RESERVED_MIN && index < SIZE_CLASSES - 1; size /= CLASS_FACTOR)
+        index++;
+    return &job->backup->jobs.large[index];
 }
 
 static struct job **
@@ -43,7 +56,7 @@ list_of(struct job *job)
         [JOB_UNANNOUNCED] = &jobs->unannounced,
         [JOB_ANNOUNCED] = &jobs->announced,
         [JOB_LOCKING] = &jobs->locking,
-        [JOB_READY] = job->reserved > 0 ? &jobs->large : &jobs->small,
+        [JOB_READY] = job->reserved > 0 ? &class_of(job)->ready : &jobs->small,
         [JOB_RUNNING] = &jobs->running,
         [JOB_ENDED] = &jobs->ended,
         [JOB_SEALED] = &jobs->sealed };
@@ -189,11 +202,42 @@ on_task(void *arg, struct envelope *envelope)
     job->result.kind = RESULT_TASK;
 }
 
+static bool
+has_memory(const struct jobs *jobs, const struct size_class *sizes)
+{
+    const uint64_t needed = sizes->ready->reserved;
+    const uint64_t most =
+        sizes->ready->backup->args.backend.bucket ? RESERVED_BUCKET_MAX : RESERVED_MAX;
+
+    return sizes->reserved == 0 || sizes->reserved + needed <= RESERVED_CLASS ||
+        jobs->reserved + needed <= most;
+}
+
+static bool
+comes_before(const struct job *one, const struct job *other)
+{
+    if (one->offer.awaited != other->offer.awaited)
+        return one->offer.awaited;
+    return one->item.row.position < other->item.row.position;
+}
+
+/* Return the next job for a large file that has memory now; or NULL. */
+static struct job *
+next_large(const struct jobs *jobs)
+{
+    struct job *next = NULL;
+
+    for (const struct size_class *sizes = jobs->large; sizes < jobs->large + SIZE_CLASSES; sizes++)
+        if (sizes->ready && has_memory(jobs, sizes) && (!next || comes_before(sizes->ready, next)))
+            next = sizes->ready;
+    return next;
+}
+
 /* Return true if a backlog waits for the next report. A delay would then gather no rows. */
 static bool
 is_starved(const struct jobs *jobs)
 {
-    return !jobs->has_all && jobs->running_count == 0 && !jobs->small && !jobs->large;
+    return !jobs->has_all && jobs->running_count == 0 && !jobs->small && !next_large(jobs);
 }
 
 void
@@ -385,6 +429,7 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     self->jobs.running_count -= job->item.path != NULL;
     assert(self->jobs.reserved >= job->reserved);
     self->jobs.reserved -= job->reserved;
+    class_of(job)->reserved -= job->reserved;
     if (outcome != DONE)
         versions_advise(self, report);
     job_record(job, outcome, report);
@@ -412,6 +457,7 @@ start(struct job *job)
     assert_no_overlap(job);
     jobs->running_count += job->item.path != NULL;
     jobs->reserved += job->reserved;
+    class_of(job)->reserved += job->reserved;
     job_move(job, JOB_RUNNING);
     fiber_start(&jobs->fibers, run_job, NULL, job);
 }
@@ -427,7 +473,7 @@ static bool
 has_enough_pulls(const struct backup *self)
 {
     return self->args.small_pulls > 0 && backup_has(self, HAS_NO_NETWORK) &&
-        pulls_count(self) >= self->args.small_pulls + self->jobs.reserved / RESERVED_MIN;
+        pulls_count(&self->pulls) >= self->args.small_pulls + self->jobs.reserved / RESERVED_MIN;
 }
 
 /*
@@ -437,11 +483,8 @@ static struct job *
 next_ready(const struct backup *self)
 {
     const struct jobs *jobs = &self->jobs;
-    const uint64_t most = self->args.backend.bucket ? RESERVED_BUCKET_MAX : RESERVED_MAX;
-    const bool has_memory =
-        jobs->large && (jobs->reserved == 0 || jobs->reserved + jobs->large->reserved <= most);
-    struct job *job =
-        has_memory && !(jobs->small && jobs->small->offer.awaited) ? jobs->large : jobs->small;
+    struct job *const large = next_large(jobs);
+    struct job *job = large && !(jobs->small && jobs->small->offer.awaited) ? large : jobs->small;
 
     if (!job || (self->tune.concurrency > 0 && jobs->running_count >= self->tune.concurrency))
         return NULL;

@@ -18,6 +18,8 @@ struct stream {
     struct bytes encrypted;      /* the next output of the encryptor */
     struct content_hash *plain_hash;
     struct content_hash *encrypted_hash; /* NULL: the output is plain */
+    struct bytes previews;               /* the plain hash after each piece of the preview */
+    size_t compared;                     /* bytes of `previews` */
 };
 
 /* One call of stream_convert(). */
@@ -70,12 +72,25 @@ convert_encrypted(struct stream *self, struct bytes *piece, bool is_last, struct
     return outcome;
 }
 
+/* Return true if the content so far is equal to the preview, and ends together with the preview. */
+static bool
+follows_preview(struct stream *self, bool is_last)
+{
+    const uint8_t *expected = (uint8_t *) self->previews.at + self->compared;
+
+    self->compared += CONTENT_HASH_BYTES;
+    return content_hash_is(self->plain_hash, expected) &&
+        is_last == (self->compared == self->previews.length);
+}
+
 static enum outcome
-convert_plain(struct stream *self, struct bytes *piece, bool is_last)
+convert_plain(struct stream *self, struct bytes *piece, bool is_last, struct report *report)
 {
     hash_plain(self, piece);
     if (!self->form.encrypts)
         return DONE;
+    if (self->previews.length > 0 && !follows_preview(self, is_last))
+        return report_set(report, REFUSED, CAUSE_DAMAGED, "the file has changed between two reads");
     encryptor_add(self->encryptor, bytes_view(piece), &self->encrypted);
     if (is_last)
         encryptor_end(&self->encryptor, &self->encrypted);
@@ -93,7 +108,7 @@ convert(void *conversion)
 
     call->outcome = self->decryptor
         ? convert_encrypted(self, call->piece, call->is_last, call->report)
-        : convert_plain(self, call->piece, call->is_last);
+        : convert_plain(self, call->piece, call->is_last, call->report);
     if (self->encrypted_hash)
         content_hash_add(self->encrypted_hash, call->piece->at, call->piece->length);
 }
@@ -137,6 +152,7 @@ stream_free(struct stream **stream)
     decryptor_free(&self->decryptor);
     encryptor_drop(&self->encryptor);
     bytes_free(&self->encrypted);
+    bytes_free(&self->previews);
     content_hash_free(&self->plain_hash);
     content_hash_free(&self->encrypted_hash);
     keys_free(&self->form.keys);
@@ -159,6 +175,30 @@ stream_convert(struct stream *self, struct bytes *piece, bool is_last, struct re
         erase(piece);
     self->has_ended = is_last || call.outcome != DONE;
     return call.outcome;
+}
+
+void
+stream_preview(struct stream *self, struct bytes *piece)
+{
+    hash_plain(self, piece);
+    stream_plain_hash(self, (uint8_t *) bytes_more(&self->previews, CONTENT_HASH_BYTES));
+    self->previews.length += CONTENT_HASH_BYTES;
+    erase(piece);
+}
+
+void
+stream_rewind(struct stream *self, const char *path)
+{
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    assert(self->encryptor && self->previews.length > 0 && self->compared == 0);
+    stream_plain_hash(self, hash);
+    content_hash_free(&self->plain_hash);
+    self->plain_hash = content_hash_new();
+    encryptor_drop(&self->encryptor);
+    self->encrypted.length = 0;
+    self->encryptor =
+        encryptor_new_repeatable(self->form.keys, path, layout_of(self), hash, &self->encrypted);
 }
 
 void

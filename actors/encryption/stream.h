@@ -41,6 +41,18 @@ void stream_free(struct stream **);
  */
 enum outcome stream_convert(struct stream *, struct bytes *piece, bool is_last, struct report *);
 
+/*
+ * Make the encryption of plain input repeatable, so that a transfer can resume:
+ *
+ *     stream_preview for each piece ──▶ stream_rewind ──▶ stream_convert for the same pieces
+ *
+ * The key follows from the hash of the preview. A piece that differs from its preview is REFUSED
+ * before the cipher sees the piece. So no nonce ever meets two contents, even if the file changes.
+ * The preview erases the piece, and keeps 32 bytes for each piece.
+ */
+void stream_preview(struct stream *, struct bytes *piece);
+void stream_rewind(struct stream *, const char *path);
+
 /* Get the SHA-256 of the plain content so far. */
 void stream_plain_hash(const struct stream *, uint8_t hash[CONTENT_HASH_BYTES]);
 /* Get the SHA-256 of the output so far. */

@@ -10,6 +10,7 @@
 #include "backends/request.h"
 #include "transport/link.h"
 
+#include <sys/param.h>
 #include <uthash.h>
 #include <utlist.h>
 
@@ -35,6 +36,12 @@ struct supply {
     struct entry entry;
     bool passes_stored;    /* the primary's encrypted bytes pass unchanged */
     struct stream *stream; /* NULL: plain bytes pass, and the backup checks them */
+    bool is_resumable;
+    struct { /* the stored bytes that the backup has already */
+        uint64_t left;
+        uint8_t claimed[CONTENT_HASH_BYTES];
+        struct content_hash *hash; /* NULL: no such bytes */
+    } head;
 };
 
 struct supplies {
@@ -97,10 +104,7 @@ send_bytes(struct supply *self, struct bytes *take, struct view hash)
 static enum outcome
 refuse(const struct supply *self, struct report *report)
 {
-    return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "primary: %s is damaged, or another program has changed the file. Run knarr verify "
-        "--repair",
-        path_excerpt(self->wanted.path).text);
+    return report_wrong_content(report, "primary", self->wanted.path);
 }
 
 /*
@@ -255,6 +259,46 @@ has_wanted_hash(const struct supply *self)
     return view_equal(content_hash_view(found.hash), self->wanted.row.hash);
 }
 
+/*
+ * Read the whole file once, and then its first piece again. No byte leaves before the hash is
+ * right: repeatable bytes of any other content would let a worker compare parts of files.
+ */
+static enum outcome
+preview(struct supply *self, struct reading *reading, struct bytes *read, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    while (outcome == DONE && read->length > 0 && !self->is_cancelled) {
+        self->offset += read->length;
+        stream_preview(self->stream, read);
+        fiber_pause(self->fiber);
+        if (self->offset < self->end)
+            outcome = read_next(self, reading, read, report);
+    }
+    if (outcome != DONE)
+        return outcome;
+    if (self->offset == 0 || !has_wanted_hash(self))
+        return refuse(self, report);
+    stream_rewind(self->stream, self->wanted.path);
+    self->offset = 0;
+    return read_next(self, reading, read, report);
+}
+
+/* Remove the bytes that the backup has already. False: the backup has other bytes. */
+static bool
+skip_head(struct supply *self, struct bytes *piece)
+{
+    const size_t length = (size_t) MIN(piece->length, self->head.left);
+
+    if (length == 0)
+        return true;
+    content_hash_add(self->head.hash, piece->at, length);
+    self->head.left -= length;
+    piece->length -= length;
+    memmove(piece->at, piece->at + length, piece->length);
+    return self->head.left > 0 || content_hash_is(self->head.hash, self->head.claimed);
+}
+
 /* Convert a piece, and send it. A wrong version never gets its last piece. */
 static enum outcome
 pass_on(struct supply *self, struct bytes *read, struct report *report)
@@ -275,6 +319,10 @@ pass_on(struct supply *self, struct bytes *read, struct report *report)
             return refuse(self, report);
         stream_output_hash(self->stream, hash);
     }
+    if (!skip_head(self, read))
+        return report_set(report, REFUSED, CAUSE_CONFLICT,
+            "%s begins with other bytes than its partial file",
+            path_excerpt(self->wanted.path).text);
     if (self->kind == PULL_CONTENT && (read->length > 0 || is_last))
         send_bytes(self, read, content_hash_view(hash));
     return DONE;
@@ -315,7 +363,10 @@ supply_file(struct supply *self, struct bytes *read, struct report *report)
     if (self->form.encrypts || !is_content)
         open_stream(self);
     self->size = self->stream ? stream_output_size(self->stream, self->end) : self->end;
-    outcome = pass_on(self, read, report);
+    if (self->is_resumable && self->form.encrypts && !self->passes_stored)
+        outcome = preview(self, &reading, read, report);
+    if (outcome == DONE)
+        outcome = pass_on(self, read, report);
     while (outcome == DONE && self->offset < self->end && !self->is_cancelled) {
         fiber_pause(self->fiber);
         outcome = read_next(self, &reading, read, report);
@@ -336,7 +387,7 @@ supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     self->fiber = fiber;
     if (self->offset >
             (self->form.encrypts || self->kind != PULL_CONTENT ? 0 : self->wanted.row.size) ||
-        self->wanted.row.size > INT64_MAX)
+        self->head.left > self->wanted.row.size || self->wanted.row.size > INT64_MAX)
         outcome =
             report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "the offset or the size is wrong");
     if (outcome == DONE)
@@ -351,6 +402,7 @@ supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     all->counts[self->key.backup % BACKUPS_MAX]--;
     HASH_DEL(all->by_key, self);
     bytes_free(&read);
+    content_hash_free(&self->head.hash);
     stream_free(&self->stream);
     item_fini(&self->wanted);
     conf_free(&self->conf);
@@ -378,7 +430,14 @@ begin(struct supplies *all, const struct message_pull *m)
         .backup = conf_index_of(conf, m->backup),
         .kind = (enum pull_kind) m->kind,
         .offset = m->offset,
-        .credit = m->credit };
+        .credit = m->credit,
+        .is_resumable = m->resumable && m->kind == PULL_CONTENT };
+    if (self->is_resumable && m->head.length > 0) {
+        self->offset = 0;
+        self->head.left = m->offset;
+        self->head.hash = content_hash_new();
+        content_hash_from(self->head.claimed, m->head);
+    }
     self->form = form_of(conf, self->backup);
     item_next(&item, &self->wanted);
     all->counts[m->backup % BACKUPS_MAX]++;

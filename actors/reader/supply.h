@@ -12,6 +12,9 @@
  * A PULL names a version by size and hash. A file that has grown since still has that version as
  * its head, and a replaced version may be pinned (actors/journal/feed/pins.c). A worker may be
  * hostile, so the configuration decides the form, and a backup gets no bytes of an excluded file.
+ *
+ * A transfer that resumes is read from its first byte, too. The supply compares the stored bytes
+ * before the offset with the backup's hash, and sends only the rest. So the server keeps no state.
  */
 #include "actors/runtime/actor.h"
 #include "backends/backend.h"

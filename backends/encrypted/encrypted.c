@@ -322,7 +322,7 @@ encrypted_kind(const struct backend_kind *inner)
     if (!wrapped[i]) {
         wrappers[i] = (struct backend_kind){
             .name = inner->name,
-            .traits = inner->traits & ~(unsigned) EXTENDS,
+            .traits = inner->traits & ~(unsigned) (EXTENDS | RESUMES),
             .open = encrypted_open,
             .close = encrypted_close,
             .begin = encrypted_begin,

@@ -253,7 +253,8 @@ local_directory(struct backend *self)
 
 const struct backend_kind backend_local = {
     .name = "local",
-    .traits = RENAMES_ATOMICALLY | STORES_MODES | IS_PERSISTENT | HAS_NO_NETWORK | EXTENDS,
+    .traits =
+        RENAMES_ATOMICALLY | STORES_MODES | IS_PERSISTENT | HAS_NO_NETWORK | EXTENDS | RESUMES,
     .open = local_open,
     .close = local_close,
     .begin = local_begin,

@@ -9,6 +9,7 @@
  *     local_parent.c     opens the parent directory of a path, part by part
  *     local_temporary.c  writes a file atomically: create, fill, publish
  *     local_put.c        PUT
+ *     local_partial.c    a temporary file that a later PUT continues
  *     local_extend.c     appends to a file
  *     local_change.c     MKDIR, REMOVE, REMOVE_TREE, CHMOD
  *     local_move.c       RENAME, LINK
@@ -155,8 +156,10 @@ void parents_forget(struct backend *); /* before a directory is moved or removed
 /* A file under a temporary name or without a name, in the directory of the target. */
 struct temporary {
     struct parent *parent;
-    int fd;          /* open for writing, or -1 */
-    bool is_unnamed; /* before temporary_create: the caller needs no name */
+    int fd;            /* open for writing, or -1 */
+    bool is_unnamed;   /* before temporary_create: the caller needs no name */
+    bool is_elsewhere; /* `parent` is not the directory of the target */
+    bool is_partial;   /* a drop leaves the file */
     char name[32];
 };
 
@@ -186,6 +189,11 @@ enum outcome temporary_copy(struct backend *, int from, const char *path, uint64
  */
 int temporary_sync_if_replacing(const struct backend *, int fd, int dir, const char *name,
     bool has_attributes);
+
+/* Like temporary_create, for change.partial. Sets upload.kept. Drop the temporary after a failure. */
+enum outcome partial_open(struct backend *, struct temporary *, struct upload *, struct report *);
+/* Call after the last byte. Returns 0, or -1 with errno. */
+int partial_seal(const struct backend *, struct temporary *, const struct change *);
 
 /* A file or tree under a temporary name, waiting for deletion. `name` is "" while unused. */
 struct trash {

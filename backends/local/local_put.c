@@ -16,6 +16,7 @@
 #include "base/mtime.h"
 #include "base/sums/sums.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 
@@ -63,6 +64,18 @@ sync_replacement(const struct backend *self, const struct temporary *temporary,
     return disk->sync(temporary->fd);
 }
 
+/* Return true if the PUT may replace a file. */
+static bool
+has_target(const struct backend *self, const struct change *change)
+{
+    const int fd = disk->openat(self->root, change->path + 1, O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
+
+    if (fd < 0)
+        return errno != ENOENT;
+    disk->close(fd);
+    return true;
+}
+
 /* Give the written file its metadata, and sync it if necessary. Returns 0, or -1 with errno. */
 static int
 finish_temporary(const struct backend *self, const struct upload *upload)
@@ -77,6 +90,8 @@ finish_temporary(const struct backend *self, const struct upload *upload)
     if (set_time(upload, change) != 0 ||
         sums_store(&upload->draft->summing.sums, temporary->fd) != 0)
         return -1;
+    if (temporary->is_elsewhere)
+        return self->skips_syncs || !has_target(self, change) ? 0 : disk->sync(temporary->fd);
     if (sync_replacement(self, temporary, change) != 0)
         return -1;
     if (temporary->is_unnamed)
@@ -92,6 +107,8 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
     struct temporary *temporary = &upload->draft->temporary;
     enum outcome outcome = names_allow(self, change->path, NULL, report); /* check again */
 
+    if (outcome == DONE && change->partial && partial_seal(self, temporary, change) != 0)
+        return local_failed(self, errno, "finish", change->path, report);
     if (outcome == DONE && change->whole > 0)
         outcome = versions_record(self, change, true, report);
     if (outcome != DONE)
@@ -162,6 +179,8 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     draft = upload->draft = memory_new(sizeof *draft);
     if (needs_sums(self, change))
         summing_init(&draft->summing);
+    if (change->partial)
+        return partial_open(self, &draft->temporary, upload, report);
     draft->temporary.is_unnamed = self->has_unnamed && may_be_unnamed(change);
     outcome =
         temporary_create(self, &draft->temporary, change->path, change->seq, change->mode, report);
@@ -185,7 +204,6 @@ append_bytes(const struct backend *self, struct upload *upload, const void *byte
 
     if (disk_append_sparse(fd, bytes, length, (off_t) upload->written) != 0)
         return -1;
-    summing_add(&upload->draft->summing, bytes, length);
     full = (off_t) ((upload->written + length) / STEP_BYTES * STEP_BYTES) - begin;
     if (full == 0 || self->skips_syncs)
         return 0;
@@ -198,6 +216,11 @@ enum outcome
 local_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
 {
     self->is_dirty = true;
+    summing_add(&upload->draft->summing, bytes.at, bytes.length);
+    if (upload->written < upload->kept) {
+        assert(bytes.length <= upload->kept - upload->written);
+        return DONE;
+    }
     if (append_bytes(self, upload, bytes.at, bytes.length) != 0)
         return local_failed(self, errno, "write", upload->change.path, report);
     return DONE;

@@ -163,8 +163,8 @@ temporary_drop(struct temporary *temporary)
     if (temporary->fd >= 0)
         disk->close(temporary->fd);
     temporary->fd = -1;
-    if (!temporary->is_unnamed && disk->unlinkat(temporary->parent->fd, temporary->name, 0) != 0 &&
-        errno == EACCES) {
+    if (!temporary->is_unnamed && !temporary->is_partial &&
+        disk->unlinkat(temporary->parent->fd, temporary->name, 0) != 0 && errno == EACCES) {
         directory_lend(temporary->parent->fd); /* the mode has changed meanwhile */
         disk->unlinkat(temporary->parent->fd, temporary->name, 0);
         temporary->parent->is_lent = true;
@@ -200,7 +200,7 @@ place(struct backend *self, struct temporary *temporary, const char *path, struc
 {
     enum outcome outcome;
 
-    if (parent_is_current(self, temporary->parent)) {
+    if (!temporary->is_elsewhere && parent_is_current(self, temporary->parent)) {
         outcome = rename_over(self, temporary, temporary->parent, path, report);
         if (outcome != REFUSED || report->cause != CAUSE_NOT_FOUND)
             return outcome;

@@ -1,6 +1,7 @@
 #include "base/crypto/cipher_internal.h"
 
 #include <openssl/crypto.h>
+#include <openssl/hmac.h>
 #include <openssl/rand.h>
 #include <pthread.h>
 
@@ -28,6 +29,8 @@ enum {
 };
 
 enum { PREFIX_BYTES = 7, LOG2_MIN = 10, LOG2_MAX = 24, LOG2_OURS = 16 };
+
+#define DERIVING_ACCOUNT "/transfer" /* no real account has a slash */
 
 static const char magic[4] = { 'O', 'V', 'E', '1' };
 static const uint8_t whole_lengths[6] = { 0, WRAPPED_BYTES, 0, NONCE_BYTES, 0, NONCE_BYTES };
@@ -257,6 +260,35 @@ cipher_begin(struct keys *keys, const char *path, enum cipher_layout layout, str
         RAND_bytes(random, sizeof random) != 1)
         memory_exhausted();
     cipher_header(keys, path, key, random, out);
+}
+
+/*
+ * Derive the key and both nonces by HMAC-SHA512. The text has every value that the header or the
+ * content depends on. So equal nonces mean equal files.
+ */
+void
+cipher_begin_derived(struct keys *keys, const char *path, enum cipher_layout layout,
+    const uint8_t plain_hash[CONTENT_HASH_BYTES], struct file_key *key, struct bytes *out)
+{
+    const char form[] = { (char) layout, (char) (1 + keys_provider(keys)), LOG2_OURS };
+    uint8_t secret[KEY_BYTES], derived[EVP_MAX_MD_SIZE];
+    struct bytes text = { NULL, 0, 0 };
+
+    bytes_add(&text, (struct view){ (const char *) plain_hash, CONTENT_HASH_BYTES });
+    bytes_add(&text, (struct view){ form, sizeof form });
+    bytes_add(&text, keys_account(path));
+    keys_derive(keys, 0, view_of(DERIVING_ACCOUNT), secret);
+    if (!HMAC(EVP_sha512(), secret, sizeof secret, (uint8_t *) text.at, text.length, derived, NULL))
+        memory_exhausted();
+    *key = (struct file_key){ .layout = layout };
+    if (layout == LAYOUT_SEGMENTS)
+        set_segment_size(key, LOG2_OURS);
+    memcpy(key->key, derived, KEY_BYTES);
+    memcpy(key->nonce, derived + KEY_BYTES, NONCE_BYTES);
+    cipher_header(keys, path, key, derived + KEY_BYTES + NONCE_BYTES, out);
+    OPENSSL_cleanse(secret, sizeof secret);
+    OPENSSL_cleanse(derived, sizeof derived);
+    bytes_free(&text);
 }
 
 void

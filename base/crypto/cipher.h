@@ -11,11 +11,12 @@
  *     decryptor_new ──▶ decryptor_add* ──▶ decryptor_end   decrypt a stream
  *     file_key_unwrap ──▶ cipher_decrypt_part*             decrypt some segments
  *
- * Every file has a random key and random nonces. The key of the file's account wraps the file key
- * (base/crypto/keys.h).
+ * Every file has a random key and random nonces, except after encryptor_new_repeatable(). The key of
+ * the file's account wraps the file key (base/crypto/keys.h).
  */
 
 #include "base/bytes.h"
+#include "base/content_hash.h"
 #include "base/crypto/keys.h"
 
 enum cipher_layout { LAYOUT_WHOLE = 1, LAYOUT_SEGMENTS = 2 };
@@ -80,6 +81,12 @@ void cipher_decrypt_some(const struct file_key *, uint64_t offset, void *bytes, 
 struct encryptor;
 struct encryptor *encryptor_new(struct keys *, const char *path, enum cipher_layout,
     struct bytes *out);
+/*
+ * Like encryptor_new(), but equal content gives equal bytes. The caller must add only the content
+ * with this SHA-256, and must know that before each call: other bytes would reuse a nonce.
+ */
+struct encryptor *encryptor_new_repeatable(struct keys *, const char *path, enum cipher_layout,
+    const uint8_t plain_hash[CONTENT_HASH_BYTES], struct bytes *out);
 void encryptor_add(struct encryptor *, struct view plain, struct bytes *out);
 void encryptor_end(struct encryptor **, struct bytes *out);
 void encryptor_drop(struct encryptor **);

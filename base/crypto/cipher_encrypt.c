@@ -14,17 +14,34 @@ struct encryptor {
     char *buffered;
 };
 
+/* Prepare an encryptor that has its key. */
+static struct encryptor *
+prepare(struct encryptor *encryptor)
+{
+    if (encryptor->key.layout == LAYOUT_WHOLE)
+        encryptor->cipher = cipher_algorithm(&encryptor->key, 0, true, true);
+    else
+        encryptor->buffered = memory_resize(NULL, SEGMENT_BYTES);
+    return encryptor;
+}
+
 struct encryptor *
 encryptor_new(struct keys *keys, const char *path, enum cipher_layout layout, struct bytes *out)
 {
     struct encryptor *encryptor = memory_new(sizeof *encryptor);
 
     cipher_begin(keys, path, layout, &encryptor->key, out);
-    if (layout == LAYOUT_WHOLE)
-        encryptor->cipher = cipher_algorithm(&encryptor->key, 0, true, true);
-    else
-        encryptor->buffered = memory_resize(NULL, SEGMENT_BYTES);
-    return encryptor;
+    return prepare(encryptor);
+}
+
+struct encryptor *
+encryptor_new_repeatable(struct keys *keys, const char *path, enum cipher_layout layout,
+    const uint8_t plain_hash[CONTENT_HASH_BYTES], struct bytes *out)
+{
+    struct encryptor *encryptor = memory_new(sizeof *encryptor);
+
+    cipher_begin_derived(keys, path, layout, plain_hash, &encryptor->key, out);
+    return prepare(encryptor);
 }
 
 static void

@@ -22,6 +22,9 @@ enum {
 /* Create a random file key, and write the header with the wrapped key. */
 void cipher_begin(struct keys *, const char *path, enum cipher_layout, struct file_key *,
     struct bytes *out);
+/* The same with a key that follows from the content. */
+void cipher_begin_derived(struct keys *, const char *path, enum cipher_layout,
+    const uint8_t plain_hash[CONTENT_HASH_BYTES], struct file_key *, struct bytes *out);
 /* Write only the header. `random` is the nonce for the wrapped key. */
 void cipher_header(struct keys *, const char *path, const struct file_key *,
     const uint8_t random[NONCE_BYTES], struct bytes *out);

@@ -34,8 +34,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { CREDIT_BYTES = 2 << 20 };
-
 /* What this node has at a path. */
 struct own_file {
     struct catalog_row row;
@@ -50,70 +48,36 @@ struct own_file {
 /* ---- content ------------------------------------------------------------------------------- */
 
 /*
- * Take pulled bytes, and wake the job. A failure keeps its cause only if the leader's file itself
- * is at fault.
+ * Get the leader's bytes from the offset on: for the PUT, or without a PUT into `content`. A failure
+ * of the leader is no failure of this node, and only sets `failure`. That report keeps its cause
+ * only if the leader's file itself is at fault.
  */
-void
-mirror_take_piece(struct mirror *self, const struct message_piece *m, struct view bytes)
+static enum outcome
+fetch(struct mirror *self, uint64_t offset, const struct change *put, struct bytes *content,
+    struct report *report)
 {
-    const bool is_lasting = m->outcome == REFUSED || m->cause == CAUSE_IO;
+    struct transfer transfer = { .pulls = self->pulls,
+        .partials = self->partials,
+        .place = self->place,
+        .item = &self->item,
+        .offset = offset,
+        .is_awaited = self->offer.awaited,
+        .busy_since_ms = &self->moved_ms };
+    enum outcome outcome;
+    bool is_lasting;
 
-    if (m->outcome != DONE)
-        report_set(&self->failure, RETRY, is_lasting ? m->cause : CAUSE_NONE, "at the leader: %.*s",
-            VIEW(m->reason));
-    bytes_add(&self->received, bytes);
-    self->is_woken = true;
-    if (self->place.fiber)
-        fiber_wake_later(self->place.fiber);
-}
-
-static void
-send_pull(struct mirror *self, enum pull_kind kind, uint64_t offset, uint64_t credit)
-{
-    struct bytes item = { NULL, 0, 0 };
-
-    if (kind == PULL_CONTENT)
-        item_pack(&self->item, &item);
-    standby_post(self->journal,
-        (struct message){ .tag = PULL,
-            .pull = { 0, self->number, kind, bytes_view(&item), offset, credit } },
-        NULL);
-    bytes_free(&item);
-}
-
-/* Pull content into the upload; without an upload, into `whole`. The hash cannot verify a tail. */
-static void
-pull(struct mirror *self, uint64_t offset, struct upload *upload, struct bytes *whole)
-{
-    const struct message_item *row = &self->item.row;
-    struct content_hash *hash = content_hash_new();
-    uint64_t size = offset;
-    bool goes_on = row->hash.length > 0;
-
-    if (goes_on && size < row->size)
-        send_pull(self, PULL_CONTENT, offset, CREDIT_BYTES);
-    while (goes_on && size < row->size && fiber_wait(self->place.fiber, &self->is_woken)) {
-        struct bytes piece = self->received;
-
-        self->received = (struct bytes){ NULL, 0, 0 };
-        self->is_woken = false;
-        self->moved_ms = clock_ms();
-        size += piece.length;
-        send_pull(self, PULL_MORE, 0, piece.length);
-        content_hash_add(hash, piece.at, piece.length);
-        if (!upload)
-            bytes_add(whole, bytes_view(&piece));
-        goes_on = !self->failure.text[0] && (!upload || upload_write(upload, bytes_view(&piece)));
-        bytes_free(&piece);
-    }
-    if (size < row->size)
-        send_pull(self, PULL_CANCEL, 0, 0);
-    if (row->hash.length == 0 ||
-        (size >= row->size && offset == 0 &&
-            !content_hash_is(hash, (const uint8_t *) row->hash.at)))
-        report_set(&self->failure, RETRY, CAUSE_DAMAGED, "%s is damaged at the leader",
+    if (self->item.row.hash.length == 0)
+        return report_set(&self->failure, DONE, CAUSE_DAMAGED, "%s is damaged at the leader",
             path_excerpt(self->item.path).text);
-    content_hash_free(&hash);
+    transfer.hash = offset == 0 ? content_hash_new() : NULL;
+    outcome = put ? transfer_to_file(&transfer, *put, report)
+                  : transfer_to_memory(&transfer, content, report);
+    content_hash_free(&transfer.hash);
+    if (!transfer.has_source_failed)
+        return outcome;
+    is_lasting = outcome == REFUSED || report->cause == CAUSE_IO;
+    return report_set(&self->failure, DONE, is_lasting ? report->cause : CAUSE_NONE,
+        "at the leader: %s", report->text);
 }
 
 static void
@@ -132,24 +96,18 @@ stage(struct mirror *self, struct op *op, const char *source, uint64_t offset,
     struct report *report)
 {
     char *path = memory_print(STAGE_DIRECTORY "/%" PRIx64, self->number);
-    struct upload upload = { .change = { source ? LINK : PUT, source ? source : path,
-                                 source ? path : NULL, .seq = self->number, .size = SIZE_UNKNOWN,
-                                 .expected = op->size, .is_durable = true, .owner = op->path,
-                                 .mode = op->mode, .mtime_ns = source ? 0 : op->mtime_ns } };
-    enum outcome outcome;
+    const struct change change = { source ? LINK : PUT, source ? source : path,
+        source ? path : NULL, .seq = self->number, .size = SIZE_UNKNOWN, .expected = op->size,
+        .is_durable = true, .owner = op->path, .mode = op->mode,
+        .mtime_ns = source ? 0 : op->mtime_ns };
+    const enum outcome outcome = source ? blocking_change(self->place, &change, NULL, report)
+                                        : fetch(self, offset, &change, NULL, report);
 
-    if (source) {
-        outcome = blocking_change(self->place, &upload.change, NULL, report);
-    } else {
-        upload_start(&upload, self->place);
-        pull(self, offset, &upload, NULL);
-        outcome = upload_end(&upload, self->failure.text[0] ? RETRY : DONE, report);
-    }
-    if (outcome == DONE)
+    if (outcome == DONE && !self->failure.text[0])
         op->stage = path;
     else
         free(path);
-    return self->failure.text[0] ? DONE : outcome;
+    return outcome;
 }
 
 /* ---- this node's file ---------------------------------------------------------------------- */
@@ -294,7 +252,7 @@ prepare_file(struct mirror *self, struct op *op, const struct own_file *own, str
             op->is_tail ? own->row.size : 0, report);
     }
     if (!self->offer.inlined) {
-        pull(self, 0, NULL, &content);
+        fetch(self, 0, NULL, &content, report);
         body_clear(&self->body);
         body_take(&self->body, &content);
     }

@@ -5,7 +5,7 @@
  * node_internal - the state of a node, and of a row at a standby.
  */
 
-#include "actors/backup/item.h"
+#include "actors/backup/transfer/transfer.h"
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/primary/primary.h"
 
@@ -20,7 +20,7 @@ struct node {
 struct mirror {
     struct path_lock lock;      /* first: the grant hands back a pointer to it */
     UT_hash_handle hh;          /* by number, in the order of arrival */
-    uint64_t number;            /* also the request of its change, and the ticket of its PULL */
+    uint64_t number;            /* also the request of its change */
     struct mirror *prev, *next; /* in `granted` */
     struct journal *journal;
     struct item item;
@@ -28,14 +28,13 @@ struct mirror {
     char *other;                /* `moves_to` or `former_path` of the OFFER; or NULL */
     struct body body;
     struct message_progress floor; /* the cursor stays here until the end */
-    uint64_t moved_ms;             /* the last progress on the disk; 0: not begun */
+    uint64_t moved_ms;             /* the last progress on the disk; 0: the disk has no work */
     bool is_last_attempt;          /* take the row even without its content */
     struct report failure;         /* why the row must come again; or an empty text */
 
-    /* The PULL. */
     struct blocking place;
-    struct bytes received;
-    bool is_woken;
+    struct pulls *pulls; /* of the standby */
+    struct partials *partials;
 };
 
 /* shared.c */
@@ -50,6 +49,5 @@ void standby_note_aside(struct journal *, const char *path, uint64_t size);
 
 /* mirror.c */
 fiber_job mirror_row; /* leads to standby_end_row() */
-void mirror_take_piece(struct mirror *, const struct message_piece *, struct view bytes);
 
 #endif

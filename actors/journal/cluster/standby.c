@@ -56,6 +56,9 @@ struct standby {
     struct mirror *mirrors, *granted;
     struct path_locks *locks;
     struct fibers small, large;
+    struct pulls pulls;
+    struct partials partials;
+    bool is_full; /* the session has failed for lack of space, and no sweep has followed yet */
 
     struct retry *retries;
     uint64_t obstacles;     /* retries with attempts left */
@@ -70,6 +73,12 @@ void
 standby_post(struct journal *self, struct message message, struct body *take)
 {
     host_post(self->host, "leader", &message, take);
+}
+
+static void
+post_pull(void *journal, struct message message)
+{
+    standby_post(journal, message, NULL);
 }
 
 /* ---- reports ------------------------------------------------------------------------------- */
@@ -238,7 +247,6 @@ mirror_free(struct standby *self, struct mirror *mirror)
     path_lock_release(self->locks, &mirror->lock);
     item_fini(&mirror->item);
     body_clear(&mirror->body);
-    bytes_free(&mirror->received);
     free(mirror->other);
     free(mirror);
 }
@@ -263,6 +271,7 @@ fail(struct journal *journal, const struct report *report)
 
     LOG(WARN, "standby_failed", "reason=%s", log_quote(report->text));
     self->phase = CLOSED;
+    self->is_full = report->cause == CAUSE_NO_SPACE;
     self->open_ms = clock_ms() + BACKOFF_MS;
     standby_post(journal,
         (struct message){ .tag = PROGRESS,
@@ -291,6 +300,8 @@ take_offer(struct journal *journal, const struct message_offer *m, struct body *
     *mirror = (struct mirror){ .lock.granted = on_granted,
         .number = primary_number(journal),
         .journal = journal,
+        .pulls = &self->pulls,
+        .partials = &self->partials,
         .item = item,
         .offer = *m,
         .floor = self->read,
@@ -491,8 +502,8 @@ on_leader_message(void *arg, struct envelope *envelope)
 
     if (m->tag == ASSIGN)
         take_assign(journal, &m->assign);
-    if (m->tag == PIECE && mirror_of(self, m->piece.ticket))
-        mirror_take_piece(mirror_of(self, m->piece.ticket), &m->piece, body_view(body));
+    if (m->tag == PIECE)
+        pulls_receive(&self->pulls, envelope);
     /* Without the leader's key, this node could not go on with the backups. */
     if (m->tag == SHARED && !root_keys_include(journal->conf->keys, m->shared.key))
         fail(journal,
@@ -525,6 +536,18 @@ is_stuck(const struct standby *self)
         clock_ms() >= self->mirrors->moved_ms + STUCK_MS;
 }
 
+static void
+sweep_partials(struct journal *journal)
+{
+    struct standby *self = journal->standby;
+
+    partials_sweep(&self->partials, primary_place(journal, NULL),
+        (struct sweep_facts){ .is_place_full = self->is_full,
+            .has_caught_up = self->phase == OPEN && self->reported.complete > 0,
+            .has_failed_paths = self->retries != NULL });
+    self->is_full = false;
+}
+
 void
 standby_work(struct journal *journal, bool is_beat)
 {
@@ -534,8 +557,11 @@ standby_work(struct journal *journal, bool is_beat)
         close_session(self);
         send_follow(journal);
     }
+    sweep_partials(journal);
     if (self->phase != OPEN)
         return;
+    self->pulls.window_bytes = journal->conf->settings.transfer_window_bytes;
+    host_wake_at(journal->host, pulls_work(&self->pulls));
     if (self->asked == 0)
         ask_again(journal);
     if ((advance(self) || self->results.length > 0 || is_beat) && !is_stuck(self))
@@ -555,6 +581,7 @@ standby_new(struct journal *journal)
     struct standby *self = memory_new(sizeof *self);
 
     self->locks = path_locks_new();
+    self->pulls = (struct pulls){ .owner = journal, .post = post_pull, .ticket = clock_wall_ns() };
     self->small = (struct fibers){ .owner = journal, .limit = SMALL_JOBS };
     self->large = (struct fibers){ .owner = journal, .limit = LARGE_JOBS };
     return self;

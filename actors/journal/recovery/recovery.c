@@ -27,6 +27,7 @@
 
 #include "actors/journal/recovery/recovery_internal.h"
 
+#include "actors/backup/transfer/partials.h"
 #include "actors/encryption/form.h"
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/checkpoint.h"
@@ -329,11 +330,13 @@ send_serving(struct journal *self, struct step *step)
 
 /*
  * Remove all stages before the first client comes. A stage without a record was never committed, or
- * is published and durable.
+ * is published and durable. Only a standby continues partial files.
  */
 static void
 on_checkpointed(struct journal *self)
 {
+    partials_sweep(&(struct partials){ .in_use = NULL }, primary_place(self, NULL),
+        (struct sweep_facts){ .has_caught_up = !self->standby });
     primary_start(self,
         (struct step){ .run = step_remove, .ended = send_serving, .path = STAGE_DIRECTORY });
 }

@@ -285,7 +285,63 @@ a_cancel_is_no_damage_and_gives_no_bytes(void)
     }
 }
 
+/* Preview one text, and then encrypt a text. Each byte is a piece. */
+static struct bytes
+encrypt_after_preview(const char *previewed, const char *text, enum outcome expected)
+{
+    struct stream *stream = stream_new(
+        &(struct stream_args){ pool, NULL, PATH, strlen(previewed), false, { keys, true, SIZE } });
+    struct bytes piece = { NULL, 0, 0 }, output = { NULL, 0, 0 };
+    enum outcome outcome = DONE;
+    struct report report;
+
+    for (const char *at = previewed; *at; at++) {
+        bytes_add(&piece, (struct view){ at, 1 });
+        stream_preview(stream, &piece);
+    }
+    stream_rewind(stream, PATH);
+    for (const char *at = text; *at && outcome == DONE; at++) {
+        bytes_add(&piece, (struct view){ at, 1 });
+        outcome = stream_convert(stream, &piece, !at[1], &report);
+        bytes_add(&output, bytes_view(&piece));
+        bytes_free(&piece);
+    }
+    check(outcome == expected);
+    stream_free(&stream);
+    return output;
+}
+
+static void
+a_repeatable_key_encrypts_only_its_own_content(void)
+{
+    static const struct {
+        const char *text;
+        size_t bytes; /* of the output, after the header */
+    } rows[] = { { "abcd", 4 + CIPHER_TAG }, { "abXd", 2 }, { "abc", 2 }, { "abcde", 3 } };
+    struct file_key first_key, other_key;
+    struct bytes first, other;
+    struct report report;
+
+    begin();
+    first = encrypt_after_preview("abcd", "abcd", DONE);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        other = encrypt_after_preview("abcd", rows[i].text, i == 0 ? DONE : REFUSED);
+        check(view_equal(bytes_view(&other),
+            (struct view){ first.at, CIPHER_HEADER + rows[i].bytes }));
+        bytes_free(&other);
+    }
+    other = encrypt_after_preview("abcX", "abcX", DONE);
+    check(file_key_unwrap(keys, PATH, first.at, &first_key, &report) == DONE);
+    check(file_key_unwrap(keys, PATH, other.at, &other_key, &report) == DONE);
+    check(memcmp(first_key.key, other_key.key, KEY_BYTES) != 0);
+    bytes_free(&first);
+    bytes_free(&other);
+    end();
+}
+
 static const struct test tests[] = {
+    { "a repeatable key encrypts only its own content",
+        a_repeatable_key_encrypts_only_its_own_content },
     { "every conversion keeps the content", every_conversion_keeps_the_content },
     { "only large pieces with a cipher go to the pool",
         only_large_pieces_with_a_cipher_go_to_the_pool },

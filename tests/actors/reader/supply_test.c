@@ -13,11 +13,13 @@
 
 static struct inbox *backups[2];
 static struct view got; /* the bytes of the last PIECE */
+static bool is_resumable;
 
 static void
 begin(void)
 {
     begin_reader();
+    is_resumable = false;
     backups[PLAIN_BACKUP] = inbox_open("backup/0");
     backups[ENCRYPTED_BACKUP] = inbox_open("backup/1");
 }
@@ -31,6 +33,7 @@ end(void)
 }
 
 static struct copy held_copy; /* for PULL_SAME_CONTENT */
+static uint8_t head[CONTENT_HASH_BYTES];
 
 /*
  * Ask for the version with this content. A verification guesses only the bytes from the offset on.
@@ -51,7 +54,8 @@ pull(unsigned backup, enum pull_kind kind, const char *path, const char *content
                   .copy = held_copy },
         &item);
     send_to_reader(&(struct message){ .tag = PULL,
-        .pull = { backup, ++ticket, kind, bytes_view(&item), offset, .credit = 4096 } });
+        .pull = { backup, ++ticket, kind, bytes_view(&item), offset, .credit = 4096,
+            .resumable = is_resumable, .head = content_hash_view(head) } });
     bytes_free(&item);
     check(receive_from(backups[backup])->tag == PIECE &&
         envelope_message(received)->piece.ticket == ticket);
@@ -126,7 +130,31 @@ a_copy_in_another_form_is_recognized_but_a_guess_is_not(void)
     end();
 }
 
+static void
+a_transfer_resumes_only_after_the_same_bytes(void)
+{
+    begin();
+    is_resumable = true;
+    for (unsigned backup = 0; backup < 2; backup++) {
+        struct bytes whole = { NULL, 0, 0 };
+
+        memset(head, 0, sizeof head);
+        check(pull(backup, PULL_CONTENT, PATH, CONTENT_TEXT, 0) == DONE);
+        bytes_add(&whole, got);
+        content_hash_of((struct view){ whole.at, 5 }, head);
+        check(pull(backup, PULL_CONTENT, PATH, CONTENT_TEXT, 5) == DONE);
+        check(view_equal(got, view_after(bytes_view(&whole), 5)));
+        check(pull(backup, PULL_CONTENT, PATH, CONTENT_TEXT, 6) == REFUSED);
+        check(pull(backup, PULL_CONTENT, PATH, CONTENT_TEXT, UINT64_MAX) == REFUSED);
+        bytes_free(&whole);
+    }
+    check(pull(ENCRYPTED_BACKUP, PULL_CONTENT, PATH, "one\nTWO\n", 0) == REFUSED);
+    end();
+}
+
 static const struct test tests[] = {
+    { "a transfer resumes only after the same bytes",
+        a_transfer_resumes_only_after_the_same_bytes },
     { "a copy in another form is recognized, but a guess is not",
         a_copy_in_another_form_is_recognized_but_a_guess_is_not },
     { "a backup gets no bytes of an excluded or internal file",

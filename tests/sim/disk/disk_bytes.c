@@ -100,11 +100,12 @@ sim_allocate(int fd, off_t offset, off_t bytes)
     return 0;
 }
 
-/* Only take time.  Pages are written back at random anyway. */
+/* Take time, and drop the cache of a whole file. Pages are written back at random anyway. */
 int
 sim_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
 {
-    (void) offset, (void) bytes, (void) how;
+    if (how == WRITEOUT_DROP && offset == 0 && bytes == 0)
+        node_evict_lost(disk_node(fd));
     disk_take_time(disk_node(fd), CALL_NS);
     return 0;
 }

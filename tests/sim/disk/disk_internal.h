@@ -89,7 +89,8 @@ void node_write(struct node *, const void *from, size_t bytes, uint64_t offset);
 void node_resize(struct node *, uint64_t size);
 
 void node_sync(struct node *, bool has_attributes);
-void node_drop(struct node *); /* after a failed sync of the node */
+void node_evict_lost(struct node *); /* reads then show what a failed sync has lost */
+void node_drop(struct node *);       /* after a failed sync of the node */
 void names_sync(const struct node *directory);
 void device_sync(unsigned device);
 void device_drop(unsigned device);

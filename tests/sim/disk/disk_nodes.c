@@ -154,6 +154,14 @@ node_write(struct node *node, const void *from, size_t bytes, uint64_t offset)
 }
 
 void
+node_evict_lost(struct node *node)
+{
+    for (size_t i = 0; i < node->page_capacity; i++)
+        if (node->pages[i].is_lost)
+            page_forget(&node->pages[i]);
+}
+
+void
 node_resize(struct node *node, uint64_t size)
 {
     static const char zeros[PAGE_BYTES];

@@ -224,6 +224,26 @@ def refused_settings(site):
     assert not os.path.exists(site.path("data"))
 
 
+@in_cluster()
+def resuming(rig):
+    """The file is the same inode before and after the kill, so the node has not begun again."""
+    def partials():
+        return [path for path in glob.glob(rig.path(standby, "data/viking/.knarr-partial/*")) if os.path.getsize(path) > 0]
+
+    leader, content = rig.await_complete(), os.urandom(LARGE)
+    standby = rig.others(leader)[0]
+    rig.stop(standby)
+    rig.write("large", content)
+    rig.net.link(leader, standby, rate_mbit=4)
+    rig.start_node(standby)
+    with open(until(partials, "the transfer begins")[0], "rb") as partial:
+        rig.stop(standby)
+        rig.start_node(standby)
+        rig.await_complete()
+        assert partial.read() == content == content_of(rig.file(standby, "large"))
+    same(partials(), [])
+
+
 def with_notifications(rig, name, conf):
     conf["storage"]["agfs"]["knarr"].update(notify_url="http://127.0.0.1:1/closed", notify_after_s=1)
 
@@ -248,6 +268,7 @@ if __name__ == "__main__":
         ("a switch fails no client, and the backup goes on from its cursor", switch),
         ("a backup's failed path stays pending after a failover", failed_path),
         ("a node that returns catches up", catching_up),
+        ("a node that was killed continues its transfer", resuming),
         ("the nodes repair each other, and a lost file stops no node", damage),
         ("only the leader sends notifications, and backup remove takes no node", notifications),
         ("each node encrypts its own disk", encrypted),

@@ -1,0 +1,295 @@
+#include "actors/backup/transfer/pulls.h"
+
+#include "actors/encryption/form.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <uthash.h>
+#include <utlist.h>
+
+enum {
+    GRANT_PARTS = 4, /* of the window: the credit of one turn */
+    RATE_PARTS = 10, /* of a second: the most credit with a rate */
+};
+
+struct pull {
+    UT_hash_handle hh;        /* by ticket */
+    struct pull *prev, *next; /* in its queue, while `wanted` > 0 */
+    uint64_t ticket;
+    struct pulls *all;
+    struct fiber *fiber;
+    struct pull_request request;
+    uint64_t offset;                    /* of the next byte to arrive */
+    uint64_t wanted, granted, buffered; /* bytes without credit; on the way; in `pieces` */
+    struct piece *pieces;
+    bool is_sent, has_news, is_over, is_outdated;
+    enum outcome outcome;
+    struct report report;
+};
+
+static struct pull *
+pull_new(struct pulls *all, struct fiber *fiber, const struct pull_request *request)
+{
+    struct pull *pull = memory_new(sizeof *pull);
+
+    *pull = (struct pull){ .ticket = ++all->ticket,
+        .all = all,
+        .fiber = fiber,
+        .request = *request,
+        .offset = request->offset };
+    HASH_ADD(hh, all->by_ticket, ticket, sizeof pull->ticket, pull);
+    return pull;
+}
+
+static struct pull **
+queue_of(const struct pull *pull)
+{
+    const uint64_t bytes = pull->request.item->row.size - pull->request.offset;
+
+    return bytes <= SMALL_FILE_BYTES ? &pull->all->small : &pull->all->large;
+}
+
+/* Pack the fields of the item that name the wanted version. */
+static void
+pack_version(const struct item *item, bool with_copy, struct bytes *packed)
+{
+    const struct message_item *row = &item->row;
+    struct item version = { .row = { .path = row->path,
+                                .position = row->position,
+                                .size = row->size,
+                                .mtime_ns = row->mtime_ns,
+                                .hash = row->hash } };
+
+    if (with_copy)
+        version.copy = item->copy;
+    item_pack(&version, packed);
+}
+
+static void
+send_pull(struct pull *pull, enum pull_kind kind, uint64_t credit)
+{
+    struct message_pull m = { .ticket = pull->ticket, .kind = kind, .credit = credit };
+    struct bytes item = { NULL, 0, 0 };
+
+    if (!pull->is_sent) {
+        pack_version(pull->request.item, kind == PULL_SAME_CONTENT, &item);
+        m.item = bytes_view(&item);
+        m.offset = pull->request.offset;
+        m.resumable = pull->request.is_resumable;
+        m.head = content_hash_view(pull->request.head);
+    }
+    pull->is_sent = true;
+    pull->all->post(pull->all->owner, (struct message){ .tag = PULL, .pull = m });
+    bytes_free(&item);
+}
+
+static void
+stop(struct pull *pull)
+{
+    struct pulls *pulls = pull->all;
+
+    if (pull->wanted > 0)
+        DL_DELETE(*queue_of(pull), pull);
+    assert(pulls->under_way >= pull->granted);
+    pulls->under_way -= pull->granted;
+    pull->wanted = pull->granted = 0;
+    pull->is_over = true;
+}
+
+/* Queue a pull. The stored size is not known yet, so the credit is enough for any form. */
+struct pull *
+pull_begin(struct pulls *all, struct fiber *fiber, const struct pull_request *request)
+{
+    struct pull *pull = pull_new(all, fiber, request);
+    struct pull **queue = queue_of(pull);
+    const uint64_t size = request->item->row.size;
+
+    pull->wanted = request->is_resumable ? form_size_max(size) - request->offset
+                                         : form_size_max(size - request->offset);
+    if (request->is_awaited)
+        DL_PREPEND(*queue, pull);
+    else
+        DL_APPEND(*queue, pull);
+    return pull;
+}
+
+enum outcome
+pull_next(struct pull *pull, struct piece *into, struct report *report)
+{
+    struct piece *piece;
+
+    body_init(&into->body);
+    pull->has_news = pull->pieces || pull->is_over;
+    if (!fiber_wait(pull->fiber, &pull->has_news))
+        return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+    piece = pull->pieces;
+    if (!piece) {
+        *report = pull->report;
+        return pull->outcome == DONE ? RETRY : pull->outcome;
+    }
+    DL_DELETE(pull->pieces, piece);
+    pull->buffered -= body_view(&piece->body).length;
+    into->whole = piece->whole;
+    body_move(&into->body, &piece->body);
+    free(piece);
+    return DONE;
+}
+
+void
+pull_end(struct pull **ended)
+{
+    struct pull *pull = *ended;
+    struct piece *piece, *next;
+
+    if (!pull->is_over && pull->is_sent)
+        send_pull(pull, PULL_CANCEL, 0);
+    stop(pull);
+    DL_FOREACH_SAFE(pull->pieces, piece, next)
+    {
+        body_clear(&piece->body);
+        free(piece);
+    }
+    HASH_DEL(pull->all->by_ticket, pull);
+    free(pull);
+    *ended = NULL;
+}
+
+static enum outcome
+await_answer(struct pull *pull, bool *is_outdated, struct report *report)
+{
+    struct piece piece;
+    const enum outcome outcome = pull_next(pull, &piece, report);
+
+    *is_outdated = pull->is_outdated;
+    body_clear(&piece.body);
+    pull_end(&pull);
+    return outcome;
+}
+
+enum outcome
+pull_ask(struct pulls *all, struct fiber *fiber, const struct item *item, enum pull_kind kind,
+    struct report *report)
+{
+    struct pull *pull = pull_new(all, fiber, &(struct pull_request){ .item = item });
+
+    send_pull(pull, kind, 0);
+    return await_answer(pull, &(bool){ false }, report);
+}
+
+enum outcome
+pull_verification(struct pulls *all, struct fiber *fiber, struct message_verify_copy question,
+    bool *is_outdated, struct report *report)
+{
+    struct pull *pull = pull_new(all, fiber, &(struct pull_request){ .item = NULL });
+
+    question.ticket = pull->ticket;
+    all->post(all->owner, (struct message){ .tag = VERIFY_COPY, .verify_copy = question });
+    return await_answer(pull, is_outdated, report);
+}
+
+static void
+add_piece(struct pull *pull, const struct message_piece *m, struct body *take)
+{
+    struct piece *piece = memory_new(sizeof *piece);
+    const size_t length = body_view(take).length;
+
+    piece->whole.size = m->size;
+    content_hash_from(piece->whole.hash, m->hash);
+    body_move(&piece->body, take);
+    DL_APPEND(pull->pieces, piece);
+    pull->all->under_way -= length;
+    pull->granted -= length;
+    pull->buffered += length;
+    pull->offset += length;
+}
+
+void
+pulls_receive(struct pulls *all, struct envelope *envelope)
+{
+    const struct message_piece *m = &envelope_message(envelope)->piece;
+    struct pull *pull;
+
+    HASH_FIND(hh, all->by_ticket, &m->ticket, sizeof m->ticket, pull);
+    if (!pull || pull->is_over)
+        return;
+    if (m->outcome != DONE)
+        pull->outcome = report_set(&pull->report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
+    else if (body_view(envelope_body(envelope)).length > pull->granted)
+        pull->outcome =
+            report_set(&pull->report, RETRY, CAUSE_INTERNAL, "the server has sent too many bytes");
+    else
+        add_piece(pull, m, envelope_body(envelope));
+    if (pull->outcome != DONE || pull->offset >= m->size)
+        stop(pull);
+    pull->is_outdated = m->outdated;
+    pull->has_news = true;
+    fiber_wake_later(pull->fiber);
+}
+
+size_t
+pulls_count(const struct pulls *all)
+{
+    return HASH_COUNT(all->by_ticket);
+}
+
+/*
+ * Return the credit for the pull's next turn; 0: skip the turn. A slow place leaves the window to
+ * other files. So does a late start: a single byte shows when the reader is ready.
+ */
+static uint64_t
+credit_for(const struct pull *pull)
+{
+    const uint64_t window = pull->all->window_bytes, rate = pull->all->rate.bytes_per_s;
+    const uint64_t part = MIN(window / GRANT_PARTS, rate > 0 ? 1 + rate / RATE_PARTS : UINT64_MAX);
+
+    if (pull->request.may_start_late && pull->offset == pull->request.offset)
+        return pull->is_sent ? 0 : 1;
+    return pull->granted + pull->buffered < window ? MIN(pull->wanted, part) : 0;
+}
+
+/* Move the pull to the end of its queue. A rest that is as short as a small file keeps the turn. */
+static void
+end_turn(struct pull **queue, struct pull *pull)
+{
+    if (pull->wanted > 0 && pull->wanted <= SMALL_FILE_BYTES)
+        return;
+    DL_DELETE(*queue, pull);
+    if (pull->wanted > 0)
+        DL_APPEND(*queue, pull);
+}
+
+/* Give credit to the pulls of a queue. False: the window or the rate is used up. */
+static bool
+grant(struct pulls *all, struct pull **queue)
+{
+    for (struct pull *pull = *queue; pull;) {
+        const uint64_t credit = credit_for(pull);
+
+        if (credit == 0) {
+            pull = pull->next;
+            continue;
+        }
+        if (all->under_way + credit > all->window_bytes || rate_due_ms(&all->rate) > clock_ms())
+            return false;
+        send_pull(pull, pull->is_sent ? PULL_MORE : PULL_CONTENT, credit);
+        rate_charge(&all->rate, credit, clock_ms());
+        all->under_way += credit;
+        pull->granted += credit;
+        pull->wanted -= credit;
+        end_turn(queue, pull);
+        pull = *queue;
+    }
+    return true;
+}
+
+uint64_t
+pulls_work(struct pulls *all)
+{
+    if (grant(all, &all->small) && grant(all, &all->large))
+        return UINT64_MAX;
+    return all->under_way == 0 || rate_due_ms(&all->rate) > clock_ms() ? rate_due_ms(&all->rate)
+                                                                       : UINT64_MAX;
+}

@@ -1,0 +1,64 @@
+#ifndef ACTORS_BACKUP_TRANSFER_PULLS_H
+#define ACTORS_BACKUP_TRANSFER_PULLS_H
+/*
+ * pulls - content and answers from the server, for a backup or a standby.
+ *
+ *     PULL with credit ──▶ PIECE, PIECE ... ──▶ PULL for more ──▶ ... the last PIECE
+ *
+ * All pulls share one window of bytes on the way, and one rate. So the window also bounds the
+ * delay of any other message on a worker's connection. Small files get their credit first. The
+ * other files take turns, with a part of the window in each turn.
+ */
+#include "actors/backup/backup.h"
+#include "actors/backup/item.h"
+#include "base/rate.h"
+
+enum { SMALL_FILE_BYTES = 64 << 10 };
+
+/* Start with the first four fields, and zeros. The window and the rate may change at any time. */
+struct pulls {
+    void *owner;
+    void (*post)(void *owner, struct message); /* sends a PULL or a VERIFY_COPY */
+    uint64_t ticket;                           /* the last; unique also across restarts */
+    uint64_t window_bytes;
+    struct rate rate;
+
+    struct pull *by_ticket;
+    struct pull *small, *large; /* lack credit; in the order of their turns */
+    uint64_t under_way;         /* bytes */
+};
+
+void pulls_receive(struct pulls *, struct envelope *); /* a PIECE */
+/* Give credit. Call after the jobs have run. Returns the next due time. */
+uint64_t pulls_work(struct pulls *);
+size_t pulls_count(const struct pulls *);
+
+/* ---- for a job ---- */
+
+struct pull_request {
+    const struct item *item;
+    uint64_t offset;                  /* in the stored bytes; at most the row's size */
+    uint8_t head[CONTENT_HASH_BYTES]; /* as in PULL; or zeros */
+    bool is_resumable;                /* as in PULL */
+    bool is_awaited;                  /* by a client: gets the next turn */
+    bool may_start_late;              /* the reader reads much before the first piece */
+};
+
+struct piece {
+    struct piece *prev, *next;
+    struct body body;
+    struct fingerprint whole; /* size and hash as in PIECE */
+};
+
+struct pull *pull_begin(struct pulls *, struct fiber *, const struct pull_request *);
+/* Wait for the next piece. The caller clears the body. */
+enum outcome pull_next(struct pull *, struct piece *, struct report *);
+void pull_end(struct pull **);
+
+/* Questions without content. */
+enum outcome pull_ask(struct pulls *, struct fiber *, const struct item *, enum pull_kind,
+    struct report *);
+enum outcome pull_verification(struct pulls *, struct fiber *, struct message_verify_copy,
+    bool *is_outdated, struct report *);
+
+#endif

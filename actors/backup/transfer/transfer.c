@@ -1,0 +1,241 @@
+#include "actors/backup/transfer/transfer.h"
+
+#include "backends/request.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum {
+    READ_BYTES = 1 << 20,
+    LATE_START_BYTES = 16 << 20, /* the reader gets through fewer bytes in about a round trip */
+};
+
+/* One PULL of a transfer. */
+struct attempt {
+    struct transfer *transfer;
+    struct pull *pull;
+    uint64_t offset; /* of the next byte */
+};
+
+static void
+note_busy(const struct transfer *self, bool is_busy)
+{
+    if (self->busy_since_ms)
+        *self->busy_since_ms = is_busy ? clock_ms() : 0;
+}
+
+/* ---- checked pieces ------------------------------------------------------------------------ */
+
+/* Ask for the bytes after the partial file. The hash has seen the `kept` bytes of that file. */
+static struct attempt
+attempt_begin(struct transfer *self, bool is_resumable, uint64_t kept)
+{
+    const struct message_item *row = &self->item->row;
+    struct pull_request request = { .item = self->item,
+        .offset = self->offset + kept,
+        .is_resumable = is_resumable,
+        .is_awaited = self->is_awaited };
+    const uint64_t compared = kept > 0 ? request.offset : 0;
+    const uint64_t previewed = is_resumable && self->is_encrypted ? row->size : 0;
+
+    request.may_start_late = MAX(compared, previewed) > LATE_START_BYTES;
+    if (kept > 0)
+        content_hash_result(self->hash, request.head);
+    self->whole.size = row->size;
+    content_hash_from(self->whole.hash, row->hash);
+    return (struct attempt){ self, pull_begin(self->pulls, self->place.fiber, &request),
+        request.offset };
+}
+
+static bool
+is_complete(const struct attempt *attempt)
+{
+    return attempt->offset >= attempt->transfer->whole.size;
+}
+
+/* Return true if the content has ended too early, or is complete with another size or hash. */
+static bool
+is_wrong(const struct attempt *attempt, size_t last_piece_bytes)
+{
+    const struct transfer *self = attempt->transfer;
+
+    if (!is_complete(attempt))
+        return last_piece_bytes == 0;
+    return attempt->offset > self->whole.size ||
+        (self->hash && !content_hash_is(self->hash, self->whole.hash));
+}
+
+/* Get and hash the next piece. Wrong content ends in DAMAGED instead of its last piece. */
+static enum outcome
+next_piece(struct attempt *attempt, struct body *body, struct report *report)
+{
+    struct transfer *self = attempt->transfer;
+    struct piece piece;
+    enum outcome outcome;
+    struct view bytes;
+
+    note_busy(self, false);
+    outcome = pull_next(attempt->pull, &piece, report);
+    note_busy(self, true);
+    body_move(body, &piece.body);
+    bytes = body_view(body);
+    if (outcome == DONE && self->is_encrypted)
+        self->whole = piece.whole;
+    if (self->hash)
+        content_hash_add(self->hash, bytes.at, bytes.length);
+    attempt->offset += bytes.length;
+    if (outcome == DONE && is_wrong(attempt, bytes.length))
+        outcome = report_wrong_content(report, "primary", self->item->path);
+    self->has_source_failed = outcome != DONE;
+    return outcome;
+}
+
+/* Write the remaining pieces, and end the attempt and the upload. */
+static enum outcome
+write_rest(struct attempt *attempt, struct upload *upload, struct report *report)
+{
+    enum outcome outcome = DONE;
+    struct body body;
+
+    while (outcome == DONE && upload->outcome == DONE && !is_complete(attempt)) {
+        outcome = next_piece(attempt, &body, report);
+        if (outcome == DONE)
+            upload_write(upload, body_view(&body));
+        body_clear(&body);
+    }
+    pull_end(&attempt->pull);
+    return upload_end(upload, outcome, report);
+}
+
+/* Write the file in a single attempt. The first piece tells the stored size. */
+static enum outcome
+write_once(struct transfer *self, struct change change, struct report *report)
+{
+    struct attempt attempt = attempt_begin(self, false, 0);
+    struct upload upload = { .change = change };
+    struct body first;
+    const enum outcome outcome = next_piece(&attempt, &first, report);
+
+    if (outcome != DONE) {
+        body_clear(&first);
+        pull_end(&attempt.pull);
+        return outcome;
+    }
+    if (change.size != SIZE_UNKNOWN)
+        upload.change.size = self->whole.size - self->offset;
+    upload_start(&upload, self->place);
+    upload_write(&upload, body_view(&first));
+    body_clear(&first);
+    return write_rest(&attempt, &upload, report);
+}
+
+/* ---- resuming ------------------------------------------------------------------------------ */
+
+/* Pass the bytes of the partial file through the hash and the upload. */
+static enum outcome
+replay_partial(struct transfer *self, struct upload *upload, struct report *report)
+{
+    struct reading reading = { .path = upload->change.partial,
+        .into = memory_resize(NULL, READ_BYTES) };
+    enum outcome outcome = upload_outcome(upload, report);
+
+    while (outcome == DONE && upload->written < upload->kept) {
+        fiber_pause(self->place.fiber);
+        note_busy(self, true);
+        reading.offset = upload->written;
+        reading.length = (size_t) MIN(READ_BYTES, upload->kept - upload->written);
+        outcome = blocking_read(self->place, &reading, report);
+        if (outcome == DONE && reading.got < reading.length)
+            outcome = report_set(report, RETRY, CAUSE_BUSY, "a partial file has become shorter");
+        if (outcome != DONE)
+            break;
+        content_hash_add(self->hash, reading.into, reading.got);
+        upload_write(upload, (struct view){ reading.into, reading.got });
+        outcome = upload_outcome(upload, report);
+    }
+    free(reading.into);
+    return outcome;
+}
+
+/* Return true if a failure says nothing against the partial file. */
+static bool
+is_interruption(const struct transfer *self, enum outcome outcome)
+{
+    return outcome == RETRY && (self->has_source_failed || fiber_is_cancelled(self->place.fiber));
+}
+
+/* Continue or begin the partial file. The file remains only after an interruption. */
+static enum outcome
+write_partial(struct transfer *self, struct upload *upload, struct report *report)
+{
+    struct attempt attempt;
+    enum outcome outcome;
+
+    self->has_source_failed = false;
+    upload_start(upload, self->place);
+    outcome = replay_partial(self, upload, report);
+    if (outcome == DONE) {
+        attempt = attempt_begin(self, true, upload->kept);
+        outcome = write_rest(&attempt, upload, report);
+    } else {
+        upload_end(upload, outcome, report);
+    }
+    if (outcome != DONE && !is_interruption(self, outcome))
+        partial_remove(self->place, upload->change.partial);
+    return outcome;
+}
+
+/* Resume the transfer. If the old bytes may have caused a failure, try once without those bytes. */
+static enum outcome
+write_resumable(struct transfer *self, struct change change, struct report *report)
+{
+    struct content_hash *head = content_hash_new();
+    struct partial partial;
+    struct upload upload;
+    enum outcome outcome;
+
+    partial_hold(self->partials, &partial, self->item->path, self->offset);
+    change.partial = partial.path;
+    change.size = SIZE_UNKNOWN;
+    change.expected = self->item->row.size - self->offset;
+    upload = (struct upload){ .change = change };
+    content_hash_copy(head, self->hash);
+    outcome = write_partial(self, &upload, report);
+    if (outcome != DONE && !is_interruption(self, outcome) && upload.kept > 0) {
+        content_hash_copy(self->hash, head);
+        outcome = write_partial(self, &(struct upload){ .change = change }, report);
+    }
+    partial_release(self->partials, &partial, outcome != DONE);
+    content_hash_free(&head);
+    return outcome;
+}
+
+/* ---- a transfer ---------------------------------------------------------------------------- */
+
+enum outcome
+transfer_to_file(struct transfer *self, struct change change, struct report *report)
+{
+    const bool can_resume = self->partials && self->hash && (self->place.kind->traits & RESUMES);
+
+    if (can_resume && self->item->row.size - self->offset > RESUMABLE_MIN_BYTES)
+        return write_resumable(self, change, report);
+    return write_once(self, change, report);
+}
+
+enum outcome
+transfer_to_memory(struct transfer *self, struct bytes *content, struct report *report)
+{
+    struct attempt attempt = attempt_begin(self, false, 0);
+    enum outcome outcome = DONE;
+    struct body body;
+
+    while (outcome == DONE && !is_complete(&attempt)) {
+        outcome = next_piece(&attempt, &body, report);
+        bytes_add(content, body_view(&body));
+        body_clear(&body);
+    }
+    pull_end(&attempt.pull);
+    return outcome;
+}
