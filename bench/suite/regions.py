@@ -87,7 +87,7 @@ def moved(count, size, seconds):
 
 def by_backlog(bench, net, source, count, size, again=False):
     """Time a backlog, from the start of the worker until the worker has all files.
-    `again`: also time a second copy to the connected worker, from the end of the upload."""
+    `again`: also time further files to the connected worker, from the end of the upload."""
     def run(_):
         with Far(bench.programs, net, bench.image.directory(bench.unique('far'))) as far:
             worker = far.worker()  # it was there before
@@ -100,7 +100,8 @@ def by_backlog(bench, net, source, count, size, again=False):
             far.server.drain()
             result = moved(count, size, time.monotonic() - began)
             if again:
-                far.server.knarr('put', '-r', source, 'viking://resources/again')
+                other = files(far.place, 'other', count, size)  # the worker would reuse equal content
+                far.server.knarr('put', '-r', other, 'viking://resources/again')
                 began = time.monotonic()
                 far.server.drain()
                 result['link_rate'] = moved(count, size, time.monotonic() - began)['bytes_rate']
