@@ -105,6 +105,7 @@ note_received(struct worker *self)
 static void
 send_hello(struct worker *self)
 {
+    self->beat_ms = clock_ms();
     link_send_control(zsock_resolve(self->server), NULL,
         &(struct message){
             .tag = HELLO,
@@ -298,10 +299,13 @@ keep_alive(struct worker *self)
     }
     if (!self->server && now >= self->connect_ms && self->endpoints[0])
         connect_to_server(self);
-    if (self->link.session && now >= self->beat_ms + BEAT_MS) {
-        self->beat_ms = now;
+    if (!self->server || now < self->beat_ms + BEAT_MS)
+        return;
+    self->beat_ms = now;
+    if (self->link.session)
         link_beat(&self->link, zsock_resolve(self->server), NULL);
-    }
+    else
+        send_hello(self); /* the last HELLO may have gone to a server that was stopping */
 }
 
 /* Send data that waited for bandwidth.  Returns the time until the next call. */

@@ -453,6 +453,13 @@ def given_up(site):
         same(os.path.isdir(site.path("far/.knarr-doctor7")), False)
 
 
+def lost_greeting(site):
+    """A server that stops takes a HELLO with it. The worker must not wait until it gives the connection up."""
+    with Server(site) as server:
+        Worker(site, server.endpoint)
+        until(lambda: server.await_greeting() == server.await_greeting(), "a connection has a second HELLO")
+
+
 def frozen_at(site, point, act):
     """Freeze the worker at a fault point for longer than a session lasts. The worker must begin a new session."""
     with Server(site) as server:
@@ -868,6 +875,7 @@ if __name__ == "__main__":
         ("a worker that lies harms no other backup", lying),
         ("a worker of another protocol version is refused with the reason", of_another_version),
         ("a worker stays within its bandwidth limit", bandwidth_limit),
+        ("a worker repeats a greeting without an answer", lost_greeting),
         ("a worker ignores a session that it gave up", given_up),
         ("a message from before a freeze does not renew a worker's session", frozen_after_a_message),
         ("a worker may be the only holder of a redirected file", redirected),
