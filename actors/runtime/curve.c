@@ -1,12 +1,14 @@
 #include "actors/runtime/curve.h"
 
 #include "base/disk.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/log_budget.h"
 #include "conf/roster.h"
 
 #include <fcntl.h>
+#include <openssl/rand.h>
 
 #define ZAP_ENDPOINT "inproc://zeromq.zap.01"
 
@@ -58,6 +60,7 @@ curve_load(const char *directory, struct report *report)
 enum {
     DOMAIN_BYTES_MAX = 255, /* libzmq's limit */
     KIND_BYTES = 1,
+    NODE_ID_BYTES = 16,
 };
 
 static struct client_key gateway_key;
@@ -66,6 +69,27 @@ const struct client_key *
 curve_gateway_key(void)
 {
     return &gateway_key;
+}
+
+static char node_id[2 * NODE_ID_BYTES + 1];
+
+static void
+draw_node_id(void)
+{
+    uint8_t random[NODE_ID_BYTES];
+
+    if (RAND_bytes(random, sizeof random) != 1)
+        memory_exhausted();
+    hex_write(node_id, random, sizeof random);
+}
+
+const char *
+curve_node_id(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    pthread_once(&once, draw_node_id);
+    return node_id;
 }
 
 /* ---- the authenticator ------------------------------------------------------------------- */
@@ -163,7 +187,7 @@ answer(zsock_t *zap, zhashx_t *rosters)
     }
     zsock_send(zap, "ssssss", "1.0", number, status, is_allowed ? "OK" : "No access",
         !is_allowed            ? ""
-            : *domain == NODES ? CURVE_NODE
+            : *domain == NODES ? curve_node_id()
                                : peer_key,
         "");
     freen(version);

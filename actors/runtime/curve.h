@@ -42,6 +42,7 @@ const struct client_key *curve_gateway_key(void);
  */
 enum outcome curve_bind_node(zsock_t *socket, const struct conf_cluster *, unsigned offset,
     zactor_t **guard, struct report *);
-#define CURVE_NODE "node" /* the User-Id of these peers */
+/* Return the User-Id of these peers. The text is secret: without keys, a peer can claim any id. */
+const char *curve_node_id(void);
 
 #endif

@@ -82,6 +82,7 @@ void sessions_tick(struct hub *);
 int sessions_pump(struct hub *, int timeout_ms);
 
 enum { REASON_BYTES = 512 };
+#define NODE_KEY "node" /* stands for the key of the cluster */
 #define WRONG_KEY "its key is not that backup's"
 
 /* hub_keys.c */

@@ -3,7 +3,6 @@
  */
 #include "actors/worker/hub_internal.h"
 
-#include "actors/runtime/curve.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -107,7 +106,7 @@ keys_allow(struct hub *self, const char *text, const char *backup, char reason[R
 
     snprintf(reason, REASON_BYTES, WRONG_KEY);
     if (is_node(self, backup))
-        return text && streq(text, CURVE_NODE);
+        return text && streq(text, NODE_KEY);
     if (!self->curve_dir)
         return true;
     key = text ? find(keys, backup, text) : NULL;

@@ -3,6 +3,7 @@
  */
 #include "actors/worker/hub_internal.h"
 
+#include "actors/runtime/curve.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -91,11 +92,18 @@ property_of(const struct parcel *parcel, const char *name)
     return zmq_msg_gets(&header->frame, name);
 }
 
-/* Return the public key of the connection. libzmq has verified that the peer has the secret key. */
+/*
+ * Return the public key of the connection, NODE_KEY, or NULL. libzmq has verified that the peer has
+ * the secret key. At an endpoint without keys, the User-Id is only a claim of the peer.
+ */
 static const char *
-key_of(const struct parcel *parcel)
+key_of(const struct hub *self, const struct parcel *parcel)
 {
-    return property_of(parcel, "User-Id");
+    const char *id = property_of(parcel, "User-Id");
+
+    if (id && streq(id, curve_node_id()))
+        return NODE_KEY;
+    return self->curve_dir ? id : NULL;
 }
 
 static const char *
@@ -149,7 +157,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     struct session *session = memory_new(sizeof *session);
 
     session->backup = view_dup(m->backup);
-    session->key = key_of(parcel) ? view_dup(view_of(key_of(parcel))) : NULL;
+    session->key = key_of(self, parcel) ? view_dup(view_of(key_of(self, parcel))) : NULL;
     session->instance = m->instance;
     session->received_ms = clock_ms();
     body_share(&session->peer, &parcel->peer);
@@ -244,7 +252,7 @@ try_invitation(struct hub *self, const struct parcel *parcel, const struct messa
     char *backup = view_dup(m->backup);
     struct report report;
 
-    if (invitation_receive(self, key_of(parcel), address_of(parcel), m, &report))
+    if (invitation_receive(self, key_of(self, parcel), address_of(parcel), m, &report))
         send_admit(self, parcel, NULL, report.text);
     else
         LOG(WARN, "worker_refused", "backup=%s reason=%s address=%s", log_quote(backup),
@@ -259,7 +267,7 @@ on_hello(struct hub *self, const struct parcel *parcel, const struct message_hel
     char *backup = view_dup(m->backup);
     char why[REASON_BYTES];
 
-    if (!keys_allow(self, key_of(parcel), backup, why))
+    if (!keys_allow(self, key_of(self, parcel), backup, why))
         try_invitation(self, parcel, &(struct message_join){ m->backup, .key = view_of("") }, why);
     else if (m->protocol != LINK_PROTOCOL)
         refuse_version(self, parcel, backup, m->protocol);

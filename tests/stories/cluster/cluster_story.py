@@ -7,15 +7,18 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import threading
+
+import msgpack
 
 import paths  # noqa: F401
 import knarr
 from cluster_support import NAMES, in_cluster, with_encryption, with_worker
 from repair_story import rot
 from health_support import problems
-from support import backup, content_of, has, main, replace, same, until
+from support import LINK_PROTOCOL, backup, content_of, has, main, replace, same, until
 
 LARGE = 3 << 20
 
@@ -204,6 +207,25 @@ def wrong_key(rig):
     assert not os.path.exists(rig.file("c", "secret"))
 
 
+@in_cluster(with_worker)
+def false_node(rig):
+    """Without keys, ZMTP lets a peer choose the properties of its connection."""
+    def frame(flags, data):
+        return bytes([flags, len(data)]) + data
+
+    leader = rig.await_complete()
+    absent = rig.others(leader)[0]
+    rig.stop(absent, how=signal.SIGTERM)
+    with socket.socket(socket.AF_UNIX) as peer:
+        peer.connect(rig.path(leader, "workers.sock"))
+        peer.sendall(b"\xff" + bytes(8) + b"\x7f\3\0" + b"NULL".ljust(52, b"\0"))
+        peer.recv(65, socket.MSG_WAITALL)
+        peer.sendall(frame(4, b"\5READY\x0bSocket-Type\0\0\0\6DEALER\7User-Id\0\0\0\4node"))
+        peer.sendall(frame(1, bytes(32)) + frame(0, msgpack.packb(["HELLO", LINK_PROTOCOL, "intruder", absent, 1, 0])))
+        until(lambda: "worker_refused" in rig.log(leader) or "intruder" in rig.log(leader), "the leader decides")
+    assert "intruder" not in rig.log(leader)
+
+
 def refused_settings(site):
     cluster = {"etcd": ["http://a:2379"], "nodes": ["a", "b", "c"], "key_file": "cluster.key"}
     remote = [{"name": "far", "backend": "remote"}]
@@ -273,5 +295,6 @@ if __name__ == "__main__":
         ("only the leader sends notifications, and backup remove takes no node", notifications),
         ("each node encrypts its own disk", encrypted),
         ("a node with another key gets nothing", wrong_key),
+        ("a peer at an endpoint without keys cannot pose as a node", false_node),
         ("settings that a cluster cannot have are refused", refused_settings),
     ])
