@@ -7,15 +7,18 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import threading
+
+import msgpack
 
 import paths  # noqa: F401
 import knarr
 from cluster_support import NAMES, in_cluster, with_encryption, with_worker
 from repair_story import rot
 from health_support import problems
-from support import backup, content_of, has, main, replace, same, until
+from support import LINK_PROTOCOL, backup, content_of, has, main, replace, same, until
 
 LARGE = 3 << 20
 
@@ -204,6 +207,25 @@ def wrong_key(rig):
     assert not os.path.exists(rig.file("c", "secret"))
 
 
+@in_cluster(with_worker)
+def false_node(rig):
+    """Without keys, ZMTP lets a peer choose the properties of its connection."""
+    def frame(flags, data):
+        return bytes([flags, len(data)]) + data
+
+    leader = rig.await_complete()
+    absent = rig.others(leader)[0]
+    rig.stop(absent, how=signal.SIGTERM)
+    with socket.socket(socket.AF_UNIX) as peer:
+        peer.connect(rig.path(leader, "workers.sock"))
+        peer.sendall(b"\xff" + bytes(8) + b"\x7f\3\0" + b"NULL".ljust(52, b"\0"))
+        peer.recv(65, socket.MSG_WAITALL)
+        peer.sendall(frame(4, b"\5READY\x0bSocket-Type\0\0\0\6DEALER\7User-Id\0\0\0\4node"))
+        peer.sendall(frame(1, bytes(32)) + frame(0, msgpack.packb(["HELLO", LINK_PROTOCOL, "intruder", absent, 1, 0])))
+        until(lambda: "worker_refused" in rig.log(leader) or "intruder" in rig.log(leader), "the leader decides")
+    assert "intruder" not in rig.log(leader)
+
+
 def refused_settings(site):
     cluster = {"etcd": ["http://a:2379"], "nodes": ["a", "b", "c"], "key_file": "cluster.key"}
     remote = [{"name": "far", "backend": "remote"}]
@@ -222,6 +244,26 @@ def refused_settings(site):
         has(site.run(name="knarrd").stderr.decode(), reason)
     has(site.run("--node", "a", name="knarrd").stderr.decode(), "openssl rand")
     assert not os.path.exists(site.path("data"))
+
+
+@in_cluster()
+def resuming(rig):
+    """The file is the same inode before and after the kill, so the node has not begun again."""
+    def partials():
+        return [path for path in glob.glob(rig.path(standby, "data/viking/.knarr-partial/*")) if os.path.getsize(path) > 0]
+
+    leader, content = rig.await_complete(), os.urandom(LARGE)
+    standby = rig.others(leader)[0]
+    rig.stop(standby)
+    rig.write("large", content)
+    rig.net.link(leader, standby, rate_mbit=4)
+    rig.start_node(standby)
+    with open(until(partials, "the transfer begins")[0], "rb") as partial:
+        rig.stop(standby)
+        rig.start_node(standby)
+        rig.await_complete()
+        assert partial.read() == content == content_of(rig.file(standby, "large"))
+    same(partials(), [])
 
 
 def with_notifications(rig, name, conf):
@@ -248,9 +290,11 @@ if __name__ == "__main__":
         ("a switch fails no client, and the backup goes on from its cursor", switch),
         ("a backup's failed path stays pending after a failover", failed_path),
         ("a node that returns catches up", catching_up),
+        ("a node that was killed continues its transfer", resuming),
         ("the nodes repair each other, and a lost file stops no node", damage),
         ("only the leader sends notifications, and backup remove takes no node", notifications),
         ("each node encrypts its own disk", encrypted),
         ("a node with another key gets nothing", wrong_key),
+        ("a peer at an endpoint without keys cannot pose as a node", false_node),
         ("settings that a cluster cannot have are refused", refused_settings),
     ])
