@@ -29,6 +29,7 @@
 #include "base/attributes.h"
 #include "base/bucket/bucket.h"
 #include "base/bucket/lifecycle.h"
+#include "base/bucket/object_version.h"
 #include "base/bytes.h"
 #include "base/content_hash.h"
 #include "base/crypto/keys.h"
@@ -112,6 +113,7 @@ struct change {
      * object's entry.version, or to 0 if the service may have stored other bytes.
      */
     uint64_t *etag;
+    struct version_id *version_id; /* likewise: the id that the service reports, if any */
 };
 
 /* Apply a change. `content` is the whole content of a PUT. */
@@ -335,7 +337,7 @@ struct backend_kind {
     /* Optional: visit all old versions. The job pauses, so its owner must call fibers_resume(). */
     enum outcome (
         *versions)(struct backend *, struct fiber *, struct old_versions *, struct report *);
-    /* Optional: read the rules by which the place itself removes or archives files. */
+    /* Optional: read how the place itself keeps, removes or archives files. Always sets `versioning`. */
     enum outcome (
         *lifecycle)(struct backend *, struct fiber *, struct lifecycle *, struct report *);
     /* Optional: the handle's descriptor of the root, or -1. */

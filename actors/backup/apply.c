@@ -312,6 +312,9 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
         return content_rewrite(job, job->item.path, &here->occupant.copy, report);
     job->item.copy = here->occupant.copy;
     job->etag = here->occupant.copy.etag;
+    job->version_id = here->occupant.copy.version_id;
+    if (job->old.row.state != ITEM_APPLIED) /* an earlier attempt may have made a newer version */
+        job->version_id.text[0] = '\0';
     change.kind = CHMOD;
     change.sets_attributes = relabels;
     if (relabels || (here->occupant.entry.mode != row->mode && !here->occupant.entry.has_no_mode)) {
@@ -544,7 +547,7 @@ begin(struct job *job)
         prefixes_forget(&job->backup->prefixes, job->item.path);
 }
 
-/* Return true if the manifest does not describe the file, but a rename may need its content. */
+/* Return true if the manifest does not describe the file, but a prior may need its content. */
 static bool
 is_unrecorded(const struct job *job, const struct occupant *occupant)
 {
@@ -552,9 +555,11 @@ is_unrecorded(const struct job *job, const struct occupant *occupant)
     const bool is_replaced_by_client =
         occupant->kind == A_FILE && !occupant->is_right && !row_is_comparison(&job->facts);
     const bool may_be_renamed = job->offer.moved || job->old.row.state == ITEM_ANNOUNCED;
+    const bool may_be_late_upload =
+        backup_is_bucket(job->backup) && job->old.row.state == ITEM_FAILED;
 
-    return is_replaced_by_client && may_be_renamed &&
-        !(copy->exists && occupant_resembles(occupant, copy->stored.size, copy->mtime_ns));
+    return is_replaced_by_client && (may_be_renamed || may_be_late_upload) &&
+        !occupant_looks_like(occupant, copy);
 }
 
 /* Learn as much about the path as the row's decisions need. */
@@ -614,7 +619,9 @@ apply_row(struct job *job, struct report *report)
         return DONE;
     if (path_is_internal(job->item.row.path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a row has an internal name");
-    outcome = inspect_and_apply(job, report);
+    outcome = prior_recover_version(job, report);
+    if (outcome == DONE)
+        outcome = inspect_and_apply(job, report);
     if (outcome != REFUSED || report->cause != CAUSE_ALREADY_EXISTS || !job->assumes_no_file)
         return outcome;
     job->offer.checks = true; /* a foreign object: compare, as for a repair */

@@ -84,7 +84,8 @@ struct job {
     bool has_succession;          /* the history has the old row */
     struct bytes prior; /* for the intake log: the item of the old content, and the content */
     bool is_woken;
-    uint64_t etag; /* the result of the last change */
+    uint64_t etag;                /* the result of the last change */
+    struct version_id version_id; /* likewise */
     struct message_result result;
 };
 
@@ -371,7 +372,8 @@ void whole_note_offered(struct backup *, const struct message_offered *);
 void whole_note_row(struct backup *, const struct item *old, const struct item *new);
 bool whole_may_skip(const struct backup *, const struct item *old, const struct item *new);
 void whole_note_skipped(struct backup *, const struct item *old, const struct item *new);
-void whole_advance(struct backup *); /* in the head, for the next segment */
+void whole_advance(struct backup *);             /* in the head, for the next segment */
+void whole_find_lone_overwrite(struct backup *); /* the same, after the announcements */
 /* The head after all jobs, if the place is whole then. */
 bool whole_after_jobs(struct backup *, struct message_segment *);
 bool whole_has_news(const struct backup *);
@@ -401,6 +403,9 @@ void record_point(struct backup *); /* put the whole point in force; all rows mu
  * Before the old copy is destroyed. `is_moved`: the content may be the last copy of a present file.
  */
 enum outcome prior_keep_content(struct job *, bool is_moved, struct report *);
+bool prior_can_refer(const struct backup *, const struct copy *); /* to the bucket's own version */
+/* Before a further attempt: a crash may have lost the item of the version in a versioned bucket. */
+enum outcome prior_recover_version(struct job *, struct report *);
 enum outcome prior_fetch(struct job *, struct report *); /* the row's content, from the server */
 /* The same without a flush: put the small old copy into job->prior instead. */
 enum outcome prior_keep_for_log(struct job *, struct report *);

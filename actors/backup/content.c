@@ -129,7 +129,8 @@ content_change(struct job *job, uint64_t stored_size)
         .replaces_file = job->item.copy.exists,
         .has_parents = true,
         .is_path_clear = true,
-        .etag = &job->etag };
+        .etag = &job->etag,
+        .version_id = &job->version_id };
 }
 
 void
@@ -137,6 +138,7 @@ content_record(struct job *job, struct fingerprint stored)
 {
     job->item.copy = item_copy(&job->item, stored);
     job->item.copy.etag = job->etag;
+    job->item.copy.version_id = job->version_id;
 }
 
 /* A worker does not trust the row's hash: wrong bytes could take the name of a prior. */
@@ -439,8 +441,11 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
         &(struct item_search){ ITEMS_AT, prior_path(wanted.hash, prior), .limit = 1 }, &found);
     *outcome = REFUSED;
     for (struct view rest = bytes_view(&found); item_next(&rest, &other);) {
-        if (*outcome == DONE || !copy_has(&other.copy, job->item.row.hash) ||
-            path_overlaps(other.row.path, job->item.row.path) || is_changing(job, other.path))
+        const bool can_serve =
+            copy_has(&other.copy, job->item.row.hash) && !path_is_object_version(other.path);
+
+        if (*outcome == DONE || !can_serve || path_overlaps(other.row.path, job->item.row.path) ||
+            is_changing(job, other.path))
             continue;
         job_hold_source(job, other.path);
         *outcome = copy_from(job, &other, report);

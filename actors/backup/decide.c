@@ -76,6 +76,13 @@ occupant_resembles(const struct occupant *here, uint64_t size, uint64_t mtime_ns
         &(struct entry){ .size = size, .mtime_ns = copy_mtime_ns(mtime_ns), .has_no_mode = true });
 }
 
+bool
+occupant_looks_like(const struct occupant *here, const struct copy *copy)
+{
+    return copy->exists && occupant_resembles(here, copy->stored.size, copy->mtime_ns) &&
+        (copy->etag == 0 || copy_matches_object(copy, &here->entry));
+}
+
 /* Return true if the recorded copy looks untouched, and only stays or gets another mode. */
 static bool
 trusts_manifest(const struct row_facts *f, const struct occupant *here)
@@ -84,10 +91,9 @@ trusts_manifest(const struct row_facts *f, const struct occupant *here)
     const bool record_is_reliable = row_has_applied_predecessor(f) && !is_repair(f);
     const bool record_fits_row = copy_has(copy, f->row->hash) && copy->mtime_ns == f->row->mtime_ns;
     const bool is_new_write = copy->seq != f->row->seq && f->old->row.mode == f->row->mode;
-    const bool looks_untouched = occupant_resembles(here, copy->stored.size, copy->mtime_ns) &&
-        (copy->etag == 0 || copy_matches_object(copy, &here->entry));
 
-    return record_is_reliable && record_fits_row && !is_new_write && looks_untouched;
+    return record_is_reliable && record_fits_row && !is_new_write &&
+        occupant_looks_like(here, copy);
 }
 
 static bool
@@ -245,13 +251,24 @@ may_be_renamed_after_whole_point(const struct row_facts *f, const struct whole_f
 }
 
 bool
+decide_is_plain_overwrite(const struct row_facts *f)
+{
+    const bool is_overwrite = f->row->kind == PUT && !f->row->excluded && !f->offer->moved;
+    const bool has_whole_file = row_has_applied_predecessor(f) &&
+        item_is_in_whole(f->old, f->head) && copy_has(&f->old->copy, f->old->row.hash);
+
+    return is_overwrite && has_whole_file && !row_is_comparison(f);
+}
+
+bool
 decide_needs_prior(const struct row_facts *f, const struct whole_facts *whole)
 {
     const bool is_overwrite = f->row->kind == PUT && !f->row->excluded;
     const bool content_stays = is_overwrite && copy_has(&f->old->copy, f->row->hash);
-    const bool is_too_costly = is_overwrite && f->is_bucket; /* two more requests for each write */
+    const bool is_lone = is_overwrite && whole->is_of_session && whole->lone_seq > 0 &&
+        f->row->seq == whole->lone_seq;
 
-    if (f->is_volatile || content_stays || is_too_costly)
+    if (f->is_volatile || content_stays || is_lone)
         return false;
     return is_change_after_whole_point(f, whole) || may_be_renamed_after_whole_point(f, whole);
 }
@@ -262,6 +279,13 @@ decide_keeps_version(const struct version_need *f)
     const bool content_stays = f->is_rewritten && (f->can_verify || f->is_repair);
 
     return !content_stays && (f->has_old_row || f->has_heads || f->is_unrecorded);
+}
+
+bool
+decide_trusts_versioning(const struct lifecycle *rules, uint64_t keep_days)
+{
+    return rules->versioning == VERSIONING_ON &&
+        (rules->version_days == 0 || rules->version_days >= keep_days);
 }
 
 enum disposal

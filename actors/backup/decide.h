@@ -31,7 +31,6 @@ struct row_facts {
     const struct item *old;             /* the manifest's item of the path */
     const struct message_segment *head; /* of the manifest */
     bool is_volatile;                   /* the place is in memory, and so is only a cache */
-    bool is_bucket;                     /* each request costs money */
 };
 
 /* The file or directory that is at the row's path now. */
@@ -44,6 +43,7 @@ struct occupant {
 
 /* True if size and time show no difference. The content may still differ. */
 bool occupant_resembles(const struct occupant *, uint64_t size, uint64_t mtime_ns);
+bool occupant_looks_like(const struct occupant *, const struct copy *); /* also by a known ETag */
 
 /* True if the row is no new change of a client, or may be none. */
 bool row_is_comparison(const struct row_facts *);
@@ -104,7 +104,14 @@ struct whole_facts {
     bool exists;
     bool is_of_session; /* an earlier session's point may belong to another history */
     uint64_t seq;
+    uint64_t lone_seq; /* the upload of this change completes the next whole point; or 0 */
 };
+
+/*
+ * True if the row replaces a file of the whole point, and no other name can need that file. As the
+ * only pending change, such a row needs no prior.
+ */
+bool decide_is_plain_overwrite(const struct row_facts *);
 
 /* True if the old copy must become a prior before the row replaces or removes that copy. */
 bool decide_needs_prior(const struct row_facts *, const struct whole_facts *);
@@ -122,6 +129,9 @@ struct version_need {
 
 /* True if the old copy must stay as a version. */
 bool decide_keeps_version(const struct version_need *);
+
+/* True if the bucket's own version of an object outlasts the need for a prior. */
+bool decide_trusts_versioning(const struct lifecycle *, uint64_t keep_days);
 
 struct prior_facts {
     bool has_content; /* a file; else only a row */

@@ -63,6 +63,7 @@ read_copy(struct item *self)
     content_hash_from(copy->stored.hash,
         m->stored_hash.length > 0 ? m->stored_hash : content_hash_view(copy->hash));
     copy->etag = m->etag;
+    copy->version_id = version_id_parse(m->version_id);
     copy->chain = m->copy_chain;
     copy->exists = fingerprint_is_known(&copy->stored);
 }
@@ -123,6 +124,7 @@ item_pack(const struct item *self, struct bytes *packed)
     m->stored_size = copy->exists ? copy->stored.size : 0;
     m->stored_hash = copy->exists && !copy_has(copy, stored) ? stored : view_of("");
     m->etag = copy->exists ? copy->etag : 0;
+    m->version_id = view_of(copy->exists ? copy->version_id.text : "");
     m->copy_chain = copy->exists ? copy->chain : 0;
     m->copy_seq = other.seq;
     m->copy_hash = content_hash_view(other.hash);
@@ -136,6 +138,14 @@ item_fini(struct item *self)
 {
     free(self->path);
     *self = (struct item){ .row = { .kind = NO_ROW, .state = ITEM_APPLIED } };
+}
+
+char *
+item_replaced_version(const struct item *self)
+{
+    if (!self->copy.exists || self->row.state == ITEM_APPLIED)
+        return NULL;
+    return object_version_path(&self->copy.version_id, self->path);
 }
 
 /* ---- whole points -------------------------------------------------------------------------- */

@@ -21,6 +21,7 @@ struct copy {
     struct fingerprint stored;        /* size and SHA-256 of the bytes in the place */
     uint64_t etag;  /* in a bucket: an object with this entry.version has these bytes; 0: unknown */
     uint64_t chain; /* old rows with this chain may be heads of the file; or 0 */
+    struct version_id version_id; /* of the object at the item's path */
 };
 
 struct item {
@@ -41,6 +42,12 @@ bool copy_is_plain(const struct copy *);
 bool copy_has_same_bytes(const struct copy *, const struct copy *); /* by the backup's own hashes */
 /* True if its ETag and its size show that the object has the copy's bytes. */
 bool copy_matches_object(const struct copy *, const struct entry *);
+
+/*
+ * The path of the copy's version, if an unfinished row may have replaced the object; or NULL. The
+ * caller frees the result.
+ */
+char *item_replaced_version(const struct item *);
 
 /* True for an old row, a kept point, and content that stays only for such items. */
 bool item_is_prior(const struct item *);

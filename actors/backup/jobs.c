@@ -96,8 +96,7 @@ job_new(struct backup *self, enum outcome (*run)(struct job *, struct report *))
         .offer = &job->offer,
         .old = &job->old,
         .head = &self->manifest.head,
-        .is_volatile = backup_is_volatile(self),
-        .is_bucket = backup_is_bucket(self) };
+        .is_volatile = backup_is_volatile(self) };
     job->floor = self->jobs.read;
     job->lock.granted = on_granted;
     body_init(&job->body);
@@ -600,6 +599,7 @@ job_change(struct job *job, struct change change, struct report *report)
     change.seq = ++job->backup->number;
     change.succession = versions_succession(job);
     change.etag = &job->etag;
+    change.version_id = &job->version_id;
     change.has_parents = true; /* each directory has its own row */
     change.is_path_clear |= change.kind != REMOVE;
     return blocking_change(job_place(job), &change, body_view(&job->body).at, report);

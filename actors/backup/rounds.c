@@ -208,6 +208,7 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
         announce_again(self);
     whole_advance(self);
     jobs_announce(self);
+    whole_find_lone_overwrite(self);
     record_point(self);
     outcome = manifest_write(&self->manifest, backup_place(self, fiber), ++self->number, report);
     rounds->written_ms = clock_ms();

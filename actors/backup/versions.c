@@ -57,12 +57,16 @@ versions_note_aside(struct job *job, const struct verification *wrong)
 
 /*
  * Note that a new key or form is no new version. But a worker does not trust the server's claim of
- * equal content, and the versions before an append are heads of the old file.
+ * equal content, and the versions before an append are heads of the old file. A versioned bucket
+ * keeps the old form in any case.
  */
 void
 versions_note_right(struct job *job)
 {
-    job->is_repair = !job->backup->args.relay && !job->offer.appended && job->old.copy.exists &&
+    const bool keeps_old_form =
+        job->backup->args.relay || prior_can_refer(job->backup, &job->old.copy);
+
+    job->is_repair = !keeps_old_form && !job->offer.appended && job->old.copy.exists &&
         job->old.copy.seq == job->item.row.seq;
 }
 

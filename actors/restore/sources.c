@@ -202,6 +202,26 @@ note_excluded(const struct restore_run *self, struct restore_source *source,
     free(path);
 }
 
+/* Add the version of a copy in a versioned bucket, as content of the object's path. */
+static void
+add_object_version(struct restore_run *self, struct restore_source *source, const struct item *item)
+{
+    char *replaced = item_replaced_version(item);
+    const char *at = replaced ? replaced : item->path;
+    struct version_id id;
+    const char *path = object_version_split(at, &id);
+
+    if (id.text[0])
+        add_row(self, source,
+            (struct message_item){ .path = view_of(path),
+                .seq = item->copy.seq,
+                .size = item->copy.stored.size,
+                .mtime_ns = item->copy.mtime_ns,
+                .hash = content_hash_view(item->copy.hash) },
+            ROLE_NONE, COPY_POSSIBLE, at);
+    free(replaced);
+}
+
 /*
  * Add the rows of a manifest's item. An item may stand for three rows: its own row, the row of an
  * older copy, and a removal.
@@ -278,6 +298,7 @@ add_items(struct restore_run *self, struct restore_source *source, struct fiber 
         while (item_pages_next(&pages)) {
             self->summary.done.files += source == &self->sources[SOURCE_BACKUPS];
             add_item(self, source, &pages.item, &manifest->head);
+            add_object_version(self, source, &pages.item);
         }
         fiber_pause(fiber);
     }

@@ -21,6 +21,9 @@ lifecycle_watch_read(struct lifecycle_watch *self, struct blocking place)
     struct report report;
     const enum outcome outcome = place.kind->lifecycle(place.backend, place.fiber, &rules, &report);
 
+    if (rules.versioning == VERSIONING_UNKNOWN)
+        rules.versioning = self->rules.versioning;
+    self->rules.versioning = rules.versioning;
     if (outcome == DONE)
         self->rules = rules;
     if (self->rules.expiry[0])

@@ -26,13 +26,13 @@ host_of(const struct bucket *bucket)
 
 static void s3_close(struct backend **);
 
-/* Open a handle. Without keep_days, only the first request shows that the service is reachable. */
+/* Open a handle. Only the first request shows that the service is reachable. */
 static enum outcome
 s3_open(struct backend **backend, const struct backend_args *args, struct report *report)
 {
     struct backend *self = memory_new(sizeof *self);
-    struct job job = { .place = self };
 
+    (void) report;
     assert(args->bucket);
     self->name = memory_copy(args->name, strlen(args->name));
     self->own_pool = args->pool ? NULL : pool_new();
@@ -54,11 +54,6 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->renews_lease = args->renews_lease;
     self->locks = path_locks_new();
     self->keep_days = args->keep_days;
-    if (self->keep_days > 0 && !args->is_reader &&
-        job_run(self, &job, versioning_require, report) != DONE) {
-        s3_close(&self);
-        return RETRY;
-    }
     *backend = self;
     return DONE;
 }

@@ -25,12 +25,13 @@ enum outcome s3_examine_lifecycle(const struct backend_args *, struct lifecycle 
 
 /* How the bucket keeps the versions below the prefix. */
 struct s3_retention {
+    bool is_versioned;    /* else the other fields are zero */
     uint64_t expiry_days; /* the shortest lifecycle rule for old versions; 0: none */
     uint64_t lock_days;   /* default retention of Object Lock; 0: none, or not readable */
     bool is_expiry_known; /* the keys may read the lifecycle rules */
 };
 
-/* Read the settings. Not DONE: the bucket keeps no versions, or the keys cannot list versions. */
+/* Read the settings. Not DONE: the keys cannot read the versioning, or list versions. */
 enum outcome s3_examine_retention(const struct backend_args *, struct s3_retention *,
     struct report *);
 

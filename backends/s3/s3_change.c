@@ -85,6 +85,18 @@ expect_directory(struct task *task)
     return outcome;
 }
 
+/*
+ * Return the id of the version that a copy has made. Not every service names the id in its response
+ * to a copy, so a HEAD asks.
+ */
+static struct version_id
+version_of_copy(struct job *job, const struct s3_request *source, const char *key)
+{
+    if (!object_version_id(source).text[0] || s3_send_query(job, HTTP_HEAD, key, NULL) != DONE)
+        return (struct version_id){ "" };
+    return object_version_id(&job->request);
+}
+
 /* Copy the task's file. `source` is the file's HEAD response. */
 static enum outcome
 copy_file(struct task *task, const struct s3_request *source, const char *to)
@@ -105,6 +117,8 @@ copy_file(struct task *task, const struct s3_request *source, const char *to)
             .change = relabels ? change : NULL,
             .source = relabels ? source : NULL,
             .etag = change->etag });
+    if (outcome == DONE && change->version_id)
+        *change->version_id = version_of_copy(&task->job, source, to);
     free(tag);
     return outcome;
 }

@@ -245,3 +245,9 @@ object_tag_is_md5(const struct s3_request *request)
     return strspn(digits, "0123456789abcdef") == 32 && (!digits[32] || digits[32] == '"') &&
         !object_is_encrypted(request);
 }
+
+struct version_id
+object_version_id(const struct s3_request *response)
+{
+    return version_id_encode(http_header(&response->http, "x-amz-version-id"));
+}

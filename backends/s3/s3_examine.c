@@ -128,7 +128,45 @@ s3_examine(const struct backend_args *args, struct s3_traits *traits, struct rep
     return outcome;
 }
 
-/* ---- lifecycle rules ------------------------------------------------------------------------ */
+/* ---- versioning and lifecycle rules --------------------------------------------------------- */
+
+#define RETENTION "ObjectLockConfiguration/Rule/DefaultRetention/"
+
+static void
+on_setting(void *context, const char *path, char *text)
+{
+    struct s3_retention *settings = context;
+
+    if (strcmp(path, "VersioningConfiguration/Status") == 0)
+        settings->is_versioned = strcmp(text, "Enabled") == 0;
+    else if (strcmp(path, RETENTION "Days") == 0)
+        settings->lock_days = strtoull(text, NULL, 10);
+    else if (strcmp(path, RETENTION "Years") == 0)
+        settings->lock_days = 365 * strtoull(text, NULL, 10);
+}
+
+static enum outcome
+read_settings(struct job *job, char *take_query, struct s3_retention *settings)
+{
+    const enum outcome outcome = s3_send_query(job, HTTP_GET, NULL, take_query);
+
+    if (outcome == DONE)
+        xml_read(s3_response_body(&job->request), on_setting, settings);
+    return outcome;
+}
+
+/* Ask for the bucket's versioning. A service may report ids although it keeps no versions. */
+enum versioning
+versioning_read(struct job *job)
+{
+    struct s3_retention settings = { .is_versioned = false };
+
+    if (!job->place->bucket->loses_metadata &&
+        read_settings(job, query_of("versioning", "", (char *) NULL), &settings) != DONE &&
+        job->report.cause != CAUSE_UNSUPPORTED)
+        return VERSIONING_UNKNOWN;
+    return settings.is_versioned ? VERSIONING_ON : VERSIONING_OFF;
+}
 
 /* Read the rules. rclone's server has none, and would answer with a listing of all files. */
 static enum outcome
@@ -155,9 +193,14 @@ s3_lifecycle(struct backend *self, struct fiber *fiber, struct lifecycle *rules,
     struct report *report)
 {
     struct job job = { 0 };
+    enum versioning versioning;
+    enum outcome outcome;
 
     job_init(&job, self, waiting_fiber(self, fiber));
-    return job_fini(&job, read_lifecycle(&job, rules), report);
+    versioning = self->is_primary ? VERSIONING_UNKNOWN : versioning_read(&job);
+    outcome = read_lifecycle(&job, rules);
+    rules->versioning = versioning;
+    return job_fini(&job, outcome, report);
 }
 
 struct lifecycle_job {
@@ -182,74 +225,27 @@ s3_examine_lifecycle(const struct backend_args *args, struct lifecycle *rules,
 
 /* ---- old versions -------------------------------------------------------------------------- */
 
-struct settings {
-    bool is_versioned;
-    struct s3_retention retention;
-};
-
-#define RETENTION "ObjectLockConfiguration/Rule/DefaultRetention/"
-
-static void
-on_setting(void *context, const char *path, char *text)
-{
-    struct settings *settings = context;
-
-    if (strcmp(path, "VersioningConfiguration/Status") == 0)
-        settings->is_versioned = strcmp(text, "Enabled") == 0;
-    else if (strcmp(path, RETENTION "Days") == 0)
-        settings->retention.lock_days = strtoull(text, NULL, 10);
-    else if (strcmp(path, RETENTION "Years") == 0)
-        settings->retention.lock_days = 365 * strtoull(text, NULL, 10);
-}
-
-static enum outcome
-read_settings(struct job *job, char *take_query, struct settings *settings)
-{
-    const enum outcome outcome = s3_send_query(job, HTTP_GET, NULL, take_query);
-
-    if (outcome == DONE)
-        xml_read(s3_response_body(&job->request), on_setting, settings);
-    return outcome;
-}
-
-enum outcome
-versioning_require(struct job *job)
-{
-    struct settings settings = { .is_versioned = false };
-
-    if (read_settings(job, query_of("versioning", "", (char *) NULL), &settings) != DONE &&
-        job->report.cause != CAUSE_UNSUPPORTED)
-        return RETRY;
-    if (settings.is_versioned)
-        return DONE;
-    return report_set(&job->report, RETRY, CAUSE_CONFIG,
-        "%s: \"keep_days\" needs the bucket's own versions: enable versioning for the bucket "
-        "%.100s",
-        job->place->name, job->place->bucket->name);
-}
-
 struct retention_job {
     struct job job; /* must be first */
-    struct settings settings;
+    struct s3_retention settings;
 };
 
 static enum outcome
 examine_retention(struct job *job)
 {
-    struct settings *settings = &((struct retention_job *) job)->settings;
-    const char *prefix = job->place->bucket->prefix;
-    enum outcome outcome = versioning_require(job);
+    struct s3_retention *settings = &((struct retention_job *) job)->settings;
+    const enum versioning versioning = versioning_read(job);
     struct lifecycle rules;
 
-    if (outcome == DONE)
-        outcome = s3_send_query(job, HTTP_GET, NULL,
-            query_of("max-keys", "1", "prefix", prefix, "versions", "", (char *) NULL));
-    if (outcome != DONE)
-        return outcome;
+    settings->is_versioned = versioning == VERSIONING_ON;
+    if (!settings->is_versioned)
+        return versioning == VERSIONING_OFF ? DONE : RETRY;
     read_settings(job, query_of("object-lock", "", (char *) NULL), settings);
-    settings->retention.is_expiry_known = read_lifecycle(job, &rules) == DONE;
-    settings->retention.expiry_days = rules.version_days;
-    return DONE;
+    settings->is_expiry_known = read_lifecycle(job, &rules) == DONE;
+    settings->expiry_days = rules.version_days;
+    return s3_send_query(job, HTTP_GET, NULL,
+        query_of("max-keys", "1", "prefix", job->place->bucket->prefix, "versions", "",
+            (char *) NULL));
 }
 
 enum outcome
@@ -259,7 +255,7 @@ s3_examine_retention(const struct backend_args *args, struct s3_retention *reten
     struct retention_job self = { .settings.is_versioned = false };
     const enum outcome outcome = run_alone(args, &self.job, examine_retention, report);
 
-    *retention = self.settings.retention;
+    *retention = self.settings;
     return outcome;
 }
 

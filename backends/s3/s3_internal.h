@@ -264,8 +264,8 @@ enum outcome s3_write(struct backend *, struct upload *, struct view, struct rep
 enum outcome s3_finish(struct backend *, struct upload *, struct report *);
 void s3_drop(struct backend *, struct draft *);
 
-/* s3_examine.c: RETRY unless the bucket keeps versions. */
-enum outcome versioning_require(struct job *);
+/* s3_examine.c */
+enum versioning versioning_read(struct job *);
 enum outcome s3_lifecycle(struct backend *, struct fiber *, struct lifecycle *, struct report *);
 
 /* ---- s3_read.c, s3_list.c, s3_cleanup.c ---- */

@@ -42,6 +42,7 @@ void object_entry(const struct s3_request *, struct entry *); /* from the respon
 bool object_is_encrypted(const struct s3_request *);
 bool object_tag_is_md5(const struct s3_request *);
 uint64_t version_of(const char *etag); /* 0 without an ETag */
+struct version_id object_version_id(const struct s3_request *response);
 uint32_t object_mode(const struct s3_request *, uint32_t usual);
 /* The value of x-amz-meta-mtime. Half a second before 1970 is "-0.500000000", as for rclone. */
 enum { OBJECT_TIME_BYTES = 32 };

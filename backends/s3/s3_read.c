@@ -125,6 +125,17 @@ find_present(struct job *job, const char *path, char *key, struct reading *readi
 }
 
 static enum outcome
+find_version(struct job *job, const char *key, const char *id, struct reading *reading)
+{
+    const enum outcome outcome = read_file(job, key, id, reading);
+
+    if (!is_missing(job, outcome))
+        return outcome;
+    return report_set(&job->report, REFUSED, CAUSE_NOT_FOUND,
+        "%s: the bucket no longer has the version %.128s of %.200s", job->place->name, id, key);
+}
+
+static enum outcome
 find_past(struct job *job, const char *key, uint64_t at_ns, struct reading *reading)
 {
     struct entry then = { .is_directory = true, .mode = 0755, .mtime_ns = at_ns };
@@ -145,12 +156,16 @@ object_lookup(struct job *job, struct reading *reading)
 {
     const char *path = past_plain(view_of(reading->path)).at;
     uint64_t at_ns;
-    char *key = past_key(job, reading->path, false, &at_ns);
+    struct version_id id;
+    char *key = past_key(job, object_version_split(reading->path, &id), false, &at_ns);
     enum outcome outcome = DONE;
 
     if (!key)
         return REFUSED;
-    if (!path[1])
+    key_decode(id.text);
+    if (id.text[0])
+        outcome = find_version(job, key, id.text, reading);
+    else if (!path[1])
         directory_default_entry(key, &reading->entry);
     else if (at_ns > 0)
         outcome = find_past(job, key, at_ns, reading);

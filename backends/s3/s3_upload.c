@@ -280,6 +280,7 @@ head_object(struct job *job, struct multipart *upload)
         return outcome;
     tag_remember(job->place, upload->task->key, tag);
     snprintf(upload->tag, sizeof upload->tag, "%s", tag ? tag : "");
+    upload->version_id = object_version_id(&job->request);
     return DONE;
 }
 
@@ -429,6 +430,7 @@ join(struct job *job, struct multipart *upload)
         outcome =
             upload_join(job, key, upload->id, &upload->parts, upload->part_count, upload->size);
         if (outcome == DONE) {
+            upload->version_id = object_version_id(&job->request);
             upload_tag(&job->request, upload->tag);
             if (!*upload->tag) /* Ceph sends an empty ETag element */
                 s3_whole_tag(upload->parts.tags, upload->part_count, upload->tag);

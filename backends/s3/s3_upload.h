@@ -79,9 +79,10 @@ struct multipart {
     uint64_t size;           /* of these parts */
     unsigned verified_count; /* parts whose checksum the service has confirmed */
     struct blocks *blocks;
-    bool exists;            /* the whole object exists: send no parts */
-    bool may_be_complete;   /* a completion was sent */
-    char tag[S3_TAG_BYTES]; /* of the object */
+    bool exists;                  /* the whole object exists: send no parts */
+    bool may_be_complete;         /* a completion was sent */
+    char tag[S3_TAG_BYTES];       /* of the object */
+    struct version_id version_id; /* likewise */
 };
 
 enum outcome multipart_begin(struct job *, struct multipart *); /* or resume */

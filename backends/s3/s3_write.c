@@ -158,6 +158,8 @@ object_write(struct task *task)
     if (task->change->etag)
         *task->change->etag =
             (upload ? multipart_is_verified(upload) : task->is_verified) ? version : 0;
+    if (task->change->version_id)
+        *task->change->version_id = upload ? upload->version_id : object_version_id(&job->request);
     write_sidecar(task, tag);
     recent_remember(job->place, task->key, tag, upload ? upload->size : task->body.length);
     if (task_may_meet_directory(task, task->key)) {

@@ -16,11 +16,14 @@
 
 enum { LIFECYCLE_TEXT_BYTES = 256 };
 
+enum versioning { VERSIONING_UNKNOWN, VERSIONING_OFF, VERSIONING_ON };
+
 /* Each text is a sentence about the first rule of its kind; or "". */
 struct lifecycle {
     char expiry[LIFECYCLE_TEXT_BYTES];    /* removes present objects */
     char archiving[LIFECYCLE_TEXT_BYTES]; /* moves objects or old versions to an archive class */
     uint64_t version_days;                /* the shortest life of old versions; 0: no limit */
+    enum versioning versioning;           /* from another request */
 };
 
 /*

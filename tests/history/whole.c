@@ -93,13 +93,13 @@ is_whole_file(const struct message_item *item, const struct message_segment *hea
 }
 
 static void
-add_rows(struct snapshot *snapshot, const struct whole_place *place,
+add_rows(struct snapshot *snapshot, const char *root, const struct whole_place *place,
     const struct message_segment *head, struct row *rows)
 {
     struct row *row, *next;
 
     snapshot_add(snapshot,
-        &(struct snapshot_entry){ .path = memory_print(WHOLE),
+        &(struct snapshot_entry){ .path = memory_print("%s", root),
             .size = head->whole_seq,
             .hash = "-" });
     HASH_ITER(hh, rows, row, next)
@@ -109,11 +109,10 @@ add_rows(struct snapshot *snapshot, const struct whole_place *place,
 
         if (is_whole_file(item, head))
             snapshot_add(snapshot,
-                &(struct snapshot_entry){ .path = memory_print(WHOLE "%.*s", VIEW(path)),
+                &(struct snapshot_entry){ .path = memory_print("%s%.*s", root, VIEW(path)),
                     .size = item->size,
                     .hash = "-",
-                    .mode = !item->excluded && !place->is_ahead &&
-                        !(place->is_bucket && item->until > 0) });
+                    .mode = !item->excluded && !place->is_ahead });
         HASH_DEL(rows, row);
         free(row);
     }
@@ -133,7 +132,11 @@ whole_add(struct snapshot *snapshot, const struct whole_place *place)
     if (is_valid)
         read_redone(place, &head.segment, &items);
     if (is_valid && head.segment.whole_ns > 0)
-        add_rows(snapshot, place, &head.segment, replay_items(bytes_view(&items)));
+        add_rows(snapshot, WHOLE, place, &head.segment, replay_items(bytes_view(&items)));
+    head.segment.whole_seq = head.segment.lone_seq;
+    if (is_valid && head.segment.whole_ns > 0 && head.segment.lone_seq > 0)
+        add_rows(snapshot, WHOLE_AFTER_LONE, place, &head.segment,
+            replay_items(bytes_view(&items)));
     bytes_free(&items);
 }
 

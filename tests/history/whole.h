@@ -5,6 +5,8 @@
  *
  *     /.knarr-prior/whole        the size is the seq of the whole point
  *     /.knarr-prior/whole/PATH   a file of that point, with its size; mode 0: the content may lack
+ *
+ * With a lone overwrite, /.knarr-prior/whole-lone has the second point in the same form.
  */
 #ifndef KNARR_TESTS_HISTORY_WHOLE_H
 #define KNARR_TESTS_HISTORY_WHOLE_H
@@ -13,14 +15,14 @@
 #include "tests/history/snapshot.h"
 
 #define WHOLE "/.knarr-prior/whole"
+#define WHOLE_AFTER_LONE WHOLE "-lone"
 #define SEGMENTS "/.knarr-manifest"
 
 struct whole_place {
     bool (*read)(const void *context, const char *path, struct bytes *stored); /* false: no file */
     const void *context;
     uint64_t last_segment;
-    bool is_bucket; /* keeps no overwritten file */
-    bool is_ahead;  /* of its manifest: the place has an intake log, or no space for a segment */
+    bool is_ahead; /* of its manifest: the place has an intake log, or no space for a segment */
 };
 
 /* Add the rows of the place's whole point, if the place has such a point. */

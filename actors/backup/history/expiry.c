@@ -229,6 +229,8 @@ remove_content(struct job *job, const struct item *prior, enum disposal disposal
 
     if (outcome != DONE && !is_absent(outcome, &report))
         return outcome;
+    if (path_is_object_version(prior->path)) /* only the bucket's lifecycle rule frees the bytes */
+        return DONE;
     return job_change(job,
         (struct change){ .kind = REMOVE, .path = prior->path, .is_path_clear = true }, &report);
 }

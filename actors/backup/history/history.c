@@ -1,4 +1,5 @@
 #include "actors/backup/history/history.h"
+#include "backends/place/verification.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -75,6 +76,29 @@ history_row_of_chain(struct manifest *manifest, uint64_t chain, struct item *row
     return manifest_first(manifest, (struct item_search){ ITEMS_CHAIN_ROWS, .number = chain }, row);
 }
 
+/* Append an item for the version of each found copy that an unfinished row may have replaced. */
+static void
+add_object_versions(struct bytes *found, size_t begin)
+{
+    struct bytes versions = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+
+    for (struct view rest = view_after(bytes_view(found), begin); item_next(&rest, &item);) {
+        char *path = item_replaced_version(&item);
+
+        if (path)
+            item_pack(&(struct item){ .row = { .path = view_of(path),
+                                          .kind = NO_ROW,
+                                          .state = ITEM_APPLIED,
+                                          .origin = item.row.path },
+                          .copy = item.copy },
+                &versions);
+        free(path);
+    }
+    bytes_add(found, bytes_view(&versions));
+    bytes_free(&versions);
+}
+
 void
 history_find_content(struct manifest *manifest, const struct message_item *row, size_t limit,
     struct bytes *found)
@@ -84,6 +108,7 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
     const struct view origin = row->origin.length > 0 ? row->origin : row->path;
     struct item present = { .path = NULL };
     char *path = view_dup(origin);
+    const size_t begin = found->length;
 
     if (manifest_get(manifest, path, &present) && copy_has(&present.copy, row->hash))
         item_pack(&present, found);
@@ -94,6 +119,66 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
     manifest_find(manifest, &wanted, 0, limit, found);
     catalog_items(manifest->index,
         &(struct item_search){ ITEMS_CHAIN_COPIES, .number = row->chain, .limit = limit }, found);
+    add_object_versions(found, begin);
     item_fini(&present);
     free(path);
+}
+
+/* ---- a lone overwrite ---------------------------------------------------------------------- */
+
+/* Return false if the place shows that the item's file is gone, or has other bytes. */
+static bool
+may_have_copy(struct blocking place, const struct item *item)
+{
+    struct lookup found = { .path = item->path, .only_files = true };
+    struct verification verification = { .path = item->path };
+    struct report report;
+    enum outcome outcome = blocking_lookup(place, &found, &report);
+
+    if (outcome == DONE && !copy_matches_object(&item->copy, &found.entry))
+        outcome = verify_copy(place, &verification, &item->copy.stored, &report);
+    verification_fini(&verification);
+    return !is_absent(outcome, &report) && !is_wrong_copy(outcome, &report);
+}
+
+static bool
+may_have_content(struct manifest *manifest, struct blocking place, const struct message_item *row)
+{
+    enum { CANDIDATES_MAX = 4 };
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    uint8_t hash[CONTENT_HASH_BYTES];
+    char prior[PRIOR_PATH_BYTES];
+    struct report ignored;
+    bool may_have;
+
+    content_hash_from(hash, row->hash);
+    may_have = blocking_lookup(place,
+                   &(struct lookup){ .path = prior_path(hash, prior), .only_files = true },
+                   &ignored) == DONE;
+    history_find_content(manifest, row, CANDIDATES_MAX, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
+        may_have = may_have || (copy_has(&item.copy, row->hash) && may_have_copy(place, &item));
+    bytes_free(&found);
+    return may_have;
+}
+
+void
+history_settle_whole(struct manifest *manifest, struct blocking place)
+{
+    struct message_segment *head = &manifest->head;
+    struct item_pages old = { ITEMS_BELOW, .directory = OLD_ROWS };
+    const struct message_item *row = &old.item.row;
+    bool is_replaced = false;
+
+    while (head->lone_seq > head->whole_seq && manifest_next_page(manifest, &old))
+        while (item_pages_next(&old))
+            if (row->until == head->lone_seq && row->kind == PUT && !row->excluded &&
+                item_is_in_whole(&old.item, head))
+                is_replaced |= !may_have_content(manifest, place, row);
+    item_pages_fini(&old);
+    if (is_replaced) {
+        head->whole_seq = head->lone_seq;
+        head->whole_ns = head->lone_ns;
+    }
 }

@@ -8,6 +8,11 @@
  *
  * Some versions need no file. After a new mode or a rename, the content is still in the place.
  * After an append, the version is the head of the longer file.
+ *
+ * A versioned bucket keeps the content by itself. The prior is then only an item, whose path names
+ * the version (base/bucket/object_version.h). Until that item is durable, the unfinished row's item
+ * has the id. Only the bucket's lifecycle rule frees these bytes. So content that may be the last
+ * copy of a renamed file is copied even there.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -157,6 +162,7 @@ put_prior(struct job *job, const struct item *old, char *name, bool is_new, bool
 
     prior.copy = is_listed && !is_new ? kept.copy : prior.copy;
     prior.copy.chain = MAX(prior.copy.chain, kept.copy.chain);
+    prior.copy.version_id.text[0] = '\0';
     prior.row.origin = old->row.path;
     prior.row.moved = is_moved || kept.row.moved;
     prior.row.until = MAX(prior.row.until, is_of_series ? kept.row.until : 0);
@@ -197,7 +203,7 @@ make_prior(struct job *job, struct keeping *keeping, struct report *report)
  * just moves, which needs neither a flush nor, without hard links, space for a copy.
  */
 static enum outcome
-keep_content(struct job *job, const struct item *old, bool is_moved, struct report *report)
+keep_as_file(struct job *job, const struct item *old, bool is_moved, struct report *report)
 {
     struct backup *self = job->backup;
     const bool is_removal = job->run == apply_row && job->item.row.kind == REMOVE && !is_moved;
@@ -213,6 +219,58 @@ keep_content(struct job *job, const struct item *old, bool is_moved, struct repo
         return job_await_flush(job, true, report);
     return backup_is_bucket(self) || (moves && keeping.is_new) ? DONE
                                                                : job_await_round(job, report);
+}
+
+bool
+prior_can_refer(const struct backup *self, const struct copy *copy)
+{
+    return copy->version_id.text[0] &&
+        decide_trusts_versioning(&self->claim->lifecycle.rules, self->manifest.head.keep_days);
+}
+
+/*
+ * Record the bucket's own version as the prior. REFUSED: the keys may read no versions, or the id is
+ * wrong, as after a move to another bucket.
+ */
+static enum outcome
+refer_to_version(struct job *job, const struct item *old, struct report *report)
+{
+    char *name = object_version_path(&old->copy.version_id, old->path);
+    struct lookup found = { .path = name };
+    enum outcome outcome = name ? blocking_lookup(job_place(job), &found, report) : REFUSED;
+
+    if (outcome == RETRY &&
+        (report->cause == CAUSE_PERMISSION_DENIED || report->cause == CAUSE_CONFIG))
+        outcome = REFUSED;
+    if (outcome == DONE && old->copy.etag != 0 && !copy_matches_object(&old->copy, &found.entry))
+        outcome = REFUSED;
+    if (outcome == DONE && job_await_index(job))
+        put_prior(job, old, name, false, false);
+    free(name);
+    return outcome;
+}
+
+static enum outcome
+keep_content(struct job *job, const struct item *old, struct report *report)
+{
+    const enum outcome outcome =
+        prior_can_refer(job->backup, &old->copy) ? refer_to_version(job, old, report) : REFUSED;
+
+    return outcome == REFUSED ? keep_as_file(job, old, false, report) : outcome;
+}
+
+enum outcome
+prior_recover_version(struct job *job, struct report *report)
+{
+    const struct backup *self = job->backup;
+    const bool may_be_replaced = job->old.copy.exists && job->old.row.state != ITEM_APPLIED;
+    const bool may_be_needed =
+        backup_keeps_versions(self) || !whole_has_passed(self, job->item.row.seq);
+
+    if (!may_be_replaced || !may_be_needed ||
+        self->claim->lifecycle.rules.versioning == VERSIONING_OFF)
+        return DONE;
+    return refer_to_version(job, &job->old, report) == RETRY ? RETRY : DONE;
 }
 
 enum outcome
@@ -272,7 +330,7 @@ prior_allows_extension(struct job *job)
 static enum outcome
 keep_version(struct job *job, const struct item *old, struct report *report)
 {
-    const enum outcome outcome = keep_content(job, old, false, report);
+    const enum outcome outcome = keep_content(job, old, report);
 
     return outcome == REFUSED && backup_is_bucket(job->backup) ? DONE : outcome;
 }
@@ -335,13 +393,14 @@ keep_for_whole_point(struct job *job, struct report *report)
     struct backup *self = job->backup;
     const struct whole_facts facts = { .exists = self->whole.saved.whole_ns > 0,
         .is_of_session = self->whole.is_saved,
-        .seq = self->whole.saved.whole_seq };
+        .seq = self->whole.saved.whole_seq,
+        .lone_seq = self->whole.saved.lone_seq };
     enum outcome outcome;
 
     if (!decide_needs_prior(&job->facts, &facts))
         return DONE;
     if (!self->whole.lacks_room) {
-        outcome = keep_content(job, &job->old, false, report);
+        outcome = keep_content(job, &job->old, report);
         if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
             whole_note_full(self);
         else if (outcome != REFUSED)
@@ -355,7 +414,7 @@ enum outcome
 prior_keep_content(struct job *job, bool is_moved, struct report *report)
 {
     if (is_moved)
-        return keep_content(job, &job->old, true, report);
+        return keep_as_file(job, &job->old, true, report);
     if (!job->item.copy.exists)
         return DONE;
     if (!backup_keeps_versions(job->backup))

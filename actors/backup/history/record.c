@@ -265,7 +265,8 @@ record_recognize(struct job *job, const struct entry *entry, struct copy *found)
 {
     enum { ROWS_MAX = 64 };
     const bool is_encrypted = is_encrypting(&job->backup->args.backend.encrypted);
-    struct item old = { .row.arrival = job->item.row.arrival };
+    struct item old = { .row.arrival = backup_keeps_versions(job->backup) ? job->item.row.arrival
+                                                                          : ARRIVAL_MAX };
 
     for (int i = 0; i < ROWS_MAX &&
          history_row_before(&job->backup->manifest, job->item.path, old.row.arrival, &old);

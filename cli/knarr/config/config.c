@@ -7,7 +7,6 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarr/workers/workers.h"
-#include "cli/knarrd/init/draft.h"
 #include "conf/changes.h"
 
 #include <stdlib.h>
@@ -61,10 +60,10 @@ config_warn_of_disks(const char *name)
 /* ---- backups --------------------------------------------------------------------------------- */
 
 /*
- * Let knarrd check an added or removed backup, and return its exit status.  Only knarrd can open a
+ * Let knarrd check an added or removed backup.  Only knarrd can open a
  * place or the catalog: see draft_check_backup().
  */
-static int
+static void
 check_backup(struct revision *revision, const char *name)
 {
     char *program = call_find_server();
@@ -78,11 +77,10 @@ check_backup(struct revision *revision, const char *name)
         program_spawn(&child, program, words, (struct inheritance){ input, -1, environ }) != 0 ||
         waitpid(child, &status, 0) < 0 || !WIFEXITED(status))
         revision->code = call_failed("%s could not check the backup", program);
-    else if (WEXITSTATUS(status) != EXIT_DONE && WEXITSTATUS(status) != EXIT_NO_VERSIONS)
+    else if (WEXITSTATUS(status) != EXIT_DONE)
         revision->code = EXIT_FAILED;
     close(input);
     free(program);
-    return WEXITSTATUS(status);
 }
 
 static bool
@@ -127,13 +125,10 @@ static enum exit_code
 end_adding(struct revision *revision, const char *name)
 {
     const struct conf_backend *added;
-    char key[ITEM_KEY_BYTES];
 
     if (!revision_check(revision))
         return revision_end(revision);
-    snprintf(key, sizeof key, KEY_BACKUPS "[%zu].keep_days", revision->conf->backup_count - 1);
-    if (check_backup(revision, name) == EXIT_NO_VERSIONS && !keep_days)
-        revision_edit(revision, key, NULL);
+    check_backup(revision, name);
     if (!revision_apply(revision))
         return revision_end(revision);
     added = &revision->conf->backups[revision->conf->backup_count - 1];
@@ -141,11 +136,6 @@ end_adding(struct revision *revision, const char *name)
     if (added->keep_days > 0)
         printf("Deleted and overwritten files stay there for %u day%s.\n",
             (unsigned) added->keep_days, added->keep_days == 1 ? "" : "s");
-    else if (!keep_days)
-        text_line(stdout,
-            "To keep deleted files, enable the bucket's versioning, and run: knarr config set "
-            "backup.%s.keep_days %d",
-            name, KEEP_DAYS);
     config_warn_of_disks(name);
     watch_newest(revision);
     return revision_end(revision);

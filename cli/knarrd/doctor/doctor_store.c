@@ -145,21 +145,30 @@ doctor_check_versions(struct doctor *doctor, const struct backend_args *args, ui
     char lock[96] = "no Object Lock is seen";
 
     if (s3_examine_retention(args, &keeping, &report) != DONE) {
-        checks_fail(doctor->checks, label, remedy_at_store(report.cause), "%s", report.text);
+        checks_warn(doctor->checks, label,
+            "give the keys the rights s3:GetBucketVersioning, s3:ListBucketVersions and "
+            "s3:GetObjectVersion",
+            "the bucket's own versions cannot be read: %s", report.text);
         return;
     }
     if (keeping.lock_days > 0)
         snprintf(lock, sizeof lock, "Object Lock protects a version for %" PRIu64 " days",
             keeping.lock_days);
-    if (!keeping.is_expiry_known)
+    if (!keeping.is_versioned)
+        checks_pass(doctor->checks, label,
+            "knarr keeps copies of old files for %" PRIu64
+            " days. The bucket has no versioning, so its keys can destroy these copies",
+            keep_days);
+    else if (!keeping.is_expiry_known)
         checks_warn(doctor->checks, label, "give the keys the right s3:GetLifecycleConfiguration",
             "the bucket keeps versions, but its lifecycle rules cannot be read; %s", lock);
     else if (keeping.expiry_days == 0)
         checks_warn(doctor->checks, label, remedy, "the bucket keeps old versions for ever; %s",
             lock);
     else if (keeping.expiry_days < keep_days)
-        checks_fail(doctor->checks, label, remedy,
-            "the bucket removes old versions after %" PRIu64 " days, but keep_days is %" PRIu64,
+        checks_warn(doctor->checks, label, remedy,
+            "the bucket removes old versions after %" PRIu64 " days, but keep_days is %" PRIu64
+            ". So knarr copies old files, and versions from before that rule end early",
             keeping.expiry_days, keep_days);
     else
         checks_pass(doctor->checks, label, "the bucket keeps old versions for %" PRIu64 " days; %s",

@@ -42,11 +42,10 @@ bucket_json(const struct draft *self)
 {
     const char *slash = strchr(self->bucket, '/');
 
-    return json_pack("{s:s, s:s, s:o*, s:{s:s%, s:s*, s:s*, s:s*, s:s*, s:s*}}", "name", "bucket",
-        "backend", "s3", "keep_days", self->has_versioning ? json_integer(KEEP_DAYS) : NULL, "s3",
-        "bucket", self->bucket, strcspn(self->bucket, "/"), "prefix", slash ? slash + 1 : NULL,
-        "endpoint", self->endpoint, "region", self->region, "access_key", self->access_key,
-        "secret_key", self->secret_key);
+    return json_pack("{s:s, s:s, s:i, s:{s:s%, s:s*, s:s*, s:s*, s:s*, s:s*}}", "name", "bucket",
+        "backend", "s3", "keep_days", KEEP_DAYS, "s3", "bucket", self->bucket,
+        strcspn(self->bucket, "/"), "prefix", slash ? slash + 1 : NULL, "endpoint", self->endpoint,
+        "region", self->region, "access_key", self->access_key, "secret_key", self->secret_key);
 }
 
 static json_t *
@@ -133,18 +132,6 @@ check_directory(const char *path, struct report *report)
     return outcome == DONE ? check_writable(path, report) : outcome;
 }
 
-static bool
-keeps_versions(const struct conf *conf, const struct conf_backend *backup)
-{
-    struct backend_args args;
-    struct s3_retention keeping;
-    struct report ignored;
-
-    backend_args_of(conf, backup, &args);
-    return s3_examine_retention(&args, &keeping, &ignored) == DONE &&
-        (keeping.expiry_days == 0 || keeping.expiry_days >= KEEP_DAYS);
-}
-
 /* Refuse a bucket that would remove the copies. Unreadable rules are left to doctor. */
 static enum outcome
 check_lifecycle(const struct conf *conf, const struct conf_backend *backup, struct report *report)
@@ -165,7 +152,7 @@ check_lifecycle(const struct conf *conf, const struct conf_backend *backup, stru
 }
 
 static enum outcome
-check_bucket(struct draft *self, const struct conf *conf, const struct conf_backend *backup,
+check_bucket(const struct draft *self, const struct conf *conf, const struct conf_backend *backup,
     struct report *report)
 {
     struct backend_args args;
@@ -174,7 +161,6 @@ check_bucket(struct draft *self, const struct conf *conf, const struct conf_back
 
     backend_args_of(conf, backup, &args);
     outcome = place_inspect(backend_kind_of(conf, backup), &args, &place, report);
-    self->has_versioning = outcome == DONE && keeps_versions(conf, backup);
     if (outcome != DONE || self->is_for_restore)
         return outcome;
     if (place.is_empty && !place.marker.id[0])
@@ -186,7 +172,7 @@ check_bucket(struct draft *self, const struct conf *conf, const struct conf_back
 }
 
 static enum outcome
-check_places(struct draft *self, const struct conf *conf, struct report *report)
+check_places(const struct draft *self, const struct conf *conf, struct report *report)
 {
     enum outcome outcome = check_directory(conf->workspace, report);
 
@@ -199,7 +185,7 @@ check_places(struct draft *self, const struct conf *conf, struct report *report)
 }
 
 enum outcome
-draft_check(struct draft *self, struct report *report)
+draft_check(const struct draft *self, struct report *report)
 {
     struct conf_problems problems = { 0 };
     struct conf *conf = NULL;
@@ -308,8 +294,7 @@ draft_check_backup(const struct conf *conf, const char *name, bool is_forced)
     if (next &&
         (added ? check_added(next, added, &report)
                : check_removed(conf, next, is_forced, &report)) == DONE)
-        status = added && added->bucket && !keeps_versions(next, added) ? EXIT_NO_VERSIONS
-                                                                        : EXIT_SUCCESS;
+        status = EXIT_SUCCESS;
     else
         fprintf(stderr, "knarr: %s\n", report.text);
     _exit(status); /* the probe of the place may still hang */

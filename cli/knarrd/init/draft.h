@@ -17,14 +17,13 @@ struct draft {
     char *access_key, *secret_key; /* NULL: the keys of the AWS tools */
     int port;                      /* of HTTP */
     int is_for_restore;            /* the backups have the files of a lost primary */
-    bool has_versioning; /* set by draft_check(): the bucket keeps versions for KEEP_DAYS */
 };
 
 /*
  * Check that the configuration is valid, and that every place answers and has no files.  Write
  * nothing.
  */
-enum outcome draft_check(struct draft *, struct report *);
+enum outcome draft_check(const struct draft *, struct report *);
 
 /* Create `file` with mode 0600, and its directory with mode 0700.  REFUSED if the file exists. */
 enum outcome draft_save(const struct draft *, const char *file, struct report *);
@@ -37,7 +36,5 @@ void draft_fini(struct draft *);
  * may lose their last backup.  The exit status is the answer.
  */
 _Noreturn void draft_check_backup(const struct conf *, const char *name, bool is_forced);
-
-enum { EXIT_NO_VERSIONS = 3 }; /* the bucket is usable, but keeps no versions for KEEP_DAYS */
 
 #endif

@@ -305,10 +305,6 @@ finish(const struct setup *self)
         print_command(self, "knarr", "doctor");
         return EXIT_FAILED;
     }
-    if (self->draft.bucket && !self->draft.has_versioning)
-        printf("\nThe bucket does not keep deleted and overwritten files for %d days. Enable "
-               "its\nversioning, and set \"keep_days\". See ov.conf(5).\n",
-            KEEP_DAYS);
     if (!self->draft.disk && !self->draft.bucket)
         puts(
             "\nThere is no backup yet, so each file has only a single copy. See knarr backup add.");

@@ -35,7 +35,7 @@ enum {
     PASS_RUNS = 1 << 18,    /* the first pass ends before the row */
     PASS_HAS_ROW = 1 << 19, /* the first pass includes the row */
     IN_MEMORY = 1 << 20,
-    IN_BUCKET = 1 << 21,
+    POINT_BEHIND = 1 << 21, /* the whole point is before the change 10 */
     /* the occupant */
     FOREIGN = 1 << 22,
     RIGHT = 1 << 23,
@@ -45,6 +45,7 @@ enum {
     SAME_ETAG = 1 << 27,
     OTHER_ETAG = 1 << 28,
     OTHER_SIZE = 1 << 29,
+    RENAMED = 1 << 30,
 
     FIRST_PASS = HAD_FILES | PASS_HAS_ROW | OLD_SERIES,
 };
@@ -106,13 +107,15 @@ facts_of(unsigned flags)
     old = item_of(flags);
     offer = (struct message_offer){ .checks = flags & FOR_REPAIR,
         .evicts = flags & FOR_MIGRATION,
+        .moved = flags & RENAMED,
         .inlined = flags & INLINED };
     head = (struct message_segment){ .series = 2,
+        .whole_seq = flags & POINT_BEHIND ? 9 : 10,
+ .whole_ns = TIME_NS,
         .compares = flags & HAD_FILES,
         .since = flags & PASS_HAS_ROW ? 200 : 50,
         .cursor = flags & PASS_RUNS ? 49 : 50 };
-    facts = (struct row_facts){ &row, &offer, &old, &head, .is_volatile = flags & IN_MEMORY,
-        .is_bucket = flags & IN_BUCKET };
+    facts = (struct row_facts){ &row, &offer, &old, &head, .is_volatile = flags & IN_MEMORY };
     return &facts;
 }
 
@@ -320,9 +323,8 @@ an_archived_object_goes_only_if_nothing_is_lost(void)
 static void
 content_that_the_whole_point_may_need_becomes_a_prior(void)
 {
-    static const struct whole_facts none, before_copy = { true, true, 9 },
-                                          at_copy = { true, true, 10 }, at_row = { true, true, 20 },
-                                          of_old_session = { true, false, 20 };
+    static const struct whole_facts none, before_copy = { true, true, 9, 0 }, at_copy = { true, true, 10, 0 }, at_row = { true, true, 20, 0 }, of_old_session = { true, false, 20, 0 };
+    static const struct whole_facts lone = { true, true, 10, 20 }, other_lone = { true, true, 10, 15 }, old_lone = { true, false, 10, 20 };
     static const struct {
         const struct whole_facts *whole;
         unsigned flags;
@@ -331,9 +333,11 @@ content_that_the_whole_point_may_need_becomes_a_prior(void)
     } rows[] = {
         { &at_copy, 0, true, "an overwrite" },
         { &at_copy, IN_MEMORY, false, "a cache has no whole point" },
-        { &at_copy, IN_BUCKET, false, "an overwrite in a bucket" },
-        { &at_copy, IN_BUCKET | TOMBSTONE, true, "a removal in a bucket" },
-        { &at_copy, IN_BUCKET | EXCLUDED, true, "an exclude in a bucket" },
+        { &lone, 0, false, "a lone overwrite" },
+        { &lone, EXCLUDED, true, "a new rule excludes that change" },
+        { &other_lone, 0, true, "another change is pending" },
+        { &old_lone, 0, true, "a lone overwrite of an earlier session" },
+        { &at_copy, TOMBSTONE, true, "a removal" },
         { &at_copy, SAME_CONTENT, false, "the content stays at the path" },
         { &at_copy, SAME_CONTENT | EXCLUDED, true, "the same content, now excluded" },
         { &at_row, TOMBSTONE, false, "the whole point has passed the removal" },
@@ -346,6 +350,52 @@ content_that_the_whole_point_may_need_becomes_a_prior(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         expect(decide_needs_prior(facts_of(rows[i].flags), rows[i].whole), rows[i].wanted,
             rows[i].reason);
+}
+
+static void
+only_a_file_of_the_whole_point_is_plainly_overwritten(void)
+{
+    static const struct {
+        unsigned flags;
+        bool wanted;
+        const char *reason;
+    } rows[] = {
+        { 0, true, "an overwrite" },
+        { TOMBSTONE, false, "a removal" },
+        { EXCLUDED, false, "no upload follows" },
+        { RENAMED, false, "another name needs the content" },
+        { POINT_BEHIND, false, "the point may have the content under an earlier name" },
+        { NO_COPY, false, "a reader could not see the upload" },
+        { ANNOUNCED, false, "the path may have any version" },
+        { FOR_REPAIR, false, "the old object may be damaged" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        expect(decide_is_plain_overwrite(facts_of(rows[i].flags)), rows[i].wanted, rows[i].reason);
+}
+
+static void
+versioning_replaces_a_copy_only_for_the_whole_term(void)
+{
+    static const struct {
+        enum versioning versioning;
+        unsigned rule_days, keep_days;
+        bool wanted;
+        const char *reason;
+    } rows[] = {
+        { VERSIONING_ON, 0, 30, true, "versions stay for ever" },
+        { VERSIONING_ON, 30, 30, true, "the rule fits" },
+        { VERSIONING_ON, 29, 30, false, "the rule is too short" },
+        { VERSIONING_ON, 1, 0, true, "only the whole point needs versions" },
+        { VERSIONING_OFF, 0, 30, false, "no versioning" },
+        { VERSIONING_UNKNOWN, 0, 30, false, "the keys may not ask" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct lifecycle rules = { .versioning = rows[i].versioning, .version_days = rows[i].rule_days };
+
+        expect(decide_trusts_versioning(&rules, rows[i].keep_days), rows[i].wanted, rows[i].reason);
+    }
 }
 
 static void
@@ -388,6 +438,8 @@ static const struct test tests[] = {
         renamed_content_stays_until_the_new_name_has_the_content },
     { "content that the whole point may need becomes a prior",
         content_that_the_whole_point_may_need_becomes_a_prior },
+    { "only a file of the whole point is plainly overwritten", only_a_file_of_the_whole_point_is_plainly_overwritten },
+    { "versioning replaces a copy only for the whole term", versioning_replaces_a_copy_only_for_the_whole_term },
     { "a prior goes after the whole point or in a full place",
         a_prior_goes_after_the_whole_point_or_in_a_full_place },
     { "an archived object goes only if nothing is lost",

@@ -221,6 +221,8 @@ answer_of_bucket(const struct service_request *request, struct answer *answer)
         service_list_uploads(request, answer);
     else if (service_request_has(request, "lifecycle"))
         answer_refuse(answer, 404, "NoSuchLifecycleConfiguration");
+    else if (service_request_has(request, "versioning"))
+        answer_text(answer, "<VersioningConfiguration/>");
     else
         service_list(request, answer);
 }

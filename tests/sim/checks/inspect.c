@@ -146,7 +146,6 @@ inspect_whole_point(unsigned place, struct snapshot *snapshot)
     if (!settings_is_in_memory(&world->settings, place))
         whole_add(snapshot,
             &(struct whole_place){ read_for_whole, &place, last_number(place, SEGMENTS),
-                settings_is_in_bucket(&world->settings, place),
                 last_number(place, "/" INTAKE_NAME) > 0 || world->filled >> place & 1 });
     for (struct snapshot_entry *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
         if (world->needs_migration && strstr(row->path, WHOLE) &&

@@ -43,25 +43,6 @@ def long_history(site, service):
     same((files(site)["busy/a"], files(site)["busy/b"]), (b"first", b"behind the page"))
 
 
-def whole_point(site, service):
-    """Only the bucket's own versions have an overwritten file of the last whole point."""
-    set_up(service, service.bucket, "versioning", VERSIONING)
-    site.configure([store(service, "b", keep_days=7)])
-    site.start()
-    site.write(ROOT + "a", "first")
-    site.in_sync()
-    site.knarr("sync", "limit", "b", "100K")
-    site.knarr("put", "-", ROOT + "slow", stdin=b"x" * (60 << 20))
-    site.write(ROOT + "a", "second", "--wait")
-    same(site.stop(), 0)
-    lose_primary(site, catalog=True)
-    site.knarr("restore", "--whole")
-    same(tree(site.path("data/viking/default/resources")), {b"a": b"first"})
-    lose_primary(site, catalog=True)
-    site.configure([store(service, "b")])
-    has(site.knarr("restore", "--whole", code=1), "missing (1)", ROOT + "a")
-
-
 def drilled_manifest(site, service):
     site.configure([store(service, "b")])
     site.start()
@@ -134,7 +115,6 @@ stories = [
     ("the page's routes find and restore a deleted file", on(Ceph, for_the_page)),
     ("init keeps 30 days only in a bucket with versioning", on(Ceph, first_configuration)),
     ("a bucket needs versioning, and then its files come back", on(Ceph, versioned)),
-    ("a whole point comes back from the versions of a bucket", on(Ceph, whole_point)),
     ("a drill triggers the repair of a bucket's manifest", on(Ceph, drilled_manifest)),
     ("encrypted files come back from a bucket with Object Lock", on(Ceph, locked)),
 ]

@@ -57,7 +57,7 @@ def added(site):
             status, output = add(name, secret)
             same((status, reason in output, content_of(site.conf)), (1, True, before), output)
         status, output = add("s3://%s/new" % service.bucket, service.secret)
-        same((status, "enable the bucket's versioning" in output, b"keep_days" in content_of(site.conf)), (0, True, False), output)
+        same((status, "for 30 days" in output, b"keep_days" in content_of(site.conf)), (0, True, True), output)
         site.knarr("write", "a", "--content", "a", "--acks", "1")
 
 

@@ -1,0 +1,107 @@
+#!/usr/bin/python3
+"""Every bucket has real whole points, wherever a crash ends its requests."""
+
+import signal
+
+import paths  # noqa: F401
+from cost_story import metered
+from costs import DENIED
+from support import main, same, until
+from versions_s3_story import VERSIONING, set_up
+
+
+def cut_at(meter, name, lands):
+    """Refuse all requests from the upload of `name` on. Return a list that then gets an element."""
+    is_cut = []
+
+    def answer(method, path, ask):
+        if not is_cut and (method != "PUT" or not path.endswith("/" + name)):
+            return meter.record(method, path, ask)
+        if not is_cut and lands:
+            ask()
+        is_cut.append(True)
+        return DENIED
+
+    meter.choose_fault = lambda method, path: lambda ask: answer(method, path, ask)
+    return is_cut
+
+
+def crash_in_write(knarr, content, lands):
+    usual = knarr.meter.choose_fault
+    is_cut = cut_at(knarr.meter, "pointer", lands)
+    knarr.site.write("pointer", content)
+    until(lambda: is_cut, "the upload has begun")
+    knarr.site.stop(signal.SIGKILL)
+    knarr.meter.choose_fault = usual
+
+
+def begin(knarr):
+    knarr.start()
+    knarr.site.write("pointer", "old")
+    knarr.site.in_sync()
+    knarr.meter.requests.clear()
+
+
+def expect_whole(knarr, content):
+    knarr.restore("--whole")
+    knarr.start()
+    same(knarr.site.knarr("read", "pointer"), content)
+    knarr.site.refused("read", "denied")
+    knarr.stop()
+
+
+def lone_overwrite(knarr, meter):
+    for lands in False, True:
+        begin(knarr)
+        crash_in_write(knarr, "new", lands)
+        same(meter.requests.of("COPY"), [])
+        expect_whole(knarr, "new" if lands else "old")
+
+
+def lone_overwrite_and_more(knarr, meter):
+    """After the restart, the next change comes before the backup knows that the upload has landed."""
+    begin(knarr)
+    crash_in_write(knarr, "new", True)
+    usual, meter.choose_fault = meter.choose_fault, lambda method, path: lambda ask: DENIED
+    knarr.site.start()
+    knarr.site.write("denied", "data")
+    knarr.site.write("pointer", "3rd")
+    knarr.stop()
+    meter.choose_fault = usual
+    knarr.site.start()
+    knarr.site.write("pointer", "4th", "--wait")
+    knarr.stop()
+    expect_whole(knarr, "new")
+
+
+def behind_pending_data(knarr, meter, copies=True):
+    for ending in "stop", "crash", "crash and restart":
+        begin(knarr)
+        knarr.begin_failure()
+        if ending != "stop":
+            crash_in_write(knarr, "new", True)
+        if ending == "crash and restart":
+            knarr.site.start()
+        if ending != "crash":
+            knarr.site.write("pointer", "3rd", "--wait")
+            knarr.stop()
+        if ending != "crash and restart":  # the id of the interrupted upload is unknown
+            same(bool(meter.requests.of("COPY")), copies, ending)
+        expect_whole(knarr, "old")
+
+
+def versioned(knarr, meter):
+    set_up(meter.target, meter.bucket, "versioning", VERSIONING)
+    behind_pending_data(knarr, meter, copies=False)
+
+
+stories = [
+    ("a lone overwrite needs no copy, with or without its last segment", metered(lone_overwrite)),
+    ("a lone overwrite stays the whole point behind later changes", metered(lone_overwrite_and_more, is_encrypted=True)),
+    ("an overwrite behind a pending file keeps the old object", metered(behind_pending_data)),
+    ("a versioned bucket keeps the old object without a copy", metered(versioned, is_encrypted=True)),
+    ("a versioned bucket does the same with keep_days", metered(versioned, item={"keep_days": 7})),
+]
+
+if __name__ == "__main__":
+    main(stories)
