@@ -7,7 +7,6 @@
  */
 #include "backends/s3/s3_internal.h"
 
-#include "backends/s3/directory/s3_past.h"
 #include "base/clock.h"
 
 #include <assert.h>
@@ -53,7 +52,7 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->is_primary = args->is_primary;
     self->renews_lease = args->renews_lease;
     self->locks = path_locks_new();
-    self->keep_days = args->keep_days;
+    self->may_have_lock = args->keep_days > 0;
     *backend = self;
     return DONE;
 }
@@ -140,6 +139,5 @@ const struct backend_kind backend_s3 = {
     .read = s3_read,
     .list = s3_list,
     .space = s3_space,
-    .versions = s3_versions,
     .lifecycle = s3_lifecycle,
 };

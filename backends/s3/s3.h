@@ -35,6 +35,14 @@ struct s3_retention {
 enum outcome s3_examine_retention(const struct backend_args *, struct s3_retention *,
     struct report *);
 
+/*
+ * Set bucket.as_of_ns, if the bucket's own versions reach back to that time: the file `witness`, such
+ * as the marker, still has its version of that time. Call before any handle on the bucket opens. Not
+ * DONE: the versions cannot be listed.
+ */
+enum outcome s3_rewind(const struct backend_args *, const char *witness, uint64_t at_ns,
+    struct report *);
+
 /* Unfinished multipart uploads below the prefix. */
 struct s3_uploads {
     size_t noted;   /* begun by knarr, which will resume or abort them */

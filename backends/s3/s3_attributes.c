@@ -27,8 +27,7 @@ enum {
     VALUE_MAX = 256,
     PIECE_BYTES = VALUE_MAX / 4 * 3,
     HEADER_NAME_BYTES = 128,
-    HEADERS_MAX = 64,   /* Swift allows 90 */
-    CHANGED_BYTES = 36, /* the label of s3_past.h */
+    HEADERS_MAX = 64, /* Swift allows 90 */
     SMALL_BYTES =
         1650, /* Amazon allows 2048 bytes of metadata; knarr's other headers need the rest */
 };
@@ -157,7 +156,7 @@ is_small(const struct backend *self, struct view attributes, bool has_metadata)
         free(header->value);
     }
     free(trial.headers);
-    return bytes + (self->keep_days > 0 ? CHANGED_BYTES : 0) <= SMALL_BYTES;
+    return bytes <= SMALL_BYTES;
 }
 
 /* Add the attributes that fit. A backup must get the content even if the service limits them. */

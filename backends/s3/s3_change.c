@@ -15,7 +15,6 @@
 
 #include "backends/request.h"
 #include "backends/s3/directory/s3_listed.h"
-#include "backends/s3/directory/s3_past.h"
 
 static enum outcome
 refuse(struct task *task, enum cause cause, const char *why)
@@ -61,8 +60,6 @@ delete_file(struct task *task)
     struct job *job = &task->job;
     enum outcome outcome = keep_parent(task);
 
-    if (outcome == DONE)
-        outcome = past_record_removal(task);
     if (outcome != DONE)
         return outcome;
     tag_add_delete_condition(job->place, task->key, s3_next_request(job));
@@ -102,8 +99,8 @@ static enum outcome
 copy_file(struct task *task, const struct s3_request *source, const char *to)
 {
     const struct change *change = task->change;
-    const bool relabels = change->succession.changed_ns > 0 || change->kind == CHMOD ||
-        (change->kind == LINK && change->attributes.length > 0);
+    const bool relabels =
+        change->kind == CHMOD || (change->kind == LINK && change->attributes.length > 0);
     char *tag = tag_copy(s3_response_etag(source));
     struct entry entry;
     enum outcome outcome;

@@ -5,7 +5,6 @@
  * A copy inherits the source's metadata (the label), unless a change sets new metadata. A multipart
  * copy does not inherit metadata, so the source's label is fetched first.
  */
-#include "backends/s3/directory/s3_past.h"
 #include "backends/s3/s3_upload.h"
 #include "base/names/percent.h"
 
@@ -66,8 +65,6 @@ add_labels(const struct copying *self, struct s3_request *request)
 {
     if (self->source)
         add_attributes(self, request);
-    if (self->copy->change)
-        past_add_label(request, self->copy->change);
     for (const char *const *name = label_names; self->source && *name; name++)
         if (label_of(self, *name))
             s3_request_header(request, *name, "%s", label_of(self, *name));

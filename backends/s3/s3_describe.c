@@ -9,7 +9,6 @@
 
 #include "backends/place/aside.h"
 #include "backends/place/place.h"
-#include "backends/s3/directory/s3_past.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/mtime.h"
@@ -89,7 +88,6 @@ object_describe(const struct task *task, uint64_t part_bytes, struct s3_request 
     object_print_time(time, time_ns);
     s3_request_header(request, METADATA "mtime", "%s", time);
     s3_request_header(request, METADATA "mode", "%u", 0100000 | change->mode);
-    past_add_label(request, change);
     if (change->as_of)
         s3_request_header(request, METADATA "knarr-seq", "%" PRIu64, change->as_of);
     if (part_bytes == 0) {

@@ -2,7 +2,7 @@
 
 #include "backends/s3/s3.h"
 
-#include "backends/s3/directory/s3_listed.h"
+#include "backends/s3/directory/s3_past.h"
 #include "backends/s3/s3_upload.h"
 #include "base/bucket/xml.h"
 #include "base/clock.h"
@@ -156,7 +156,7 @@ read_settings(struct job *job, char *take_query, struct s3_retention *settings)
 }
 
 /* Ask for the bucket's versioning. A service may report ids although it keeps no versions. */
-enum versioning
+static enum versioning
 versioning_read(struct job *job)
 {
     struct s3_retention settings = { .is_versioned = false };
@@ -257,6 +257,37 @@ s3_examine_retention(const struct backend_args *args, struct s3_retention *reten
 
     *retention = self.settings;
     return outcome;
+}
+
+struct rewind_job {
+    struct job job; /* must be first */
+    const char *witness;
+    uint64_t at_ns;
+};
+
+static enum outcome
+rewind_bucket(struct job *job)
+{
+    const struct rewind_job *self = (struct rewind_job *) job;
+    char *key = key_of(job->place, self->witness, false, &job->report);
+    struct versions found = { NULL, 0 };
+    const enum outcome outcome =
+        key ? versions_find(job, key, ONE_KEY, self->at_ns, &found) : REFUSED;
+
+    if (outcome == DONE && found.count > 0 && version_id_encode(found.at->id).text[0])
+        job->place->bucket->as_of_ns = self->at_ns;
+    versions_fini(&found);
+    free(key);
+    return outcome == DONE || versioning_read(job) == VERSIONING_OFF ? DONE : outcome;
+}
+
+enum outcome
+s3_rewind(const struct backend_args *args, const char *witness, uint64_t at_ns,
+    struct report *report)
+{
+    struct rewind_job self = { .witness = witness, .at_ns = at_ns };
+
+    return run_alone(args, &self.job, rewind_bucket, report);
 }
 
 /* ---- unfinished uploads --------------------------------------------------------------------- */

@@ -61,8 +61,8 @@ struct backend {
     char *host;         /* for the Host header */
     uint64_t opened_ns; /* since the epoch */
     bool is_primary, renews_lease;
-    bool is_encrypted; /* all files are encrypted, by a higher layer */
-    uint64_t keep_days;
+    bool is_encrypted;            /* all files are encrypted, by a higher layer */
+    bool may_have_lock;           /* Object Lock */
     struct pool *pool, *own_pool; /* own_pool: the caller has none; else NULL */
     struct job *jobs;
     struct fibers background;
@@ -265,7 +265,6 @@ enum outcome s3_finish(struct backend *, struct upload *, struct report *);
 void s3_drop(struct backend *, struct draft *);
 
 /* s3_examine.c */
-enum versioning versioning_read(struct job *);
 enum outcome s3_lifecycle(struct backend *, struct fiber *, struct lifecycle *, struct report *);
 
 /* ---- s3_read.c, s3_list.c, s3_cleanup.c ---- */

@@ -14,7 +14,6 @@
 #include "backends/s3/directory/s3_past.h"
 #include "base/crypto/cipher.h"
 #include "base/mtime.h"
-#include "base/names/past.h"
 
 #include <inttypes.h>
 
@@ -135,30 +134,27 @@ find_version(struct job *job, const char *key, const char *id, struct reading *r
         "%s: the bucket no longer has the version %.128s of %.200s", job->place->name, id, key);
 }
 
+/* Find the file of the time bucket.as_of_ns. A directory counts as missing. */
 static enum outcome
-find_past(struct job *job, const char *key, uint64_t at_ns, struct reading *reading)
+find_past(struct job *job, const char *key, struct reading *reading)
 {
-    struct entry then = { .is_directory = true, .mode = 0755, .mtime_ns = at_ns };
-    char *id;
-    enum outcome outcome = past_find(job, key, at_ns, &id, &then);
+    struct versions found;
+    enum outcome outcome = versions_find(job, key, ONE_KEY, job->place->bucket->as_of_ns, &found);
 
-    reading->entry = then;
-    if (outcome == DONE && id)
-        outcome = read_file(job, key, id, reading);
-    reading->entry.since_ns = then.since_ns;
-    reading->entry.has_gap = then.has_gap;
-    free(id);
+    if (outcome == DONE)
+        outcome = found.count > 0 ? find_version(job, key, found.at->id, reading)
+                                  : refuse_missing(job, reading->path);
+    versions_fini(&found);
     return outcome;
 }
 
 enum outcome
 object_lookup(struct job *job, struct reading *reading)
 {
-    const char *path = past_plain(view_of(reading->path)).at;
-    uint64_t at_ns;
     struct version_id id;
-    char *key = past_key(job, object_version_split(reading->path, &id), false, &at_ns);
-    enum outcome outcome = DONE;
+    const char *path = object_version_split(reading->path, &id);
+    enum outcome outcome = path_check(job->place->name, path, &job->report);
+    char *key = outcome == DONE ? key_of(job->place, path, false, &job->report) : NULL;
 
     if (!key)
         return REFUSED;
@@ -167,8 +163,8 @@ object_lookup(struct job *job, struct reading *reading)
         outcome = find_version(job, key, id.text, reading);
     else if (!path[1])
         directory_default_entry(key, &reading->entry);
-    else if (at_ns > 0)
-        outcome = find_past(job, key, at_ns, reading);
+    else if (job->place->bucket->as_of_ns > 0)
+        outcome = find_past(job, key, reading);
     else
         outcome = find_present(job, path, key, reading);
     free(key);
@@ -289,7 +285,7 @@ static enum outcome
 reject(const struct piece *piece, enum cause cause, const char *before, const char *after)
 {
     return report_set(&piece->job->report, RETRY, cause, "%s: %s%s %s", piece->job->place->name,
-        before, path_excerpt(past_plain(view_of(piece->reading->path)).at).text, after);
+        before, path_excerpt(piece->reading->path).text, after);
 }
 
 static enum outcome
@@ -365,6 +361,6 @@ object_read(struct backend *self, struct fiber *fiber, struct reading *reading,
         reading->got = 0;
     else if (reading->entry.is_directory)
         outcome = report_set(&job.report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s: %s is a directory",
-            self->name, path_excerpt(past_plain(view_of(reading->path)).at).text);
+            self->name, path_excerpt(reading->path).text);
     return job_fini(&job, outcome, report);
 }

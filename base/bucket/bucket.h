@@ -42,6 +42,8 @@ struct bucket {
     atomic_uint retry_budget_spent;
     atomic_bool limits_metadata; /* the service has answered MetadataTooLarge */
     atomic_uint holders;
+    uint64_t
+        as_of_ns; /* only for a restore: all reads see the bucket of this time; 0: the present */
 };
 
 /* An empty bucket with one holder. Set the fields before another thread holds the bucket. */

@@ -289,7 +289,8 @@ static enum outcome
 fill_from_past(struct job *job, struct directory *directory, uint64_t at_ns)
 {
     struct versions versions;
-    const enum outcome outcome = versions_find(job, directory->key, at_ns, &versions);
+    const enum outcome outcome =
+        versions_find(job, directory->key, ONE_DIRECTORY, at_ns, &versions);
 
     for (size_t i = 0; i < versions.count && outcome == DONE; i++)
         add_key(directory, versions.at[i].listed.key, listed_entry(&versions.at[i].listed));
@@ -329,12 +330,11 @@ static enum outcome
 fetch_names(struct job *job, const struct listing *listing, struct names *names)
 {
     const char *path = listing->path;
-    uint64_t at_ns;
-    struct directory directory = { .place = job->place,
-        .path = path,
-        .key = past_key(job, path, true, &at_ns) };
-    enum outcome outcome;
+    const uint64_t at_ns = job->place->bucket->as_of_ns;
+    struct directory directory = { .place = job->place, .path = path };
+    enum outcome outcome = path_check(job->place->name, path, &job->report);
 
+    directory.key = outcome == DONE ? key_of(job->place, path, true, &job->report) : NULL;
     if (!directory.key)
         return REFUSED;
     if (at_ns > 0)

@@ -1,48 +1,14 @@
 #include "backends/s3/directory/s3_past.h"
 
-#include "backends/request.h"
 #include "base/bucket/xml.h"
-#include "base/clock.h"
-#include "base/names/past.h"
 
-#include <inttypes.h>
 #include <stdio.h>
-#include <xxhash.h>
 
 #define RESULT "ListVersionsResult"
-#define SKEW_NS (900 * UINT64_C(1000000000)) /* a service refuses a clock that differs more */
-#define GAP "-gap"                           /* follows a time, for succession.has_gap */
-#define VERSIONS_OF_ONE "50" /* a page for one key; longer keys with the same start fill the rest */
+#define VERSIONS_OF_ONE \
+    "50" /* the first page for one key; longer keys with the same start fill the rest */
 
-enum { PAGES_MAX = 10000 /* of 1,000 versions */, ID_BYTES = 1025 };
-
-/* Refuse a time before keep_days, which would give only the files that have not changed since. */
-static enum outcome
-past_check(const struct backend *self, uint64_t at_ns, struct report *report)
-{
-    const uint64_t now_ns = clock_wall_ns();
-
-    if (at_ns < now_ns && now_ns - at_ns > self->keep_days * NS_PER_DAY)
-        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "backup '%s' keeps versions for %" PRIu64
-            " days. If the bucket has older versions, raise \"keep_days\"",
-            self->name, self->keep_days);
-    return DONE;
-}
-
-char *
-past_key(struct job *job, const char *path, bool is_directory, uint64_t *at_ns)
-{
-    *at_ns = past_time(view_of(path));
-    if (*at_ns > 0 && job->place->keep_days == 0) {
-        report_set(&job->report, REFUSED, CAUSE_UNSUPPORTED,
-            "backup '%s' keeps no versions: its \"keep_days\" is not set", job->place->name);
-        return NULL;
-    }
-    if (path_check(job->place->name, path, &job->report) != DONE)
-        return NULL;
-    return key_of(job->place, past_plain(view_of(path)).at, is_directory, &job->report);
-}
+enum { PAGES_MAX = 100000 /* of 1,000 versions */, OBJECTS_MAX = 10000000, ID_BYTES = 1025 };
 
 /* ---- one page -------------------------------------------------------------------------------- */
 
@@ -85,8 +51,6 @@ on_field(struct page *page, const char *name, const char *text)
         snprintf(page->id, sizeof page->id, "%s", text);
     else if (strcmp(name, "LastModified") == 0)
         page->now.listed.mtime_ns = exact_time(text);
-    else if (strcmp(name, "IsLatest") == 0)
-        page->now.is_latest = strcmp(text, "true") == 0;
     else if (strcmp(name, "Size") == 0)
         page->now.listed.size = strtoull(text, NULL, 10);
     else if (strcmp(name, "ETag") == 0)
@@ -143,8 +107,6 @@ decode_keys(struct page *page)
 
 /* ---- all pages ------------------------------------------------------------------------------- */
 
-enum scope { ONE_KEY, ONE_DIRECTORY, ALL_BELOW };
-
 static int
 by_key_then_newest(const void *one, const void *other)
 {
@@ -168,14 +130,15 @@ is_valid(const struct page *page)
 
 /* Replace the page by the next page; a zeroed page by the first page. */
 static enum outcome
-next_page(struct job *job, const char *prefix, enum scope scope, struct page *page)
+next_page(struct job *job, const char *prefix, enum past_scope scope, struct page *page)
 {
     const size_t number = page->number + 1;
     const enum outcome outcome = s3_send_query(job, HTTP_GET, NULL,
-        query_of("delimiter", scope == ALL_BELOW ? NULL : "/", "encoding-type", "url", "key-marker",
+        query_of("delimiter", "/", "encoding-type", "url", "key-marker",
             *page->next_key ? page->next_key : NULL, "max-keys",
-            scope == ONE_KEY ? VERSIONS_OF_ONE : NULL, "prefix", prefix, "version-id-marker",
-            *page->next_id ? page->next_id : NULL, "versions", "", (char *) NULL));
+            scope == ONE_KEY && number == 1 ? VERSIONS_OF_ONE : NULL, "prefix", prefix,
+            "version-id-marker", *page->next_id ? page->next_id : NULL, "versions", "",
+            (char *) NULL));
 
     *page = (struct page){ .at = NULL };
     if (outcome == DONE && !xml_read(s3_response_body(&job->request), on_element, page))
@@ -191,7 +154,8 @@ next_page(struct job *job, const char *prefix, enum scope scope, struct page *pa
 
 /* Move the page's wanted versions to `versions`, and free the rest. */
 static void
-take_candidates(struct versions *versions, struct page *page, const char *prefix, enum scope scope)
+take_candidates(struct versions *versions, struct page *page, const char *prefix,
+    enum past_scope scope)
 {
     const size_t length = strlen(prefix);
 
@@ -210,56 +174,53 @@ take_candidates(struct versions *versions, struct page *page, const char *prefix
     free(page->at);
 }
 
-/* True if the version counts from a time up to `at_ns`, whatever its metadata says. */
-static bool
-is_surely_older(const struct version *version, uint64_t at_ns)
+/*
+ * Keep only the object that each key had at that time. The delete marker of `open_key` stays, because
+ * the next page has older versions of that key.
+ */
+static void
+reduce(struct versions *versions, uint64_t at_ns, const char *open_key)
 {
-    return version->listed.mtime_ns + SKEW_NS <= at_ns;
-}
-
-static enum outcome
-list_versions(struct job *job, const char *prefix, enum scope scope, uint64_t at_ns,
-    struct versions *versions)
-{
-    struct page page = { .at = NULL };
-    enum outcome outcome;
-
-    *versions = (struct versions){ NULL, 0 };
-    do {
-        outcome = next_page(job, prefix, scope, &page);
-        take_candidates(versions, &page, prefix, scope);
-        if (scope == ONE_KEY &&
-            (strcmp(page.next_key, prefix) != 0 ||
-                (versions->count > 1 &&
-                    is_surely_older(&versions->at[versions->count - 2], at_ns))))
-            break;
-    } while (outcome == DONE && page.has_more);
-    qsort(versions->at, versions->count, sizeof *versions->at, by_key_then_newest);
-    return outcome;
-}
-
-enum outcome
-versions_find(struct job *job, const char *prefix, uint64_t at_ns, struct versions *versions)
-{
-    const enum outcome outcome = list_versions(job, prefix, ONE_DIRECTORY, at_ns, versions);
     bool is_decided = false; /* for the present key */
     size_t remaining = 0;
 
+    qsort(versions->at, versions->count, sizeof *versions->at, by_key_then_newest);
     for (size_t i = 0; i < versions->count; i++) {
         struct version *version = &versions->at[i];
-        const bool is_wanted = !is_decided && !version->is_removal;
-        const bool hides_older = at_ns != PAST_NEWEST && is_surely_older(version, at_ns);
+        const bool counts = !is_decided && version->listed.mtime_ns <= at_ns;
         const bool has_older =
             i + 1 < versions->count && strcmp(version[1].listed.key, version->listed.key) == 0;
 
-        is_decided = has_older && (is_decided || is_wanted || hides_older);
-        if (is_wanted)
+        is_decided = has_older && (is_decided || counts);
+        version->number = remaining;
+        if (counts && (!version->is_removal || strcmp(version->listed.key, open_key) == 0))
             versions->at[remaining++] = *version;
         else
             version_free(version);
     }
     versions->count = remaining;
-    return outcome == DONE ? past_check(job->place, at_ns, &job->report) : outcome;
+}
+
+enum outcome
+versions_find(struct job *job, const char *key, enum past_scope scope, uint64_t at_ns,
+    struct versions *versions)
+{
+    struct page page = { .at = NULL };
+    enum outcome outcome;
+    bool is_answered;
+
+    *versions = (struct versions){ NULL, 0 };
+    do {
+        outcome = next_page(job, key, scope, &page);
+        take_candidates(versions, &page, key, scope);
+        reduce(versions, at_ns, page.next_key);
+        is_answered = scope == ONE_KEY && (versions->count > 0 || strcmp(page.next_key, key) != 0);
+        if (versions->count > OBJECTS_MAX)
+            outcome = report_set(&job->report, REFUSED, CAUSE_TOO_LARGE,
+                "%s: %.200s had more than %d names", job->place->name, key, OBJECTS_MAX);
+    } while (outcome == DONE && page.has_more && !is_answered);
+    reduce(versions, at_ns, "");
+    return outcome;
 }
 
 void
@@ -268,143 +229,4 @@ versions_fini(struct versions *versions)
     for (size_t i = 0; i < versions->count; i++)
         version_free(&versions->at[i]);
     free(versions->at);
-}
-
-enum outcome
-s3_versions(struct backend *self, struct fiber *fiber, struct old_versions *old,
-    struct report *report)
-{
-    char *root = key_of(self, "/", true, report);
-    struct page page = { .has_more = true };
-    enum outcome outcome = DONE;
-    struct job job = { 0 };
-
-    job_init(&job, self, waiting_fiber(self, fiber));
-    while (outcome == DONE && page.has_more) {
-        struct versions some = { NULL, 0 };
-
-        outcome = next_page(&job, root, ALL_BELOW, &page);
-        take_candidates(&some, &page, root, ALL_BELOW);
-        for (size_t i = 0; i < some.count; i++)
-            if (!some.at[i].is_latest &&
-                !view_begins(view_of(some.at[i].listed.key + strlen(root)), INTERNAL_PREFIX))
-                old->bytes += some.at[i].listed.size;
-        versions_fini(&some);
-    }
-    free(root);
-    return job_fini(&job, outcome, report);
-}
-
-/* ---- the times of changes -------------------------------------------------------------------- */
-
-void
-past_add_label(struct s3_request *request, const struct change *change)
-{
-    if (change->succession.changed_ns > 0)
-        s3_request_header(request, S3_CHANGED_LABEL, "%" PRIu64 "%s", change->succession.changed_ns,
-            change->succession.has_gap ? GAP : "");
-}
-
-/* The start of the keys that date the removals of `key`. */
-static char *
-removals_of(struct job *job, const char *key)
-{
-    char path[64];
-
-    snprintf(path, sizeof path, "/" INTERNAL_PREFIX "-removed/%016" PRIx64 "-",
-        (uint64_t) XXH3_64bits(key, strlen(key)));
-    return key_of(job->place, path, false, &job->report);
-}
-
-enum outcome
-past_record_removal(struct task *task)
-{
-    const struct succession *succession = &task->change->succession;
-    char *start = succession->changed_ns > 0 ? removals_of(&task->job, task->key) : NULL, *record;
-    enum outcome outcome;
-
-    if (!start)
-        return DONE;
-    record = memory_print("%s%" PRIu64 "%s", start, succession->changed_ns,
-        succession->has_gap ? GAP : "");
-    outcome = s3_send_query(&task->job, HTTP_PUT, record, NULL);
-    if (outcome == DONE)
-        outcome = s3_send_delete(&task->job, record);
-    free(record);
-    free(start);
-    return outcome;
-}
-
-static void
-read_label(const char *text, struct succession *change)
-{
-    *change = (struct succession){ strtoull(text, NULL, 10), .has_gap = strstr(text, GAP) };
-}
-
-/*
- * Find the time of the change behind a delete marker. The last record between the marker and the
- * version before the marker counts.
- */
-static enum outcome
-date_removal(struct job *job, const struct versions *all, size_t index, struct succession *change)
-{
-    const uint64_t after_ns = index + 1 < all->count ? all->at[index + 1].listed.mtime_ns : 0;
-    char *start = removals_of(job, all->at[index].listed.key);
-    struct versions records = { NULL, 0 };
-    const enum outcome outcome =
-        start ? list_versions(job, start, ONE_DIRECTORY, 0, &records) : DONE;
-
-    for (size_t i = 0; i < records.count; i++) {
-        const struct listed *record = &records.at[i].listed;
-
-        if (record->mtime_ns >= after_ns && record->mtime_ns <= all->at[index].listed.mtime_ns)
-            read_label(record->key + strlen(start), change);
-    }
-    versions_fini(&records);
-    free(start);
-    return outcome;
-}
-
-static enum outcome
-date_version(struct job *job, const struct versions *all, size_t index, struct succession *change)
-{
-    const struct version *version = &all->at[index];
-    enum outcome outcome;
-
-    *change = (struct succession){ .changed_ns = version->listed.mtime_ns };
-    if (version->is_removal)
-        return date_removal(job, all, index, change);
-    outcome = s3_send_query(job, HTTP_HEAD, version->listed.key,
-        query_of("versionId", version->id, (char *) NULL));
-    if (outcome == DONE && http_header(&job->request.http, S3_CHANGED_LABEL))
-        read_label(http_header(&job->request.http, S3_CHANGED_LABEL), change);
-    return outcome;
-}
-
-/*
- * Use a binary search, because each time costs a request. An object is right even for an old time.
- */
-enum outcome
-past_find(struct job *job, const char *key, uint64_t at_ns, char **id, struct entry *entry)
-{
-    struct versions all;
-    enum outcome outcome = list_versions(job, key, ONE_KEY, at_ns, &all);
-    size_t low = 0, high = all.count;
-    struct succession change;
-
-    while (outcome == DONE && low < high) {
-        const size_t middle = low + (high - low) / 2;
-
-        outcome = date_version(job, &all, middle, &change);
-        if (change.changed_ns > at_ns) {
-            low = middle + 1;
-            entry->has_gap = change.has_gap;
-        } else {
-            high = middle;
-            entry->since_ns = change.changed_ns;
-        }
-    }
-    *id = low < all.count && !all.at[low].is_removal ? view_dup(view_of(all.at[low].id)) : NULL;
-    versions_fini(&all);
-    return outcome == DONE && !*id ? past_check(job->place, at_ns, &job->report) : outcome;
 }

@@ -383,7 +383,7 @@ static bool
 needs_md5(const struct s3_request *request)
 {
     return request->sends_md5 || request->tree ||
-        (request->method == HTTP_PUT && request->place->keep_days > 0);
+        (request->method == HTTP_PUT && request->place->may_have_lock);
 }
 
 static void
