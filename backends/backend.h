@@ -278,7 +278,8 @@ struct backend_args {
     uint64_t keep_days; /* of old versions, under the paths of base/names/past.h; or 0 */
 
     /* The settings of single kinds. */
-    uint64_t max_bytes; /* memory; 0 is unlimited */
+    uint64_t max_bytes;  /* memory; 0 is unlimited */
+    uint64_t generation; /* memory: another number opens another store; 0: the newest store */
     struct bucket *bucket;
     struct proxy_route *route;
     struct encrypted_args encrypted;

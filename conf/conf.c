@@ -142,6 +142,31 @@ conf_index_of(const struct conf *conf, uint64_t serial)
     return b;
 }
 
+size_t
+conf_read_order(const struct conf *conf, unsigned backups[BACKUPS_MAX])
+{
+    size_t count = 0;
+
+    for (unsigned b = 0; b < conf->backup_count; b++) {
+        const unsigned priority = conf->backups[b].read_priority;
+        size_t at = count;
+
+        if (!conf->backups[b].serves_reads)
+            continue;
+        for (; at > 0 && conf->backups[backups[at - 1]].read_priority > priority; at--)
+            backups[at] = backups[at - 1];
+        backups[at] = b;
+        count++;
+    }
+    return count;
+}
+
+uint64_t
+conf_generation(const struct conf_backend *backend)
+{
+    return 1 + backend->serial;
+}
+
 uint64_t
 conf_receivers(const struct conf *conf)
 {

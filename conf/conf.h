@@ -57,6 +57,7 @@ struct conf_backend {
     bool receives;      /* has the operation "write", or no list of operations */
     bool serves_reads;
     bool is_volatile;   /* a backup that loses its files at a restart */
+    bool is_cache;      /* in memory, and serves reads: fills on a miss */
     bool is_standby;    /* another node of the cluster: gets every row, as plain text over CURVE */
     bool has_history;   /* also receives files that are older than the backup */
     uint64_t keep_days; /* for removed and replaced files; 0: no versions are kept */
@@ -163,6 +164,7 @@ struct conf {
     struct conf_targets *redirect_targets; /* for each rule */
     size_t redirect_count;
     bool has_redirects, has_excludes; /* also in an excerpt, which has no rules */
+    bool has_read_backups;            /* some backup serves reads */
     struct conf_folder *folders;
     size_t folder_count;
 
@@ -217,6 +219,9 @@ void conf_free(struct conf **);
 void conf_follow(struct conf **);
 /* Return the index of the backup with this serial number; backup_count: no such backup. */
 unsigned conf_index_of(const struct conf *, uint64_t serial);
+/* List the backups that serve reads, by priority and then by index. Return their number. */
+size_t conf_read_order(const struct conf *, unsigned backups[BACKUPS_MAX]);
+uint64_t conf_generation(const struct conf_backend *); /* as in struct backend_args */
 uint64_t conf_receivers(const struct conf *); /* the backups that receive changes; no standby */
 /* Return the receivers that survive a restart. Only these backups acknowledge a change. */
 uint64_t conf_durable_receivers(const struct conf *);

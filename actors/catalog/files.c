@@ -179,6 +179,13 @@ read_file(const struct catalog *self, sqlite3_stmt *row, struct file *file,
         catalog_decrypt(self, catalog_column_bytes(row, ATTRIBUTES), attributes);
 }
 
+bool
+file_has_version(const struct entry *entry, uint64_t version)
+{
+    return version == 0 || version == entry->version ||
+        version == read_version(entry->size, entry->mtime_ns);
+}
+
 enum outcome
 files_find(struct catalog *self, struct fiber *fiber, const char *path, struct file *file,
     struct attributes *attributes, struct report *report)

@@ -39,6 +39,12 @@ enum outcome files_find(struct catalog *, struct fiber *, const char *path, stru
 /* True if the size and the time of a file on the primary show no difference from the row. */
 bool file_fits(const struct file *, const struct entry *stored);
 
+/*
+ * True if a client that expects this version may get the entry. 0 accepts any version. A download
+ * that has begun without a row, as on an older copy, expects a read_version().
+ */
+bool file_has_version(const struct entry *, uint64_t version);
+
 /* Append the next paths that have a row or a tombstone, each with a NUL. */
 enum outcome files_paths(struct catalog *, struct fiber *, const char *after, struct bytes *,
     struct report *);

@@ -5,6 +5,10 @@
 
 enum { DAY_MS = 86400000 };
 
+/* The most that encryption and the store add to a file in memory: some bytes, and a small part. */
+enum { OVERHEAD_BYTES = 512, OVERHEAD_PARTS = 1024 };
+
+static const char limit_rule[] = "built-in rule: the file does not fit into max_bytes";
 static const char uploads_rule[] = "built-in rule: unfinished S3 uploads stay on the primary";
 
 static bool
@@ -13,18 +17,38 @@ is_upload(const char *path)
     return path && path_is_in_uploads(view_of(path));
 }
 
+/* Return true if the file alone would overfill a memory backup. */
+static bool
+is_above_limit(const struct conf_backend *backup, uint64_t size)
+{
+    const uint64_t overhead = OVERHEAD_BYTES + size / OVERHEAD_PARTS;
+
+    return backup->max_bytes > 0 && size != SIZE_UNKNOWN &&
+        (size > backup->max_bytes || overhead > backup->max_bytes - size);
+}
+
 const char *
-rules_exclusion(const struct conf *conf, unsigned backup, const char *path, uint64_t size)
+rules_cache_exclusion(const struct conf *conf, unsigned backup, const char *path, uint64_t size)
 {
     const struct policy *exclude =
         policies_match(conf->backups[backup].excludes, view_of(path), size);
-    const struct conf_targets *targets;
-    const struct policy *redirect = rules_redirect(conf, path, size, &targets);
 
     if (is_upload(path) && !conf->backups[backup].is_standby)
         return uploads_rule;
     if (exclude)
         return exclude->text;
+    return is_above_limit(&conf->backups[backup], size) ? limit_rule : NULL;
+}
+
+const char *
+rules_exclusion(const struct conf *conf, unsigned backup, const char *path, uint64_t size)
+{
+    const char *rule = rules_cache_exclusion(conf, backup, path, size);
+    const struct conf_targets *targets;
+    const struct policy *redirect = rules_redirect(conf, path, size, &targets);
+
+    if (rule)
+        return rule;
     return redirect && !(targets->set >> backup & 1) ? redirect->text : NULL;
 }
 

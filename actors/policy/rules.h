@@ -37,6 +37,9 @@ struct health_facts rules_health_facts(const struct conf *,
 
 /* Return the rule that excludes a file from a backup. NULL: the backup gets the file. */
 const char *rules_exclusion(const struct conf *, unsigned backup, const char *path, uint64_t size);
+/* The same without redirects: a cache also keeps blocks of redirected files. */
+const char *rules_cache_exclusion(const struct conf *, unsigned backup, const char *path,
+    uint64_t size);
 bool rules_has_excludes(const struct conf *, unsigned backup); /* for some file */
 bool rules_may_exclude_everywhere(const struct conf *); /* there are backups, all with excludes */
 

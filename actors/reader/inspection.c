@@ -51,21 +51,21 @@ hash_file(struct sources *sources, struct fiber *fiber, bool is_plain, const str
     struct content_hash *hash = content_hash_new();
     struct summing summing;
     struct report ignored;
-    uint64_t served_by;
+    struct source_receipt receipt;
     bool is_read;
 
     summing_init(&summing);
     do {
         if (reading.offset > UNPAUSED_BYTES)
             fiber_pause(fiber);
-        is_read =
-            source_read(sources, fiber, READ_STORED, &reading, &served_by, &ignored) == DONE &&
+        is_read = source_read(sources, fiber, &(struct source_options){ .choice = READ_STORED },
+                      &reading, &receipt, &ignored) == DONE &&
             reading.entry.version == file->entry.version;
         reading.got = is_read ? reading.got : 0;
         content_hash_add(hash, reading.into, reading.got);
         summing_add(&summing, reading.into, reading.got);
         reading.offset += reading.got;
-        is_plain &= served_by == 0;
+        is_plain &= receipt.served_by == 0;
     } while (reading.got > 0 && reading.offset < reading.entry.size);
     summing_fini(&summing);
     is_read &= reading.offset == reading.entry.size;

@@ -248,13 +248,14 @@ begin_search(struct reader *self, uint64_t number, const struct search_args *arg
 struct read {
     uint64_t request;
     const char *sender;
-    enum source_choice choice;
+    struct source_options options;
+    struct source_receipt receipt;
     struct reading reading;
     char path[];
 };
 
 static void
-send_content(struct reader *self, struct read *read, uint64_t served_by, enum outcome outcome,
+send_content(struct reader *self, struct read *read, enum outcome outcome,
     const struct report *report)
 {
     const struct entry *entry = &read->reading.entry;
@@ -273,7 +274,10 @@ send_content(struct reader *self, struct read *read, uint64_t served_by, enum ou
                 .version = entry->version,
                 .mode = entry->mode,
                 .mtime_ns = entry->mtime_ns,
-                .served_by = served_by } },
+                .served_by = read->receipt.served_by,
+                .is_hit = read->receipt.is_hit,
+                .stale_ms = read->receipt.stale_ms,
+                .seq = read->receipt.seq } },
         &body);
 }
 
@@ -282,16 +286,15 @@ read_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
     struct reader *self = owner;
     struct read *read = arg;
-    uint64_t served_by = 0;
     enum outcome outcome = readable_path(view_of(read->path), report);
 
     read->reading.into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES);
     self->spare = NULL;
     if (outcome == DONE)
-        outcome =
-            source_read(&self->sources, fiber, read->choice, &read->reading, &served_by, report);
+        outcome = source_read(&self->sources, fiber, &read->options, &read->reading, &read->receipt,
+            report);
     if (!fiber_is_cancelled(fiber))
-        send_content(self, read, served_by, outcome, report);
+        send_content(self, read, outcome, report);
     if (self->spare)
         free(read->reading.into);
     else
@@ -317,7 +320,11 @@ begin_read(struct reader *self, const struct message_read_request *m)
 
     read->request = m->request;
     read->sender = m->kind == READER_READ ? "router" : "journal";
-    read->choice = choice_of(m);
+    read->options = (struct source_options){ .choice = choice_of(m),
+        .asks_backups = m->asks_backups,
+        .version = m->version,
+        .stale_ms = m->stale_ms,
+        .min_seq = m->min_seq };
     read->reading = (struct reading){ .path = memcpy(read->path, m->path.at, m->path.length),
         .offset = m->offset,
         .length = m->limit < CHUNK_BYTES ? (size_t) m->limit : CHUNK_BYTES,
@@ -430,7 +437,7 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
     outcome = args->kind->open(&self->sources.primary, &backend, report);
     if (outcome != DONE)
         return outcome;
-    sources_renew(&self->sources);
+    sources_init(&self->sources, args->conf);
     self->reads = self->fetches = (struct fibers){ .owner = self, .limit = READS_MAX };
     self->searches = (struct fibers){ .owner = self, .limit = SEARCHES_MAX };
     self->inspections = (struct fibers){ .owner = self, .limit = 1 };
@@ -451,7 +458,7 @@ reader_close(void *state)
     fibers_cancel(&self->inspections);
     scanner_stop(&self->sources.scanner);
     self->sources.kind->close(&self->sources.primary);
-    verified_copies_fini(&self->sources.verified);
+    sources_fini(&self->sources);
     free(self->spare);
 }
 
@@ -482,7 +489,7 @@ on_reconfigure(void *state, struct envelope *envelope)
 {
     struct reader *self = state;
 
-    sources_renew(&self->sources);
+    sources_reconfigure(&self->sources);
     supplies_reconfigure(self->supplies);
     host_post(self->host, "router", envelope_message(envelope), NULL);
 }
@@ -492,6 +499,7 @@ static const struct handler handlers[] = {
     { PULL, on_pull },
     { SCAN, on_scan },
     { INSPECT, on_inspect },
+    { ROUTED, on_source },
     { LOCATED, on_source },
     { HASHING, on_source },
     { BACKUP_RESPONSE, on_source },

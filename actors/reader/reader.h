@@ -10,7 +10,7 @@
  *               INSPECT             from the journal; see inspection.h
  *               RECONFIGURE         from the verifier; goes on to the router
  *     sends     READ_RESPONSE, PIECE, INSPECTED
- *               LOCATE, READ_BACKUP   for content from backups; see source.h
+ *               ROUTE, LOCATE, READ_BACKUP, READS   for content from backups; see source.h
  *
  * Names come from the catalog. For content, the reader has its own handle of the primary's place.
  */

@@ -120,11 +120,12 @@ add_match(struct search *self, const char *path, const struct grep *grep)
 static enum outcome
 feed(struct search *self, const char *path, struct grep *grep)
 {
+    static const struct source_options fresh = { READ_RECORDED, .asks_backups = true };
     struct reading reading = { .path = path, .offset = grep_offset(grep) };
     enum outcome outcome;
 
     reading.into = grep_buffer(grep, &reading.length);
-    outcome = source_read(self->sources, self->fiber, READ_RECORDED, &reading, NULL, self->report);
+    outcome = source_read(self->sources, self->fiber, &fresh, &reading, NULL, self->report);
     if (outcome == DONE)
         grep_feed(grep, reading.got, reading.got < reading.length);
     return outcome;

@@ -1,50 +1,120 @@
-#include "actors/reader/source.h"
+/*
+ * source - read_from() chooses the source of every read.
+ *
+ * Each backup in turn adds to exactly one counter: hit, miss, failure, stale (may not answer) or
+ * skipped. The router keeps the counters, so a status never waits for the reader.
+ *
+ * A failed backup is skipped, with exponential backoff. A slow backup is skipped until it answers.
+ * Only the origin can say that a file does not exist. But if a backup with files of its own does
+ * not answer, the result is an error, not "not found".
+ */
+#include "actors/reader/source_internal.h"
 
+#include "actors/policy/rules.h"
+#include "actors/reader/block_cache.h"
+#include "actors/reader/content.h"
+#include "backends/place/marker.h"
 #include "backends/request.h"
 #include "base/clock.h"
-#include "base/log.h"
-#include "base/mtime.h"
-#include "conf/conf.h"
+#include "base/memory.h"
 
-#include <assert.h>
+#include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 enum {
-    TIMEOUT_MS = 1000,       /* for a backup, if another backup remains */
-    LAST_TIMEOUT_MS = 10000, /* for the last backup */
-    OPENING_MS = 3000,       /* after a start, places may not be open yet */
-    CLOSING_MS = 2000,       /* at a reload, the old backups end before that */
-    BACKOFF_MS = 20,         /* between attempts during that time */
+    OPENING_MS = 3000, /* after a start, places may not be open yet */
+    CLOSING_MS = 2000, /* at a reload, the old backups end before that */
+    BACKOFF_MIN_MS = 250,
+    BACKOFF_MAX_MS = 30000,
+};
+
+/* A backup that serves reads. */
+struct read_source {
+    unsigned index;
+    const struct conf_backend *conf;
+    struct backend *cache;                                         /* or NULL */
+    enum { MARKER_UNKNOWN, MARKER_ABSENT, MARKER_PRESENT } marker; /* see ask_unrecorded() */
+    uint64_t late_ticket; /* of the last read that has timed out, until its answer; or 0 */
+    uint64_t backoff_ms, backoff_until_ms;
+};
+
+/* The sources of one configuration, by priority. A read keeps its order during a reload. */
+struct read_order {
+    size_t holders;
+    struct conf *conf; /* held */
+    bool has_copies;   /* some source has more than cached blocks */
+    size_t count;
+    struct read_source at[BACKUPS_MAX];
+};
+
+/* How the turn of a source ends. */
+enum turn_result {
+    TURN_HIT,
+    TURN_MISS,
+    TURN_STALE,
+    TURN_SKIPPED,
+    TURN_FAILED,
+    TURN_CONFLICT, /* earlier pieces may be wrong, too, so the read fails */
+    TURN_DEFERRED, /* origin_read() asks the holders of released content */
 };
 
 struct question {
     struct question *prev, *next;
     struct fiber *fiber;
     uint64_t ticket, due_ms;
-    uint64_t backup; /* as in sources.slow; 0: the journal */
+    uint64_t backup; /* as in sources.slow; or 0 */
     struct envelope *answer;
     bool is_over;
 };
 
-/* One call of source_read(). */
-struct job {
-    struct sources *all;
-    struct fiber *fiber;
-    enum source_choice choice;
-    struct reading *reading;
-    struct report *report;
-    struct file file;
-    uint64_t served_by;
-    bool repairs, is_edited; /* as in LOCATE */
-    bool begins_again;
-};
+/* ---- the order ------------------------------------------------------------------------------ */
+
+static bool
+has_copies(const struct read_source *source)
+{
+    return source->conf->receives || !source->conf->is_volatile;
+}
+
+static struct read_order *
+order_new(const struct conf *conf)
+{
+    struct read_order *self = memory_new(sizeof *self);
+    unsigned backups[BACKUPS_MAX];
+
+    self->holders = 1;
+    self->conf = conf_hold(conf);
+    self->count = conf_read_order(conf, backups);
+    for (size_t i = 0; i < self->count; i++) {
+        const struct conf_backend *backup = &conf->backups[backups[i]];
+
+        self->at[i] = (struct read_source){ .index = backups[i],
+            .conf = backup,
+            .cache = backup->is_cache ? block_cache_open(backup) : NULL };
+        self->has_copies |= has_copies(&self->at[i]);
+    }
+    return self;
+}
+
+static void
+order_release(struct read_order **order)
+{
+    struct read_order *self = *order;
+
+    *order = NULL;
+    if (!self || --self->holders > 0)
+        return;
+    for (size_t i = 0; i < self->count; i++)
+        block_cache_close(&self->at[i].cache);
+    conf_free(&self->conf);
+    free(self);
+}
 
 /* ---- questions ------------------------------------------------------------------------------ */
 
-/* Wait for the answer to the newest ticket. NULL: a timeout, or the reader ends. */
-static struct envelope *
-await_answer(struct job *job, uint64_t backup, uint64_t due_ms)
+struct envelope *
+job_await(struct job *job, uint64_t backup, uint64_t due_ms)
 {
     struct question question = { .fiber = job->fiber,
         .ticket = job->all->next_ticket,
@@ -65,20 +135,39 @@ end_question(struct question *question)
     fiber_wake_later(question->fiber);
 }
 
+static uint64_t
+ticket_of(const struct message *answer)
+{
+    switch (answer->tag) {
+    case LOCATED: return answer->located.ticket;
+    case ROUTED: return answer->routed.request;
+    default: return answer->backup_response.request;
+    }
+}
+
+/* Note that a slow backup answers again. */
+static void
+note_response(struct sources *self, const struct message_backup_response *m)
+{
+    if (self->slow == 1 + m->backup)
+        self->slow = 0;
+    for (size_t i = 0; i < self->order->count; i++)
+        if (self->order->at[i].late_ticket == m->request)
+            self->order->at[i].late_ticket = 0;
+}
+
 void
 sources_receive(struct sources *self, struct envelope *envelope)
 {
     const struct message *m = envelope_message(envelope);
 
-    if (m->tag == BACKUP_RESPONSE && self->slow == 1 + m->backup_response.backup)
-        self->slow = 0;
+    if (m->tag == BACKUP_RESPONSE)
+        note_response(self, &m->backup_response);
     for (struct question *question = self->questions; question; question = question->next) {
         if (m->tag == HASHING) {
             if (question->backup == 1 + m->hashing.backup)
                 question->due_ms = clock_ms() + LAST_TIMEOUT_MS;
-        } else if (!question->answer &&
-            question->ticket ==
-                (m->tag == LOCATED ? m->located.ticket : m->backup_response.request)) {
+        } else if (!question->answer && question->ticket == ticket_of(m)) {
             question->answer = envelope_make(m, envelope_body(envelope));
             end_question(question);
         }
@@ -96,415 +185,437 @@ sources_woken(struct sources *self)
 }
 
 void
-sources_renew(struct sources *self)
+sources_init(struct sources *self, const struct conf *conf)
 {
-    self->opening_until_ms = clock_ms() + OPENING_MS + (self->opening_until_ms ? CLOSING_MS : 0);
+    self->order = order_new(conf);
+    self->opening_until_ms = clock_ms() + OPENING_MS;
+}
+
+void
+sources_reconfigure(struct sources *self)
+{
+    struct read_order *old = self->order;
+
+    self->order = order_new(old->conf->next);
+    order_release(&old); /* only now, so an unchanged cache keeps its store */
+    self->opening_until_ms = clock_ms() + OPENING_MS + CLOSING_MS;
     for (struct question *question = self->questions; question; question = question->next)
         if (question->backup > 0)
             end_question(question);
 }
 
-/* Ask the journal which backups have the content. NULL: the reader ends. */
-static struct envelope *
-locate(struct job *job, bool is_damaged)
+void
+sources_fini(struct sources *self)
 {
-    if (fiber_is_cancelled(job->fiber))
-        return NULL;
-    host_post(job->all->host, "journal",
-        &(struct message){ .tag = LOCATE,
-            .locate = { .ticket = ++job->all->next_ticket,
-                .content_id = job->file.content_id,
-                .path = view_of(job->reading->path),
-                .damaged = is_damaged,
-                .repairs = job->repairs,
-                .edited = job->is_edited } },
-        NULL);
-    return await_answer(job, 0, UINT64_MAX);
+    order_release(&self->order);
+    verified_copies_fini(&self->verified);
 }
 
-static enum outcome
-begin_again(struct job *job)
+/* ---- the journal's view --------------------------------------------------------------------- */
+
+enum outcome
+job_begin_again(struct job *job)
 {
     job->begins_again = true;
     return report_set(job->report, RETRY, CAUSE_CONFLICT, "the file was replaced during the read");
 }
 
-/* Read the row again. True: the file is another version now, or is in another place. */
-static bool
-has_changed(struct job *job)
+/* Ask the journal which backups may answer, and whether the primary has reached min_seq. */
+static enum outcome
+route(struct job *job)
 {
-    const struct file old = job->file;
-    struct report ignored;
+    const struct message_routed *routed;
 
-    files_find(job->all->catalog, job->fiber, job->reading->path, &job->file, NULL, &ignored);
-    return job->file.position != old.position || job->file.content_id != old.content_id ||
-        job->file.is_uncertain != old.is_uncertain;
+    host_post(job->all->host, "journal",
+        &(struct message){ .tag = ROUTE,
+            .route = { .request = ++job->all->next_ticket,
+                .path = view_of(job->reading->path),
+                .stale_ms = job->options->stale_ms,
+                .min_seq = job->options->min_seq,
+                .for_reader = true } },
+        NULL);
+    job->routed = job_await(job, 0, UINT64_MAX);
+    if (!job->routed)
+        return report_set(job->report, RETRY, CAUSE_BUSY, "the server stops");
+    routed = &envelope_message(job->routed)->routed;
+    job->receipt.seq = routed->seq;
+    if (routed->ahead)
+        return report_set(job->report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "there is no change %" PRIu64 " yet: min_seq is a seq from a receipt",
+            job->options->min_seq);
+    return DONE;
 }
 
-/* ---- from backups --------------------------------------------------------------------------- */
-
-static struct envelope *
-ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t timeout_ms)
+/* Return true if a reload is on its way, so that the ROUTED has other indexes than the order. */
+static bool
+has_foreign_route(const struct job *job)
 {
-    const struct reading *reading = job->reading;
-    struct body paths;
+    const uint64_t read_ns = job->routed ? envelope_message(job->routed)->routed.read_ns : 0;
 
-    body_share(&paths, envelope_body(located));
-    if (reading->shows_damage)
-        body_clear(&paths);
+    return read_ns != 0 && read_ns != job->order->conf->read_ns;
+}
+
+static bool
+may_answer(const struct job *job, const struct read_source *source)
+{
+    return job->routed && (envelope_message(job->routed)->routed.copies >> source->index & 1);
+}
+
+size_t
+job_turn_of(const struct job *job, uint64_t serial)
+{
+    for (size_t turn = 0; turn < job->order->count; turn++)
+        if (job->order->at[turn].conf->serial == serial && may_answer(job, &job->order->at[turn]))
+            return turn;
+    return BACKUPS_MAX;
+}
+
+/* Return true if the source may answer with another version than the row's, and find the age. */
+static bool
+may_differ(const struct job *job, const struct read_source *source, struct message_stale *age)
+{
+    struct view stales = body_view(envelope_body(job->routed));
+    struct message message;
+
+    while (source->marker != MARKER_PRESENT && message_next(&stales, &message))
+        if (message.stale.backup == source->index) {
+            *age = message.stale;
+            return true;
+        }
+    return false;
+}
+
+/* ---- the copy on a backup ------------------------------------------------------------------- */
+
+static bool
+is_expected(const struct job *job, const struct entry *entry)
+{
+    return file_has_version(entry, job->options->version);
+}
+
+static enum turn_result
+result_of(const struct message_backup_response *m)
+{
+    if (m->outcome == DONE)
+        return TURN_HIT;
+    if (cause_is_absent(m->cause) || m->cause == CAUSE_IS_A_DIRECTORY)
+        return TURN_MISS;
+    return m->cause == CAUSE_CONFLICT ? TURN_CONFLICT : TURN_FAILED;
+}
+
+/* Read through the verifier. `wanted` is as in READ_BACKUP. The job's report gets the cause. */
+static enum turn_result
+read_copy(struct job *job, struct read_source *source, struct reading *reading, struct view wanted)
+{
+    const uint64_t ticket = ++job->all->next_ticket;
+    const struct message_backup_response *m;
+    struct envelope *answer;
+    enum turn_result result;
+    struct view bytes;
+
     host_post(job->all->host, "verifier",
         &(struct message){ .tag = READ_BACKUP,
-            .read_backup = { .backup = backup,
+            .read_backup = { .backup = source->conf->serial,
                 .for_reader = true,
-                .request = ++job->all->next_ticket,
-                .content_id = job->file.content_id,
+                .request = ticket,
                 .path = view_of(reading->path),
                 .offset = reading->offset,
                 .length = reading->length,
-                .shows_damage = reading->shows_damage,
-                .wanted =
-                    reading->shows_damage ? view_of("") : fingerprint_view(&job->file.recorded) } },
-        &paths);
-    return await_answer(job, 1 + backup, clock_ms() + timeout_ms);
-}
-
-/*
- * Return true if a backup has answered with the wanted version. The verifier has compared the hash.
- * Without a hash, compare the time, and the size unless damage hides the size. A repair sets the
- * primary's bytes aside, so this guess loses nothing.
- */
-static bool
-is_same(const struct job *job, const struct message_backup_response *m)
-{
-    const struct entry *entry = &job->reading->entry;
-    struct entry copy = *entry;
-
-    if (job->file.content_id)
-        return m->size == entry->size;
-    copy.size = entry->size > 0 ? m->size : 0;
-    copy.mtime_ns = m->mtime_ns;
-    copy.least_ns = m->least_ns;
-    copy.most_ns = m->most_ns;
-    return fingerprint_is_known(&job->file.recorded) || !entry_difference(entry, &copy);
-}
-
-/* Copy the answer of a backup into the reading. CONFLICT: earlier pieces may be wrong, too. */
-static enum outcome
-take_answer(struct job *job, struct envelope *answer, struct report *why)
-{
-    const struct message_backup_response *m = &envelope_message(answer)->backup_response;
-    const struct view bytes = body_view(envelope_body(answer));
-    struct reading *reading = job->reading;
-
-    if (m->cause == CAUSE_CONFLICT)
-        return report_set(why, RETRY, CAUSE_CONFLICT, "%.*s", VIEW(m->reason));
-    if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_ARCHIVED)
-        return report_set(why, m->outcome, m->cause, "its content is kept elsewhere: %.*s",
-            VIEW(m->reason));
-    if (m->outcome != DONE)
-        return report_set(why, RETRY, CAUSE_NETWORK,
-            "its content is kept elsewhere, and cannot be had from there now: %.*s",
-            VIEW(m->reason));
-    if (bytes.length > reading->length || !is_same(job, m))
-        return report_set(why, RETRY, CAUSE_DAMAGED, "the copy on a backup is damaged");
-    if (bytes.length > 0)
-        memcpy(reading->into, bytes.at, bytes.length);
-    reading->got = bytes.length;
-    reading->entry.size = m->size; /* a damaged file may show a wrong size */
-    job->served_by = 1 + m->backup;
-    return DONE;
-}
-
-/*
- * List the backups, and return their number. A slow backup comes last, or each piece would wait
- * again.
- */
-static size_t
-order_backups(const struct sources *self, struct view serials, uint64_t backups[BACKUPS_MAX])
-{
-    const size_t count = serials.length / sizeof *backups;
-
-    assert(count <= BACKUPS_MAX);
-    memcpy(backups, serials.at, serials.length);
-    for (size_t i = 0; i + 1 < count; i++)
-        if (1 + backups[i] == self->slow) {
-            backups[i] = backups[i + 1];
-            backups[i + 1] = self->slow - 1;
-        }
-    return count;
-}
-
-/*
- * Ask the backups in turn for the bytes. The first backup that times out gets a second try: the
- * backup may have the only right copy.
- */
-static enum outcome
-ask_backups(struct job *job, struct envelope *located, struct report *why)
-{
-    const struct message_located *m = &envelope_message(located)->located;
-    const uint64_t renewed_ms = job->all->opening_until_ms;
-    uint64_t backups[BACKUPS_MAX + 1];
-    const size_t count = order_backups(job->all, m->holders, backups);
-    enum outcome outcome =
-        report_set(why, RETRY, CAUSE_NETWORK, "no backup is known to keep the content");
-
-    if (m->absent.length > 0)
-        report_set(why, RETRY, CAUSE_NETWORK,
-            "its content is kept by %.*s, which is not configured any more, or is a disk that is "
-            "not plugged in",
-            VIEW(m->absent));
-    for (size_t i = 0, end = count; i < end && outcome != DONE && why->cause != CAUSE_CONFLICT;
-         i++) {
-        struct envelope *answer =
-            ask_backup(job, backups[i], located, i + 1 < count ? TIMEOUT_MS : LAST_TIMEOUT_MS);
-
-        if (answer) {
-            outcome = take_answer(job, answer, why);
-            envelope_close(&answer);
-            continue;
-        }
-        if (fiber_is_cancelled(job->fiber) || renewed_ms != job->all->opening_until_ms)
-            break;
-        job->all->slow = 1 + backups[i];
-        if (i + 1 < count && end == count)
-            backups[end++] = backups[i];
-        outcome = report_set(why, RETRY, CAUSE_TIMEOUT,
-            "its content is kept elsewhere, and does not come from there");
+                .wanted = wanted } },
+        NULL);
+    answer = job_await(job, 0, clock_ms() + job->order->conf->settings.read_patience_ms);
+    if (!answer) {
+        source->late_ticket = ticket;
+        report_set(job->report, RETRY, CAUSE_TIMEOUT, "the backup does not answer");
+        return TURN_FAILED;
     }
-    return outcome;
+    m = &envelope_message(answer)->backup_response;
+    bytes = body_view(envelope_body(answer));
+    result = result_of(m);
+    report_set(job->report, RETRY, m->cause, "%.*s", VIEW(m->reason));
+    reading->got = MIN(bytes.length, reading->length);
+    if (reading->got > 0)
+        memcpy(reading->into, bytes.at, reading->got);
+    reading->entry = (struct entry){ .size = m->size,
+        .mode = (uint32_t) m->mode,
+        .mtime_ns = m->mtime_ns,
+        .version = read_version(m->size, m->mtime_ns) };
+    envelope_close(&answer);
+    return result;
 }
 
-/* Wait a moment and return true, if some place may not be open yet. */
-static bool
-await_opening(struct job *job)
+/* Read a copy that has the recorded hash. */
+static enum turn_result
+ask_recorded(struct job *job, struct read_source *source)
 {
-    if (clock_ms() >= job->all->opening_until_ms)
-        return false;
-    job->all->next_ticket++;
-    await_answer(job, 0, clock_ms() + BACKOFF_MS);
-    return true;
+    const struct file *file = &job->file;
+    enum turn_result result;
+    enum cause cause;
+
+    if (!fingerprint_is_known(&file->recorded) || !is_expected(job, &file->entry))
+        return TURN_MISS;
+    if (file->content_id)
+        return source->cache ? TURN_MISS : TURN_DEFERRED;
+    result = read_copy(job, source, job->reading, fingerprint_view(&file->recorded));
+    cause = job->report->cause;
+    job->reading->entry = file->entry;
+    if (cause == CAUSE_TIMEOUT && file->entry.size > VERIFIED_FIRST_BYTES)
+        return TURN_MISS; /* the verification goes on, and serves later reads */
+    if (cause == CAUSE_DAMAGED && !source->conf->receives)
+        return TURN_MISS; /* such a backup has older versions */
+    if (cause == CAUSE_DAMAGED || cause == CAUSE_CONFLICT)
+        host_post(job->all->host, "journal",
+            &(struct message){ .tag = BAD_COPY,
+                .bad_copy = { source->conf->serial, view_of(job->reading->path), false } },
+            NULL);
+    return result;
+}
+
+/* Find out whether the place has a marker. False: the place does not answer. */
+static bool
+find_marker(struct job *job, struct read_source *source)
+{
+    char first;
+    struct reading marker = { .path = PLACE_MARKER, .into = &first, .length = sizeof first };
+    const enum turn_result result = read_copy(job, source, &marker, view_of(""));
+
+    if (result == TURN_HIT || result == TURN_MISS)
+        source->marker = result == TURN_HIT ? MARKER_PRESENT : MARKER_ABSENT;
+    return source->marker != MARKER_UNKNOWN;
 }
 
 /*
- * Read from any backup. `failure` and the report are the primary's, and stay if no backup helps.
- * For a released file, `failure` is DONE.
+ * Read a copy of any version: an older copy that the client allows, or an operator's own file. A
+ * marker shows that knarr has filled the place, perhaps under another name. Look for the marker
+ * after the first answer, because a disk may be unmounted before.
  */
-static enum outcome
-read_backups(struct job *job, enum outcome failure)
+static enum turn_result
+ask_unrecorded(struct job *job, struct read_source *source, const struct message_stale *age)
 {
-    struct report why;
+    const enum turn_result result = read_copy(job, source, job->reading, view_of(""));
+
+    if (result != TURN_HIT)
+        return result;
+    if (!source->conf->receives && source->marker == MARKER_UNKNOWN && !find_marker(job, source))
+        return TURN_FAILED;
+    if (source->marker == MARKER_PRESENT)
+        return ask_recorded(job, source);
+    if (!is_expected(job, &job->reading->entry))
+        return TURN_MISS;
+    job->receipt.stale_ms = age->stale_ms;
+    job->receipt.seq = age->seq;
+    return TURN_HIT;
+}
+
+static enum turn_result
+ask_for_copy(struct job *job, struct read_source *source)
+{
+    enum turn_result result = TURN_SKIPPED;
+    struct message_stale age;
+    bool differs;
+
+    if (!has_copies(source) || !may_answer(job, source))
+        return source->cache ? TURN_MISS : TURN_STALE;
+    differs = may_differ(job, source, &age);
+    if (source->late_ticket == 0 && clock_ms() >= source->backoff_until_ms)
+        result = differs ? ask_unrecorded(job, source, &age) : ask_recorded(job, source);
+    if (result == TURN_HIT)
+        source->backoff_ms = 0;
+    if (result == TURN_FAILED || result == TURN_CONFLICT) {
+        source->backoff_ms = MIN(MAX(2 * source->backoff_ms, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
+        source->backoff_until_ms = clock_ms() + source->backoff_ms;
+    }
+    if (differs && !source->conf->receives && (result == TURN_FAILED || result == TURN_SKIPPED))
+        job->unheard = source->conf;
+    return result;
+}
+
+/* ---- a cache -------------------------------------------------------------------------------- */
+
+static enum outcome read_from(struct job *, size_t turn);
+
+static bool
+is_cacheable(const struct job *job, const struct read_source *source)
+{
+    const struct file *file = &job->file;
+
+    return source->cache && fingerprint_is_known(&file->recorded) &&
+        is_expected(job, &file->entry) &&
+        !rules_cache_exclusion(job->order->conf, source->index, job->reading->path,
+            file->entry.size);
+}
+
+/* Read a block from the later sources. Add the block to the cache if it belongs to the row. */
+static enum outcome
+fetch_block(struct job *job, size_t turn, struct reading *block)
+{
+    struct reading *asked = job->reading;
+    const struct file file = job->file;
     enum outcome outcome;
 
-    job->reading->got = 0;
-    job->reading->stored_size = 0;
-    do {
-        struct envelope *located = locate(job, failure != DONE);
+    job->reading = block;
+    outcome = read_from(job, turn + 1);
+    job->reading = asked;
+    if (outcome != DONE || block->entry.version != file.entry.version ||
+        job->file.position != file.position)
+        return outcome;
+    if (block_cache_add(job->order->at[turn].cache, job->fiber, &file, block->offset / CHUNK_BYTES,
+            (struct view){ block->into, block->got }))
+        return DONE;
+    if (file.entry.size <= CHUNK_BYTES) {
+        job->choice = READ_VERIFIED; /* finds a right copy, and repairs the primary */
+        return job_begin_again(job);
+    }
+    origin_ask_for_repair(job);
+    return report_set(job->report, RETRY, CAUSE_CONFLICT, "%s does not have the recorded hash",
+        path_excerpt(block->path).text);
+}
 
-        if (!located)
-            return report_set(job->report, RETRY, CAUSE_BUSY, "the server stops");
-        if (job->choice == READ_BACKUPS) /* also for a row that clients do not see */
-            job->file.recorded = fingerprint_from(envelope_message(located)->located.wanted);
-        outcome = ask_backups(job, located, &why);
-        envelope_close(&located);
-        if (outcome != DONE && has_changed(job))
-            return begin_again(job);
-    } while (outcome != DONE && why.cause != CAUSE_CONFLICT && await_opening(job));
-    if (outcome != DONE && failure != DONE && why.cause != CAUSE_CONFLICT)
-        return failure;
-    if (outcome != DONE)
-        *job->report = why;
+/* Append the part of the block that belongs to the reading. */
+static void
+take_part(struct reading *reading, const struct reading *block)
+{
+    const size_t skipped = MIN(block->got, (reading->offset + reading->got) % CHUNK_BYTES);
+    const size_t length = MIN(block->got - skipped, reading->length - reading->got);
+
+    memcpy((char *) reading->into + reading->got, (char *) block->into + skipped, length);
+    reading->got += length;
+    reading->entry = block->entry;
+}
+
+/* Answer a miss with whole blocks, which stay in the cache. A range has one or two blocks. */
+static enum outcome
+read_through(struct job *job, size_t turn)
+{
+    struct reading *reading = job->reading;
+    char *buffer = memory_resize(NULL, CHUNK_BYTES);
+    enum outcome outcome = DONE;
+    bool is_mixed = false;
+
+    reading->got = 0;
+    do {
+        struct reading block = { .path = reading->path,
+            .offset = (reading->offset + reading->got) / CHUNK_BYTES * CHUNK_BYTES,
+            .into = buffer,
+            .length = CHUNK_BYTES };
+
+        if (!block_cache_read(job->order->at[turn].cache, &job->file, job->choice == READ_VERIFIED,
+                &block))
+            outcome = fetch_block(job, turn, &block);
+        if (outcome != DONE)
+            break;
+        is_mixed |= reading->got > 0 && block.entry.version != reading->entry.version;
+        take_part(reading, &block);
+        if (block.got < CHUNK_BYTES)
+            break;
+    } while (
+        reading->got < reading->length && reading->offset + reading->got < reading->entry.size);
+    free(buffer);
+    if (is_mixed || (outcome != DONE && job->report->cause == CAUSE_DAMAGED))
+        return read_from(job, turn + 1); /* the range alone may be readable */
     return outcome;
 }
 
+/* ---- the choice ----------------------------------------------------------------------------- */
+
+static void
+count_turn(const struct job *job, const struct read_source *source, enum turn_result result)
+{
+    host_post(job->all->host, "router",
+        &(struct message){ .tag = READS,
+            .reads = { .backup = source->conf->serial,
+                .hits = result == TURN_HIT,
+                .misses = result == TURN_MISS,
+                .failures = result == TURN_FAILED || result == TURN_CONFLICT,
+                .stale = result == TURN_STALE,
+                .skipped = result == TURN_SKIPPED } },
+        NULL);
+}
+
+/* Read from the first source that answers: the backups from this turn on, and then the origin. */
 static enum outcome
-read_released(struct job *job)
+read_from(struct job *job, size_t turn)
 {
-    struct reading *reading = job->reading;
+    for (; job->options->asks_backups && turn < job->order->count; turn++) {
+        struct read_source *source = &job->order->at[turn];
+        const bool uses_cache = is_cacheable(job, source);
+        const bool is_cached = uses_cache &&
+            block_cache_read(source->cache, &job->file, job->choice == READ_VERIFIED, job->reading);
+        const enum turn_result result = is_cached ? TURN_HIT : ask_for_copy(job, source);
 
-    reading->entry = job->file.entry;
-    reading->got = 0;
-    reading->stored_size = 0;
-    return reading->length == 0 || reading->offset >= reading->entry.size ? DONE
-                                                                          : read_backups(job, DONE);
-}
-
-/* ---- from the primary ----------------------------------------------------------------------- */
-
-/*
- * Compare the primary's file with the recorded hash. A large file with block checksums is compared
- * only at its last piece: such a file is rarely wrong, and a bucket would deliver the file twice.
- */
-static enum outcome
-verify_primary(struct job *job)
-{
-    const uint64_t checked_bytes = job->all->verified.is_near ? VERIFIED_FIRST_BYTES : 0;
-    struct reading again = *job->reading;
-
-    again.if_version = again.entry.version;
-    again.shows_damage = true;
-    return read_verified(&job->all->verified, source_primary(job->all, job->fiber), &again,
-        &job->file.recorded, again.is_unchecked ? VERIFIED_FIRST_DISK_BYTES : checked_bytes,
-        job->report);
-}
-
-static bool
-needs_verification(const struct job *job)
-{
-    return job->choice == READ_VERIFIED || job->reading->is_unchecked;
-}
-
-/* Return true if the bytes that were read belong to the row. Else *outcome may say why not. */
-static bool
-is_recorded(struct job *job, enum outcome *outcome)
-{
-    const bool fits = file_fits(&job->file, &job->reading->entry);
-
-    if (!fingerprint_is_known(&job->file.recorded) || (fits && !needs_verification(job)) ||
-        job->reading->entry.size != job->file.entry.size)
-        return fits;
-    *outcome = verify_primary(job);
-    return *outcome == DONE;
-}
-
-/*
- * Return true if the failure shows a fault of the file. A service that fails to answer says nothing
- * about the file.
- */
-static bool
-is_about_file(const struct job *job)
-{
-    const enum cause cause = job->report->cause;
-
-    if (cause == CAUSE_DAMAGED || cause == CAUSE_IO)
-        return job->reading->entry.version != 0 && !job->reading->shows_damage;
-    if (cause == CAUSE_ARCHIVED)
-        return fingerprint_is_known(&job->file.recorded) && job->choice != READ_STORED;
-    return cause_is_absent(cause) || cause == CAUSE_IS_A_DIRECTORY;
-}
-
-static enum outcome
-take_as_stored(struct reading *reading)
-{
-    reading->entry.version = read_version(reading->entry.size, reading->entry.mtime_ns);
-    return DONE;
-}
-
-/*
- * Read from a backup, because no change explains the primary's answer. Ask for a repair, unless
- * another program has edited the file, or the bucket has archived the file.
- */
-static enum outcome
-read_instead(struct job *job, enum outcome outcome, bool was_read)
-{
-    struct reading *reading = job->reading;
-    const struct fingerprint *recorded = &job->file.recorded;
-    const bool is_missing = is_absent(outcome, job->report);
-    const bool is_known = fingerprint_is_known(recorded);
-    const bool is_unreadable =
-        !was_read && !is_missing && job->report->cause != CAUSE_IS_A_DIRECTORY;
-    const bool is_archived = is_unreadable && job->report->cause == CAUSE_ARCHIVED;
-    const bool is_edited = is_known && !is_missing && !is_archived &&
-        !fingerprint_covers(recorded, is_unreadable ? 0 : reading->entry.size,
-            reading->entry.mtime_ns);
-
-    if (outcome == DONE && !is_known)
-        return take_as_stored(reading);
-    if ((job->choice == READ_STORED || job->file.is_uncertain) && (!is_unreadable || is_edited))
-        return outcome;
-    if (is_edited && reading->offset == 0)
-        LOG(WARN, "edited", "path=%s", log_quote(reading->path));
-    if (!is_unreadable)
-        outcome = report_set(job->report, REFUSED, CAUSE_DAMAGED,
-            "%s %s, and no backup delivers the recorded version. See knarr verify",
-            path_excerpt(reading->path).text,
-            is_missing      ? "is missing on the primary"
-                : is_edited ? "was changed by another program"
-                            : "is damaged");
-    if (job->choice != READ_STORED && (is_known || is_missing))
-        reading->entry = job->file.entry;
-    else if (job->choice != READ_STORED)
-        take_as_stored(reading);
-    job->repairs = !is_edited && !is_archived;
-    job->is_edited = is_edited;
-    return read_backups(job, outcome);
-}
-
-/*
- * Read from the primary, and compare the file with its row. Content may leave and return between
- * two lookups, so a missing file counts only the second time.
- */
-static enum outcome
-read_primary(struct job *job, bool is_second_try)
-{
-    struct reading *reading = job->reading;
-    struct envelope *located;
-    enum outcome stored, outcome;
-
-    reading->entry = (struct entry){ .version = 0 };
-    reading->ahead_key = job->file.is_uncertain ? 0 : job->file.position;
-    stored = outcome = blocking_read(source_primary(job->all, job->fiber), reading, job->report);
-    if (outcome == DONE ? job->choice == READ_STORED : !is_about_file(job))
-        return outcome;
-    if (outcome == DONE && is_recorded(job, &outcome)) {
-        reading->entry = job->file.entry;
-        /* The next version may have the same size and time, and must not continue a download. */
-        return reading->offset > 0 && has_changed(job) ? begin_again(job) : DONE;
+        if (fiber_is_cancelled(job->fiber))
+            return report_set(job->report, RETRY, CAUSE_BUSY, "the server stops");
+        count_turn(job, source, result);
+        if (result == TURN_CONFLICT)
+            return RETRY;
+        if (result == TURN_HIT) {
+            job->receipt.served_by = 1 + source->conf->serial;
+            job->receipt.is_hit = true;
+            return DONE;
+        }
+        if (uses_cache)
+            return read_through(job, turn);
     }
-    located = locate(job, false);
-    envelope_close(&located);
-    if (has_changed(job)) /* under constant writes, no read might ever fit its row */
-        return stored == DONE && !needs_verification(job) ? take_as_stored(reading)
-                                                          : begin_again(job);
-    if (is_absent(outcome, job->report) && !is_second_try)
-        return read_primary(job, true);
-    if (stored == DONE && outcome != DONE && job->report->cause == CAUSE_BUSY)
-        return begin_again(job); /* a repair has replaced the file meanwhile */
-    if (stored == DONE && outcome != DONE &&
-        job->report->cause == CAUSE_CONFLICT) /* found at the last piece */
-        host_post(job->all->host, "router",
-            &(struct message){ .tag = REPAIR_FILE, .repair_file.path = view_of(reading->path) },
-            NULL);
-    if (outcome != DONE && !is_about_file(job))
-        return outcome;
-    return read_instead(job, outcome, stored == DONE);
+    return origin_read(job);
+}
+
+static void
+forget_route(struct job *job)
+{
+    envelope_close(&job->routed);
+    order_release(&job->order);
+}
+
+/* Hold the present order, and get its ROUTED if necessary. Cached blocks need only the row. */
+static enum outcome
+find_route(struct job *job)
+{
+    enum outcome outcome = DONE;
+
+    do {
+        forget_route(job);
+        job->order = job->all->order;
+        job->order->holders++;
+        if (job->options->min_seq > 0 || (job->options->asks_backups && job->order->has_copies))
+            outcome = route(job);
+    } while (outcome == DONE && has_foreign_route(job));
+    return outcome;
 }
 
 static enum outcome
 read_once(struct job *job)
 {
     const char *path = job->reading->path;
-    const enum outcome outcome =
-        files_find(job->all->catalog, job->fiber, path, &job->file, NULL, job->report);
+    enum outcome outcome;
 
-    job->repairs = job->is_edited = job->begins_again = false;
-    if (outcome == RETRY)
+    job->receipt = (struct source_receipt){ .served_by = 0 };
+    job->unheard = NULL;
+    job->begins_again = false;
+    outcome = find_route(job);
+    if (outcome != DONE)
         return outcome;
-    if (job->file.content_id)
-        return read_released(job);
-    if (job->choice == READ_BACKUPS)
-        return read_backups(job,
-            report_set(job->report, REFUSED, CAUSE_DAMAGED,
-                "no copy has the recorded hash: the file is damaged or lost"));
-    if (job->choice == READ_STORED || job->file.is_uncertain)
-        return read_primary(job, false);
-    if (job->file.entry.is_directory)
-        return report_set(job->report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s is a directory",
-            path_excerpt(path).text);
-    return outcome == DONE ? read_primary(job, false) : outcome;
+    if (files_find(job->all->catalog, job->fiber, path, &job->file, NULL, job->report) == RETRY)
+        return RETRY;
+    outcome = read_from(job, 0);
+    if (outcome != DONE && job->report->cause == CAUSE_NOT_FOUND && job->unheard)
+        return report_set(job->report, RETRY, CAUSE_NETWORK,
+            "backup '%s', which may have the file, does not answer", job->unheard->name);
+    return outcome;
 }
 
 enum outcome
-source_read(struct sources *self, struct fiber *fiber, enum source_choice choice,
-    struct reading *reading, uint64_t *served_by, struct report *report)
+source_read(struct sources *self, struct fiber *fiber, const struct source_options *options,
+    struct reading *reading, struct source_receipt *receipt, struct report *report)
 {
     enum { TRIES = 32 };
-    struct job job = { self, fiber, choice, reading, .report = report };
+    struct job job = { self, fiber, options->choice, options, reading, .report = report };
     enum outcome outcome = read_once(&job);
 
     for (int i = 1; i < TRIES && job.begins_again; i++)
         outcome = read_once(&job);
-    if (served_by)
-        *served_by = job.served_by;
+    forget_route(&job);
+    if (receipt)
+        *receipt = job.receipt;
     return outcome;
 }
 

@@ -2,7 +2,14 @@
 #define ACTORS_READER_SOURCE_H
 
 /*
- * source - reads a file from the place that has its recorded content.
+ * source - chooses the place that answers a read, and reads from that place.
+ *
+ *     the row ──▶ each backup with the operation "read", by priority ──▶ the origin
+ *                   its cached blocks (block_cache.h); a miss fills the cache
+ *                   its copy, if the journal's ROUTED allows that
+ *
+ * A copy must have the row's hash, unless the client allows an older version, or the operator
+ * manages the backup's files. The origin depends on the row:
  *
  *     the row says     the primary has                  the bytes come from
  *     ---------------  -------------------------------  ---------------------------------------
@@ -21,13 +28,16 @@
 #include "actors/runtime/actor.h"
 #include "backends/place/verified_read.h"
 
-/* The reader's view of the files. Set the first four fields, and call sources_renew(). */
+struct conf;
+
+/* The reader's view of the files. Set the first four fields, and call sources_init(). */
 struct sources {
     struct host *host;
     struct catalog *catalog;
     const struct backend_kind *kind;
     struct backend *primary;
 
+    struct read_order *order;
     struct verified_copies verified;
     struct scanner *scanner;
     struct question *questions; /* without an answer */
@@ -43,13 +53,25 @@ enum source_choice {
     READ_BACKUPS,  /* any right copy on a backup */
 };
 
+struct source_options {
+    enum source_choice choice;
+    bool asks_backups;          /* the backups that serve reads come before the origin */
+    uint64_t version;           /* as in READ; such a backup with another version does not answer */
+    uint64_t stale_ms, min_seq; /* as in ROUTE */
+};
+
+/* The source of an answer. The fields are as in READ_RESPONSE. */
+struct source_receipt {
+    uint64_t served_by, stale_ms, seq;
+    bool is_hit;
+};
+
 /*
- * Like blocking_read, for a job that may pause. `served_by` gets 1 + the serial number of the
- * backup that has answered, or 0; the pointer may be NULL. With `shows_damage`, no backup stands in
- * for an unreadable file.
+ * Like blocking_read, for a job that may pause. The receipt may be NULL. With `shows_damage`, no
+ * backup stands in for an unreadable file.
  */
-enum outcome source_read(struct sources *, struct fiber *, enum source_choice, struct reading *,
-    uint64_t *served_by, struct report *);
+enum outcome source_read(struct sources *, struct fiber *, const struct source_options *,
+    struct reading *, struct source_receipt *, struct report *);
 
 static inline struct blocking
 source_primary(const struct sources *self, struct fiber *fiber)
@@ -60,12 +82,12 @@ source_primary(const struct sources *self, struct fiber *fiber)
 /* Check that clients and backups may see the path. REFUSED for an illegal or internal path. */
 enum outcome readable_path(struct view path, struct report *);
 
-void sources_receive(struct sources *, struct envelope *); /* LOCATED, BACKUP_RESPONSE or HASHING */
-/*
- * Call at a start and after a reload. Backups may be new or gone, so every read of a backup begins
- * again.
- */
-void sources_renew(struct sources *);
+void sources_init(struct sources *, const struct conf *);
+void sources_fini(struct sources *); /* after the end of all jobs */
+/* Follow a reload. Backups may be new or gone, so every read of a holder begins again. */
+void sources_reconfigure(struct sources *);
+/* Take a ROUTED, LOCATED, BACKUP_RESPONSE or HASHING. */
+void sources_receive(struct sources *, struct envelope *);
 void sources_woken(struct sources *);                             /* for timeouts */
 void sources_scan(struct sources *, const struct message_scan *); /* primary_scan.c */
 

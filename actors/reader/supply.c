@@ -125,7 +125,8 @@ read_in_turn(struct supply *self, struct reading *reading, struct report *report
     if (!self->may_read)
         DL_APPEND(all->waiting, self);
     fiber_wait(self->fiber, &self->may_read);
-    outcome = source_read(all->sources, self->fiber, READ_STORED, reading, NULL, report);
+    outcome = source_read(all->sources, self->fiber,
+        &(struct source_options){ .choice = READ_STORED }, reading, NULL, report);
     next = fiber_is_cancelled(self->fiber) ? NULL : all->waiting; /* all jobs end together */
     all->reads -= !next;
     if (next) {

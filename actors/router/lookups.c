@@ -129,7 +129,7 @@ begin_status(struct request *r, const struct message *message)
     const struct message_status *m = &message->status;
     struct body reads;
 
-    backup_reads_pack(r->router, &reads);
+    reads_pack(r->router, &reads);
     send_journal(r->router,
         &(struct message){
             .tag = STATUS_REQUEST,
@@ -146,7 +146,7 @@ static void
 begin_read_copy(struct request *r, const struct message_read_copy *m)
 {
     if (!view_is(m->backup, "primary")) {
-        backup_reads_read(r, m);
+        named_reads_read(r, m);
         return;
     }
     r->tag = READ;
@@ -166,7 +166,7 @@ begin(struct request *r, const struct message *message)
     switch (message->tag) {
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: begin_read_copy(r, &message->read_copy); break;
-    case LIST_COPY: backup_reads_list(r, &message->list_copy); break;
+    case LIST_COPY: named_reads_list(r, &message->list_copy); break;
     case LIST: begin_list(r, message); break;
     case GLOB: begin_glob(r, message); break;
     case GREP: begin_grep(r, message); break;
@@ -384,6 +384,8 @@ static void
 explain(struct request *r)
 {
     const struct router *self = r->router;
+    unsigned order[BACKUPS_MAX];
+    const size_t count = conf_read_order(self->conf, order);
     struct bytes readers = { NULL, 0, 0 };
     struct report report;
     struct entry entry;
@@ -393,9 +395,9 @@ explain(struct request *r)
         request_failed(r, outcome, &report);
         return;
     }
-    for (size_t i = 0; i < self->source_count; i++)
-        if (r->readers >> self->sources[i].backup & 1) {
-            bytes_add(&readers, view_of(self->sources[i].name));
+    for (size_t i = 0; i < count; i++)
+        if (r->readers >> order[i] & 1) {
+            bytes_add(&readers, view_of(self->conf->backups[order[i]].name));
             bytes_add(&readers, view_of(", "));
         }
     host_post(self->host, "policy",
@@ -411,11 +413,30 @@ explain(struct request *r)
     bytes_free(&readers);
 }
 
-void
-explain_routed(struct request *r, uint64_t copies)
+static void
+send_route(struct request *r)
 {
-    r->readers = copies;
-    request_run(r, explain);
+    send_journal(r->router,
+        &(struct message){ .tag = ROUTE,
+            .route = { .request = r->number,
+                .path = view_of(r->path),
+                .stale_ms = r->router->conf->read_stale_ms } },
+        NULL);
+}
+
+void
+on_routed(void *arg, struct envelope *envelope)
+{
+    const struct message_routed *m = &envelope_message(envelope)->routed;
+    struct request *r = request_find(arg, m->request);
+
+    if (!r)
+        return;
+    r->readers = m->copies | m->caches;
+    if (m->read_ns != r->router->conf->read_ns) /* a reload is on its way */
+        send_route(r);
+    else
+        request_run(r, explain);
 }
 
 void
@@ -427,11 +448,10 @@ on_explain(void *arg, struct envelope *envelope)
     if (!r || !request_paths(r, m->uri, view_of("")))
         return;
     r->size = m->size;
-    r->stale_ms = r->router->conf->read_stale_ms;
-    if (r->router->source_count > 0)
-        backup_reads_route(r);
+    if (r->router->conf->has_read_backups)
+        send_route(r);
     else
-        explain_routed(r, 0);
+        request_run(r, explain);
 }
 
 /* ---- answers -------------------------------------------------------------------------- */

@@ -1,16 +1,10 @@
 /*
  * reads - the content of files, for clients.
  *
- *     READ ──▶ no backup may answer ──▶ the primary ──▶ CONTENT
- *         └──▶ backup_reads.c ──▶ a backup ──▶ CONTENT
- *                      └──none──▶ the primary
+ *     READ ──▶ READ_REQUEST ──▶ the reader chooses the source (reader/source.h) ──▶ CONTENT
  *
- * The router itself reads small files that are probably in the page cache, because a round trip to
- * the reader costs more than the read. The reader does all other reads.
- *
- * A client that reads in pieces names the version of the file. The version of a row covers the
- * hash. If backups may answer, the client therefore gets a version that is equal for all copies: a
- * hash of the file's size and time. The time is the time of the write, to the nanosecond.
+ * If only the primary may answer, the router itself reads small files that are probably in the page
+ * cache, because a round trip to the reader costs more than the read.
  */
 
 #include "actors/router/router_internal.h"
@@ -18,103 +12,116 @@
 #include "actors/reader/reader.h"
 #include "backends/shorthand.h"
 
-#include <xxhash.h>
+/* ---- counters ------------------------------------------------------------------------------- */
 
-void
-read_answer(struct request *r, const struct read_result *found, struct body *take_body)
+/* Return the counters of a backup. A backup that a reload has replaced begins with zeros. */
+static struct message_reads *
+counters_of(struct router *self, uint64_t serial)
 {
-    request_end(r,
-        &(struct message){
-            .tag = CONTENT,
-            .content = { .id = r->id,
-                .offset = found->offset,
-                .size = found->size,
-                .version = found->version,
-                .mode = found->mode,
-                .mtime_ns = found->mtime_ns,
-                .source = view_of(found->source),
-                .stale_ms = found->stale_ms,
-                .seq = found->seq },
-        },
-        take_body);
+    struct message_reads *counters = &self->reads[serial % BACKUPS_MAX];
+
+    if (counters->backup != serial)
+        *counters = (struct message_reads){ .backup = serial };
+    return counters;
 }
 
-/* ---- from the primary ------------------------------------------------------------- */
-
-/*
- * Answer a failed read. NOT_FOUND from the primary is not final while a backup that did not answer
- * may have the file.
- */
 void
+on_reads(void *arg, struct envelope *envelope)
+{
+    const struct message_reads *m = &envelope_message(envelope)->reads;
+    struct message_reads *counters = counters_of(arg, m->backup);
+
+    counters->hits += m->hits;
+    counters->misses += m->misses;
+    counters->failures += m->failures;
+    counters->stale += m->stale;
+    counters->skipped += m->skipped;
+}
+
+void
+reads_pack(struct router *self, struct body *body)
+{
+    struct bytes packed = { NULL, 0, 0 };
+
+    message_append(
+        &(struct message){ .tag = PRIMARY_STATUS, .primary_status = self->primary_status },
+        &packed);
+    for (size_t b = 0; b < self->conf->backup_count; b++)
+        message_append(&(struct message){ .tag = READS,
+                           .reads = *counters_of(self, self->conf->backups[b].serial) },
+            &packed);
+    body_take(body, &packed);
+}
+
+/* ---- answers -------------------------------------------------------------------------------- */
+
+static void
 read_failed(struct request *r, enum outcome outcome, const struct report *report)
 {
-    struct report unsure;
-
     r->router->primary_status.misses++;
-    if (report->cause != CAUSE_NOT_FOUND || !r->unreachable) {
-        request_failed(r, outcome, report);
-        return;
-    }
-    report_set(&unsure, RETRY, CAUSE_NETWORK, "backup '%s', which may have it, does not answer",
-        r->unreachable->name);
-    request_answer(r, RETRY, &unsure);
+    request_failed(r, outcome, report);
 }
 
-static bool
-backups_may_answer(const struct request *r)
+/* Return the place that has answered. A reload may have removed the backup that served the read. */
+static const struct conf_backend *
+source_of(const struct conf *conf, uint64_t served_by)
 {
-    return r->router->source_count > 0;
-}
+    const size_t b = served_by ? conf_index_of(conf, served_by - 1) : conf->backup_count;
 
-/*
- * Return true if the file has the expected version. Accept both kinds of version. A client may have
- * begun before a reload, with the other kind, and continues with the version that it knows.
- */
-static bool
-is_version(const struct request *r, const struct read_result *found)
-{
-    return r->version == 0 || r->version == found->version ||
-        r->version == read_version(found->size, found->mtime_ns);
-}
-
-/*
- * Return the name of the place that has answered. A reload may have removed the backup that served
- * the read.
- */
-static const char *
-source_of(const struct router *self, const struct read_result *found)
-{
-    const struct conf *conf = self->conf;
-    const size_t b =
-        found->served_by ? conf_index_of(conf, found->served_by - 1) : conf->backup_count;
-
-    return b < conf->backup_count ? conf->backups[b].name : conf->primary.name;
+    return b < conf->backup_count ? &conf->backups[b] : &conf->primary;
 }
 
 static void
-answer_from_primary(struct request *r, const struct read_result *found, struct body *take_body)
+send_content(struct request *r, const struct message_read_response *found, struct body *take_body)
 {
-    struct read_result answer = *found;
+    const struct entry entry = { .size = found->size,
+        .mtime_ns = found->mtime_ns,
+        .version = found->version };
+    const struct conf_backend *source = source_of(r->router->conf, found->served_by);
+    struct message_primary_status *totals = &r->router->primary_status;
     struct report report;
 
-    if (r->version != 0)
-        answer.version = r->version;
-    else if (backups_may_answer(r))
-        answer.version = read_version(found->size, found->mtime_ns);
-    answer.source = source_of(r->router, found);
-    answer.seq = r->seq;
-    if (is_version(r, found)) {
-        if (found->served_by)
-            r->router->primary_status.redirect++;
-        else
-            r->router->primary_status.primary++;
-        read_answer(r, &answer, take_body);
+    if (!file_has_version(&entry, r->version)) {
+        body_clear(take_body);
+        report_set(&report, RETRY, CAUSE_CONFLICT, "replaced");
+        read_failed(r, RETRY, &report);
         return;
     }
-    body_clear(take_body);
-    report_set(&report, RETRY, CAUSE_CONFLICT, "replaced");
-    read_failed(r, RETRY, &report);
+    if (!found->served_by)
+        totals->primary++;
+    else if (!found->is_hit)
+        totals->redirect++;
+    else if (source->is_volatile)
+        totals->cache++;
+    else
+        totals->backup++;
+    request_end(r,
+        &(struct message){ .tag = CONTENT,
+            .content = { .id = r->id,
+                .offset = found->offset,
+                .size = found->size,
+                .version = r->version ? r->version : found->version,
+                .mode = found->mode,
+                .mtime_ns = found->mtime_ns,
+                .source = view_of(source->name),
+                .stale_ms = found->stale_ms,
+                .seq = found->seq } },
+        take_body);
 }
+
+void
+read_answered(struct request *r, const struct message_read_response *m, struct body *body)
+{
+    struct report report = { .cause = m->cause };
+
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (m->outcome != DONE)
+        read_failed(r, m->outcome, &report);
+    else
+        send_content(r, m, body);
+}
+
+/* ---- requests ------------------------------------------------------------------------------- */
 
 static void
 read_by_reader(struct request *r)
@@ -128,7 +135,11 @@ read_by_reader(struct request *r)
                 .offset = r->offset,
                 .limit = r->length,
                 .shows_damage = r->shows_damage,
-                .verifies = r->verifies },
+                .verifies = r->verifies,
+                .asks_backups = r->asks_backups,
+                .version = r->version,
+                .stale_ms = r->stale_ms,
+                .min_seq = r->min_seq },
         },
         NULL);
 }
@@ -170,8 +181,8 @@ read_here(struct request *r)
         return;
     }
     body_copy(&body, (struct view){ reading.into, reading.got });
-    answer_from_primary(r,
-        &(struct read_result){ .offset = r->offset,
+    send_content(r,
+        &(struct message_read_response){ .offset = r->offset,
             .size = entry.size,
             .version = entry.version,
             .mode = entry.mode,
@@ -179,38 +190,15 @@ read_here(struct request *r)
         &body);
 }
 
-void
-read_primary(struct request *r)
+static bool
+needs_reader(const struct request *r)
 {
+    const bool has_choice = r->asks_backups || r->min_seq > 0;
     const bool is_ordinary = !r->verifies && !r->shows_damage;
     const bool continues_download = r->version != 0 && r->offset > 0;
 
-    if (!r->router->is_slow && is_ordinary && !continues_download)
-        request_run(r, read_here);
-    else
-        read_by_reader(r);
+    return has_choice || r->router->is_slow || !is_ordinary || continues_download;
 }
-
-void
-read_answered(struct request *r, const struct message_read_response *m, struct body *body)
-{
-    struct report report = { .cause = m->cause };
-
-    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    if (m->outcome != DONE)
-        read_failed(r, m->outcome, &report);
-    else
-        answer_from_primary(r,
-            &(struct read_result){ .offset = m->offset,
-                .size = m->size,
-                .version = m->version,
-                .mode = m->mode,
-                .mtime_ns = m->mtime_ns,
-                .served_by = m->served_by },
-            body);
-}
-
-/* ---- from the primary or a backup --------------------------------------------------- */
 
 static uint64_t
 allowed_stale_ms(const struct conf *conf, const struct message_read *m)
@@ -226,7 +214,6 @@ allowed_stale_ms(const struct conf *conf, const struct message_read *m)
 void
 read_begin(struct request *r, const struct message_read *m)
 {
-    bool asks_backups = backups_may_answer(r) && m->consistency < PRIMARY_ONLY;
     struct report report;
 
     if (m->consistency >= CONSISTENCIES) {
@@ -239,11 +226,11 @@ read_begin(struct request *r, const struct message_read *m)
     r->version = m->version;
     r->stale_ms = allowed_stale_ms(r->router->conf, m);
     r->min_seq = m->min_seq;
-    r->is_for_primary = !asks_backups;
+    r->asks_backups = r->router->conf->has_read_backups && m->consistency < PRIMARY_ONLY;
     r->shows_damage = m->consistency == UNCHECKED;
     r->verifies = m->verifies && !r->shows_damage && m->length > 0;
-    if (asks_backups || m->min_seq > 0)
-        backup_reads_route(r);
+    if (needs_reader(r))
+        read_by_reader(r);
     else
-        read_primary(r);
+        request_run(r, read_here);
 }

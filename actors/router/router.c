@@ -142,7 +142,7 @@ request_forget(struct request *request)
         path_lock_release(self->locks, &request->lock);
     HASH_DELETE(hh, self->requests, request);
     request_detach(request);
-    backup_reads_forget(request);
+    named_reads_forget(request);
     upload_fini(request);
 }
 
@@ -263,7 +263,6 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     self->conf = a->conf;
     self->primary_kind = a->primary_kind;
     self->place = a->primary.place;
-    backup_reads_open(self);
     self->next_number = a->run << 32 | 1;
     outcome = host_listen(host, a->endpoint, a->conf->curve_dir, a->connections_max, report);
     if (outcome == DONE && a->conf->cluster.role != AS_SINGLE)
@@ -332,7 +331,7 @@ router_woken(void *arg)
     }
     host_wake_at(self->host, self->check_ms);
     answers_woken(self);
-    backup_reads_expire(self);
+    named_reads_expire(self);
 }
 
 /*
@@ -347,7 +346,7 @@ on_reconfigure(void *arg, struct envelope *envelope)
     (void) envelope;
     self->conf = self->conf->next;
     host_allow(self->host, self->args->connections_max);
-    backup_reads_reconfigure(self);
+    named_reads_reconfigure(self);
     send_in_order(self, &(struct message){ .tag = RECONFIGURED }, NULL);
 }
 
@@ -391,6 +390,7 @@ static const struct handler handlers[] = {
     { STAGED, on_staged },
     { STAGE_CREDIT, on_stage_credit },
     { READ_RESPONSE, on_read_response },
+    { READS, on_reads },
     { ROUTED, on_routed },
     { BACKUP_RESPONSE, on_backup_response },
     { ADMIN_RESPONSE, on_admin_response },

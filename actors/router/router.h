@@ -8,7 +8,7 @@
  *               COMMITTED STAGED STAGE_CREDIT RECALLED ROUTED   from the journal
  *               RELEASE_FILE REWRITE_FILE RECONFIGURE           from the journal
  *               REPAIR_FILE                                     from the journal and the reader
- *               READ_RESPONSE                                   from the reader
+ *               READ_RESPONSE READS                             from the reader
  *               BACKUP_RESPONSE                                 from the verifier
  *               PAGE_RESPONSE ADMIN_RESPONSE                    from the actor that was asked
  *     sends     WELCOME GO ANSWER CONTENT PAGE LEAVING          to clients
@@ -21,7 +21,6 @@
  *     a change   checks ──▶ lock ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER
  *                             large: STAGE before or after the lock
  *     a read     small: from the page cache, in the router; else READ_REQUEST
- *                if backups serve reads: ROUTE, then READ_BACKUP
  *
  * A change holds the lock on its paths from the validation until the primary has
  * applied the change. The validation therefore still holds when the journal records the change, and

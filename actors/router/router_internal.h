@@ -16,7 +16,7 @@
  *     conditions.c     checks the attributes and the expected version of a change
  *     lookups.c        searches and queries of clients
  *     reads.c          the content of files, from the primary or from a backup
- *     backup_reads.c   selects the next backup for a read
+ *     named_reads.c    reads from a backup that the client names
  *     recalls.c        redirected files: content that leaves the primary, or comes back
  *     admin.c          requests of operators
  *     counters.c       numbers for monitoring
@@ -90,7 +90,7 @@ struct request {
     uint32_t mode;
     bool waits, recursive;
     bool keeps_mode;               /* the client gave no mode: keep the mode of the existing file */
-    struct body body;              /* a small file's bytes; READ: the STALEs of eligible backups */
+    struct body body;              /* a small file's bytes */
     struct attributes *attributes; /* of the file after the change; or NULL */
     uint64_t old_mtime_ns;         /* as in COMMIT */
     bool has_content;              /* as in COMMIT */
@@ -116,25 +116,19 @@ struct request {
     size_t queued_length;
     struct request *lookup_prev, *lookup_next;
 
-    /* reads.c, backup_reads.c */
+    /* reads.c, named_reads.c */
     uint64_t length;   /* of a READ, as is offset */
     uint64_t version;  /* expected by a READ or a change; or 0 */
     uint64_t stale_ms; /* as in ROUTE */
     uint64_t min_seq;
-    bool is_for_primary;              /* no backup is asked */
+    bool asks_backups;                /* as in READ_REQUEST */
     bool is_damaged;                  /* as in RECALL */
     bool shows_damage;                /* as in READ_REQUEST */
     bool verifies;                    /* as in READ */
-    uint64_t seq;                     /* the primary's seq of the path, or 0 */
-    struct fingerprint wanted;        /* from the ROUTED */
-    uint64_t refused;                 /* backups that may not answer, by index */
-    size_t turn;                      /* index in router.sources of the next backup to ask */
-    struct read_source *asked;        /* the backup that is being asked, or NULL */
     const struct conf_backend *named; /* the backup that the client names, while being asked */
-    struct read_source *unreachable;  /* a backup that did not answer and may have the only copy */
-    uint64_t due_ms;                  /* the time to ask the next backup */
+    uint64_t due_ms;                  /* the deadline of the named backup */
     uint64_t readers;                 /* of an EXPLAIN: the backups that may answer a READ */
-    struct request *at_backup_prev, *at_backup_next;
+    struct request *named_prev, *named_next;
 
     /* validate.c */
     void (*step)(struct request *);
@@ -155,19 +149,6 @@ struct request {
     bool has_hash;
 };
 
-/* A backup that serves reads. */
-struct read_source {
-    unsigned backup; /* the backup's index */
-    uint64_t serial;
-    const char *name;
-    bool is_external;    /* receives no changes: the operator manages its files */
-    bool is_cache;       /* loses its files at a restart */
-    uint64_t unanswered; /* number of READ_BACKUP requests */
-    bool is_stuck;       /* was too slow, and still has not answered */
-    uint64_t backoff_ms, backoff_until_ms;
-    uint64_t hits, misses, failures, stale, skipped; /* a READ at its turn adds to one counter */
-};
-
 struct router {
     struct host *host;
     const struct router_args *args;
@@ -184,12 +165,10 @@ struct router {
     struct session *blocked;
     struct request *requests; /* by number */
     uint64_t next_number;
-    struct read_source sources[BACKUPS_MAX]; /* in the order of their priority */
-    size_t source_count;
     bool has_recalled;           /* since the start, content has come back from a backup */
-    struct request *at_backups;  /* the request with the earliest deadline first */
-    struct request *named_reads; /* likewise, for requests that name a backup */
+    struct request *named_reads; /* the earliest deadline first */
     struct message_primary_status primary_status; /* counts of finished READs */
+    struct message_reads reads[BACKUPS_MAX];      /* by slot */
     uint64_t answered[MESSAGE_TAGS][REFUSED + 1]; /* requests, by outcome */
     struct durations answer_times[MESSAGE_TAGS];
     uint64_t quorum_missed;
@@ -344,29 +323,17 @@ enum outcome check_parents(struct request *, const char *path, struct report *);
 /* reads.c */
 enum consistency { AS_CONFIGURED, FRESH, ANY, NO_OLDER, PRIMARY_ONLY, UNCHECKED, CONSISTENCIES };
 void read_begin(struct request *, const struct message_read *);
-struct read_result { /* a file that was read; the body has the bytes from offset on */
-    uint64_t offset, size, version, mode, mtime_ns;
-    uint64_t served_by; /* as in READ_RESPONSE */
-    const char *source; /* as in CONTENT, like the next two fields */
-    uint64_t stale_ms, seq;
-};
-void read_answer(struct request *, const struct read_result *, struct body *take_body);
-void read_primary(struct request *);
 void read_answered(struct request *, const struct message_read_response *, struct body *);
-void read_failed(struct request *, enum outcome, const struct report *);
+void reads_pack(struct router *, struct body *); /* PRIMARY_STATUS and READS */
+void on_reads(void *, struct envelope *);
 
-/* backup_reads.c */
-void backup_reads_open(struct router *);
-/* Rebuild the sources after a reload, and route the open reads again. */
-void backup_reads_reconfigure(struct router *);
+/* named_reads.c */
+void named_reads_reconfigure(struct router *);
 /* Read from one named backup, regardless of the other backups. */
-void backup_reads_read(struct request *, const struct message_read_copy *);
-void backup_reads_list(struct request *, const struct message_list_copy *);
-void backup_reads_route(struct request *); /* ask which backups may answer; on_routed() continues */
-void backup_reads_forget(struct request *);
-void backup_reads_expire(struct router *);
-void backup_reads_pack(const struct router *, struct body *); /* PRIMARY_STATUS and READS */
-void on_routed(void *, struct envelope *);
+void named_reads_read(struct request *, const struct message_read_copy *);
+void named_reads_list(struct request *, const struct message_list_copy *);
+void named_reads_forget(struct request *);
+void named_reads_expire(struct router *);
 void on_backup_response(void *, struct envelope *);
 
 /* lookups.c */
@@ -385,7 +352,7 @@ void on_glob(void *, struct envelope *);
 void on_grep(void *, struct envelope *);
 void on_status(void *, struct envelope *);
 void on_explain(void *, struct envelope *);
-void explain_routed(struct request *, uint64_t copies); /* backups that may answer a READ */
+void on_routed(void *, struct envelope *); /* continues an EXPLAIN */
 void on_read_response(void *, struct envelope *);
 void on_page_response(void *, struct envelope *);
 

@@ -98,13 +98,14 @@ read_copy(struct backup_handle *self, struct fiber *fiber, const struct backup_r
     struct reading *reading, struct report *report)
 {
     const struct blocking place = { self->kind, self->backend, fiber };
+    const bool is_located = read->content_id || body_view(&read->other_paths).length > 0;
     enum outcome outcome;
 
     if (!fingerprint_is_known(&read->wanted))
         return blocking_read(place, reading, report);
     outcome = read_verified(&self->verified, place, reading, &read->wanted,
         verified_first_bytes(self, reading->path), report);
-    if (is_wrong_copy(outcome, report) && !read->is_for_reader && reading->entry.version != 0 &&
+    if (is_wrong_copy(outcome, report) && !is_located && reading->entry.version != 0 &&
         !mtime_is_near(reading->entry.mtime_ns, read->wanted.mtime_ns))
         report->cause = CAUSE_NOT_FOUND; /* a client may have written the file after the ROUTE */
     return outcome;

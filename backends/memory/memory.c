@@ -1,11 +1,12 @@
 /*
  * memory - files in this process, for tests, caches and dry runs.
  *
- * A store is identified by its name and shared by all handles with that name. The store and its
- * files disappear when the last handle closes.
+ * A store is identified by its name and generation, and shared by all its handles. The store and
+ * its files disappear when the last handle closes.
  *
  * With max_bytes, the store evicts files when necessary, the least recently read or written first.
- * A read of an evicted file gets NOT_FOUND, and the owner writes the file again.
+ * A read of an evicted file gets NOT_FOUND. A file without space beside other unfinished files is
+ * evicted at once, so its PUT succeeds, too.
  */
 #include "backends/memory/memory_store.h"
 
@@ -25,7 +26,7 @@ memory_open(struct backend **backend, const struct backend_args *args, struct re
 
     (void) report;
     self->name = memory_copy(args->name, strlen(args->name));
-    self->store = store_acquire(args->place ? args->place : "", args->max_bytes);
+    self->store = store_acquire(args->place ? args->place : "", args->generation, args->max_bytes);
     *backend = self;
     return DONE;
 }
@@ -171,7 +172,8 @@ memory_list(struct backend *self, struct fiber *fiber, const struct listing *lis
 /* ---- PUT ------------------------------------------------------------------------------------- */
 
 struct draft {
-    struct content *content;
+    struct content *content; /* NULL: evicted, because other drafts fill the store */
+    uint64_t size;
 };
 
 static enum outcome
@@ -209,23 +211,18 @@ memory_begin(struct backend *self, struct upload *upload, struct report *report)
 static enum outcome
 memory_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
 {
-    const struct change *change = &upload->change;
-    struct content *content = upload->draft->content;
-    const uint64_t size = content->size, length = bytes.length;
-    bool has_grown;
+    struct draft *draft = upload->draft;
 
-    if (!can_hold(self->store, size + length))
-        return too_large(self, change->path, size + length, report);
+    if (!can_hold(self->store, draft->size + bytes.length))
+        return too_large(self, upload->change.path, draft->size + bytes.length, report);
     pthread_mutex_lock(&self->store->lock);
-    has_grown = content_grow(self->store, content, length);
-    if (has_grown)
-        memcpy(content->bytes + size, bytes.at, bytes.length);
+    if (draft->content && content_grow(self->store, draft->content, bytes.length))
+        memcpy(draft->content->bytes + draft->size, bytes.at, bytes.length);
+    else
+        content_release(self->store, &draft->content);
     pthread_mutex_unlock(&self->store->lock);
-    if (has_grown)
-        return DONE;
-    return report_set(report, RETRY, CAUSE_NO_SPACE,
-        "%s: no space for %s beside the files that are being written", self->name,
-        path_excerpt(change->path).text);
+    draft->size += bytes.length;
+    return DONE;
 }
 
 static enum outcome
@@ -242,6 +239,8 @@ memory_finish(struct backend *self, struct upload *upload, struct report *report
     node_set_attributes(file, change->attributes);
     if (change->mtime_ns)
         file->mtime_ns = change->mtime_ns;
+    if (!file->content) /* the older version is gone, too */
+        node_remove(self->store, file);
     pthread_mutex_unlock(&self->store->lock);
     return DONE;
 }

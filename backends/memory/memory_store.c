@@ -203,16 +203,23 @@ store_new(const char *name, uint64_t max_bytes)
     return store;
 }
 
+static bool
+is_named(const struct store *store, const char *name, uint64_t generation)
+{
+    return strcmp(store->name, name) == 0 && (generation == 0 || generation == store->generation);
+}
+
 struct store *
-store_acquire(const char *name, uint64_t max_bytes)
+store_acquire(const char *name, uint64_t generation, uint64_t max_bytes)
 {
     struct store *store;
 
     pthread_mutex_lock(&stores_lock);
-    for (store = stores; store && strcmp(store->name, name) != 0;)
+    for (store = stores; store && !is_named(store, name, generation);)
         store = store->next;
     if (!store) {
         store = store_new(name, max_bytes);
+        store->generation = generation;
         store->next = stores;
         stores = store;
     }

@@ -46,6 +46,7 @@ struct node {
 struct store {
     struct store *next; /* in the list of all stores of this process */
     char *name;
+    uint64_t generation;
     unsigned handles;
     pthread_mutex_t lock;
 
@@ -57,7 +58,8 @@ struct store {
     struct node *newest, *oldest;
 };
 
-struct store *store_acquire(const char *name, uint64_t max_bytes); /* adds a handle */
+struct store *store_acquire(const char *name, uint64_t generation,
+    uint64_t max_bytes); /* adds a handle */
 void store_release(struct store **);
 
 struct content *content_new(struct store *);

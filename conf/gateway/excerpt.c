@@ -75,7 +75,7 @@ put_facts(int fd, const struct conf *conf)
 {
     return put(fd, conf->cluster.name ? conf->cluster.name : "") && put_flag(fd, conf->encrypts) &&
         put_flag(fd, conf->has_redirects) && put_flag(fd, conf->has_excludes) &&
-        put_backend(fd, &conf->primary);
+        put_flag(fd, conf->has_read_backups) && put_backend(fd, &conf->primary);
 }
 
 int
@@ -141,6 +141,7 @@ take_facts(FILE *excerpt, struct conf *conf)
     conf->encrypts = conf->primary.is_encrypted = take_flag(excerpt);
     conf->has_redirects = take_flag(excerpt);
     conf->has_excludes = take_flag(excerpt);
+    conf->has_read_backups = take_flag(excerpt);
     take_backend(excerpt, &conf->primary);
     conf->backups = memory_new(BACKUPS_MAX * sizeof *conf->backups);
     while (conf->backup_count < BACKUPS_MAX &&

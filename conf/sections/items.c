@@ -221,6 +221,7 @@ read_item(struct conf_reader *self, json_t *json, const struct json_path *where,
         parameters_resolve(self, json, where, kind, item.backup);
     if (kind && item.keep_days > 0)
         check_keep_days(self, where, item.backup);
+    self->conf->has_read_backups |= item.backup->serves_reads;
     read_excludes(self, json, where, item.backup);
     free(item.name);
     free(item.backend);

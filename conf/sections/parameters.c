@@ -118,16 +118,25 @@ kind_named(const char *name)
     return NULL;
 }
 
+/* The default limit of a cache. Only an eviction frees the blocks of a replaced file. */
+enum { CACHE_BYTES = 256 << 20 };
+
 /* The keys that may have the parameters of every kind.  The first key wins, as in OpenViking. */
 static const char *const general_keys[] = { "params", "backend_params" };
 
 static const char *
 key_of_parameters(json_t *json, const struct kind *kind)
 {
+    const char *synonym = strcmp(kind->name, "memfs") == 0 ? "memory" : "memfs";
+
     for (size_t i = 0; i < sizeof general_keys / sizeof *general_keys; i++)
         if (json_is_object(json_object_get(json, general_keys[i])))
             return general_keys[i];
-    return json_is_object(json_object_get(json, kind->name)) ? kind->name : NULL;
+    if (json_is_object(json_object_get(json, kind->name)))
+        return kind->name;
+    if (strcmp(kind->kind, "memory") != 0)
+        return NULL;
+    return json_is_object(json_object_get(json, synonym)) ? synonym : NULL;
 }
 
 /*
@@ -217,7 +226,9 @@ parameters_resolve(struct conf_reader *self, json_t *json, const struct json_pat
     backup->has_former_place = is_local && used && openviking_may_ignore(kind, used, &parameters);
     backup->kind = memory_print("%s", kind->kind);
     backup->is_volatile = strcmp(kind->kind, "memory") == 0 || strcmp(kind->kind, "null") == 0;
-    backup->max_bytes = parameters.max_bytes;
+    backup->is_cache = backup->serves_reads && strcmp(kind->kind, "memory") == 0;
+    backup->max_bytes =
+        backup->is_cache && parameters.max_bytes == 0 ? CACHE_BYTES : parameters.max_bytes;
     backup->refill = parameters.refill;
     if (is_local)
         resolve_local(self, at_item, &where, &parameters, backup);

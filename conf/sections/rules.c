@@ -236,6 +236,6 @@ read_excludes(struct conf_reader *self, json_t *item, const struct json_path *at
                 "use storage.agfs.redirects",
                 show_text(backup->name, &shown));
     }
-    if (json_array_size(list) > 0 && !backup->receives)
+    if (json_array_size(list) > 0 && !backup->receives && !backup->is_cache)
         warn_about(self, &where, "has no effect: this backup does not receive writes anyway");
 }

@@ -82,6 +82,8 @@ backup_json(const struct monitored_backup *backup, const struct health *health, 
             space_json(backup->space)));
     json_object_set_new(json, "is_paused", json_boolean(status->is_paused));
     json_object_set_new(json, "faults", json_integer((json_int_t) status->faults));
+    json_object_set_new(json, "read_hits", json_integer((json_int_t) status->read_hits));
+    json_object_set_new(json, "read_misses", json_integer((json_int_t) status->read_misses));
     json_object_update_new(json,
         json_pack("{s:o, s:I, s:I, s:I}", "whole_s",
             seconds_json(status->whole_ms == UINT64_MAX ? -1 : (double) status->whole_ms / 1000),

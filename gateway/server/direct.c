@@ -21,7 +21,7 @@ int
 direct_root(const struct conf *conf)
 {
     if (strcmp(conf->primary.kind, "local") != 0 || conf->primary.is_encrypted ||
-        conf->has_redirects || conf->cluster.name)
+        conf->has_redirects || conf->has_read_backups || conf->cluster.name)
         return -1;
     return disk->openat(AT_FDCWD, conf->primary.place, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
 }

@@ -6,7 +6,8 @@
  *
  * The primary has every change before the client gets the answer.  So a file of a local primary is
  * equal to the server's answer, unless the file is encrypted, redirected or damaged. In a cluster,
- * only the server knows whether this node still leads.
+ * only the server knows whether this node still leads. If backups serve reads, the server chooses
+ * the source.
  */
 
 #include "conf/conf.h"

@@ -1,3 +1,4 @@
+#include "backends/shorthand.h"
 #include "tests/backends/support/contract.h"
 
 #include "base/memory.h"
@@ -149,13 +150,18 @@ unfinished_puts_take_space_and_give_it_back(void)
     struct act first, second;
     const struct change change = { .kind = PUT, .path = "/f", .size = 2000, .mode = 0644 };
 
+    check(put(&scene, "/f", "old") == DONE);
     act_begin(&first, &scene, change);
     act_begin(&second, &scene, change);
     act_write(&first, bytes, 1999);
-    act_write(&second, bytes, 1999);
-    check(act_wait(&second) == RETRY && second.report.cause == CAUSE_NO_SPACE);
+    act_write(&second, bytes, sizeof bytes);
+    check(act_wait(&second) == DONE); /* and is evicted at once */
+    check(backend_lookup(scene.kind, scene.backend, "/f", &(struct entry){ 0 }, &scene.report) ==
+        REFUSED);
     act_cancel(&first);
     check(put_bytes(&scene, "/g", bytes, sizeof bytes, 0644) == DONE);
+    check(backend_lookup(scene.kind, scene.backend, "/g", &(struct entry){ 0 }, &scene.report) ==
+        DONE);
     scene.kind->close(&scene.backend);
 }
 

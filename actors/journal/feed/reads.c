@@ -5,7 +5,8 @@
  * such a copy is as new as any version that a client has seen. A client may also allow an older
  * copy. Its age counts from the last moment at which the backup had all rows.
  *
- * A backup that receives no changes is managed by its operator. Its files are meant to be served.
+ * A backup that has never received changes is managed by its operator. Its files are meant to be
+ * served. A backup that no longer receives changes gets no STALE, so its copy needs the row's hash.
  */
 #include "actors/journal/feed/feed_internal.h"
 
@@ -92,6 +93,10 @@ may_serve(struct journal *self, unsigned b, const struct message_route *m,
         find_age(self, b, row->path, &stale.stale);
         if (stale.stale.stale_ms > m->stale_ms)
             return false;
+    } else if (self->backups[b].is_fresh) {
+        return false; /* has only cached blocks */
+    } else if (self->backups[b].place_id[0]) {
+        return true;
     }
     if (stale.stale.seq < m->min_seq)
         return false;
@@ -111,24 +116,23 @@ on_route(void *arg, struct envelope *envelope)
         .ahead = m->min_seq > 0 && !is_applied(self, m->min_seq) };
     const bool is_quiet = routed.seq == self->next_seq - 1;
     struct bytes stales = { NULL, 0, 0 };
-    struct fingerprint wanted;
     struct catalog_row row;
     struct body body;
 
     catalog_row_get(self->catalog, path, &row);
-    wanted = row_fingerprint(&row);
-    routed.wanted = is_quiet ? fingerprint_view(&wanted) : view_of("");
     for (unsigned b = 0; b < self->backup_count; b++) {
         if (!self->backups[b].serves_reads)
             continue;
         if ((is_quiet || m->stale_ms > 0 || !self->backups[b].receives) &&
             may_serve(self, b, m, &row, &stales))
             routed.copies |= UINT64_C(1) << b;
-        else
-            routed.refused |= UINT64_C(1) << b;
+        if (self->conf->backups[b].is_cache &&
+            !rules_cache_exclusion(self->conf, b, path, row.size))
+            routed.caches |= UINT64_C(1) << b;
     }
     body_take(&body, &stales);
-    host_post(self->host, "router", &(struct message){ .tag = ROUTED, .routed = routed }, &body);
+    host_post(self->host, m->for_reader ? "reader" : "router",
+        &(struct message){ .tag = ROUTED, .routed = routed }, &body);
     free(path);
 }
 

@@ -44,12 +44,12 @@ pack(struct packing *p, const struct message *message)
 }
 
 static struct message_reads
-reads_of(struct view reads, const char *backup)
+reads_of(struct view reads, uint64_t serial)
 {
     struct message message;
 
     while (message_next(&reads, &message))
-        if (message.tag == READS && view_is(message.reads.backup, backup))
+        if (message.tag == READS && message.reads.backup == serial)
             return message.reads;
     return (struct message_reads){ 0 };
 }
@@ -58,7 +58,7 @@ static void
 pack_lag(struct packing *p, unsigned b)
 {
     struct journal *self = p->journal;
-    const struct message_reads reads = reads_of(p->reads, self->backups[b].name);
+    const struct message_reads reads = reads_of(p->reads, self->conf->backups[b].serial);
     const struct backlog *backlog = feed_backlog(self, b);
     struct report reason;
     const enum backup_state state = status_state(self, b, backlog, &reason);

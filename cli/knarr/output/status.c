@@ -34,6 +34,15 @@ print_older(const struct knarr_backup_status *status)
             status->left_out == 1 ? "file was" : "files were");
 }
 
+static void
+print_reads(const struct knarr_backup_status *status)
+{
+    if (status->read_hits + status->read_misses > 0)
+        printf("    reads: %" PRIu64 " %s, %" PRIu64 " %s\n", status->read_hits,
+            status->read_hits == 1 ? "hit" : "hits", status->read_misses,
+            status->read_misses == 1 ? "miss" : "misses");
+}
+
 static const char *
 whole_text(const struct knarr_backup_status *status, char text[TEXT_FIELD_BYTES])
 {
@@ -57,6 +66,7 @@ status_backup(void *context, const struct knarr_backup_status *status)
         status->quarantined, status->dead, whole_text(status, whole), status->backup, status->kind);
     print_oldest(status);
     print_older(status);
+    print_reads(status);
     if (status->versions_bytes > 0)
         printf("    %s of versions, kept for %" PRIu64 " %s\n",
             size_text(status->versions_bytes, bytes), status->keep_days,

@@ -41,10 +41,9 @@ static bool
 may_answer(const char *path, uint64_t stale_ms, uint64_t min_seq)
 {
     journal_send(
-        (struct message){ .tag = ROUTE, .route = { 1, view_of(path), stale_ms, min_seq } });
+        (struct message){ .tag = ROUTE, .route = { 1, view_of(path), stale_ms, min_seq, false } });
     check(journal_receive(to_router)->tag == ROUTED);
     routed = envelope_message(journal_received)->routed;
-    check(routed.copies + routed.refused == 1);
     return routed.copies == 1;
 }
 

@@ -1,5 +1,6 @@
 #include "tests/actors/support/reads_fixture.h"
 
+#include "actors/reader/reader.h"
 #include "actors/router/router.h"
 #include "backends/shorthand.h"
 #include "base/memory.h"
@@ -18,8 +19,8 @@ struct envelope *fixture_received, *fixture_answer;
 
 static struct conf *conf;
 static struct catalog *catalog;
-static struct actor *router;
-static zsock_t *to_actor, *client;
+static struct actor *router, *reader;
+static zsock_t *to_router, *to_reader, *client;
 
 /* ---- a router and its peers ------------------------------------------------------------------ */
 
@@ -33,7 +34,7 @@ configure(void)
         "{\"name\": \"last\", \"backend\": \"local\", \"local\": {\"local_dir\": \"%s/last\"},"
         " \"operations\": [{\"operation\": \"read\", \"priority\": 20},"
         " {\"operation\": \"write\", \"priority\": 1}]},"
-        "{\"name\": \"first\", \"backend\": \"memory\","
+        "{\"name\": \"first\", \"backend\": \"null\","
         " \"operations\": [{\"operation\": \"read\", \"priority\": 10},"
         " {\"operation\": \"write\", \"priority\": 1}]},"
         "{\"name\": \"own\", \"backend\": \"local\", \"local\": {\"local_dir\": \"%s/own\"},"
@@ -83,7 +84,8 @@ fixture_send(struct message message, struct view bytes)
     struct body body;
 
     body_copy(&body, bytes);
-    check(message_send(zsock_resolve(to_actor), view_of(""), &message, &body));
+    check(message_send(zsock_resolve(message.tag == PAGE_RESPONSE ? to_router : to_reader),
+        view_of(""), &message, &body));
 }
 
 void
@@ -106,7 +108,13 @@ client_next(void)
 void
 fixture_scan(void)
 {
+    struct catalog_row row;
+
     scan_into(&catalog, "local", conf->primary.place);
+    if (!catalog_row_get(catalog, "/default/resources/a", &row))
+        return;
+    content_hash_of(view_of("primary"), row.hash);
+    catalog_row_put(catalog, &row);
 }
 
 void
@@ -135,7 +143,11 @@ fixture_begin(void)
     fixture_verifier = inbox_open("verifier");
     router = actor_start(&router_actor, "router", &args, &report);
     check(router);
-    to_actor = zsock_new_push(">inproc://knarr/router");
+    reader = actor_start(&reader_actor, "reader",
+        &(struct reader_args){ args.primary_kind, args.primary, conf, catalog }, &report);
+    check(reader);
+    to_reader = zsock_new_push(">inproc://knarr/reader");
+    to_router = zsock_new_push(">inproc://knarr/router");
     client = zsock_new_dealer(conf->endpoint);
     client_request((struct message){ .tag = GREET, .greet = { .protocol = 1 } });
     check(client_next()->tag == WELCOME);
@@ -149,7 +161,9 @@ fixture_end(void)
     envelope_close(&fixture_received);
     envelope_close(&fixture_answer);
     zsock_destroy(&client);
-    zsock_destroy(&to_actor);
+    zsock_destroy(&to_router);
+    zsock_destroy(&to_reader);
+    actor_stop(&reader);
     actor_stop(&router);
     catalog_close(&catalog);
     inbox_close(&fixture_journal);
@@ -164,7 +178,9 @@ fixture_end(void)
 struct message_route
 read_with(struct message_read read, struct message_routed routed)
 {
+    const struct message own = { .tag = STALE, .stale = { OWN, UINT64_MAX, 0 } };
     struct message_route route;
+    char packed[64];
 
     read.id = 1;
     read.uri = view_of(FILE_URI);
@@ -173,15 +189,15 @@ read_with(struct message_read read, struct message_routed routed)
     check(envelope_message(fixture_next(fixture_journal))->tag == ROUTE);
     route = envelope_message(fixture_received)->route;
     routed.request = route.request;
-    routed.copies = 7 & ~routed.refused;
-    fixture_send((struct message){ .tag = ROUTED, .routed = routed }, view_of(""));
+    fixture_send((struct message){ .tag = ROUTED, .routed = routed },
+        (struct view){ packed, message_pack(&own, packed, sizeof packed) });
     return route;
 }
 
 void
 read_from_all(void)
 {
-    read_with((struct message_read){ 0 }, (struct message_routed){ 0 });
+    read_with((struct message_read){ 0 }, (struct message_routed){ .copies = ALL });
 }
 
 uint64_t
@@ -247,7 +263,7 @@ counted(unsigned copy, struct message_primary_status *primary_status)
     while (message_next(&body, &message))
         if (message.tag == PRIMARY_STATUS)
             *primary_status = message.primary_status;
-        else if (view_is(message.reads.backup, conf->backups[copy].name))
+        else if (message.reads.backup == copy)
             reads = message.reads;
     fixture_send(
         (struct message){ .tag = PAGE_RESPONSE,

@@ -2,7 +2,7 @@
 #define TESTS_ACTORS_SUPPORT_READS_FIXTURE_H
 
 /*
- * reads_fixture - a router with one client. The test acts as the journal and as the verifier for
+ * reads_fixture - a router, a reader and one client. The test acts as the journal and as the verifier for
  * three backups that serve reads. The clock stands still (still_clock.h).
  *
  *     fixture_begin();
@@ -15,8 +15,8 @@
 
 #include "actors/runtime/actor.h"
 
-/* Indexes of the copies. The router asks in the order of priority: first, last, own. */
-enum { LAST, FIRST, OWN, COPIES };
+/* Indexes of the copies. The reader asks in the order of priority: first, last, own. */
+enum { LAST, FIRST, OWN, COPIES, ALL = (1 << COPIES) - 1 };
 
 enum { HOUR_MS = 3600000 }; /* max_staleness_ms in the configuration */
 
@@ -31,10 +31,10 @@ void fixture_begin(void);
 void fixture_end(void);
 void fixture_scan(void); /* the rows follow the primary's files */
 struct envelope *fixture_next(struct inbox *);
-void fixture_send(struct message, struct view body); /* to the router */
+void fixture_send(struct message, struct view body); /* as the journal or the verifier */
 
 /*
- * The client reads the file, and the journal names the copies that may not answer. Returns the
+ * The client reads the file, and the journal names the copies that may answer. Returns the
  * query to the journal.
  */
 struct message_route read_with(struct message_read, struct message_routed);

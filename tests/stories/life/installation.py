@@ -17,6 +17,7 @@ from support import TIMEOUT_SECONDS, Site, backup, content_of, replace, same, tr
 import knarr
 
 WORKER = "w"
+CACHE = {"name": "cache", "backend": "memfs", "operations": [{"operation": "read", "priority": 10}]}
 POLL_SECONDS_MAX = 2
 
 
@@ -201,6 +202,8 @@ class Installation:
         shutil.copytree(self.site.path("keys"), os.path.join(directory, "keys"))
         with self.frozen():
             for item in conf["storage"]["agfs"]["backups"]["items"]:
+                if item == CACHE:
+                    continue
                 item.update(self.disk_item(item["name"]))
                 subprocess.run(["cp", "-a", self.disk(item["name"]), os.path.join(directory, item["name"])], check=True)
         with contextlib.closing(Site(self.site.programs, directory)) as site:

@@ -19,7 +19,7 @@ FIRST_WRITES = 5
 
 # One life with every step, so that a short run does not depend on luck.
 TOUR = """
-    begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; mark;
+    begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; add_cache; mark;
     pause a; remove mail; check; resume a; undo 0; detach b; move home old; kill_server; attach b; kill_worker;
     add_backup c; remove_backup c; damage primary old/1.txt flip; repair; prune a; restart; replace_disk b; lose_catalog;
     promote w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; restore files settled;

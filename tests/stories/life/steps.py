@@ -14,7 +14,7 @@ import shutil
 
 import checks
 import recovery
-from installation import poll
+from installation import CACHE, poll
 from life import Abandoned
 from model import RULES, Files, Mark, is_within
 from recovery import recover, recover_and_apply_plan, restart
@@ -158,6 +158,12 @@ def remove_backup(life, name):
     model.backups.remove(name)
     model.excludes.pop(name, None)
     life.is_rearranged = True
+
+
+def add_cache(life):
+    """The model has no cache, because a cache changes no answer."""
+    require(CACHE["name"] not in life.real.states())
+    life.real.knarr("config", "set", "storage.agfs.backups.items[]", json.dumps(CACHE))
 
 
 def add_backup(life, name):
@@ -418,6 +424,7 @@ STEPS = [
     Row("outages", 0, attach),
     Row("backups", 1, remove_backup, "{backup}", later="add_backup {backup}"),
     Row("backups", 1, add_backup, "c", later="remove_backup {backup}"),
+    Row("backups", 1, add_cache),
     Row("disks", 1, replace_disk, "{backup}"),
     Row("excludes", 1, exclude, "{backup} {rule}", later="apply_plan"),
     Row("redirects", 1, redirect, "{rule} {backups}", later="apply_plan"),

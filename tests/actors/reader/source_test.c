@@ -1,5 +1,5 @@
 /*
- * backup_reads_test - the order in which the router asks copies for a file, and the handling of
+ * source_test - the order in which the reader asks copies for a file, and the handling of
  * their answers.
  */
 
@@ -34,10 +34,10 @@ static void
 a_stale_backup_is_not_asked(void)
 {
     fixture_begin();
-    read_with((struct message_read){ 0 }, (struct message_routed){ .refused = 1 << FIRST });
+    read_with((struct message_read){ 0 }, (struct message_routed){ .copies = ALL & ~(1 << FIRST) });
     reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
     check(client_gets("last", "last"));
-    read_with((struct message_read){ 0 }, (struct message_routed){ .refused = 7 });
+    read_with((struct message_read){ 0 }, (struct message_routed){ .copies = 0 });
     check(client_gets("primary", "primary"));
     fixture_end();
 }
@@ -66,7 +66,7 @@ a_failed_backup_is_skipped_during_its_backoff(void)
     fixture_end();
 }
 
-/* The router discards the late answer, because the request has gone to the next copy. */
+/* The reader discards the late answer, because the request has gone to the next copy. */
 static void
 a_slow_backup_is_skipped_until_it_answers(void)
 {
@@ -99,11 +99,15 @@ a_backup_with_another_version_is_skipped(void)
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "one");
     check(client_gets("one", "first"));
     version = envelope_message(fixture_answer)->content.version;
-    read_with((struct message_read){ .version = version }, (struct message_routed){ 0 });
-    reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "longer");
-    reply(asked(LAST), LAST, DONE, CAUSE_NONE, "two"); /* same size and same time */
-    check(client_gets("two", "last"));
-    read_with((struct message_read){ .version = version }, (struct message_routed){ .refused = 7 });
+    read_with((struct message_read){ .version = version }, (struct message_routed){ .copies = 0 });
+    check(client_gets("primary", "primary"));
+    read_with((struct message_read){ .version = version },
+        (struct message_routed){ .copies = 1 << OWN });
+    reply(asked(OWN), OWN, DONE, CAUSE_NONE, "longer");
+    has_none(OWN); /* no marker */
+    check(client_gets("primary", "primary"));
+    read_with((struct message_read){ .version = version + 2 },
+        (struct message_routed){ .copies = 1 << FIRST });
     check(client_gets_error(RETRY, CAUSE_CONFLICT));
     fixture_end();
 }
@@ -118,19 +122,26 @@ a_file_is_not_missing_while_an_external_backup_fails(void)
     check(remove(path) == 0);
     fixture_scan();
     read_from_all();
-    has_none(FIRST);
-    has_none(LAST);
     has_none(OWN);
     check(client_gets_error(REFUSED, CAUSE_NOT_FOUND));
     read_from_all();
-    has_none(FIRST);
-    has_none(LAST);
     fails(OWN);
     check(client_gets_error(RETRY, CAUSE_NETWORK));
     read_from_all(); /* the failed copy backs off */
-    has_none(FIRST);
-    has_none(LAST);
     check(client_gets_error(RETRY, CAUSE_NETWORK));
+    fixture_end();
+}
+
+static void
+a_read_only_backup_with_a_marker_needs_the_recorded_hash(void)
+{
+    fixture_begin();
+    read_with((struct message_read){ 0 }, (struct message_routed){ .copies = 1 << OWN });
+    reply(asked(OWN), OWN, DONE, CAUSE_NONE, "old");
+    reply(asked(OWN), OWN, DONE, CAUSE_NONE, "m"); /* the marker */
+    reply(asked(OWN), OWN, REFUSED, CAUSE_DAMAGED, "");
+    check(envelope_message(fixture_received)->read_backup.wanted.length > 0);
+    check(client_gets("primary", "primary"));
     fixture_end();
 }
 
@@ -153,7 +164,7 @@ each_read_says_how_old_an_answer_may_be(void)
         struct message_read read = { .consistency = rows[i].consistency,
             .stale_ms = rows[i].stale_ms,
             .min_seq = i };
-        struct message_route route = read_with(read, (struct message_routed){ .refused = 7 });
+        struct message_route route = read_with(read, (struct message_routed){ .copies = 0 });
 
         check(route.stale_ms == rows[i].wanted_ms && route.min_seq == i);
         check(client_gets("primary", "primary"));
@@ -175,7 +186,7 @@ a_min_seq_in_the_future_is_refused(void)
     check(client_gets_error(REFUSED, CAUSE_INVALID_ARGUMENT));
     read_with((struct message_read){ .min_seq = 9, .consistency = 4 },
         (struct message_routed){ 0 });
-    check(client_gets("primary", "primary")); /* the router asked only the journal */
+    check(client_gets("primary", "primary")); /* the reader asked only the journal */
     fixture_end();
 }
 
@@ -183,7 +194,7 @@ static void
 an_answer_reports_its_staleness(void)
 {
     struct message stale = { .tag = STALE, .stale = { .backup = LAST, .stale_ms = 70, .seq = 3 } };
-    struct message routed = { .tag = ROUTED, .routed = { .copies = 7, .seq = 8 } };
+    struct message routed = { .tag = ROUTED, .routed = { .copies = ALL, .seq = 8 } };
     const struct message_content *content;
     char packed[64];
 
@@ -197,7 +208,7 @@ an_answer_reports_its_staleness(void)
     check(client_gets("last", "last"));
     content = &envelope_message(fixture_answer)->content;
     check(content->stale_ms == 70 && content->seq == 3);
-    read_with((struct message_read){ 0 }, (struct message_routed){ .seq = 8 });
+    read_with((struct message_read){ 0 }, (struct message_routed){ .copies = ALL, .seq = 8 });
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "first");
     check(client_gets("first", "first"));
     content = &envelope_message(fixture_answer)->content;
@@ -217,7 +228,7 @@ a_read_adds_to_one_counter_of_each_backup_in_turn(void)
     read_from_all();
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "first");
     client_next();
-    read_with((struct message_read){ 0 }, (struct message_routed){ .refused = 1 << FIRST });
+    read_with((struct message_read){ 0 }, (struct message_routed){ .copies = ALL & ~(1 << FIRST) });
     reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
     client_next();
     read_from_all();
@@ -246,7 +257,7 @@ a_read_adds_to_one_counter_of_each_backup_in_turn(void)
 static void
 a_route_of_another_configuration_is_asked_for_again(void)
 {
-    struct message_routed routed = { .copies = 1 << LAST, .refused = 7 & ~(1 << LAST) };
+    struct message_routed routed = { .copies = 1 << LAST };
 
     fixture_begin();
     read_with((struct message_read){ 0 }, (struct message_routed){ .read_ns = 1 });
@@ -267,6 +278,8 @@ static const struct test tests[] = {
     { "a backup with another version is skipped", a_backup_with_another_version_is_skipped },
     { "a file is not missing while an external backup fails",
         a_file_is_not_missing_while_an_external_backup_fails },
+    { "a read-only backup with a marker needs the recorded hash",
+        a_read_only_backup_with_a_marker_needs_the_recorded_hash },
     { "each read says how old an answer may be", each_read_says_how_old_an_answer_may_be },
     { "a min_seq in the future is refused", a_min_seq_in_the_future_is_refused },
     { "an answer reports its staleness", an_answer_reports_its_staleness },

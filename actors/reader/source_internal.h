@@ -1,0 +1,44 @@
+#ifndef ACTORS_READER_SOURCE_INTERNAL_H
+#define ACTORS_READER_SOURCE_INTERNAL_H
+
+/*
+ * source_internal - shared by the two parts of source.h.
+ *
+ *     source.c   chooses the source; reads from the backups that serve reads
+ *     origin.c   reads from the last source: the primary, or the backups that stand in
+ */
+
+#include "actors/reader/source.h"
+
+enum { LAST_TIMEOUT_MS = 10000 }; /* for the last backup that may have the content */
+
+/* One call of source_read(). */
+struct job {
+    struct sources *all;
+    struct fiber *fiber;
+    enum source_choice choice;
+    const struct source_options *options;
+    struct reading *reading;
+    struct report *report;
+    struct source_receipt receipt;
+    struct file file;
+    struct read_order *order;           /* held */
+    struct envelope *routed;            /* or NULL */
+    const struct conf_backend *unheard; /* did not answer, and may have files of its own */
+    bool repairs, is_edited;            /* as in LOCATE */
+    bool begins_again;
+};
+
+/*
+ * Wait for the answer to the newest ticket. `backup` is 0, or 1 + the serial number of a backup
+ * whose HASHING extends the wait. NULL: a timeout, or the reader ends.
+ */
+struct envelope *job_await(struct job *, uint64_t backup, uint64_t due_ms);
+enum outcome job_begin_again(struct job *);
+/* Return the backup's turn among the backups that may answer now; else BACKUPS_MAX. */
+size_t job_turn_of(const struct job *, uint64_t serial);
+
+enum outcome origin_read(struct job *);
+void origin_ask_for_repair(const struct job *); /* the primary's file has another hash */
+
+#endif

@@ -1,0 +1,141 @@
+/*
+ * named_reads - reads and listings of a backup that the client names. No other place answers.
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "base/clock.h"
+
+#include <utlist.h>
+
+enum { NAMED_MS = 30000 }; /* longer than any store's retries */
+
+static void
+ask_named(struct request *r, struct view backup, struct message *request)
+{
+    const struct conf *conf = r->router->conf;
+    struct report report;
+    unsigned b = 0;
+
+    while (b < conf->backup_count && !view_is(backup, conf->backups[b].name))
+        b++;
+    if (b == conf->backup_count) {
+        report_set(&report, REFUSED, CAUSE_NOT_FOUND, "there is no backup '%.*s'", VIEW(backup));
+        request_answer(r, REFUSED, &report);
+        return;
+    }
+    r->named = &conf->backups[b];
+    r->due_ms = clock_ms() + NAMED_MS;
+    DL_APPEND2(r->router->named_reads, r, named_prev, named_next);
+    host_wake_at(r->router->host, r->router->named_reads->due_ms);
+    request->browse.backup = r->named->serial; /* the same field as in READ_BACKUP */
+    host_post(r->router->host, "verifier", request, NULL);
+}
+
+void
+named_reads_read(struct request *r, const struct message_read_copy *m)
+{
+    r->version = m->version;
+    ask_named(r, m->backup,
+        &(struct message){
+            .tag = READ_BACKUP,
+            .read_backup = { .request = r->number,
+                .path = view_of(r->path),
+                .offset = m->offset,
+                .length = m->length },
+        });
+}
+
+void
+named_reads_list(struct request *r, const struct message_list_copy *m)
+{
+    ask_named(r, m->backup,
+        &(struct message){
+            .tag = BROWSE,
+            .browse = { .request = r->number,
+                .path = view_of(r->path),
+                .after = m->after,
+                .limit = m->limit,
+                .detailed = m->detailed },
+        });
+}
+
+void
+on_backup_response(void *arg, struct envelope *envelope)
+{
+    const struct message_backup_response *m = &envelope_message(envelope)->backup_response;
+    const uint64_t version = read_version(m->size, m->mtime_ns);
+    struct request *r = request_find(arg, m->request);
+    struct report report = { .cause = m->cause };
+
+    if (!r)
+        return;
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (m->outcome != DONE) {
+        request_failed(r, m->outcome, &report);
+    } else if (r->version != 0 && r->version != version) {
+        report_set(&report, RETRY, CAUSE_CONFLICT, "replaced");
+        request_failed(r, RETRY, &report);
+    } else {
+        request_end(r,
+            &(struct message){ .tag = CONTENT,
+                .content = { .id = r->id,
+                    .offset = m->offset,
+                    .size = m->size,
+                    .version = version,
+                    .mode = m->mode,
+                    .mtime_ns = m->mtime_ns,
+                    .source = view_of(r->named->name) } },
+            envelope_body(envelope));
+    }
+}
+
+void
+named_reads_forget(struct request *r)
+{
+    if (r->named)
+        DL_DELETE2(r->router->named_reads, r, named_prev, named_next);
+    r->named = NULL;
+}
+
+/* Fail the overdue requests to named backups. A place can hang, as on a dead file server. */
+void
+named_reads_expire(struct router *self)
+{
+    struct report report;
+
+    while (self->named_reads && self->named_reads->due_ms <= clock_ms()) {
+        report_set(&report, RETRY, CAUSE_TIMEOUT, "backup '%s' does not answer",
+            self->named_reads->named->name);
+        request_failed(self->named_reads, RETRY, &report);
+    }
+    if (self->named_reads)
+        host_wake_at(self->host, self->named_reads->due_ms);
+}
+
+/* Find the request's backup in the new configuration, or fail the request. */
+static void
+renew_named(struct request *r)
+{
+    const struct conf *conf = r->router->conf;
+    const unsigned b = conf_index_of(conf, r->named->serial);
+    struct report report;
+
+    if (b < conf->backup_count) {
+        r->named = &conf->backups[b];
+        return;
+    }
+    report_set(&report, RETRY, CAUSE_BUSY, "the configuration changed meanwhile");
+    request_failed(r, RETRY, &report);
+}
+
+void
+named_reads_reconfigure(struct router *self)
+{
+    struct request *r, *next;
+
+    DL_FOREACH_SAFE2(self->named_reads, r, next, named_next)
+    {
+        renew_named(r);
+    }
+}
