@@ -158,13 +158,22 @@ read_file(struct backup *self, struct fiber *fiber, struct access *access,
     return outcome;
 }
 
-/* The later pages of a listing, held for a walker in another process. */
+/* State for a walker in another process: the later pages of a listing, or the keys read ahead. */
 struct bookmark {
     struct bookmark *prev, *next;
     struct names names;
+    struct flat_listing flat; /* only with an empty path */
     uint64_t until_ms;
     char path[];
 };
+
+static void
+bookmark_free(struct bookmark *bookmark)
+{
+    names_free(&bookmark->names);
+    flat_listing_fini(&bookmark->flat);
+    free(bookmark);
+}
 
 static void
 drop_oldest_bookmark(struct backup *self)
@@ -172,8 +181,7 @@ drop_oldest_bookmark(struct backup *self)
     struct bookmark *bookmark = self->bookmarks;
 
     DL_DELETE(self->bookmarks, bookmark);
-    names_free(&bookmark->names);
-    free(bookmark);
+    bookmark_free(bookmark);
 }
 
 void
@@ -183,58 +191,67 @@ bookmarks_drop(struct backup *self)
         drop_oldest_bookmark(self);
 }
 
-/* Continue the listing that has stopped at this name. Returns zeros if there is none. */
-static struct names
-take_bookmark(struct backup *self, const char *path, const char *after)
+static const char *
+last_name(const struct bookmark *bookmark)
 {
-    struct names names = { 0 };
-
-    for (struct bookmark *bookmark = self->bookmarks; bookmark; bookmark = bookmark->next)
-        if (strcmp(bookmark->path, path) == 0 && strcmp(bookmark->names.last, after) == 0) {
-            names = bookmark->names;
-            DL_DELETE(self->bookmarks, bookmark);
-            free(bookmark);
-            break;
-        }
-    return names;
+    return bookmark->names.last ? bookmark->names.last : "";
 }
 
-/* Remember an unfinished listing. An abandoned listing at the same name is dropped. */
-static void
-add_bookmark(struct backup *self, const char *path, struct names take)
+/* Continue the listing that has stopped at this name, or else return a new bookmark. */
+static struct bookmark *
+take_bookmark(struct backup *self, const char *path, const char *after)
 {
-    struct bookmark *bookmark = memory_new(sizeof *bookmark + strlen(path) + 1);
-    struct names older = take_bookmark(self, path, take.last);
+    struct bookmark *bookmark;
+
+    for (bookmark = self->bookmarks; bookmark; bookmark = bookmark->next)
+        if (strcmp(bookmark->path, path) == 0 && strcmp(last_name(bookmark), after) == 0) {
+            DL_DELETE(self->bookmarks, bookmark);
+            return bookmark;
+        }
+    bookmark = memory_new(sizeof *bookmark + strlen(path) + 1);
+    strcpy(bookmark->path, path);
+    return bookmark;
+}
+
+/* Keep the bookmark if its listing goes on. An abandoned listing at the same name is dropped. */
+static void
+return_bookmark(struct backup *self, struct bookmark *bookmark, bool goes_on)
+{
     size_t count;
 
-    names_free(&older);
-    bookmark->names = take;
+    if (!goes_on) {
+        bookmark_free(bookmark);
+        return;
+    }
+    bookmark_free(take_bookmark(self, bookmark->path, last_name(bookmark)));
     bookmark->until_ms = clock_ms() + BOOKMARK_MS;
-    strcpy(bookmark->path, path);
     DL_APPEND(self->bookmarks, bookmark);
     DL_COUNT(self->bookmarks, bookmark, count);
     if (count > BOOKMARKS_MAX)
         drop_oldest_bookmark(self);
 }
 
+/* List one page. The root begins a new walk, which must not see the keys of an earlier walk. */
 static enum outcome
-list(struct backup *self, struct fiber *fiber, struct access *access, uint64_t limit,
-    struct report *report)
+list(struct backup *self, struct fiber *fiber, struct access *access,
+    const struct message_access *m, struct report *report)
 {
-    struct names names = take_bookmark(self, access->path, access->after);
+    struct bookmark *walk = m->reads_ahead ? take_bookmark(self, "", "") : NULL;
+    struct bookmark *directory = take_bookmark(self, access->path, access->after);
+    struct names *names = &directory->names;
     const enum outcome outcome = blocking_list(backup_place(self, fiber),
         &(struct listing){ .path = access->path,
-            .after = names.last ? NULL : access->after,
-            .limit = limit > 0 && limit < NAMES_MAX ? (size_t) limit : NAMES_MAX },
-        &names, report);
+            .after = names->last ? NULL : access->after,
+            .limit = m->limit > 0 && m->limit < NAMES_MAX ? (size_t) m->limit : NAMES_MAX,
+            .flat = walk ? &walk->flat : NULL },
+        names, report);
 
-    for (size_t i = 0; i < names.count; i++)
-        found_pack(names.at[i].name, &names.at[i].entry, NULL, &access->body);
-    access->answer.more = names.has_more;
-    if (names.has_more)
-        add_bookmark(self, access->path, names);
-    else
-        names_free(&names);
+    for (size_t i = 0; i < names->count; i++)
+        found_pack(names->at[i].name, &names->at[i].entry, NULL, &access->body);
+    access->answer.more = names->has_more;
+    return_bookmark(self, directory, names->has_more);
+    if (walk)
+        return_bookmark(self, walk, outcome == DONE && !view_is(m->path, "/"));
     return outcome;
 }
 
@@ -332,7 +349,7 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     if (outcome == DONE && m->kind < ACCESS_LOOKUP)
         outcome = change(self, access, m, report);
     else if (outcome == DONE && m->kind == ACCESS_LIST)
-        outcome = list(self, fiber, access, m->limit, report);
+        outcome = list(self, fiber, access, m, report);
     else if (outcome == DONE && m->kind == ACCESS_PRUNE)
         outcome = versions_prune(self, fiber, &access->pruned, report);
     else if (outcome == DONE && m->kind == ACCESS_SPACE)

@@ -288,7 +288,8 @@ proxy_list(struct backend *self, struct fiber *fiber, const struct listing *list
     struct call call = { .asked = { .kind = ACCESS_LIST,
                              .path = view_of(listing->path),
                              .after = view_of(names->last),
-                             .limit = listing->limit } };
+                             .limit = listing->limit,
+                             .reads_ahead = listing->flat != NULL } };
     enum outcome outcome = ask(self, fiber, &call, report);
 
     names->has_more = call.answer.more;

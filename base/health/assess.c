@@ -291,7 +291,7 @@ assess_backups(const struct health_facts *facts, struct health *health)
 static const char *const finding_phrases[HEALTH_CODES] = {
     [HEALTH_FILES_MISSING] = "missing",
     [HEALTH_FILES_DAMAGED] = "damaged",
-    [HEALTH_FILES_DIFFERENT] = "with another size, time or mode",
+    [HEALTH_FILES_DIFFERENT] = "with another size, time, mode or ETag",
     [HEALTH_FILES_CHANGED] = "changed by another program",
     [HEALTH_FILES_ADDED] = "added by another program",
     [HEALTH_FILES_BLOCKED] = "with a foreign file, link or directory in the way",

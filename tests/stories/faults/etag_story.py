@@ -193,6 +193,12 @@ def cheap_scans(site, service):
         has(site.knarr("verify"), "store: 43 files, no findings")
         requests = proxy.count()
         assert sum(requests.values()) <= 12, requests
+        same(site.stop(), 0)
+        shutil.rmtree(site.path("data"))
+        put_foreign(service, "d/9/unlisted", b"1")
+        has(site.run("restore").stdout.decode(), "d/9/unlisted")
+        others = [request for request in proxy.count().elements() if "/openviking/" not in request]
+        assert len(others) <= 20, others
 
 
 def replace_with_same_metadata(service, key, data):
