@@ -6,6 +6,7 @@
  * the bytes in the order of the file.
  */
 
+#include "client/backups/earlier.h"
 #include "client/change.h"
 
 enum { IN_FLIGHT = 4 };
@@ -19,6 +20,7 @@ struct get {
     struct knarr *session;
     struct ending ending;
     const char *uri;
+    struct view row; /* of an earlier version; or empty */
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size);
     void *context;
     uint64_t next, end; /* the range without a READ */
@@ -66,7 +68,11 @@ send_read(struct get *self)
             .verifies = self->options->verifies,
         },
     };
-    if (self->options->backup)
+    if (self->row.length > 0)
+        message = (struct message){ .tag = READ_PAST,
+            .read_past = { part->id, view_of(self->uri), view_of(self->options->backup), self->row,
+                part->offset, part->length } };
+    else if (self->options->backup)
         message = (struct message){
             .tag = READ_COPY,
             .read_copy = {
@@ -216,25 +222,16 @@ run(struct get *self)
     return outcome;
 }
 
-enum knarr_outcome
-knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t length,
-    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_read_options *options, struct knarr_result *result)
+static enum knarr_outcome
+get_range(struct get self, uint64_t offset, uint64_t length, struct knarr_result *result)
 {
-    static const struct knarr_read_options as_configured = { .consistency = KNARR_CONFIGURED };
-    struct get self = {
-        .session = session,
-        .ending = { .result = result },
-        .uri = uri,
-        .take = take,
-        .context = context,
-        .options = options ? options : &as_configured,
-        .version = options ? options->version : 0,
-        .next = offset,
-        .end = length > UINT64_MAX - offset ? UINT64_MAX : offset + length,
-    };
+    const struct knarr *session = self.session;
     enum outcome outcome;
 
+    self.ending.result = result;
+    self.version = self.options->version;
+    self.next = offset;
+    self.end = length > UINT64_MAX - offset ? UINT64_MAX : offset + length;
     result_init(result);
     do { /* a file has the same version at the next leader */
         offset = self.next;
@@ -243,4 +240,29 @@ knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t leng
     if (outcome == DONE && !self.ending.is_answered)
         result->size = self.size;
     return result_end(&self.ending, outcome);
+}
+
+enum knarr_outcome
+knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t length,
+    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
+    const struct knarr_read_options *options, struct knarr_result *result)
+{
+    static const struct knarr_read_options as_configured = { .consistency = KNARR_CONFIGURED };
+
+    return get_range((struct get){ session, .uri = uri, .take = take, .context = context,
+                         .options = options ? options : &as_configured },
+        offset, length, result);
+}
+
+enum knarr_outcome
+earlier_get(struct knarr *session, const struct earlier_entry *file, const char *backup,
+    uint64_t offset, uint64_t length,
+    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
+    struct knarr_result *result)
+{
+    const struct knarr_read_options options = { .backup = backup ? backup : "" };
+
+    return get_range((struct get){ session, .uri = file->path, .row = file->row, .take = take,
+                         .context = context, .options = &options },
+        offset, length, result);
 }

@@ -310,10 +310,6 @@ struct knarr_entry {
     uint64_t version;       /* new after each write, unless the client repeats size and time */
     const char *attributes; /* see KNARR_ATTRIBUTES_BYTES */
     char hash[65];          /* as in knarr_result */
-
-    /* Only for an old version on a backup. */
-    uint64_t since_ns; /* the time of its change */
-    bool has_gap;      /* the backup has missed the next change */
 };
 
 /* Receives an entry, and may make other calls on the connection. */

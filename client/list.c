@@ -47,8 +47,6 @@ on_entry(void *context, const struct message *message, struct texts *texts)
         .mtime_ns = message->entry.mtime_ns,
         .name = add_detail(texts, message->entry.name),
         .version = message->entry.version,
-        .since_ns = message->entry.since_ns,
-        .has_gap = message->entry.has_gap,
         .attributes = add_detail(texts, message->entry.attributes),
     };
     if (message->entry.hash.length == sizeof entry.hash / 2)

@@ -42,7 +42,6 @@ reader_more(void *reader, void *into, size_t capacity)
     struct reader *self = reader;
     const struct knarr_read_options options = { .consistency = self->consistency,
         .min_seq = self->min_seq,
-        .backup = self->backup,
         .version = self->version };
     struct part part = { .into = into,
         .capacity = capacity < self->length ? capacity : (size_t) self->length };

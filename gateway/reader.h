@@ -13,7 +13,6 @@
 struct reader {
     struct knarr *knarr; /* may change between two pieces */
     const char *uri;
-    const char *backup;      /* as in struct knarr_read_options */
     uint64_t offset, length; /* the remaining part; UINT64_MAX: to the end of the file */
     uint64_t size;           /* expected size of the whole file; 0: any size */
     uint64_t version;        /* 0 before the first piece */

@@ -335,6 +335,9 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         outcome = list(self, fiber, access, m->limit, report);
     else if (outcome == DONE && m->kind == ACCESS_PRUNE)
         outcome = versions_prune(self, fiber, &access->pruned, report);
+    else if (outcome == DONE && m->kind == ACCESS_HISTORY)
+        outcome = answers_give(self, fiber, body_view(envelope_body(access->envelope)),
+            &access->body, report);
     else if (outcome == DONE && m->kind == ACCESS_SPACE)
         outcome = measure(backup_place(self, fiber), &access->answer, report);
     else if (outcome == DONE)
@@ -403,13 +406,17 @@ accesses_work(struct backup *self)
         return;
     DL_FOREACH_SAFE(self->accesses, access, next)
     {
-        if (access->is_running || awaits_round(self, access))
+        const bool needs_index = envelope_message(access->envelope)->access.kind == ACCESS_HISTORY;
+
+        if (access->is_running || awaits_round(self, access) ||
+            (needs_index && answers_must_wait(self)))
             continue;
         access->is_running = true;
         fiber_start(&self->readers, access_job, NULL, access);
     }
     if (fibers_resume(&self->readers))
         host_wake_at(self->host, 0);
+    answers_work(self);
     if (self->phase == CLOSED && !self->accesses && backup_has(self, HAS_NO_NETWORK))
         self->args.kind->close(&self->backend);
 }

@@ -117,6 +117,7 @@ close_handle(struct backup *self)
     fibers_cancel(&self->readers);
     scanner_stop(&self->scanner);
     bookmarks_drop(self);
+    manifest_close(&self->answers.manifest);
     verified_copies_fini(&self->versions.verified);
     if (backup_has(self, HAS_NO_NETWORK)) /* the next disk may be another disk */
         self->versions.count_ms = 0;
@@ -432,7 +433,7 @@ static void
 backup_after_batch(void *arg)
 {
     struct backup *self = arg;
-    const bool may_open = self->claim && !self->tune.paused;
+    const bool may_open = self->claim && !self->tune.paused && !self->answers.is_opening;
 
     if (host_is_stopping(self->host))
         return;

@@ -134,17 +134,19 @@ struct rounds {
 struct moment {
     uint64_t seq, wall_ns;      /* as in OFFERED */
     uint64_t arrival, since_ns; /* as in a row */
+    uint64_t end_ns;            /* of the next change; 0: unknown */
 };
 
 struct whole {
-    struct bytes moments;         /* that may become whole points, the oldest first */
-    struct moment reached;        /* the whole point in the head, if this session has reached it */
-    uint64_t newest_seq;          /* of all offered rows */
-    uint64_t least_seq;           /* of a new moment */
-    uint64_t pinned_seq;          /* of the last OFFERED with `pins` */
-    struct message_segment saved; /* the last durable head */
-    bool is_reached, is_saved;    /* a whole point of this session: in the head; durable */
-    bool lacks_room;              /* since the last whole point */
+    struct bytes moments;  /* that may become whole points, the oldest first */
+    struct moment reached; /* the whole point in the head, if this session has reached it */
+    struct moment offered, announced; /* the last moment; the last with only announced rows */
+    uint64_t newest_seq;              /* of all offered rows */
+    uint64_t least_seq;               /* of a new moment */
+    uint64_t pinned_seq;              /* of the last OFFERED with `pins` */
+    struct message_segment saved;     /* the last durable head */
+    bool is_reached, is_saved;        /* a whole point of this session: in the head; durable */
+    bool lacks_room;                  /* since the last whole point */
 };
 
 struct expiry {
@@ -152,6 +154,13 @@ struct expiry {
     uint64_t next_ms;       /* the earliest time for the next reviews; UINT64_MAX: reviews run */
     bool had_secrets;       /* a removed prior is from before the encryption */
     bool may_have_unlisted; /* a crash may have come between a prior and its item */
+};
+
+/* For questions about the past while the place is closed. */
+struct answers {
+    struct manifest manifest;
+    uint64_t close_ms;
+    bool is_opening;
 };
 
 struct claim {
@@ -211,6 +220,7 @@ struct backup {
     struct rounds rounds;
     struct whole whole;
     struct expiry expiry;
+    struct answers answers;
     struct pulls pulls;
     struct retries retries;
     struct prefixes prefixes;
@@ -368,6 +378,7 @@ bool moved_is_possible(const struct job *);                /* the old copy may h
 /* whole.c */
 void whole_begin(struct backup *, uint64_t series); /* before the head gets this series */
 void whole_note_offered(struct backup *, const struct message_offered *);
+void whole_note_change(struct backup *, const struct message_item *); /* when a row is dated */
 /* Call when a row is announced. */
 void whole_note_row(struct backup *, const struct item *old, const struct item *new);
 bool whole_may_skip(const struct backup *, const struct item *old, const struct item *new);
@@ -397,6 +408,12 @@ void record_new_form(struct job *);
 /* Give a file whose item is lost the hash and the chain of the old row that fits. */
 void record_recognize(struct job *, const struct entry *, struct copy *found);
 void record_point(struct backup *); /* put the whole point in force; all rows must be announced */
+
+/* history/answers.c */
+bool answers_must_wait(const struct backup *);
+enum outcome answers_give(struct backup *, struct fiber *, struct view question, struct bytes *body,
+    struct report *);
+void answers_work(struct backup *);
 
 /* history/prior.c */
 /*

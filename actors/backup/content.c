@@ -154,7 +154,7 @@ content_write_inlined(struct job *job, struct report *report)
     else
         content_hash_of(content, stored.hash);
     if (is_plain(job) && !view_equal(content_hash_view(stored.hash), job->item.row.hash))
-        return refuse(job, "primary", report);
+        return report_wrong_content(report, "primary", job->item.path);
     outcome = job_change(job, content_change(job, content.length), report);
     if (outcome != DONE)
         return outcome;

@@ -394,6 +394,7 @@ announce(struct job *job)
 void
 jobs_announce(struct backup *self)
 {
+    self->whole.announced = self->whole.offered;
     while (self->jobs.unannounced) {
         if (self->jobs.unannounced->run == apply_row)
             announce(self->jobs.unannounced);

@@ -82,11 +82,27 @@ whole_note_offered(struct backup *backup, const struct message_offered *m)
         self->least_seq = self->newest_seq;
     if (!m->is_last || m->seq < self->least_seq || backup_is_volatile(backup))
         return;
-    add_moment(self,
-        (struct moment){ m->seq, m->wall_ns, record_arrival(backup),
-            record_since_ns(backup, m->wall_ns) });
+    self->offered = (struct moment){ m->seq, m->wall_ns, record_arrival(backup),
+        record_since_ns(backup, m->wall_ns), .end_ns = 0 };
+    add_moment(self, self->offered);
     if (m->pins)
         self->pinned_seq = m->seq;
+}
+
+/* Note the time of the first change after a moment or a point. No gap lies before that time. */
+void
+whole_note_change(struct backup *self, const struct message_item *row)
+{
+    struct message_segment *head = &self->manifest.head;
+    const uint64_t end_ns = row->since_ns < row->changed_ns ? row->since_ns : row->changed_ns;
+    size_t count;
+    struct moment *moments = moments_of(&self->whole, &count);
+
+    if (count > 0 && row->seq == moments[count - 1].seq + 1 && moments[count - 1].end_ns == 0)
+        moments[count - 1].end_ns = end_ns;
+    if (row->seq == head->point_seq + 1 && head->point_end_ns == 0 &&
+        head->series_arrival < head->point_arrival)
+        head->point_end_ns = end_ns;
 }
 
 bool

@@ -192,6 +192,8 @@ static const struct handler handlers[] = {
     { ASSESS, on_assess },
     { ETCD_STATE, on_etcd_state },
     { MEASURE, on_measure_journal },
+    { LIST_PAST, on_past_listing },
+    { SET_ASIDE, on_aside_request },
     { ROUTE, on_route },
     { LOCATE, on_locate },
     { RECALL, on_recall },

@@ -6,7 +6,7 @@
  *
  *     receives  COMMIT AWAIT RETRY_PATHS              from the router
  *               STATUS_REQUEST ROUTE RECALL           from the router
- *               PRUNE_FILES                           from the router
+ *               PRUNE_FILES SET_ASIDE LIST_PAST       from the router
  *               STAGE DATA UNSTAGE                    from the router
  *               FOLLOW PROGRESS RESEND                from the backups
  *               LOCATE INSPECTED, content             from the reader

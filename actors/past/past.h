@@ -47,4 +47,18 @@ typedef bool past_visitor(void *context, const char *path, const struct past_ver
 bool past_merge_pages(const struct history_page *, size_t count, const struct history_query *,
     past_visitor *, void *context, char after[PATH_BYTES_MAX + 1]);
 
+/* One version of a path, or its removal. */
+struct past_change {
+    struct item item;
+    uint64_t backups, holders; /* a bit for each page: has the row; has the content */
+    bool has_gap;              /* no backup has the next change */
+};
+
+/*
+ * Merge lists of one path's rows, the newest first. A row with content has the state ITEM_APPLIED.
+ * Returns the latest time for the next lists; or 0 at the end.
+ */
+uint64_t past_merge_changes(const struct history_page *, size_t count, const char *path,
+    bool (*visit)(void *context, const struct past_change *), void *context);
+
 #endif

@@ -8,9 +8,7 @@ entry_message(const char *uri, const struct entry *entry)
             .is_directory = entry->is_directory,
             .mode = entry->mode,
             .size = entry->is_directory ? 0 : entry->size,
-            .mtime_ns = entry->mtime_ns,
-            .since_ns = entry->since_ns,
-            .has_gap = entry->has_gap } };
+            .mtime_ns = entry->mtime_ns } };
 }
 
 void

@@ -137,6 +137,18 @@ on_prune(void *arg, struct envelope *envelope)
 }
 
 void
+on_set_aside(void *arg, struct envelope *envelope)
+{
+    const struct message_set_aside *m = &envelope_message(envelope)->set_aside;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && request_paths(r, m->uri, view_of("")))
+        send_journal(r->router,
+            &(struct message){ .tag = SET_ASIDE, .set_aside = { r->number, view_of(r->path) } },
+            NULL);
+}
+
+void
 on_verify(void *arg, struct envelope *envelope)
 {
     const struct message_verify *m = &envelope_message(envelope)->verify;

@@ -266,10 +266,12 @@ static void
 answer_named(struct request *r, const struct message_backup_response *m, struct read_result *found,
     struct body *take_body)
 {
+    const struct conf *conf = r->router->conf;
+    const unsigned b = conf_index_of(conf, m->backup);
     struct report report = { .cause = m->cause };
 
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    found->source = r->named->name;
+    found->source = b < conf->backup_count ? conf->backups[b].name : "";
     if (m->outcome != DONE) {
         request_failed(r, m->outcome, &report);
     } else if (r->version != 0 && r->version != found->version) {
@@ -359,7 +361,7 @@ on_backup_response(void *arg, struct envelope *envelope)
     note_answer(source);
     if (!r)
         return; /* another source was asked meanwhile */
-    if (r->tag == READ_COPY) {
+    if (r->tag == READ_COPY || r->tag == READ_PAST) {
         answer_named(r, m, &found, envelope_body(envelope));
         return;
     }

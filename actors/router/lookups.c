@@ -12,7 +12,6 @@
 
 #include "actors/reader/reader.h"
 #include "base/memory.h"
-#include "base/names/past.h"
 #include "base/names/uri.h"
 
 #include <string.h>
@@ -157,6 +156,14 @@ begin_read_copy(struct request *r, const struct message_read_copy *m)
             .consistency = PRIMARY_ONLY });
 }
 
+/* Pass a request on with the router's number. Every request begins with its id. */
+static void
+pass_on(struct request *r, const char *actor, struct message message)
+{
+    message.ping.id = r->number;
+    host_post(r->router->host, actor, &message, NULL);
+}
+
 static void
 begin(struct request *r, const struct message *message)
 {
@@ -167,6 +174,8 @@ begin(struct request *r, const struct message *message)
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: begin_read_copy(r, &message->read_copy); break;
     case LIST_COPY: backup_reads_list(r, &message->list_copy); break;
+    case LIST_PAST: pass_on(r, "journal", *message); break;
+    case READ_PAST: pass_on(r, "verifier", *message); break;
     case LIST: begin_list(r, message); break;
     case GLOB: begin_glob(r, message); break;
     case GREP: begin_grep(r, message); break;
@@ -204,7 +213,7 @@ copy_path(struct request *r, struct view path)
     const char *flaw = path_flaw(path);
     struct report report;
 
-    if (!flaw && !path_is_internal(past_plain(path))) {
+    if (!flaw && !path_is_internal(path)) {
         r->path = view_dup(path);
         return true;
     }
@@ -219,6 +228,8 @@ has_path(struct request *r, enum message_tag tag, struct view name)
 {
     switch (tag) {
     case STATUS: return request_optional_path(r, name);
+    case LIST_PAST:
+    case READ_PAST:
     case READ_COPY:
     case LIST_COPY: return copy_path(r, name);
     default: return request_paths(r, name, view_of(""));
@@ -344,6 +355,22 @@ void
 on_list_copy(void *arg, struct envelope *envelope)
 {
     const struct message_list_copy *m = &envelope_message(envelope)->list_copy;
+
+    lookup(arg, envelope, m->id, m->path);
+}
+
+void
+on_list_past(void *arg, struct envelope *envelope)
+{
+    const struct message_list_past *m = &envelope_message(envelope)->list_past;
+
+    lookup(arg, envelope, m->id, m->path);
+}
+
+void
+on_read_past(void *arg, struct envelope *envelope)
+{
+    const struct message_read_past *m = &envelope_message(envelope)->read_past;
 
     lookup(arg, envelope, m->id, m->path);
 }

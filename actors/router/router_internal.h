@@ -231,6 +231,7 @@ void client_error_of_failure(const struct request *, struct report *, bool of_ta
 void on_retry_sync(void *, struct envelope *);
 void on_assess_request(void *, struct envelope *);
 void on_findings(void *, struct envelope *);
+void on_set_aside(void *, struct envelope *);
 void on_prune(void *, struct envelope *);
 void on_prune_versions(void *, struct envelope *);
 void on_limit(void *, struct envelope *);
@@ -378,6 +379,8 @@ void lookup_ended(struct request *);
 void on_ping(void *, struct envelope *);
 void on_read(void *, struct envelope *);
 void on_read_copy(void *, struct envelope *);
+void on_list_past(void *, struct envelope *);
+void on_read_past(void *, struct envelope *);
 void on_list_copy(void *, struct envelope *);
 void on_stat(void *, struct envelope *);
 void on_list(void *, struct envelope *);

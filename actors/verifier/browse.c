@@ -5,7 +5,6 @@
 #include "backends/place/place.h"
 #include "backends/request.h"
 #include "base/memory.h"
-#include "base/names/past.h"
 
 #include <string.h>
 
@@ -87,14 +86,14 @@ send_page(struct host *host, const struct browse *self)
 
 /*
  * Look up the facts that the listing lacks. A file that was removed after the listing is not a
- * failure. But the past does not change.
+ * failure.
  */
 static void
 lookup_details(struct fiber *fiber, size_t index, void *arg)
 {
     struct browse *self = arg;
     struct found *found = &self->found[index];
-    const bool may_be_gone = self->asked->limit > 0 && past_time(self->asked->path) == 0;
+    const bool may_be_gone = self->asked->limit > 0;
     struct report report;
     enum outcome outcome;
 
@@ -134,9 +133,8 @@ list(struct browse *self)
     for (size_t i = 0; i < self->names.count; i++) {
         const struct name *name = &self->names.at[i];
         char *path = memory_print("%s/%s", is_root ? "" : directory, name->name);
-        const struct view plain = past_plain(view_of(path));
 
-        if (path_flaw(plain) || path_is_internal(plain) ||
+        if (path_flaw(view_of(path)) || path_is_internal(view_of(path)) ||
             (is_root && place_is_own_name(name->name)))
             free(path);
         else

@@ -206,7 +206,7 @@ ask(struct backend *self, struct fiber *fiber, struct call *call, struct report 
     if (!call->has_ended)
         call->answer.outcome = report_set(report, RETRY, CAUSE_TIMEOUT, "%s does not answer",
             self->route ? self->name : "the worker");
-    if (call->answer.outcome != DONE || kind != ACCESS_LIST)
+    if (call->answer.outcome != DONE || (kind != ACCESS_LIST && kind != ACCESS_HISTORY))
         bytes_free(&call->body);
     return call->answer.outcome;
 }
@@ -298,6 +298,19 @@ proxy_list(struct backend *self, struct fiber *fiber, const struct listing *list
     return outcome;
 }
 
+enum outcome
+proxy_ask_history(struct backend *self, struct fiber *fiber, struct view question,
+    struct bytes *answer, struct report *report)
+{
+    struct call call = { .asked = { .kind = ACCESS_HISTORY, .path = view_of("/") } };
+    enum outcome outcome;
+
+    bytes_add(&call.body, question);
+    outcome = ask(self, fiber, &call, report);
+    *answer = call.body;
+    return outcome;
+}
+
 static enum outcome
 proxy_space(struct backend *self, struct space *space, struct report *report)
 {
@@ -381,6 +394,7 @@ proxy_open(struct backend **backend, const struct backend_args *args, struct rep
         .pool = self->pool,
         .requests_max = self->route && self->route->is_far ? READS_AHEAD : 0 };
     if (self->route) {
+        self->ticket += self->route->first_ticket;
         self->route->handle = self;
         return DONE;
     }

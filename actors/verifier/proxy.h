@@ -25,10 +25,14 @@ struct proxy_route {
     bool is_unassigned; /* no journal runs, so the caller checks the place */
     bool is_far;        /* the backup is behind a network, so the proxy reads ahead; needs a pool */
     uint64_t silence_ms;    /* without any answer, before a request fails; 0: no limit */
+    uint64_t first_ticket;  /* for a second handle of one backup */
     struct backend *handle; /* set by open() */
 };
 
 void proxy_receive(struct backend *, struct envelope *);
+/* Send an ACCESS_HISTORY. After DONE, the caller frees the answer. */
+enum outcome proxy_ask_history(struct backend *, struct fiber *, struct view question,
+    struct bytes *answer, struct report *);
 
 /* Make new handles use the hub of a different process; see hub_args.own_endpoint. */
 void proxy_reach(const char *hub);

@@ -6,6 +6,7 @@
 #include "actors/encryption/form.h"
 #include "actors/reader/content.h"
 #include "actors/verifier/browse.h"
+#include "actors/verifier/past/archive.h"
 #include "actors/verifier/proxy.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/place.h"
@@ -50,6 +51,7 @@ struct verifier {
     struct host *host;
     struct conf *conf;                          /* held */
     struct backup_handle *handles[BACKUPS_MAX]; /* by slot */
+    struct archive *archive;                    /* from the first question about the past on */
 };
 
 static const struct report replaced = { CAUSE_NETWORK, "a reload has replaced the backup" };
@@ -396,12 +398,25 @@ on_verify_copy(void *self, struct envelope *envelope)
 }
 
 static void
-on_accessed(void *self, struct envelope *envelope)
+on_past(void *arg, struct envelope *envelope)
 {
+    struct verifier *self = arg;
+
+    if (!self->archive)
+        self->archive = archive_new(self->host, self->conf);
+    archive_receive(self->archive, envelope);
+}
+
+static void
+on_accessed(void *arg, struct envelope *envelope)
+{
+    struct verifier *self = arg;
     struct backup_handle *handle = handle_of(self, envelope_message(envelope)->accessed.backup);
 
     if (handle)
         proxy_receive(handle->route.handle, envelope);
+    if (self->archive)
+        archive_receive(self->archive, envelope);
 }
 
 static void
@@ -410,6 +425,8 @@ on_reconfigure(void *arg, struct envelope *envelope)
     struct verifier *self = arg;
 
     conf_follow(&self->conf);
+    if (self->archive && !archive_fits(self->archive, self->conf))
+        archive_free(&self->archive);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         if (self->handles[i] && !handle_of(self, self->handles[i]->route.backup))
             handle_free(&self->handles[i]);
@@ -421,6 +438,8 @@ verifier_after_batch(void *arg)
 {
     struct verifier *self = arg;
 
+    if (self->archive)
+        archive_work(self->archive);
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
         struct backup_handle *handle = self->handles[i];
 
@@ -455,6 +474,7 @@ verifier_close(void *arg)
 
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         handle_free(&self->handles[i]);
+    archive_free(&self->archive);
     conf_free(&self->conf);
 }
 
@@ -462,6 +482,8 @@ static const struct handler handlers[] = {
     { ACCESSED, on_accessed },
     { READ_BACKUP, on_read_backup },
     { BROWSE, on_browse },
+    { LIST_PAST, on_past },
+    { READ_PAST, on_past },
     { VERIFY_COPY, on_verify_copy },
     { RECONFIGURE, on_reconfigure },
 };

@@ -21,7 +21,7 @@ struct options {
     char *timeout, *acks;
     char *content, *from_file, *mode, *offset, *limit, *depth, *size;
     char *consistency, *min_seq;
-    int append, recursive, all, is_long, parents, ignore_case;
+    int append, recursive, all, is_long, parents, ignore_case, whole;
     char *uri, *on;
     const char *at, *from, *versions_before;
     int check, watch, no_delete, parent;

@@ -18,22 +18,6 @@ overwrite_for_copy(struct copy_facts facts)
     return seems_unchanged && !has_other_type ? COPY_REPLACE_IF_DIFFERENT : COPY_REPLACE;
 }
 
-enum rollback_action
-overwrite_for_rollback(struct rollback_facts facts)
-{
-    if (facts.is_directory)
-        return ROLLBACK_KEEP_DIRECTORY;
-    if (facts.has_same_size && facts.earlier == CONTENT_NOT_COMPARED)
-        return ROLLBACK_COMPARE_EARLIER;
-    if (facts.earlier == CONTENT_SAME)
-        return ROLLBACK_UNCHANGED;
-    if (!facts.may_overwrite)
-        return ROLLBACK_KEEP_CHANGED;
-    if (facts.backup == CONTENT_NOT_COMPARED)
-        return ROLLBACK_COMPARE_BACKUP;
-    return facts.backup == CONTENT_SAME ? ROLLBACK_REPLACE : ROLLBACK_KEEP_ONLY_COPY;
-}
-
 enum rename_action
 overwrite_for_rename(struct rename_facts facts)
 {

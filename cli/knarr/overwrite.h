@@ -29,33 +29,6 @@ enum copy_action {
 
 enum copy_action overwrite_for_copy(struct copy_facts);
 
-/* ---- restore --at ---------------------------------------------------------------------------- */
-
-enum content_match { CONTENT_NOT_COMPARED, CONTENT_SAME, CONTENT_DIFFERENT };
-
-/*
- * The primary's present entry, at the path of an earlier file.  A failed read counts as different.
- */
-struct rollback_facts {
-    bool may_overwrite; /* --overwrite */
-    bool is_directory;
-    bool has_same_size;         /* as the earlier file */
-    enum content_match earlier; /* with the earlier file */
-    enum content_match backup;  /* with the backup's present copy */
-};
-
-enum rollback_action {
-    ROLLBACK_COMPARE_EARLIER, /* set `earlier`, and ask again */
-    ROLLBACK_COMPARE_BACKUP,  /* set `backup`, and ask again */
-    ROLLBACK_UNCHANGED,
-    ROLLBACK_KEEP_DIRECTORY,
-    ROLLBACK_KEEP_CHANGED,
-    ROLLBACK_KEEP_ONLY_COPY,
-    ROLLBACK_REPLACE,
-};
-
-enum rollback_action overwrite_for_rollback(struct rollback_facts);
-
 /* ---- a file was renamed in a watched folder -------------------------------------------------- */
 
 struct rename_facts {

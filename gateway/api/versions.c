@@ -1,15 +1,14 @@
 /*
- * versions - /api/v1/fs/versions, deleted and restore: the versions that one backup keeps
- * (base/names/past.h).
+ * versions - /api/v1/fs/versions, deleted and restore: the versions that the backups keep
+ * (client/backups/earlier.h).
  *
  * A version is named by its time in nanoseconds: as a text, because JavaScript would round a number.
  */
 
-#include "base/content_hash.h"
-#include "base/names/past.h"
+#include "base/clock.h"
+#include "client/backups/rollback.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/reader.h"
 #include "gateway/routes.h"
 #include "gateway/server/presence.h"
 #include "gateway/text.h"
@@ -22,25 +21,25 @@ enum { VERSIONS_MAX = 100, NAMES_MAX = 10000 };
 
 struct past {
     struct request *request;
-    const char *uri, *backup;
+    const char *uri;
     char path[PATH_BYTES_MAX + 1];
+    struct earlier_listing listing;
     struct knarr_result result;
-    struct knarr_entry entry; /* of the last lookup, without its texts */
-    char attributes[KNARR_ATTRIBUTES_BYTES + 1];
-    json_t *list;
-    size_t names;
+    json_t *list, *problems;
+    struct rollback rollback;
+    bool is_answered;
 };
 
-/* Read the parameters `uri` and `backup`.  False: the error is answered. */
+/* Read the parameter `uri`.  False: the error is answered. */
 static bool
 past_init(struct past *self, struct request *request)
 {
     const struct identity *who = &request->identity;
     struct report report;
 
-    *self = (struct past){ .request = request };
-    if (!request_text(request, "uri", &self->uri) ||
-        !request_text(request, "backup", &self->backup))
+    *self = (struct past){ .request = request,
+        .listing = { .time.at_ns = clock_wall_ns(), .path = self->path, .context = self } };
+    if (!request_text(request, "uri", &self->uri))
         return false;
     if (uri_to_path(view_of(self->uri), view_of(who->account), view_of(who->user), self->path,
             &report) == DONE)
@@ -49,162 +48,124 @@ past_init(struct past *self, struct request *request)
     return false;
 }
 
-static bool
-on_entry(void *context, const struct knarr_entry *entry)
+static void
+add_problem(void *context, const struct earlier_backup *backup)
 {
-    struct past *self = context;
-
-    self->entry = *entry;
-    snprintf(self->attributes, sizeof self->attributes, "%s", entry->attributes);
-    return true;
+    if (*backup->failure)
+        json_object_set_new(((struct past *) context)->problems, backup->name,
+            text_json(backup->failure));
 }
 
 static void
-list_at(struct past *self, uint64_t at_ns, bool is_itself, knarr_found *found)
-{
-    char *path = past_path(at_ns, self->path);
-
-    knarr_list_copy(self->request->knarr, self->backup, path, is_itself, found, self,
-        &self->result);
-    free(path);
-}
-
-/*
- * List the versions, the newest first.  The backup refuses a time before the oldest version as an
- * invalid argument, which ends the list.
- */
-void
-fs_versions(struct request *request)
+answer_list(struct request *request, enum history_scope scope,
+    bool (*add)(void *, const struct earlier_entry *), size_t limit)
 {
     struct past self;
 
     if (!past_init(&self, request))
         return;
     self.list = json_array();
-    for (uint64_t at_ns = PAST_NEWEST; self.names++ < VERSIONS_MAX;
-         at_ns = self.entry.since_ns - 1) {
-        list_at(&self, at_ns, true, on_entry);
-        if (self.result.outcome != KNARR_DONE || self.entry.since_ns <= 1 ||
-            self.entry.since_ns > at_ns)
-            break;
-        json_array_append_new(self.list,
-            json_pack("{s:o, s:b, s:I}", "since_ns", json_sprintf("%" PRIu64, self.entry.since_ns),
-                "removed", self.entry.is_directory, "size", (json_int_t) self.entry.size));
-    }
-    if (self.names > 1 && strcmp(self.result.cause, cause_name(CAUSE_INVALID_ARGUMENT)) == 0)
-        self.result.outcome = KNARR_DONE;
-    answer_outcome(request, &self.result, self.uri, self.list);
+    self.problems = json_object();
+    self.listing.scope = scope;
+    self.listing.on_entry = add;
+    self.listing.on_backup = add_problem;
+    earlier_list(request->knarr, &self.listing, &self.result);
+    answer_outcome(request, &self.result, self.uri,
+        json_pack("{s:o, s:b, s:o}", "entries", self.list, "has_more",
+            json_array_size(self.list) == limit, "unseen", self.problems));
 }
 
 static bool
-add_deleted(void *context, const struct knarr_entry *entry)
+add_version(void *context, const struct earlier_entry *found)
+{
+    struct past *self = context;
+
+    json_array_append_new(self->list,
+        json_pack("{s:o, s:b, s:I, s:o}", "since_ns", json_sprintf("%" PRIu64, found->since_ns),
+            "removed", !found->exists || found->entry.is_directory, "size",
+            (json_int_t) found->entry.size, "backups", text_json(found->backups)));
+    return json_array_size(self->list) < VERSIONS_MAX;
+}
+
+void
+fs_versions(struct request *request)
+{
+    answer_list(request, SCOPE_VERSIONS, add_version, VERSIONS_MAX);
+}
+
+static bool
+add_deleted(void *context, const struct earlier_entry *found)
 {
     struct past *self = context;
     struct knarr_result result = { .outcome = KNARR_DONE };
-    char uri[URI_BYTES_MAX + 1];
+    const char *uri = found->entry.uri;
 
-    if (entry->is_directory && path_to_uri(past_plain(view_of(entry->uri)), uri) &&
-        access_shows(self->request, uri) &&
+    if (*uri && access_shows(self->request, uri) &&
         presence_of(self->request->knarr, uri, &result) == IS_ABSENT)
         json_array_append_new(self->list,
-            json_pack("{s:o, s:b}", "uri", text_json(uri), "isDir", entry->since_ns == 0));
+            json_pack("{s:o, s:b}", "uri", text_json(uri), "isDir", found->entry.is_directory));
     knarr_result_clear(&result);
-    return ++self->names < NAMES_MAX;
+    return json_array_size(self->list) < NAMES_MAX;
 }
 
 void
 fs_deleted(struct request *request)
 {
-    struct past self;
-
-    if (!past_init(&self, request))
-        return;
-    self.list = json_array();
-    list_at(&self, PAST_NEWEST, false, add_deleted);
-    answer_outcome(request, &self.result, self.uri,
-        json_pack("{s:o, s:b}", "entries", self.list, "has_more", self.names == NAMES_MAX));
+    answer_list(request, SCOPE_REMOVED, add_deleted, NAMES_MAX);
 }
 
 /* ---- restore ----------------------------------------------------------------------------- */
 
-/*
- * Return true if the backup has the content of the primary, and so will keep that content as a
- * version.
- */
+/* Restore the version, and answer. The page sets no file aside: its user could not reach that file. */
 static bool
-backup_has_current(struct past *self)
+restore_version(void *context, const struct earlier_entry *found)
 {
-    struct content_hash *primary_hash = content_hash_new(), *backup_hash = content_hash_new();
-    const struct knarr_read_options fresh = { KNARR_FRESH, .version = self->entry.version },
-                                    from_backup = { .backup = self->backup };
-    struct knarr *knarr = self->request->knarr;
-    uint8_t hash[CONTENT_HASH_BYTES];
-    bool is_same;
+    struct past *self = context;
+    struct knarr_result result, ignored;
+    enum rollback_action action;
 
-    if (knarr_get(knarr, self->path, 0, UINT64_MAX, content_hash_take, backup_hash, &from_backup,
-            &self->result) == KNARR_DONE)
-        knarr_get(knarr, self->uri, 0, UINT64_MAX, content_hash_take, primary_hash, &fresh,
-            &self->result);
-    content_hash_result(primary_hash, hash);
-    is_same = self->result.outcome == KNARR_DONE && content_hash_is(backup_hash, hash);
-    content_hash_free(&primary_hash);
-    content_hash_free(&backup_hash);
-    return is_same;
-}
-
-/*
- * Write a version to the primary.  Replace only the file in self->entry.  Reads and writes overlap,
- * so each has a session.
- */
-static void
-restore_version(struct past *self, uint64_t at_ns)
-{
-    const struct request *request = self->request;
-    const struct identity *who = &request->identity;
-    char *path = past_path(at_ns, self->path);
-    struct reader reader = { .uri = path, .backup = self->backup, .length = UINT64_MAX };
-    struct knarr_write_options options = { self->entry.version ? KNARR_REPLACE : KNARR_CREATE,
-        .acks = KNARR_ACKS_CONFIGURED, .attributes = self->attributes,
-        .version = self->entry.version };
-
-    reader.knarr = session_take(request->gateway->sessions, who->account, who->user, &self->result);
-    if (reader.knarr &&
-        knarr_describe_copy(reader.knarr, self->backup, path, on_entry, self, &self->result) ==
-            KNARR_DONE &&
-        !self->entry.is_directory) {
-        options.mode = self->entry.mode;
-        options.mtime_ns = self->entry.mtime_ns > 0 ? self->entry.mtime_ns : 1;
-        knarr_put(request->knarr, self->uri, KNARR_SIZE_UNKNOWN, reader_more, &reader, &options,
-            &self->result);
-    }
-    answer_outcome(self->request,
-        reader.result.outcome == KNARR_DONE ? &self->result : &reader.result, self->uri,
-        json_pack("{s:o}", "uri", text_json(self->uri)));
-    if (self->entry.is_directory)
-        answer_error(self->request, CAUSE_NOT_FOUND, NULL, "%.400s was no file at that time",
-            self->uri);
-    knarr_result_clear(&self->result);
-    session_return(request->gateway->sessions, &reader.knarr, who->account, who->user);
-    free(path);
+    if (!found->exists || found->entry.is_directory)
+        return true;
+    self->is_answered = true;
+    rollback_parents(&self->rollback, found->path);
+    action = rollback_file(&self->rollback, found, &result);
+    rollback_finish(&self->rollback, &ignored);
+    knarr_result_clear(&ignored);
+    if (action == ROLLBACK_KEEP_DIRECTORY)
+        answer_error(self->request, CAUSE_CONFLICT, NULL, "%.400s is a folder now", self->uri);
+    else if (action == ROLLBACK_KEEP_ONLY_COPY)
+        answer_error(self->request, CAUSE_CONFLICT, NULL,
+            "No backup has the present version, which would be lost. "
+            "Wait for the backups, or rename the file first");
+    else
+        answer_outcome(self->request, &result, self->uri,
+            json_pack("{s:o}", "uri", text_json(self->uri)));
+    knarr_result_clear(&result);
+    return true;
 }
 
 void
 fs_restore(struct request *request)
 {
+    const struct identity *who = &request->identity;
     struct past self;
+    struct knarr *reader;
     const char *since;
 
     if (!past_init(&self, request) || !request_text(request, "since_ns", &since))
         return;
-    if (since[strspn(since, "0123456789")] || strtoll(since, NULL, 10) == 0)
+    if (since[strspn(since, "0123456789")] || strtoll(since, NULL, 10) == 0) {
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "since_ns must come from fs/versions");
-    else if (knarr_describe(request->knarr, self.uri, on_entry, &self, &self.result) ==
-            KNARR_DONE &&
-        !backup_has_current(&self))
-        answer_error(request, CAUSE_CONFLICT, NULL,
-            "'%.140s' does not have the present version, which would be lost. "
-            "Wait for the backup, or rename the file first",
-            self.backup);
-    else
-        restore_version(&self, (uint64_t) strtoll(since, NULL, 10));
+        return;
+    }
+    reader = session_take(request->gateway->sessions, who->account, who->user, &self.result);
+    self.listing.time.at_ns = (uint64_t) strtoll(since, NULL, 10);
+    self.listing.on_entry = restore_version;
+    self.rollback = (struct rollback){ reader, request->knarr, self.listing.time, clock_wall_ns(),
+        .overwrites = true };
+    if (!reader || earlier_list(reader, &self.listing, &self.result) != KNARR_DONE)
+        answer_outcome(request, &self.result, self.uri, json_null());
+    else if (!self.is_answered)
+        answer_error(request, CAUSE_NOT_FOUND, NULL, "%.400s was no file at that time", self.uri);
+    session_return(request->gateway->sessions, &reader, who->account, who->user);
 }

@@ -81,37 +81,21 @@ export const explainVersions = () => open("No versions are available", [
     text("No connected backup keeps versions. To keep replaced and deleted files for 30 days, run on the server:"),
     commands("knarr config set backup.NAME.keep_days 30")]);
 
-/* Return the versions of all backups, the newest first. */
-async function findVersions(uri) {
-    const found = new Map(), problems = [];
-
-    for (const { name } of versionedBackups())
-        try {
-            for (const version of await fetchResult("GET", "api/v1/fs/versions", { uri, backup: name }))
-                found.set(version.since_ns, { ...version, backups: [...found.get(version.since_ns)?.backups ?? [], name] });
-        } catch (error) {
-            problems.push(make("p", { class: "problem" }, `${name} was not seen: ${error.message}`));
-        }
-    return [[...found.values()].sort((one, other) => other.since_ns - one.since_ns), problems];
-}
-
-function restore(uri, since_ns, [backup, ...others]) {
-    return fetchResult("POST", "api/v1/fs/restore", null, { uri, backup, since_ns })
-        .catch((error) => (others.length > 0 ? restore(uri, since_ns, others) : Promise.reject(error)));
-}
-
 export async function versions({ uri, isDeleted }) {
     if (versionedBackups().length === 0)
         return explainVersions();
-    const [all, problems] = await findVersions(uri), title = `Versions of ${nameOf(uri)}`;
+    const { entries, unseen } = await fetchResult("GET", "api/v1/fs/versions", { uri }), title = `Versions of ${nameOf(uri)}`;
+    const problems = Object.entries(unseen).map(([name, reason]) => make("p", { class: "problem" }, `${name} was not seen: ${reason}`));
+    const all = entries.filter((version) => version.backups);
     const stored = all.filter((version) => !version.removed), likely = stored[isDeleted ? 0 : 1];
     const line = (version, i) => (version.removed ? make("p", { class: "option note" }, `Deleted on ${fullTime(version.since_ns / 1e6)}`)
-        : option(i, fullTime(version.since_ns / 1e6), `${bytes(version.size)} on ${version.backups.join(", ")}${i === 0 ? " · newest" : ""}`, version === likely));
+        : option(i, fullTime(version.since_ns / 1e6), `${bytes(version.size)} on ${version.backups}${i === 0 ? " · newest" : ""}`, version === likely));
+    const restore = ({ since_ns }) => fetchResult("POST", "api/v1/fs/restore", null, { uri, since_ns });
 
     if (stored.length === 0)
         return open(title, [text("No version was found."), ...problems]);
     return open(title, [isDeleted ? null : text("After a restore, the present content stays as a version."), options("Versions", all.map(line)), ...problems],
-        { verb: "Restore", act: ({ choice }) => restore(uri, all[choice].since_ns, all[choice].backups).then(() => showToast(`Restored ${nameOf(uri)}`)) });
+        { verb: "Restore", act: ({ choice }) => restore(all[choice]).then(() => showToast(`Restored ${nameOf(uri)}`)) });
 }
 
 /* ---- download and upload ---------------------------------------------------------------------- */

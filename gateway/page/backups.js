@@ -7,9 +7,8 @@ const failuresShown = 8;
 const kinds = { local: "disk", s3: "bucket", remote: "worker" };
 let shown = [];
 
-/* Return the backups that can give versions now.  Requests to a bucket may cost money, so buckets are last. */
-export const versionedBackups = () => shown.filter((backup) => backup.keep_days > 0 && !["down", "away", "paused"].includes(backup.state))
-    .sort((one, other) => (one.kind === "s3") - (other.kind === "s3"));
+/* Return the backups with versions.  A backup that is paused or down may still answer. */
+export const versionedBackups = () => shown.filter((backup) => backup.keep_days > 0 && backup.state !== "away");
 
 const isFull = (space) => space !== null && space.free_bytes < space.total_bytes / 10;
 const refused = (backup) => backup.quarantined + backup.dead;

@@ -109,10 +109,10 @@ async function list(uri) {
 
     if (!backup)
         return [found, found.length > 0 ? limit(found) : `This folder is empty.${isWritable(uri) ? " Drop files here, or choose Upload." : ""}`];
-    const gone = await fetchResult("GET", "api/v1/fs/deleted", { uri, backup: backup.name });
+    const gone = await fetchResult("GET", "api/v1/fs/deleted", { uri });
 
     return [[...found, ...gone.entries.map((entry) => ({ ...entry, isDeleted: true }))],
-        `${backup.name} keeps ${count(gone.entries.length, "deleted item")} of this folder.`
+        `The backups keep ${count(gone.entries.length, "deleted item")} of this folder.`
         + (gone.has_more ? " The folder is too large to find all. Run: knarr ls --at TIME" : ` ${limit(found)}`)];
 }
 

@@ -2,6 +2,7 @@
  * overwrite_test - a table for each decision, with a reason in each row.
  */
 #include "cli/knarr/overwrite.h"
+#include "client/backups/rollback.h"
 #include "tests/check.h"
 
 static void
@@ -77,12 +78,15 @@ a_rollback_replaces_only_a_file_that_the_backup_has(void)
         { "--overwrite alone is not enough", { .may_overwrite = true }, ROLLBACK_COMPARE_BACKUP },
         { "the present version would be lost",
             { .may_overwrite = true, .backup = CONTENT_DIFFERENT }, ROLLBACK_KEEP_ONLY_COPY },
+        { "the only copy is set aside",
+            { .may_overwrite = true, .may_set_aside = true, .backup = CONTENT_DIFFERENT },
+            ROLLBACK_SET_ASIDE },
         { "the backup keeps the present version", { .may_overwrite = true, .backup = CONTENT_SAME },
             ROLLBACK_REPLACE },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-        expect_row(rows[i].why, overwrite_for_rollback(rows[i].facts) == rows[i].expected);
+        expect_row(rows[i].why, rollback_decide(rows[i].facts) == rows[i].expected);
 }
 
 static void

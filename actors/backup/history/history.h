@@ -8,6 +8,7 @@
  *
  *     history.c     this interface: finds these items, and needs only a manifest
  *     query.c       answers readers: see query.h
+ *     answers.c     the same for the server
  *     record.c      dates new rows, and keeps old rows and points
  *     prior.c       keeps old content
  *     thinning.c    how long does each item stay? Pure functions

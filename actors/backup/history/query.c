@@ -7,6 +7,14 @@
 
 enum { PAGE_STEPS = 512, PAGE_BYTES = 256 << 10, SOURCES_MAX = 4, FORMS_MAX = 4 };
 
+struct history_query
+history_query_of(const struct message_list_past *m, const char *path, const char *after)
+{
+    return (struct history_query){ path, after,
+        m->scope < SCOPE_VERSIONS ? (enum history_scope) m->scope : SCOPE_PATH, m->at_ns,
+        m->is_whole };
+}
+
 bool
 history_query_has(const struct history_query *query, struct view path)
 {
@@ -168,18 +176,37 @@ move_item(struct item *to, struct item *from)
 }
 
 static void
+find_rows_around(const struct history *self, const struct history_query *query, const char *path,
+    const struct history_point *point, struct item *last, struct item *next)
+{
+    old_row(self, ITEMS_EARLIER, path, point->arrival + 1, last);
+    while (old_row(self, ITEMS_LATER, path, last->path ? last->row.arrival : 0, next) &&
+        has_begun(&next->row, point, query))
+        move_item(last, next);
+    if (!next->path && present_row(self, path, next) && has_begun(&next->row, point, query))
+        move_item(last, next);
+}
+
+/* Find the last version of a path, if that version has ended. */
+static void
+find_removed_row(const struct history *self, const char *path, struct item *last)
+{
+    while (history_previous(self, path, last) && last->row.kind == REMOVE)
+        ;
+    if (last->row.end_arrival == 0)
+        item_fini(last);
+}
+
+static void
 add_rows(const struct history *self, const struct history_query *query, const char *path,
     struct history_page *page)
 {
-    const struct history_point *point = &page->span.point;
-    struct item last = { .path = NULL }, next = { .path = NULL };
+    struct item last = { .path = NULL }, next = { .row.kind = NO_ROW };
 
-    old_row(self, ITEMS_EARLIER, path, point->arrival + 1, &last);
-    while (old_row(self, ITEMS_LATER, path, last.path ? last.row.arrival : 0, &next) &&
-        has_begun(&next.row, point, query))
-        move_item(&last, &next);
-    if (!next.path && present_row(self, path, &next) && has_begun(&next.row, point, query))
-        move_item(&last, &next);
+    if (query->scope == SCOPE_REMOVED)
+        find_removed_row(self, path, &last);
+    else
+        find_rows_around(self, query, path, &page->span.point, &last, &next);
     if (last.path || next.path) {
         last.row.path = next.row.path = view_of(path);
         item_pack(&(struct item){ .row = last.row }, &page->rows);
@@ -227,7 +254,7 @@ skip_tree(const struct history_query *query, char path[PATH_BYTES_MAX + 1])
     char *slash = strchr(path + strlen(query->path) + 1, '/');
 
     if (slash && slash[1] != '\xff' &&
-        (query->scope == SCOPE_CHILDREN ||
+        (query->scope != SCOPE_TREE ||
             path_is_internal((struct view){ path, (size_t) (slash - path) })))
         strcpy(slash + 1, "\xff");
 }

@@ -8,8 +8,7 @@
  * or a directory that has ended has an `end_arrival`.
  */
 #include "actors/backup/history/history.h"
-
-enum history_scope { SCOPE_PATH, SCOPE_CHILDREN, SCOPE_TREE /* all below the path */ };
+#include "base/names/history_scope.h"
 
 struct history_query {
     const char *path, *after; /* `after` is a whole path, "" or NULL */
@@ -45,6 +44,9 @@ struct history {
     size_t pending_count;
 };
 
+/* The texts are copies of the message's fields. A list of versions has the query of its path. */
+struct history_query history_query_of(const struct message_list_past *, const char *path,
+    const char *after);
 bool history_query_has(const struct history_query *, struct view path);
 /* True if the rows are one change of a path, perhaps in two forms or from two backups. */
 bool history_is_same_change(const struct message_item *, const struct message_item *);

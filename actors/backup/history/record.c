@@ -60,15 +60,6 @@ record_begin(struct backup *self, uint64_t series)
 
 /* ---- new rows ------------------------------------------------------------------------------- */
 
-/* Note how long the point in force was the state of the primary. No gap lies in that time. */
-static void
-note_first_change(struct message_segment *head, const struct message_item *row)
-{
-    if (row->seq == head->point_seq + 1 && head->point_end_ns == 0 &&
-        head->series_arrival < head->point_arrival)
-        head->point_end_ns = MIN(row->since_ns, row->changed_ns);
-}
-
 void
 record_offer(struct job *job)
 {
@@ -86,7 +77,7 @@ record_offer(struct job *job)
         return;
     row->arrival = record_arrival(job->backup);
     row->since_ns = record_since_ns(job->backup, row->changed_ns);
-    note_first_change(&job->backup->manifest.head, row);
+    whole_note_change(job->backup, row);
 }
 
 /*
@@ -323,6 +314,6 @@ record_point(struct backup *self)
     head->point_arrival = reached->arrival;
     head->point_seq = reached->seq;
     head->point_ns = reached->since_ns;
-    head->point_end_ns = 0;
+    head->point_end_ns = reached->end_ns;
     head->point_use_ns = is_first ? 0 : head->use_ns;
 }

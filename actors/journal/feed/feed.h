@@ -105,6 +105,7 @@ size_t reads_for_damage(struct journal *, const char *path, bool has_hash, uint6
 void feed_note_bad_copy(struct journal *, unsigned backup, const char *path, enum finding_kind);
 
 /* pins.c */
+void on_past_listing(void *, struct envelope *);
 void pins_keep(struct journal *, struct step *); /* before a client's change */
 
 /* limits.c */

@@ -150,3 +150,24 @@ pins_keep(struct journal *self, struct step *step)
         pin_tree(self, (struct pinning){ step, b }, step->to);
     }
 }
+
+/* Pass a LIST_PAST on to the verifier, with a REACH for each backup. */
+void
+on_past_listing(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+    struct bytes reaches = { NULL, 0, 0 };
+    struct body body;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        const struct place_record *record = &self->feeds->at[b].record;
+
+        message_append(
+            &(struct message){ .tag = REACH,
+                .reach = { self->conf->backups[b].serial, journal_done_seq(self), record->whole_seq,
+                    is_present(self, b) ? UINT64_MAX : record->whole_ns } },
+            &reaches);
+    }
+    body_take(&body, &reaches);
+    host_post(self->host, "verifier", envelope_message(envelope), &body);
+}

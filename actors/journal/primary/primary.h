@@ -83,6 +83,7 @@ enum outcome step_recall(struct journal *, struct step *); /* of released conten
 /* Repair the file from a backup. ALREADY_EXISTS: the file is not damaged. */
 enum outcome step_repair(struct journal *, struct step *);
 enum outcome step_rewrite(struct journal *, struct step *); /* with the current encryption */
+void on_aside_request(void *, struct envelope *);
 void on_fetched(void *, struct envelope *);
 
 /* staging.c */

@@ -15,6 +15,7 @@
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/aside.h"
 #include "backends/place/verification.h"
+#include "backends/request.h"
 
 #include <stdlib.h>
 #include <utlist.h>
@@ -55,6 +56,48 @@ set_aside(struct journal *self, struct step *step, const struct verification *wr
         finding_note(self, 0, name, FINDING_ASIDE, wrong->entry.size);
     free(name);
     return outcome == DONE ? step_flush(self, step) : outcome;
+}
+
+static enum outcome
+step_set_aside(struct journal *self, struct step *step)
+{
+    enum outcome outcome = step_lookup(step, step->path);
+    const struct verification file = { .path = step->path, .entry = step->entry };
+
+    if (outcome != DONE || file.entry.is_directory || !(self->primary_kind->traits & IS_PERSISTENT))
+        return report_set(&step->report, REFUSED, CAUSE_CONFLICT,
+            "%s cannot be set aside on the primary. Rename the file first",
+            path_excerpt(step->path).text);
+    step->text = aside_name_of(&file);
+    return set_aside(self, step, &file);
+}
+
+static void
+answer_aside(struct journal *self, struct step *step)
+{
+    if (step->outcome == DONE)
+        report_set(&step->report, DONE, CAUSE_NONE, "%.500s", step->text);
+    host_post(self->host, "router",
+        &(struct message){ .tag = ADMIN_RESPONSE,
+            .admin_response = { .request = step->number,
+                .outcome = step->outcome,
+                .cause = step->report.cause,
+                .reason = view_of(step->report.text) } },
+        NULL);
+}
+
+void
+on_aside_request(void *self, struct envelope *envelope)
+{
+    const struct message_set_aside *m = &envelope_message(envelope)->set_aside;
+    char *path = view_dup(m->uri);
+
+    primary_start(self,
+        (struct step){ .run = step_set_aside,
+            .ended = answer_aside,
+            .path = path,
+            .number = m->id });
+    free(path);
 }
 
 /* ---- content from the reader ---------------------------------------------------------------- */

@@ -4,32 +4,23 @@
 /*
  * past - the files of an earlier time, for `versions` and for every command with --at.
  *
- * The files come from a backup with "keep_days" (base/names/past.h). Unless --from names a backup,
- * a directory comes from the most complete backup, and a file from the backup with the newest
- * version of that time. Other backups stand in for a version that cannot be read.
+ * The server merges the rows of all backups (client/backups/earlier.h). These functions print every
+ * doubt about the answer, and the command then ends with 1.
  *
  * Without --at, these functions are call_connect, knarr_stat, knarr_list and knarr_get.
  */
 
 #include "cli/knarr/call.h"
+#include "client/backups/earlier.h"
 
 extern const struct poptOption past_options[], versions_options[];
 
-/*
- * Choose the backup for a URI, and print what the backup may lack, and the other backups to try.
- * NULL: all accounts.
- */
+/* Connect, and check that a backup keeps versions. The URI may be NULL. */
 bool past_connect(struct call *, const char *uri);
-/*
- * Return eXIT_FAILED instead of EXIT_DONE if a chosen backup is behind, has excludes, or has lost a
- * file.
- */
+/* Return EXIT_FAILED instead of EXIT_DONE after a doubt. */
 enum exit_code past_exit_code(enum exit_code);
 
-/*
- * Stat, list or read the files of the chosen time. A directory exists if it has a file below.
- * `depth` is 1, or 0 for all levels.
- */
+/* Stat, list or read the files of the chosen time. `depth` is 1, or 0 for all levels. */
 enum knarr_outcome past_stat(struct knarr *, const char *uri, knarr_found *, void *context,
     struct knarr_result *);
 enum knarr_outcome past_ls(struct knarr *, const char *uri, uint64_t depth, bool hidden,
@@ -38,8 +29,11 @@ enum knarr_outcome past_get(struct knarr *, const char *uri, uint64_t offset, ui
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     const struct knarr_read_options *, struct knarr_result *);
 
-const char *past_backup(void);
-uint64_t past_moment(void);
+/* Visit the files and directories of the chosen time that have a URI. */
+enum knarr_outcome past_visit(struct knarr *, const char *path, enum history_scope,
+    bool (*visit)(void *context, const struct earlier_entry *), void *context,
+    struct knarr_result *);
+struct earlier_time past_chosen_time(void);
 
 enum exit_code run_versions(struct call *);
 

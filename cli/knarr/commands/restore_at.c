@@ -1,42 +1,38 @@
 /*
  * restore_at - reads the files of an earlier time like get --at, and writes them to the primary.
  *
- *     the primary has      without --overwrite    with --overwrite
- *     no such file         restored               restored
- *     the same content     nothing                nothing
- *     other content        named, and stays       replaced, if the backup has the
- *                                                 primary's version to keep
- *
+ * client/backups/rollback.h decides about each file.
  * No file is removed, and an interrupted restore can start again. Access keys and bucket settings
  * return only with their account and URI, because an earlier state may undo a revocation.
  */
+#include "base/clock.h"
 #include "base/memory.h"
-#include "base/names/past.h"
 #include "cli/knarr/commands/past.h"
-#include "cli/knarr/copy/relay.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarr/overwrite.h"
+#include "client/backups/rollback.h"
 #include "conf/gateway/key_list.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 /* Reading and writing overlap, so each has a connection. */
-struct rollback {
+struct restore {
     struct call *writer, reader;
     const char *word; /* the last argument: a URI, or the name of a backup */
-    bool overwrites, is_dry;
-    bool is_aborted;     /* the server or the backup does not answer any more */
-    bool skipped_access; /* the account with the keys and the bucket settings */
-    uint64_t restored, unchanged, skipped, failed;
+    struct rollback rollback;
+    char top[PATH_BYTES_MAX + 1]; /* the named path; or "" */
+    bool is_file;                 /* the last path */
+    bool is_aborted;              /* the server does not answer any more */
+    bool skipped_access;          /* the account with the keys and the bucket settings */
+    uint64_t directories, restored, unchanged, skipped, failed;
     struct progress progress;
 };
 
 /* Count and print a failure, and clear the result. */
 static bool
-is_done(struct rollback *self, struct knarr_result *result)
+is_done(struct restore *self, struct knarr_result *result)
 {
     if (result->outcome != KNARR_DONE) {
         self->failed++;
@@ -47,183 +43,143 @@ is_done(struct rollback *self, struct knarr_result *result)
     return call_end(result) == EXIT_DONE;
 }
 
-/* ---- one file -------------------------------------------------------------------------------- */
-
-enum copy { EARLIER_COPY, PRESENT_COPY };
-
-/* Compare the primary's file with this copy on the backup. */
-static enum content_match
-compare_content(struct rollback *self, const char *uri, enum copy copy)
-{
-    struct content_hash *present = content_hash_new(), *other = content_hash_new();
-    const struct knarr_read_options backup = { .backup = past_backup() },
-                                    fresh = { .consistency = KNARR_FRESH };
-    char path[PATH_BYTES_MAX + 1] = "";
-    uint8_t hash[CONTENT_HASH_BYTES];
-    struct knarr_result result;
-    bool is_same;
-
-    call_path(uri, path, &(struct report){ CAUSE_NONE, "" });
-    knarr_get(self->writer->knarr, uri, 0, UINT64_MAX, content_hash_take, present, &fresh, &result);
-    if (result.outcome == KNARR_DONE && copy == EARLIER_COPY)
-        past_get(self->reader.knarr, uri, 0, UINT64_MAX, content_hash_take, other, NULL, &result);
-    else if (result.outcome == KNARR_DONE)
-        knarr_get(self->reader.knarr, path, 0, UINT64_MAX, content_hash_take, other, &backup,
-            &result);
-    content_hash_result(present, hash);
-    is_same = result.outcome == KNARR_DONE && content_hash_is(other, hash);
-    content_hash_free(&present);
-    content_hash_free(&other);
-    knarr_result_clear(&result);
-    return is_same ? CONTENT_SAME : CONTENT_DIFFERENT;
-}
-
-/*
- * Write the earlier file to the primary.  Replace only the version `present`, because the backup
- * may miss a later version.  `present` NULL: the primary has no file.
- */
-static void
-write_earlier(struct rollback *self, const struct knarr_entry *earlier,
-    const struct knarr_entry *present)
-{
-    struct described details = { .attributes = "" };
-    const struct knarr_write_options write_options = { .how =
-                                                           present ? KNARR_REPLACE : KNARR_CREATE,
-        .version = present ? present->version : 0,
-        .attributes = details.attributes,
-        .mode = earlier->mode,
-        .acks = KNARR_ACKS_CONFIGURED,
-        .mtime_ns = earlier->mtime_ns > 0 ? earlier->mtime_ns : 1 };
-    struct relay relay = { self->reader.knarr, earlier->uri, .progress = &self->progress };
-    struct knarr_result result = { .outcome = KNARR_DONE };
-
-    if (self->is_dry)
-        text_line(stdout, "would %s %s", present ? "replace" : "restore", earlier->uri);
-    else if (past_stat(self->reader.knarr, earlier->uri, described_take, &details, &result) ==
-        KNARR_DONE)
-        relay_put(&relay, self->writer->knarr, earlier->uri, &write_options, &result);
-    if (is_done(self, &result))
-        self->restored++;
-    else
-        call_failed("%s is not restored", earlier->uri);
-}
+/* ---- one path -------------------------------------------------------------------------------- */
 
 static void
-skip(struct rollback *self, const char *uri, const char *why)
+print_path(struct restore *self, const char *uri, const char *text, const char *more)
 {
-    self->skipped++;
     progress_end(&self->progress);
-    text_line(stdout, "%s %s", uri, why);
+    text_line(stdout, "%s %s%s", uri, text, more);
 }
 
-/* Restore a file at a path where the primary has an entry, or print why the entry stays. */
 static void
-restore_over(struct rollback *self, const struct knarr_entry *earlier,
-    const struct knarr_entry *present)
+count_file(struct restore *self, const char *uri, enum rollback_action action)
 {
-    struct rollback_facts facts = {
-        .may_overwrite = self->overwrites,
-        .is_directory = present->is_directory,
-        .has_same_size = present->size == earlier->size,
-    };
-
-    for (;;)
-        switch (overwrite_for_rollback(facts)) {
-        case ROLLBACK_COMPARE_EARLIER:
-            facts.earlier = compare_content(self, earlier->uri, EARLIER_COPY);
-            break;
-        case ROLLBACK_COMPARE_BACKUP:
-            facts.backup = compare_content(self, earlier->uri, PRESENT_COPY);
-            break;
-        case ROLLBACK_UNCHANGED: self->unchanged++; return;
-        case ROLLBACK_KEEP_DIRECTORY:
-            skip(self, earlier->uri, "is a directory now, and stays");
-            return;
-        case ROLLBACK_KEEP_CHANGED: skip(self, earlier->uri, "has changed, and stays"); return;
-        case ROLLBACK_KEEP_ONLY_COPY:
-            skip(self, earlier->uri,
-                "stays: the backup does not have the present version, which would be lost");
-            return;
-        case ROLLBACK_REPLACE: write_earlier(self, earlier, present); return;
-        }
+    if (action == ROLLBACK_UNCHANGED) {
+        self->unchanged++;
+    } else if (action < ROLLBACK_CREATE) {
+        self->skipped++;
+        print_path(self, uri,
+            action == ROLLBACK_KEEP_DIRECTORY ? "is a directory now" : "has changed",
+            ", and stays");
+    } else {
+        self->restored++;
+        if (self->rollback.is_dry)
+            text_line(stdout, "would %s %s", action == ROLLBACK_CREATE ? "restore" : "replace",
+                uri);
+        else if (action == ROLLBACK_SET_ASIDE)
+            print_path(self, uri,
+                "had a version that no backup keeps. The primary has set it aside as ",
+                self->rollback.aside.reason);
+    }
+    progress_add_file(&self->progress);
 }
 
 static bool
-restore_file(void *context, const struct knarr_entry *earlier)
+restore_path(void *context, const struct earlier_entry *earlier)
 {
-    struct rollback *self = context;
+    struct restore *self = context;
+    enum rollback_action action = ROLLBACK_UNCHANGED;
     struct knarr_result result;
-    struct knarr_entry present;
 
-    if (earlier->is_directory)
-        return true;
-    knarr_describe(self->writer->knarr, earlier->uri, call_copy_entry, &present, &result);
-    if (strcmp(result.cause, "not_found") == 0)
-        write_earlier(self, earlier, NULL);
-    else if (is_done(self, &result))
-        restore_over(self, earlier, &present);
+    if (strcmp(self->top, earlier->path) == 0)
+        rollback_parents(&self->rollback, self->top);
+    if (earlier->entry.is_directory)
+        rollback_directory(&self->rollback, earlier, &result);
     else
-        call_failed("%s is not restored", earlier->uri);
-    progress_add_file(&self->progress);
+        action = rollback_file(&self->rollback, earlier, &result);
+    if (!is_done(self, &result))
+        call_failed("%s is not restored", earlier->entry.uri);
+    else if (earlier->entry.is_directory)
+        self->directories += !path_is_scope(view_of(earlier->path));
+    else
+        count_file(self, earlier->entry.uri, action);
+    self->is_file = !earlier->entry.is_directory;
     return !self->is_aborted;
 }
 
-/* ---- all files ------------------------------------------------------------------------------- */
+/* ---- all paths ------------------------------------------------------------------------------- */
 
-/*
- * Descend from the root through the accounts, and restore each scope.  No URI leads into other
- * people's directories.
- */
-static bool
-restore_scopes(void *context, const struct knarr_entry *earlier)
+static void
+restore_tree(struct restore *self, const char *path)
 {
-    const char *path = past_plain(view_of(earlier->uri)).at;
-    struct knarr_result result = { .outcome = KNARR_DONE };
-    struct rollback *self = context;
+    struct knarr_result result;
+
+    self->rollback.writer = self->writer->knarr;
+    self->is_file = false;
+    if (past_visit(self->reader.knarr, path, SCOPE_PATH, restore_path, self, &result) ==
+            KNARR_DONE &&
+        !self->is_file)
+        past_visit(self->reader.knarr, path, SCOPE_TREE, restore_path, self, &result);
+    is_done(self, &result);
+    rollback_finish(&self->rollback, &result);
+    is_done(self, &result);
+}
+
+/* Restore an account with its own connection. No URI leads into another account. */
+static bool
+restore_account(void *context, const struct earlier_entry *account)
+{
+    struct restore *self = context;
     char uri[URI_BYTES_MAX + 1];
 
-    if (strcmp(path, "/" GATEWAY_ACCOUNT) == 0)
+    if (strcmp(account->path, "/" GATEWAY_ACCOUNT) == 0)
         self->skipped_access = true;
-    else if (earlier->is_directory && !strchr(path + 1, '/'))
-        knarr_list_copy(self->reader.knarr, past_backup(), earlier->uri, false, restore_scopes,
-            self, &result);
-    else if (earlier->is_directory && call_connect_for(self->writer, path, uri))
-        past_ls(self->reader.knarr, uri, 0, true, restore_file, self, &result);
-    if (strcmp(result.cause, "not_found") != 0)
-        is_done(self, &result);
+    else if (account->entry.is_directory && call_connect_for(self->writer, account->path, uri))
+        restore_tree(self, account->path);
     self->failed += self->writer->status != EXIT_DONE;
     return !self->is_aborted && self->writer->status == EXIT_DONE;
 }
 
+static void
+count_bytes(void *progress, uint64_t count)
+{
+    progress_add(progress, count);
+}
+
 static enum exit_code
-restore_all(struct rollback *self, const char *uri)
+print_summary(const struct restore *self, const char *uri)
 {
     char files[TEXT_FIELD_BYTES], same[TEXT_FIELD_BYTES], time[TEXT_FIELD_BYTES];
-    char *root = past_path(past_moment(), "/");
-    struct knarr_result result = { .outcome = KNARR_DONE };
 
-    if (!self->is_dry)
-        progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
-    if (uri)
-        past_ls(self->reader.knarr, uri, 0, true, restore_file, self, &result);
-    else
-        restore_scopes(self, &(struct knarr_entry){ .uri = root, .is_directory = true });
-    is_done(self, &result);
-    progress_end(&self->progress);
-    free(root);
     if (self->skipped_access)
         puts("Access keys and bucket settings stay as they are now. See restore in knarr(1)");
-    text_time(past_moment(), time);
-    if (self->restored + self->unchanged + self->skipped == 0)
-        return self->failed > 0 ? EXIT_FAILED
-                                : call_failed("'%s' has no file of %s", past_backup(), time);
-    printf("%s %s file%s from '%s' as of %s; %s unchanged\n",
-        self->is_dry ? "would restore" : "restored", text_count(self->restored, files),
-        self->restored == 1 ? "" : "s", past_backup(), time, text_count(self->unchanged, same));
-    if (self->skipped > 0)
-        printf("%s not restored%s\n", text_count(self->skipped, files),
-            self->overwrites ? "" : ". To replace changed files, add --overwrite");
+    text_time(self->rollback.time.at_ns, time);
+    if (self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0)
+        return call_failed("the history has no file of %s%s%s", time, uri ? " at " : "",
+            uri ? uri : "");
+    printf("%s %s file%s as of %s; %s unchanged\n",
+        self->rollback.is_dry ? "would restore" : "restored", text_count(self->restored, files),
+        self->restored == 1 ? "" : "s", time, text_count(self->unchanged, same));
+    if (self->skipped + self->failed > 0)
+        printf("%s not restored%s\n", text_count(self->skipped + self->failed, files),
+            self->rollback.overwrites || self->skipped == 0
+                ? ""
+                : ". To replace changed files, add --overwrite");
     return self->failed + self->skipped > 0 ? EXIT_FAILED : EXIT_DONE;
+}
+
+static enum exit_code
+restore_all(struct restore *self, const char *uri)
+{
+    struct rollback *rollback = &self->rollback;
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    rollback->reader = self->reader.knarr;
+    rollback->time = past_chosen_time();
+    rollback->began_ns = clock_wall_ns();
+    rollback->sets_aside = true;
+    rollback->on_bytes = count_bytes;
+    rollback->context = &self->progress;
+    if (!rollback->is_dry)
+        progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
+    if (!uri)
+        past_visit(rollback->reader, "/", SCOPE_CHILDREN, restore_account, self, &result);
+    else if (call_path(uri, self->top, &(struct report){ CAUSE_NONE, "" }) == DONE)
+        restore_tree(self, self->top);
+    is_done(self, &result);
+    progress_end(&self->progress);
+    return print_summary(self, uri);
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */
@@ -238,7 +194,7 @@ restore_has_time(const struct call *call)
 }
 
 static enum exit_code
-read_arguments(struct rollback *self, const struct call *call)
+read_arguments(struct restore *self, const struct call *call)
 {
     for (int i = 0; i < call->count; i++) {
         const char *word = call->arguments[i];
@@ -248,9 +204,11 @@ read_arguments(struct rollback *self, const struct call *call)
         } else if (strncmp(word, "--at=", 5) == 0) {
             options.at = word + 5;
         } else if (strcmp(word, "--overwrite") == 0) {
-            self->overwrites = true;
+            self->rollback.overwrites = true;
+        } else if (strcmp(word, "--whole") == 0) {
+            options.whole = true;
         } else if (strcmp(word, "--dry-run") == 0) {
-            self->is_dry = true;
+            self->rollback.is_dry = true;
         } else if (strcmp(word, "--from") == 0 && !options.from && i + 1 < call->count) {
             options.from = call->arguments[++i];
         } else if (word[0] == '-' || (options.from && self->word)) {
@@ -271,7 +229,7 @@ read_arguments(struct rollback *self, const struct call *call)
 static bool
 try_name(void *context, const struct knarr_backup_status *status)
 {
-    struct rollback *self = context;
+    struct restore *self = context;
 
     if (!options.from && self->word && strcmp(self->word, status->backup) == 0) {
         options.from = self->word;
@@ -283,7 +241,7 @@ try_name(void *context, const struct knarr_backup_status *status)
 enum exit_code
 restore_at(struct call *call)
 {
-    struct rollback self = { .writer = call, .reader.command = call->command };
+    struct restore self = { .writer = call, .reader.command = call->command };
     enum exit_code code = read_arguments(&self, call);
     struct knarr_result result;
     char *uri;

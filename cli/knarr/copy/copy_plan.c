@@ -211,17 +211,6 @@ struct remote_list {
     struct copy_items *into;
 };
 
-/* Set `is_link`.  A listing of the past has no attributes.  False: a printed error. */
-static bool
-take_kind(struct copy_plan *self, struct copy_item *item, const struct knarr_entry *entry)
-{
-    struct knarr_result result;
-
-    item->is_link =
-        options.at ? symlink_ask(self->knarr, entry, &result) : symlink_is_marked(entry);
-    return !options.at || copy_check_result(self, &result);
-}
-
 /* Add an entry of the server's listing.  Skip a name that could lead outside the directory. */
 static bool
 add_remote(void *context, const struct knarr_entry *entry)
@@ -232,7 +221,8 @@ add_remote(void *context, const struct knarr_entry *entry)
 
     if (!*name || strchr(name, '/') || strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
         skip(list->plan, memory_print("%s", entry->uri), "the name cannot be used here");
-    } else if (take_kind(list->plan, &item, entry)) {
+    } else {
+        item.is_link = symlink_is_marked(entry);
         take_entry(&item, entry);
         item.hash = memory_print("%s", entry->hash);
         item.path = join(list->directory->path, name);

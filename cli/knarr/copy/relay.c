@@ -1,7 +1,5 @@
 #include "cli/knarr/copy/relay.h"
 
-#include "cli/knarr/commands/past.h"
-
 #include <string.h>
 
 struct stream {
@@ -33,7 +31,7 @@ read_more(void *context, void *into, size_t capacity)
     if (self->read.version != 0 && self->offset == self->read.size)
         return 0;
     knarr_result_clear(&self->read);
-    if (past_get(relay->reader, relay->source, self->offset, capacity, take, self,
+    if (knarr_get(relay->reader, relay->source, self->offset, capacity, take, self,
             &relay->read_options, &self->read) != KNARR_DONE)
         return -1;
     got = (uint64_t) (self->into - (char *) into);

@@ -2,7 +2,7 @@
 #define CLI_KNARR_COPY_RELAY_H
 
 /*
- * relay - writes a file with the content of another file on the server, for cp and restore.
+ * relay - writes a file with the content of another file on the server, for cp.
  *
  * The protocol has no request for a copy, so the content passes through the client. A connection
  * carries a single transfer, so a second connection reads. All reads ask for the same version. If

@@ -122,10 +122,10 @@ def browse_the_past(site, name="b", envelope=0):
     listed = site.run("ls", "-r", "seen", "--at", second)
     same(listed.stdout.split(), b"a is old sub/ sub/future twice".split())
     same(len(listed.stderr.splitlines()), 1, listed.stderr)
-    has(listed.stderr.decode(), "missed a change of " + ROOT + "seen/twice")
+    has(listed.stderr.decode(), ROOT + "seen/twice may have had a version")
     same([entry["size"] for entry in json.loads(site.knarr("ls", "seen/a", "--at", second, "--json"))], [2])
     has(site.refused("get", "seen/old", "-", "--at", first), "has no file")
-    same(site.run("get", "-r", "seen", site.path("out"), "--at", second).returncode, 0)
+    same(site.run("get", "-r", "seen", site.path("out"), "--at", second).returncode, 1)
     same(tree(site.path("out")), {b"a": b"22", b"is": b"1", b"twice": b"1", **tree(site.path("in"))})
     same(os.stat(site.path("out/old")).st_mtime, 1577836800)
     assert history(site, "seen/a") == [LARGE, None, b"22", b"1"]
@@ -221,8 +221,10 @@ def only_copy(site):
     before = moment(site)
     site.knarr("put", "-", ROOT + "a", stdin=LARGE)
     site.in_sync()
-    has(site.knarr("restore", "b", "--at", before, "--overwrite", code=1), "does not have the present version")
-    assert files(site) == {"a": LARGE}
+    assert site.run("cat", "a", "--at", now(), check=True).stdout == LARGE
+    said = site.knarr("restore", "b", "--at", before, "--overwrite")
+    same(files(site), {"a": b"small"})
+    assert content_of(site.path("data/viking") + said.split("set it aside as ")[1].split()[0]) == LARGE
 
 
 def full_disk(site):
@@ -305,7 +307,7 @@ def appends(site):
     assert history(site, "log.1") == [LARGE + b"abc", LARGE + b"ab"]
 
 
-def best_backup(site):
+def all_backups(site):
     site.configure([backup("a", site.path("a")), keeping(site, excludes=[extensions("zip")]),
                     backup("c", site.path("c"), keep_days=7)])
     site.start()
@@ -313,11 +315,11 @@ def best_backup(site):
     site.write("b", "1", "--wait")
     before = now()
     same(site.knarr("ls", ".", "--at", before).split(), ["a.zip", "b"])
-    for words in (("ls", "."), ("cat", "b"), ("get", "-r", ".", "out"), ("restore",), ("restore", ".")):
-        done = site.run(*words, "--at", before)
-        same((done.returncode, done.stderr.count(b"try --from b\n")), (0, 1), done.stderr)
-        has(site.refused(*words, "--at", before, "--from", "b"), "'b' excludes some files", "--from c")
-    has(site.refused("ls", ".", "--at", before, "--from", "a"), "keeps no versions", "try --from b, --from c")
+    site.knarr("rm", "a.zip", "--wait")
+    for words in (("cat", "a.zip"), ("get", "-r", ".", "out"), ("restore",)):
+        has(site.refused(*words, "--at", before, "--from", "b"), "no backup has this version of /default/resources/a.zip")
+        same(site.run(*words, "--at", before).returncode, 0)
+    has(site.refused("ls", ".", "--at", before, "--from", "a"), "keeps no versions")
     site.knarr("sync", "pause", "c")
     for content in "23":
         site.write("b", content)
@@ -328,23 +330,26 @@ def best_backup(site):
     site.configure([backup("new", site.path("new"), keep_days=7, history=False)])
     site.knarr("reload")
     site.write("late", "1", "--wait")
-    has(site.refused("ls", ".", "--at", moment(site)), "'new' excludes some files")
+    before = moment(site)
+    site.knarr("rm", "b", "late", "--wait")
+    has(site.refused("restore", "--at", before), ROOT + "b is not restored")
+    same(sorted(files(site)), ["a.zip", "late"])
 
 
 def left_out(site):
     site.configure([keeping(site)])
     site.start()
     for path in "d/lost", "d/good", "e/blocked":
-        site.write(path, "1")
+        site.write(path, path)
     before = moment(site)
     site.knarr("rm", "-r", "e")
     site.write("e", "a file", "--wait")
     has(site.refused("restore", "e", "--at", before), ROOT + "e/blocked is not restored")
     os.rename(site.path("b/default/resources/d/lost"), site.path("b/default/resources/d/foreign"))
     site.knarr("verify", code=1)
-    listed = site.run("ls", "d", "--at", before)
-    same(listed.returncode, 1)
-    has(listed.stderr.decode(), "lost its copy of " + ROOT + "d/lost", "d/foreign is only on 'b'")
+    same(site.knarr("ls", "d", "--at", before).split(), ["good", "lost"])
+    has(site.refused("cat", "d/lost", "--at", before, "--from", "b"), "no backup has this version")
+    same(site.knarr("cat", "d/lost", "--at", before), "d/lost")
     same(site.knarr("ls", "e", "--at", before), "blocked\n")
     has(site.refused("ls", "viking://wrong/e", "--at", before), "knarr: Invalid URI")
 
@@ -368,8 +373,8 @@ def lost_before_the_change(site):
     for words in ("get", "-r", "d", site.path("got")), ("restore",):
         done = site.run(*words, "--at", before)
         same(done.returncode, 1)
-        has(done.stderr.decode(), *("lost this version of /default/resources/" + path for path in lost))
-    same(sorted(files(site)), ["d/good", "d/source"])
+        has(done.stderr.decode(), *("no backup has this version of /default/resources/" + path for path in lost if path != "d/moved"))
+    same(sorted(files(site)), ["d/good", "d/moved", "d/source"])  # the rename has brought that content again
     site.in_sync()
     site.knarr("verify", "--content")
 
@@ -388,12 +393,12 @@ def lost_log(site):
     site.configure([keeping(site)])
     site.start()
     for path in "d/log", "d/other":
-        site.knarr("put", "-", path, stdin=LARGE)
+        site.knarr("put", "-", path, stdin=path.encode() + LARGE)
     before = moment(site)
     site.write("d/log", "more", "--append", "--wait")
     os.remove(site.path("b/default/resources/d/log"))
     done = site.run("get", "-r", ".", site.path("got"), "--at", before)
-    has(done.stderr.decode(), "lost this version of /default/resources/d/log")
+    has(done.stderr.decode(), "no backup has this version of /default/resources/d/log")
     same((done.returncode, os.listdir(site.path("got/d"))), (1, ["other"]))
 
 
@@ -434,6 +439,89 @@ def attack(site):
     same(tree(site.path("in")), {b"1": b"good", b"2": b"good"})
     same(site.run("restore", "--at", before, "--overwrite").returncode, 0)
     same(files(site), {"d/1": b"good", "d/2": b"good", "d/2.locked": b"evil"})
+
+
+def one_was_away(site):
+    site.configure([keeping(site), backup("c", site.path("c"), keep_days=7)])
+    site.start()
+    site.write("d/old", "old")
+    first = moment(site)
+    site.knarr("sync", "pause", "b")
+    for path in "d/changed", "d/removed":
+        site.write(path, path)
+    site.knarr("sync", "wait", "--on", "c")
+    second = now()
+    site.write("d/changed", "junk")
+    site.knarr("rm", "d/removed", "d/old")
+    same(site.knarr("cat", "d/old", "--at", first, "--from", "b"), "old")
+    has(site.refused("ls", "d", "--at", second, "--from", "b"), "no backup reaches", "'b' is behind")
+    site.knarr("sync", "resume", "b")
+    site.in_sync()
+    has(site.refused("ls", "d", "--at", second, "--from", "b"), "d/changed may have had", "d/removed may have had")
+    whole = site.run("ls", "d", "--at", second, "--from", "b", "--whole", check=True)
+    same((whole.stdout, b"the whole point is from" in whole.stderr), (b"old\n", True))
+    site.knarr("restore", "--at", second, "--overwrite")
+    same(files(site), {"d/old": b"old", "d/changed": b"d/changed", "d/removed": b"d/removed"})
+
+
+def directories(site):
+    """The names with '-' sort between a directory and its files."""
+    def modes(top):
+        return {name: os.stat(os.path.join(top.encode(), name)).st_mode for name in tree(top)}
+
+    if os.geteuid() == 0:
+        site.run_as_nobody()
+    site.configure([keeping(site)])
+    site.start()
+    for name in "refs/tags", "refs-old", "private", "fixed":
+        os.makedirs(site.path("in", name))
+    for name in "private/key", "fixed/pack", "refs-1":
+        replace(site.path("in", name), name)
+    for name, mode in ("private", 0o700), ("fixed/pack", 0o444), ("fixed", 0o750):
+        os.chmod(site.path("in", name), mode)
+    site.knarr("import", site.path("in"), "d")
+    site.write("s3://photos/a/b", "object")
+    site.write("viking://user/ann/a", "own")
+    before = moment(site)
+    site.knarr("rm", "-r", "d", "s3://photos", "viking://user/ann")
+    site.run("get", "-r", "d", site.path("out"), "--at", before, check=True)
+    site.knarr("restore", "d/private/key", "--at", before)
+    has(site.knarr("restore", "--at", before), "restored 4 files")
+    for top in "out", "data/viking/default/resources/d":
+        same(modes(site.path(top)), modes(site.path("in")))
+
+
+def many_pages(site):
+    """Each backup ends its pages at other paths."""
+    site.configure([backup("a", site.path("a")), keeping(site)])
+    site.start()
+    os.mkdir(site.path("in"))
+    names = ["%04d" % number for number in range(1100)]
+    for name in names:
+        replace(site.path("in", name), "")
+    site.knarr("import", site.path("in"), "d")
+    before = moment(site)
+    site.knarr("rm", *("d/" + name for name in names[::40]))
+    same(site.knarr("ls", "d", "--at", before).split(), names)
+    same(site.knarr("ls", ".", "--at", before).split(), ["d/"])
+
+
+def new_keys(site):
+    site.configure([keeping(site)])
+    site.start()
+    for content in "plain", "first key":
+        site.write("a", content, "--wait")
+    same(site.stop(), 0)
+    encrypt(site, keeping(site), legacy_plaintext="allow")
+    site.start()
+    site.knarr("plan", "--apply", "--wait")
+    site.write("a", "both keys", "--wait")
+    site.run("key", "rotate", check=True)
+    same(site.stop(), 0)
+    site.start()
+    site.knarr("plan", "--apply", "--wait")
+    site.knarr("rm", "a", "--wait")
+    same(history(site, "a"), [None, b"both keys", b"first key", b"plain"])
 
 
 def pruned(site):
@@ -513,7 +601,7 @@ stories = [
     ("a server cannot remove a worker's versions", hostile_server),
     ("a disk without hard links keeps versions", on_exfat),
     ("a redirected file comes back", redirected),
-    ("--overwrite leaves a version that the backup cannot keep", only_copy),
+    ("--overwrite sets aside a version that no backup keeps", only_copy),
     ("--overwrite leaves a version that a client writes meanwhile", written_meanwhile),
     ("a damaged version is refused, or comes from another backup", damaged_version),
     ("files that do not come back are named", left_out),
@@ -521,8 +609,12 @@ stories = [
     ("an encrypted copy that was lost before its file changed is named", lost_encrypted),
     ("a lost log does not hide its directory", lost_log),
     ("the version before an append takes no space", appends),
-    ("without --from, the most complete backup answers", best_backup),
+    ("without --from, all backups answer together", all_backups),
     ("files come back after an attack that keeps their sizes and times", attack),
+    ("a backup that was away says so, and another backup fills the gap", one_was_away),
+    ("empty directories and modes come back", directories),
+    ("a listing of many pages has each path once", many_pages),
+    ("versions stay readable after encryption and a new key", new_keys),
     ("a full disk names the command that frees the oldest versions", pruned),
     ("a full disk gives up no version", full_disk),
     ("wrong settings and wrong times are refused", mistakes),

@@ -93,10 +93,10 @@ def brings_back(site, name, key=""):
     uri, large = R + "page/a", "x" * 3000000
 
     def restore(version):
-        return post(site, "fs/restore", key, uri=uri, backup=name, since_ns=version["since_ns"])
+        return post(site, "fs/restore", key, uri=uri, since_ns=version["since_ns"])
 
     def deleted(folder):
-        return get(site, "fs/deleted", key, uri=folder, backup=name).result()["entries"]
+        return get(site, "fs/deleted", key, uri=folder).result()["entries"]
 
     for content in (large, "", "third"):
         site.knarr("put", "-", uri, "--wait", stdin=content.encode())
@@ -104,7 +104,7 @@ def brings_back(site, name, key=""):
     site.knarr("rm", "-r", R + "page", "--wait")
     has(deleted(R), {"uri": R + "page", "isDir": True})
     same(deleted(R + "page"), [{"uri": uri, "isDir": False}])
-    removal, *stored = get(site, "fs/versions", key, uri=uri, backup=name).result()[:4]
+    removal, *stored = get(site, "fs/versions", key, uri=uri).result()["entries"][:4]
     same((removal["removed"], [version["size"] for version in stored]), (True, [5, 0, len(large)]))
     for version, content in zip(stored, ("third", "", large)):
         restore(version).result()
@@ -122,12 +122,12 @@ def versions(site):
     secret = "viking://user/ann/secret"
     site.write(secret, "a", "--wait")
     site.knarr("rm", "-r", "viking://user/ann", "--wait")
-    since_ns = get(site, "fs/versions", ann, uri=secret, backup="b1").result()[1]["since_ns"]
+    since_ns = get(site, "fs/versions", ann, uri=secret).result()["entries"][1]["since_ns"]
     for send, route in ((get, "fs/versions"), (get, "fs/deleted"), (post, "fs/restore"), (post, "fs/share")):
         for uri in (secret, "/user/ann/secret", R + "../user/ann/secret")[:2 if route == "fs/share" else 3]:
-            same([send(site, route, key, uri=uri, backup="b1", since_ns=since_ns).status for key in ("", boss, ROOT)], [401, 403, 403])
-    same(get(site, "fs/versions", other, uri=secret, backup="b1").result(), [])
-    same([len(get(site, "fs/deleted", key, uri="viking://user", backup="b1").result()["entries"]) for key in (ann, boss, other)], [1, 0, 0])
+            same([send(site, route, key, uri=uri, since_ns=since_ns).status for key in ("", boss, ROOT)], [401, 403, 403])
+    same(get(site, "fs/versions", other, uri=secret).result()["entries"], [])
+    same([len(get(site, "fs/deleted", key, uri="viking://user").result()["entries"]) for key in (ann, boss, other)], [1, 0, 0])
     brings_back(site, "b1", ann)
 
 

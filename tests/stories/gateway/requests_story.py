@@ -125,8 +125,7 @@ def valid_parameters(mutator, handler, upload):
         valid = {"temp_file_id": upload(), "on_conflict": "overwrite", **({"parent": mutator.uri()} if handler == "ovpack_import" else {})}
     else:
         valid = {"uri": mutator.uri(), **{"content_write": {"content": "a"}, "search_grep": {"pattern": "^(a|b)+"},
-                                  "fs_versions": {"backup": "b1"}, "fs_deleted": {"backup": "b1"},
-                                  "fs_restore": {"backup": "b1", "since_ns": "1"},
+                                  "fs_restore": {"since_ns": "1"},
                                   "search_glob": {"pattern": "**/{a,[b-d]}*"}}.get(handler, {})}
     return valid
 

@@ -1,0 +1,183 @@
+/*
+ * answers - the backup's answers to the server's questions about the past.
+ *
+ * A backup that is paused or down has no open manifest. The manifest is then opened only for the
+ * questions, and closed a second after the last question, so that the disk can be unmounted.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "actors/backup/history/query.h"
+#include "base/clock.h"
+
+#include <sys/param.h>
+
+enum { LINGER_MS = 1000, POLL_MS = 20, VERSIONS_BYTES = 64 << 10 };
+
+/* ---- the manifest of a closed place --------------------------------------------------------- */
+
+bool
+answers_must_wait(const struct backup *self)
+{
+    return self->phase == OPENING || self->rounds.is_saving;
+}
+
+/* Use the index of the last session, if its disk is writable. That index is never saved here. */
+static enum outcome
+open_closed_manifest(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    const struct claim *claim = self->claim;
+    const char *id =
+        claim->marker.id[0] ? claim->marker.id : claim->places.backups[claim->index].id;
+    struct manifest *manifest = &self->answers.manifest;
+    char *path = memory_print("%s/%s", self->args.indexes, id);
+    enum outcome outcome = DONE;
+
+    self->answers.is_opening = true;
+    if (self->args.indexes[0] && id[0])
+        outcome = manifest_open(manifest, backup_place(self, fiber), path, report);
+    if (!manifest->index ||
+        catalog_is_broken(manifest->index, &(struct report){ CAUSE_NONE, "" })) {
+        manifest_close(manifest);
+        outcome = manifest_open(manifest, backup_place(self, fiber), NULL, report);
+    }
+    if (outcome != DONE)
+        manifest_close(manifest);
+    self->answers.is_opening = false;
+    host_wake_at(self->host, 0);
+    free(path);
+    return outcome;
+}
+
+void
+answers_work(struct backup *self)
+{
+    if (!self->answers.manifest.index || self->answers.is_opening)
+        return;
+    if (clock_ms() >= self->answers.close_ms)
+        manifest_close(&self->answers.manifest);
+    else
+        host_wake_at(self->host, self->answers.close_ms);
+}
+
+/* ---- the three questions -------------------------------------------------------------------- */
+
+static int
+compare_paths(const void *one, const void *other)
+{
+    return strcmp((*(const struct item *const *) one)->path,
+        (*(const struct item *const *) other)->path);
+}
+
+static void
+add_pending(const struct backup *self, struct view top, struct history *history)
+{
+    history->pending = memory_new((1 + HASH_COUNT(self->jobs.by_path)) * sizeof(struct item *));
+    for (const struct job *job = self->jobs.by_path; job; job = job->hh.next)
+        if (path_overlaps(job->item.row.path, top))
+            history->pending[history->pending_count++] = &job->item;
+    qsort(history->pending, history->pending_count, sizeof(struct item *), compare_paths);
+}
+
+/* Append a SPAN, and the rows of the page. */
+static void
+pack_page(const struct backup *self, const struct message_segment *head,
+    const struct history_page *page, struct bytes *body)
+{
+    const struct history_span *span = &page->span;
+    const bool has_announced_all = !self->jobs.unannounced;
+    const struct moment *last = has_announced_all ? &self->whole.offered : &self->whole.announced;
+
+    message_append(&(struct message){ .tag = SPAN,
+                       .span = { .point_arrival = span->point.arrival,
+                           .point_seq = span->point.seq,
+                           .point_ns = span->point.since_ns,
+                           .point_end_ns = span->point.end_ns,
+                           .next_arrival = span->next_point.arrival,
+                           .next_seq = span->next_point.seq,
+                           .reached_ns = MAX(span->reached_ns, last->since_ns),
+                           .reached_seq = last->since_ns > 0 ? last->seq : head->whole_seq,
+                           .keep_days = head->keep_days,
+                           .is_following = self->phase == FOLLOWING,
+                           .end = view_of(page->end ? page->end : "") } },
+        body);
+    bytes_add(body, bytes_view(&page->rows));
+}
+
+static bool
+has_content(struct manifest *manifest, const struct message_item *row)
+{
+    struct bytes found = { NULL, 0, 0 };
+
+    if (row->kind != PUT)
+        return true;
+    history_find_content(manifest, row, 1, &found);
+    free(found.at);
+    return found.length > 0;
+}
+
+/* Replace the page's rows with the path's rows up to a time, the newest first. */
+static void
+list_versions(const struct history *history, const char *path, uint64_t until_ns,
+    struct history_page *page)
+{
+    struct item item = { .path = NULL };
+
+    page->rows.length = 0;
+    while (!page->end && history_previous(history, path, &item)) {
+        if (history_since_ns(&item.row) > until_ns)
+            continue;
+        item.row.state = has_content(history->manifest, &item.row) ? ITEM_APPLIED : ITEM_FAILED;
+        item_pack(&(struct item){ .row = item.row }, &page->rows);
+        if (page->rows.length >= VERSIONS_BYTES)
+            page->end = view_dup(view_of(path));
+    }
+    item_fini(&item);
+}
+
+static void
+answer_listing(const struct backup *self, const struct history *history,
+    const struct message_list_past *m, struct bytes *body)
+{
+    char *path = view_dup(m->path), *after = view_dup(m->after);
+    const struct history_query query = history_query_of(m, path, after);
+    struct history_page page = { .end = NULL };
+
+    history_page(history, &query, &page);
+    if (m->scope == SCOPE_VERSIONS)
+        list_versions(history, path, *after ? strtoull(after, NULL, 10) : UINT64_MAX, &page);
+    pack_page(self, &history->manifest->head, &page, body);
+    history_page_fini(&page);
+    free(path);
+    free(after);
+}
+
+enum outcome
+answers_give(struct backup *self, struct fiber *fiber, struct view question, struct bytes *body,
+    struct report *report)
+{
+    struct history history = { .manifest = self->phase == CLOSED ? &self->answers.manifest
+                                                                 : &self->manifest };
+    struct item row = { .path = NULL };
+    struct message message;
+
+    if (!self->claim || !self->assigned.receives || backup_is_volatile(self))
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s has no manifest",
+            self->args.backend.name);
+    while (self->answers.is_opening && !fiber_is_cancelled(fiber))
+        pool_wait(&(struct waiter){ host_pool(self->host), .fiber = fiber }, clock_ms() + POLL_MS);
+    if (fiber_is_cancelled(fiber) ||
+        (!history.manifest->index && open_closed_manifest(self, fiber, report) != DONE))
+        return RETRY;
+    self->answers.close_ms = clock_ms() + LINGER_MS;
+    if (item_next(&(struct view){ question.at, question.length }, &row)) {
+        add_pending(self, row.row.path, &history);
+        history_sources(&history, &row.row, body);
+    } else if (message_next(&question, &message) && message.tag == LIST_PAST &&
+        !path_flaw(message.list_past.path)) {
+        add_pending(self, message.list_past.path, &history);
+        answer_listing(self, &history, &message.list_past, body);
+    }
+    item_fini(&row);
+    free(history.pending);
+    return catalog_is_broken(history.manifest->index, report) ? RETRY : DONE;
+}

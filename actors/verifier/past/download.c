@@ -1,0 +1,352 @@
+/*
+ * download - answers a READ_PAST with one piece of a version.
+ *
+ * Each backup names the files that may begin with the content. The first file with the row's hash
+ * becomes the source, and stays the source for the later pieces. If that file moves, the
+ * search begins again.
+ *
+ * A source is verified before its first byte leaves, unless a second transfer is costly. The pieces
+ * are also hashed on the way, so a wrong source loses its last piece. The next download of that
+ * version then verifies each source first. So does a read that skips bytes.
+ */
+#include "actors/verifier/past/archive.h"
+
+#include "actors/reader/content.h"
+#include "backends/place/verified_read.h"
+#include "backends/request.h"
+
+#include <sys/param.h>
+#include <utlist.h>
+
+enum { DOWNLOADS_MAX = 64 };
+
+static const uint64_t verified_first_bytes[] = {
+    [ON_DISK] = VERIFIED_FIRST_DISK_BYTES, [AT_WORKER] = 64 << 20, [IN_BUCKET] = 0
+};
+
+struct source_file {
+    struct archive_backup *backup; /* NULL: no source */
+    struct item item;
+    bool decrypts, is_verified;
+    bool is_other_form; /* the item's hash counts, not the row's hash */
+    uint64_t version, ahead_key;
+};
+
+struct download {
+    struct download *prev, *next;
+    struct bytes key; /* the packed row, and the name of the backup */
+    struct item wanted;
+    struct waiter *lock;
+    struct source_file source;
+    struct content_hash *hash; /* of the first `hashed` bytes that have left */
+    uint64_t hashed;
+    bool was_wrong;
+};
+
+/* One READ_PAST. */
+struct piece_read {
+    struct download *download;
+    struct fiber *fiber;
+    uint64_t offset;
+    size_t length;
+    char *buffer;
+    struct report failure; /* the most telling so far */
+};
+
+/* ---- the downloads -------------------------------------------------------------------------- */
+
+static void
+drop_oldest(struct archive *archive)
+{
+    struct download *oldest = archive->downloads;
+
+    DL_DELETE(archive->downloads, oldest);
+    bytes_free(&oldest->key);
+    item_fini(&oldest->wanted);
+    item_fini(&oldest->source.item);
+    content_hash_free(&oldest->hash);
+    free(oldest);
+}
+
+void
+downloads_drop(struct archive *archive)
+{
+    while (archive->downloads)
+        drop_oldest(archive);
+}
+
+static struct download *
+download_of(struct archive *archive, const struct message_read_past *m)
+{
+    struct bytes key = { NULL, 0, 0 };
+    struct download *self;
+    size_t count;
+
+    DL_COUNT(archive->downloads, self, count);
+    for (; count > DOWNLOADS_MAX && !archive->downloads->lock; count--)
+        drop_oldest(archive);
+    bytes_add(&key, m->row);
+    bytes_add(&key, m->backup);
+    for (self = archive->downloads; self && !view_equal(bytes_view(&self->key), bytes_view(&key));)
+        self = self->next;
+    if (self) {
+        DL_DELETE(archive->downloads, self);
+        bytes_free(&key);
+    } else {
+        self = memory_new(sizeof *self);
+        self->key = key;
+        item_next(&(struct view){ m->row.at, m->row.length }, &self->wanted);
+    }
+    DL_APPEND(archive->downloads, self);
+    return self;
+}
+
+/* ---- one source ----------------------------------------------------------------------------- */
+
+/*
+ * Return true if the hash shows the version. Another form must have a keyed hash, which a backup
+ * cannot forge.
+ */
+static bool
+is_right(const struct download *self, const struct content_hash *found)
+{
+    const struct source_file *source = &self->source;
+    const struct view hash = source->is_other_form ? source->item.row.hash : self->wanted.row.hash;
+    uint8_t plain[CONTENT_HASH_BYTES];
+
+    content_hash_result(found, plain);
+    if (source->is_other_form && self->wanted.row.hash.length > 0 &&
+        view_equal(content_hash_view(plain), hash))
+        return false;
+    return form_recognizes(source->backup->keys, self->wanted.path, plain, hash);
+}
+
+static void
+note_damage(struct piece_read *read)
+{
+    const struct source_file *source = &read->download->source;
+
+    if (source->item.copy.exists)
+        report_set(&read->failure, REFUSED, CAUSE_DAMAGED,
+            "the copy on '%s' is damaged, or its key is missing", source->backup->conf->name);
+}
+
+/* Read exactly these bytes of the source into the buffer. */
+static bool
+fetch(struct piece_read *read, uint64_t offset, size_t length)
+{
+    struct source_file *source = &read->download->source;
+    const struct archive_backup *backup = source->backup;
+    const struct blocking place = { source->decrypts ? backup->kind : &proxy_kind,
+        source->decrypts ? backup->backend : backup->route.handle, read->fiber };
+    struct reading reading = { .path = source->item.path,
+        .owner = read->download->wanted.path,
+        .offset = offset,
+        .into = read->buffer,
+        .length = length,
+        .if_version = source->version,
+        .ahead_key = source->ahead_key };
+    struct report report;
+    const enum outcome outcome = length > 0 ? blocking_read(place, &reading, &report) : DONE;
+
+    if (outcome == DONE && reading.got == length) {
+        if (length > 0 && read->download->wanted.row.chain == 0) /* a log may grow meanwhile */
+            source->version = reading.entry.version;
+        return length == 0 || reading.entry.size >= read->download->wanted.row.size;
+    }
+    if (outcome == DONE || report.cause == CAUSE_DAMAGED)
+        note_damage(read);
+    else if (!cause_is_absent(report.cause) && report.cause != CAUSE_IS_A_DIRECTORY)
+        read->failure = report;
+    return false;
+}
+
+static bool
+verify(struct piece_read *read)
+{
+    struct download *self = read->download;
+    const uint64_t size = self->wanted.row.size;
+    struct content_hash *hash = content_hash_new();
+    bool is_readable = true;
+
+    for (uint64_t offset = 0; offset < size && is_readable; offset += CHUNK_BYTES) {
+        const size_t length = (size_t) MIN(size - offset, CHUNK_BYTES);
+
+        is_readable = fetch(read, offset, length);
+        content_hash_add(hash, read->buffer, is_readable ? length : 0);
+    }
+    self->source.is_verified = is_readable && is_right(self, hash);
+    if (is_readable && !self->source.is_verified)
+        note_damage(read);
+    content_hash_free(&hash);
+    return self->source.is_verified;
+}
+
+/* Read the piece from a new source, as stored or decrypted. */
+static bool
+try_source(struct piece_read *read, bool decrypts)
+{
+    struct download *self = read->download;
+    struct source_file *source = &self->source;
+    const struct copy *copy = &source->item.copy;
+    const uint64_t size = self->wanted.row.size;
+    const bool is_likely = copy_has(copy, source->item.row.hash) &&
+        decrypts != copy_is_plain(copy) && !self->was_wrong;
+    const bool is_costly = size > verified_first_bytes[archive_distance(source->backup->conf)];
+
+    source->decrypts = decrypts;
+    source->is_verified = false;
+    source->version = 0;
+    source->ahead_key = ahead_key_new();
+    if (read->length == size)
+        return verify(read);
+    return ((is_likely && is_costly && read->offset == 0) || verify(read)) &&
+        fetch(read, read->offset, read->length);
+}
+
+/* ---- all sources ---------------------------------------------------------------------------- */
+
+static bool
+try_sources(struct piece_read *read, struct view items)
+{
+    struct source_file *source = &read->download->source;
+    const struct item *item = &source->item;
+
+    while (!fiber_is_cancelled(read->fiber) && item_next(&items, &source->item)) {
+        const bool may_be_encrypted = source->backup->keys &&
+            (!copy_is_plain(&item->copy) || item->copy.label == LABEL_UNKNOWN);
+        const bool may_be_plain =
+            !may_be_encrypted || !item->copy.exists || copy_is_plain(&item->copy);
+
+        if (source->is_other_form && view_equal(item->row.hash, read->download->wanted.row.hash))
+            continue;
+        if ((may_be_encrypted && try_source(read, true)) ||
+            (may_be_plain && try_source(read, false)))
+            return true;
+    }
+    return false;
+}
+
+static bool
+search(struct archive *archive, struct piece_read *read, const struct message_read_past *m,
+    bool is_other_form)
+{
+    struct source_file *source = &read->download->source;
+    const struct message_item *row = &read->download->wanted.row;
+    bool is_found = false;
+
+    source->is_other_form = is_other_form;
+    for (size_t i = 0; i < archive->count && !is_found; i++) {
+        struct bytes question = { NULL, 0, 0 }, items = { NULL, 0, 0 };
+        struct item asked = { .row = *row };
+        struct report report;
+
+        source->backup = &archive->backups[i];
+        if (!archive_selects(source->backup, m->backup))
+            continue;
+        if (source->backup->is_encrypted) /* must not learn a plain hash */
+            asked.row.hash = view_of("");
+        item_pack(&asked, &question);
+        if (archive_ask(source->backup, read->fiber, bytes_view(&question), &items, &report) ==
+            DONE)
+            is_found = try_sources(read, bytes_view(&items));
+        else if (!read->failure.text[0])
+            read->failure = report;
+        bytes_free(&question);
+        bytes_free(&items);
+    }
+    if (!is_found)
+        source->backup = NULL;
+    return is_found;
+}
+
+/* Hash a piece that continues the download. False: this is the last piece of wrong content. */
+static bool
+check_piece(struct download *self, const struct piece_read *read)
+{
+    const uint64_t size = self->wanted.row.size;
+
+    if (read->offset == 0) {
+        content_hash_free(&self->hash);
+        self->hash = content_hash_new();
+        self->hashed = 0;
+    }
+    if (read->offset != self->hashed || read->length == size || read->length == 0)
+        return true;
+    content_hash_add(self->hash, read->buffer, read->length);
+    self->hashed += read->length;
+    return self->hashed < size || is_right(self, self->hash);
+}
+
+static enum outcome
+read_piece(struct archive *archive, struct piece_read *read, const struct message_read_past *m,
+    struct report *report)
+{
+    struct download *self = read->download;
+    const bool continues = self->source.backup && read->offset > 0 && read->length > 0 &&
+        (self->source.is_verified || read->offset == self->hashed);
+
+    if (!(continues && fetch(read, read->offset, read->length)) &&
+        !search(archive, read, m, false) && !search(archive, read, m, true))
+        return report_set(report, REFUSED, CAUSE_DAMAGED,
+            "no backup has this version of %s%s%.250s", path_excerpt(self->wanted.path).text,
+            read->failure.text[0] ? ": " : "", read->failure.text);
+    if (check_piece(self, read))
+        return DONE;
+    self->was_wrong = true;
+    return report_set(report, RETRY, CAUSE_DAMAGED,
+        "a copy of this version of %s is damaged. The next attempt looks for another copy",
+        path_excerpt(self->wanted.path).text);
+}
+
+static void
+send_piece(struct archive *archive, struct piece_read *read, const struct message_read_past *m,
+    enum outcome outcome, const struct report *report)
+{
+    const struct download *self = read->download;
+    const struct message_item *row = &self->wanted.row;
+    struct body body;
+
+    body_copy(&body, (struct view){ read->buffer, outcome == DONE ? read->length : 0 });
+    host_post(archive->host, "router",
+        &(struct message){ .tag = BACKUP_RESPONSE,
+            .backup_response = { .request = m->id,
+                .backup = self->source.backup ? self->source.backup->route.backup : 0,
+                .outcome = outcome,
+                .cause = report->cause,
+                .reason = view_of(report->text),
+                .offset = m->offset,
+                .size = row->size,
+                .mode = row->mode,
+                .mtime_ns = row->mtime_ns } },
+        &body);
+}
+
+enum outcome
+download_job(struct fiber *fiber, void *owner, void *take_envelope, struct report *report)
+{
+    struct archive *archive = owner;
+    struct envelope *envelope = take_envelope;
+    const struct message_read_past *m = &envelope_message(envelope)->read_past;
+    struct download *self = download_of(archive, m);
+    const struct message_item *row = &self->wanted.row;
+    struct waiter waiter = { .pool = host_pool(archive->host), .fiber = fiber };
+    struct piece_read read = { self, fiber, MIN(m->offset, row->size),
+        .buffer = memory_resize(NULL, 1 + (size_t) MIN(row->size, CHUNK_BYTES)) };
+    enum outcome outcome;
+
+    *report = (struct report){ .cause = CAUSE_NONE };
+    read.length = (size_t) MIN(MIN(m->length, CHUNK_BYTES), row->size - read.offset);
+    if (!pool_lock(&self->lock, &waiter))
+        outcome = report_cancelled(report);
+    else if (row->kind != PUT || !view_equal(row->path, m->path))
+        outcome =
+            report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "the row is no file of this path");
+    else
+        outcome = read_piece(archive, &read, m, report);
+    send_piece(archive, &read, m, outcome, report);
+    pool_unlock(&self->lock, &waiter);
+    free(read.buffer);
+    envelope_close(&envelope);
+    return outcome;
+}

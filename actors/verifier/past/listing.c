@@ -1,0 +1,288 @@
+/*
+ * listing - answers a LIST_PAST with one page.
+ *
+ *     ask all backups ──▶ does a history reach the time? ──▶ merge ──▶ PAGE_RESPONSE
+ *            ▲──────────── not yet, but a backup is working
+ */
+#include "actors/verifier/past/archive.h"
+
+#include "actors/reader/reader.h"
+#include "actors/verifier/browse.h"
+#include "base/clock.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+enum { CATCH_UP_MS = 3000, POLL_MS = 50, NEXT_WAIT_MS = 30000 };
+
+struct past_listing {
+    struct archive *archive;
+    const struct message_list_past *asked;
+    struct view reaches;
+    struct bytes question;
+    struct history_query query;
+
+    /* For each backup of the archive. */
+    struct history_page pages[BACKUPS_MAX];
+    struct message_span spans[BACKUPS_MAX]; /* only numbers and flags */
+    struct report failures[BACKUPS_MAX];
+
+    struct bytes body;
+    uint64_t count;
+    char after[PATH_BYTES_MAX + 1];
+};
+
+/* ---- the backups' answers ------------------------------------------------------------------- */
+
+/* Return the time up to which the backup has all rows. Only the journal knows of idle times. */
+static uint64_t
+reached_ns(const struct past_listing *self, uint64_t serial, const struct message_span *span)
+{
+    struct message message;
+    const struct message_reach *m = &message.reach;
+
+    for (struct view rest = self->reaches; rest.length > 0 && message_next(&rest, &message);) {
+        if (m->backup == serial && span->reached_seq == m->newest_seq)
+            return UINT64_MAX;
+        if (m->backup == serial && span->reached_seq == m->whole_seq)
+            return MAX(span->reached_ns, m->whole_ns);
+    }
+    return span->reached_ns;
+}
+
+/* Unpack an answer. False: the answer is malformed, or would not advance the listing. */
+static bool
+take_page(struct past_listing *self, size_t index, struct view answer)
+{
+    struct history_page *page = &self->pages[index];
+    struct message message;
+    const struct message_span *m = &message.span;
+
+    if (!message_next(&answer, &message) || message.tag != SPAN || m->end.length > PATH_BYTES_MAX ||
+        m->point_ns > self->query.at_ns)
+        return false;
+    if (m->end.length > 0 && self->query.scope != SCOPE_PATH &&
+        view_compare(m->end, self->asked->after) <= 0)
+        return false;
+    self->spans[index] = *m;
+    page->span =
+        (struct history_span){ { m->point_arrival, m->point_seq, m->point_ns, m->point_end_ns },
+            { .arrival = m->next_arrival, .seq = m->next_seq },
+            reached_ns(self, self->archive->backups[index].route.backup, m) };
+    page->end = m->end.length > 0 ? view_dup(m->end) : NULL;
+    bytes_add(&page->rows, answer);
+    return true;
+}
+
+static void
+ask_backup(struct fiber *fiber, size_t index, void *context)
+{
+    struct past_listing *self = context;
+    struct archive_backup *backup = &self->archive->backups[index];
+    struct report *failure = &self->failures[index];
+    struct bytes answer = { NULL, 0, 0 };
+
+    history_page_fini(&self->pages[index]);
+    self->spans[index] = (struct message_span){ .keep_days = 0 };
+    if (!archive_selects(backup, self->asked->backup))
+        return;
+    if (self->asked->backup.length > 0)
+        backup->retry_ms = 0;
+    if (archive_ask(backup, fiber, bytes_view(&self->question), &answer, failure) != DONE)
+        return;
+    failure->text[0] = '\0';
+    if (!take_page(self, index, bytes_view(&answer)))
+        report_set(failure, RETRY, CAUSE_NETWORK, "the answer makes no sense");
+    bytes_free(&answer);
+}
+
+/* Return true if no answer is final, and a working backup may soon have more rows or a later point. */
+static bool
+may_improve(const struct past_listing *self)
+{
+    bool is_working = false;
+
+    for (size_t i = 0; i < self->archive->count; i++) {
+        const struct message_span *span = &self->spans[i];
+        const bool has_rows = self->pages[i].span.reached_ns >= self->query.at_ns;
+        const bool has_last_point = span->next_arrival > 0 || span->point_seq == span->reached_seq;
+
+        if (span->point_arrival > 0 && has_rows && (has_last_point || !self->query.is_whole))
+            return false;
+        is_working |= span->is_following && span->keep_days > 0 && span->next_arrival == 0;
+    }
+    return is_working;
+}
+
+/* Ask all backups. False: the job is cancelled. */
+static bool
+ask_backups(struct past_listing *self, struct fiber *fiber)
+{
+    struct archive *archive = self->archive;
+    struct waiter waiter = { .pool = host_pool(archive->host), .fiber = fiber };
+    const uint64_t until_ms = clock_ms() + CATCH_UP_MS;
+
+    while (pool_for_each(waiter.pool, fiber, archive->count, BACKUPS_MAX, ask_backup, self)) {
+        if (!may_improve(self) || clock_ms() < archive->next_wait_ms)
+            return true;
+        if (clock_ms() >= until_ms)
+            archive->next_wait_ms = clock_ms() + NEXT_WAIT_MS;
+        if (!pool_wait(&waiter, clock_ms() + POLL_MS))
+            break;
+    }
+    return false;
+}
+
+/* ---- the page ------------------------------------------------------------------------------- */
+
+static void
+add_backups(struct past_listing *self)
+{
+    for (size_t i = 0; i < self->archive->count; i++) {
+        const struct archive_backup *backup = &self->archive->backups[i];
+
+        if (!archive_selects(backup, self->asked->backup))
+            continue;
+        message_append(&(struct message){ .tag = PAST_BACKUP,
+                           .past_backup = { .name = view_of(backup->conf->name),
+                               .failure = view_of(self->failures[i].text),
+                               .keep_days = self->spans[i].keep_days,
+                               .point_ns = self->pages[i].span.point.since_ns,
+                               .covers = past_is_covered(&self->pages[i], 1, &self->query) } },
+            &self->body);
+        self->count++;
+    }
+}
+
+/* Complete the entry from the row, and append the entry. False: the page is full. */
+static bool
+add_entry(struct past_listing *self, struct message_past_entry m, struct message_item row)
+{
+    struct keys *keys = self->archive->backups->keys;
+    const struct form form = form_plain(keys);
+    const struct view hash = self->asked->hash;
+    struct bytes packed = { NULL, 0, 0 };
+    struct attributes attributes;
+    char *path;
+
+    if (self->body.length >= PAGE_BYTES_MAX)
+        return false;
+    path = view_dup(row.path);
+    form_attributes(&form, path, row.attributes, &attributes);
+    row.attributes = row.cause = row.reason = view_of("");
+    item_pack(&(struct item){ .row = row }, &packed);
+    m.path = row.path;
+    m.kind = row.kind;
+    m.mode = row.mode;
+    m.size = row.size;
+    m.mtime_ns = row.mtime_ns;
+    m.since_ns = history_since_ns(&row);
+    m.attributes = attributes_if_valid(&attributes);
+    m.row = bytes_view(&packed);
+    m.is_excluded = row.excluded;
+    m.has_hash = hash.length == CONTENT_HASH_BYTES && row.hash.length > 0 &&
+        form_recognizes(keys, path, (const uint8_t *) hash.at, row.hash);
+    message_append(&(struct message){ .tag = PAST_ENTRY, .past_entry = m }, &self->body);
+    self->count++;
+    bytes_free(&packed);
+    free(path);
+    return true;
+}
+
+static bool
+add_path(void *self, const char *path, const struct past_version *version)
+{
+    return add_entry(self,
+        (struct message_past_entry){ .has_gap = version->has_gap,
+            .is_certain = version->is_certain },
+        version->row ? *version->row
+                     : (struct message_item){ .path = view_of(path), .kind = REMOVE });
+}
+
+static bool
+add_change(void *context, const struct past_change *change)
+{
+    struct past_listing *self = context;
+    struct bytes names = { NULL, 0, 0 };
+    bool has_room;
+
+    for (size_t i = 0; i < self->archive->count; i++)
+        if (change->holders >> i & 1) {
+            bytes_add_text(&names, names.length > 0 ? ", " : "");
+            bytes_add_text(&names, self->archive->backups[i].conf->name);
+        }
+    has_room = add_entry(self,
+        (struct message_past_entry){ .has_gap = change->has_gap, .backups = bytes_view(&names) },
+        change->item.row);
+    bytes_free(&names);
+    return has_room;
+}
+
+/* Merge the rows into the body. True: more pages follow. */
+static bool
+add_entries(struct past_listing *self)
+{
+    const size_t count = self->archive->count;
+    uint64_t next_ns;
+
+    if (self->asked->scope == SCOPE_VERSIONS) {
+        next_ns = past_merge_changes(self->pages, count, self->query.path, add_change, self);
+        snprintf(self->after, sizeof self->after, "%" PRIu64, next_ns);
+        return next_ns > 0;
+    }
+    for (size_t i = 0; i < count && self->query.scope == SCOPE_REMOVED; i++)
+        self->pages[i].span = (struct history_span){ .reached_ns = 0 }; /* no point hides a row */
+    return past_merge_pages(self->pages, count, &self->query, add_path, self, self->after);
+}
+
+static void
+send_page(struct past_listing *self)
+{
+    struct message message = { .tag = PAGE_RESPONSE, .page_response.request = self->asked->id };
+    struct body body;
+
+    add_backups(self);
+    message.page_response.more = add_entries(self);
+    message.page_response.next = view_of(self->after);
+    message.page_response.count = self->count;
+    body_take(&body, &self->body);
+    host_post(self->archive->host, "router", &message, &body);
+}
+
+enum outcome
+listing_job(struct fiber *fiber, void *archive, void *take_envelope, struct report *report)
+{
+    struct envelope *envelope = take_envelope;
+    const struct message_list_past *m = &envelope_message(envelope)->list_past;
+    struct past_listing *self = memory_new(sizeof *self);
+    char *path = view_dup(m->path);
+    enum outcome outcome = DONE;
+
+    self->archive = archive;
+    self->asked = m;
+    self->reaches = body_view(envelope_body(envelope));
+    snprintf(self->after, sizeof self->after, "%.*s", VIEW(m->after));
+    self->query = history_query_of(m, path, self->after);
+    /* An encrypted backup must not learn the plain hash. */
+    message_append(&(struct message){ .tag = LIST_PAST,
+                       .list_past = { .path = m->path,
+                           .after = view_of(self->after),
+                           .scope = m->scope,
+                           .at_ns = m->at_ns,
+                           .is_whole = m->is_whole } },
+        &self->question);
+    if (ask_backups(self, fiber))
+        send_page(self);
+    else
+        outcome = report_set(report, RETRY, CAUSE_BUSY, "the configuration changed meanwhile");
+    if (outcome != DONE)
+        browse_refuse(self->archive->host, m->id, outcome, report);
+    for (size_t i = 0; i < BACKUPS_MAX; i++)
+        history_page_fini(&self->pages[i]);
+    bytes_free(&self->question);
+    envelope_close(&envelope);
+    free(path);
+    free(self);
+    return outcome;
+}

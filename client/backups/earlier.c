@@ -1,0 +1,85 @@
+#include "client/backups/earlier.h"
+
+#include "base/names/uri.h"
+#include "client/pages.h"
+
+enum { KIND_FILE, KIND_DIRECTORY, KIND_ABSENT }; /* as in PAST_ENTRY */
+
+struct progress {
+    struct earlier_listing *listing;
+    const struct pages *pages;
+    uint64_t page; /* the id of its request */
+    bool is_covered;
+};
+
+static enum page_step
+on_entry(struct progress *self, const struct message_past_entry *m, struct texts *texts)
+{
+    char uri[URI_BYTES_MAX + 1];
+    const struct earlier_entry found = { .entry = { .uri = uri,
+                                             .is_directory = m->kind == KIND_DIRECTORY,
+                                             .mode = (uint32_t) m->mode & 07777,
+                                             .size = m->kind == KIND_FILE ? m->size : 0,
+                                             .mtime_ns = m->mtime_ns,
+                                             .name = "",
+                                             .attributes = texts_add(texts, m->attributes) },
+        .path = texts_add(texts, m->path),
+        .backups = texts_add(texts, m->backups),
+        .row = m->row,
+        .since_ns = m->since_ns,
+        .exists = m->kind < KIND_ABSENT,
+        .has_gap = m->has_gap,
+        .has_hash = m->has_hash,
+        .is_excluded = m->is_excluded };
+
+    if (path_flaw(m->path) || !path_overlaps(m->path, view_of(self->listing->path)))
+        return READ_MALFORMED;
+    if (!path_to_uri(m->path, uri))
+        uri[0] = '\0';
+    self->is_covered |= m->is_certain && self->listing->scope == SCOPE_PATH;
+    return read_on_if(self->listing->on_entry(self->listing->context, &found));
+}
+
+static enum page_step
+on_message(void *context, const struct message *message, struct texts *texts)
+{
+    struct progress *self = context;
+    const struct message_past_backup *m = &message->past_backup;
+
+    if (self->page != self->pages->request.list_past.id) { /* a backup may fail between two pages */
+        self->listing->is_uncertain |= self->page > 0 && !self->is_covered;
+        self->page = self->pages->request.list_past.id;
+        self->is_covered = false;
+    }
+    if (message->tag == PAST_ENTRY)
+        return on_entry(self, &message->past_entry, texts);
+    if (message->tag != PAST_BACKUP)
+        return READ_MALFORMED;
+    self->is_covered |= m->covers;
+    if (self->listing->on_backup)
+        self->listing->on_backup(self->listing->context,
+            &(struct earlier_backup){ texts_add(texts, m->name), texts_add(texts, m->failure),
+                m->keep_days, m->point_ns, m->covers });
+    return READ_ON;
+}
+
+enum knarr_outcome
+earlier_list(struct knarr *session, struct earlier_listing *listing, struct knarr_result *result)
+{
+    const struct earlier_time *time = &listing->time;
+    struct pages pages = { session,
+        .request = { .tag = LIST_PAST,
+            .list_past = { .path = view_of(listing->path),
+                .backup = view_of(time->backup ? time->backup : ""),
+                .scope = listing->scope,
+                .at_ns = time->at_ns,
+                .is_whole = time->is_whole,
+                .hash = listing->hash } },
+        .after = &pages.request.list_past.after, .each = on_message };
+    struct progress progress = { listing, &pages, .page = 0 };
+
+    pages.context = &progress;
+    pages_read(&pages, result);
+    listing->is_uncertain |= !progress.is_covered;
+    return result->outcome;
+}

@@ -1,0 +1,57 @@
+#ifndef CLIENT_BACKUPS_EARLIER_H
+#define CLIENT_BACKUPS_EARLIER_H
+
+/*
+ * earlier - the files of an earlier time, from all backups together. For the command and the page.
+ *
+ * Paths are the paths in the places: /default/resources/a.txt.
+ */
+
+#include "base/bytes.h"
+#include "base/names/history_scope.h"
+#include "client/knarr.h"
+
+struct earlier_time {
+    uint64_t at_ns;
+    bool is_whole;      /* the newest kept point up to that time */
+    const char *backup; /* the only backup to ask; or NULL */
+};
+
+/* The fields of both structs are as in PAST_BACKUP and PAST_ENTRY. */
+struct earlier_backup {
+    const char *name, *failure;
+    uint64_t keep_days, point_ns;
+    bool covers;
+};
+
+struct earlier_entry {
+    struct knarr_entry entry; /* `uri` is "" for a path without a URI */
+    const char *path, *backups;
+    struct view row;
+    uint64_t since_ns;
+    bool exists, has_gap, has_hash, is_excluded;
+};
+
+struct earlier_listing {
+    struct earlier_time time;
+    const char *path;
+    enum history_scope scope;
+    bool (*on_entry)(void *context, const struct earlier_entry *);
+    void (*on_backup)(void *context, const struct earlier_backup *); /* for each page; or NULL */
+    void *context;
+    struct view hash; /* for `has_hash` */
+
+    bool
+        is_uncertain; /* a result: no history covers the time, so paths may be missing or outdated */
+};
+
+/* The callbacks may use the connection. */
+enum knarr_outcome earlier_list(struct knarr *, struct earlier_listing *, struct knarr_result *);
+
+/* Like knarr_get, from any backup or from the named backup. An offset at the end only verifies. */
+enum knarr_outcome earlier_get(struct knarr *, const struct earlier_entry *, const char *backup,
+    uint64_t offset, uint64_t length,
+    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
+    struct knarr_result *);
+
+#endif

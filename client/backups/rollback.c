@@ -1,0 +1,305 @@
+#include "client/backups/rollback.h"
+
+#include "base/content_hash.h"
+#include "base/names/uri.h"
+#include "client/pages.h"
+
+#include <sys/stat.h>
+
+enum rollback_action
+rollback_decide(struct rollback_facts facts)
+{
+    if (facts.is_directory)
+        return ROLLBACK_KEEP_DIRECTORY;
+    if (facts.has_same_size && facts.earlier == CONTENT_NOT_COMPARED)
+        return ROLLBACK_COMPARE_EARLIER;
+    if (facts.earlier == CONTENT_SAME)
+        return ROLLBACK_UNCHANGED;
+    if (!facts.may_overwrite)
+        return ROLLBACK_KEEP_CHANGED;
+    if (facts.backup == CONTENT_NOT_COMPARED)
+        return ROLLBACK_COMPARE_BACKUP;
+    if (facts.backup == CONTENT_SAME)
+        return ROLLBACK_REPLACE;
+    return facts.may_set_aside ? ROLLBACK_SET_ASIDE : ROLLBACK_KEEP_ONLY_COPY;
+}
+
+/* ---- comparisons ---------------------------------------------------------------------------- */
+
+struct file {
+    struct rollback *rollback;
+    const struct earlier_entry *earlier;
+    struct knarr_entry present;       /* without its texts */
+    uint8_t hash[CONTENT_HASH_BYTES]; /* of the present bytes; zeros: unknown */
+    const char *backup;               /* that is being asked */
+    bool is_same;
+
+    uint64_t offset; /* of the next read */
+    char *into;
+    struct knarr_result read;
+};
+
+static bool
+copy_entry(void *into, const struct knarr_entry *entry)
+{
+    *(struct knarr_entry *) into = *entry;
+    return true;
+}
+
+/* Hash the present file. Another program may have changed the bytes, so the catalog is not asked. */
+static struct view
+present_hash(struct file *self)
+{
+    const struct knarr_read_options options = { KNARR_PRIMARY, .version = self->present.version };
+    struct content_hash *hash = content_hash_new();
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    if (content_hash_view(self->hash).length == 0 &&
+        knarr_get(self->rollback->writer, self->earlier->entry.uri, 0, UINT64_MAX,
+            content_hash_take, hash, &options, &result) == KNARR_DONE)
+        content_hash_result(hash, self->hash);
+    knarr_result_clear(&result);
+    content_hash_free(&hash);
+    return content_hash_view(self->hash);
+}
+
+static enum content_match
+compare(struct file *self, struct earlier_listing listing)
+{
+    struct knarr_result result;
+
+    listing.path = self->earlier->path;
+    listing.context = self;
+    listing.hash = present_hash(self);
+    earlier_list(self->rollback->reader, &listing, &result);
+    knarr_result_clear(&result);
+    return self->is_same ? CONTENT_SAME : CONTENT_DIFFERENT;
+}
+
+static bool
+note_hash(void *file, const struct earlier_entry *found)
+{
+    ((struct file *) file)->is_same = found->has_hash;
+    return true;
+}
+
+/* Have the server verify the copy of the backup that is being asked. */
+static bool
+verify_copy(void *file, const struct earlier_entry *found)
+{
+    struct file *self = file;
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    if (self->backup && found->has_hash && !found->is_excluded)
+        self->is_same = earlier_get(self->rollback->reader, found, self->backup, found->entry.size,
+                            0, NULL, NULL, &result) == KNARR_DONE;
+    knarr_result_clear(&result);
+    return true;
+}
+
+static void
+ask_backup(void *file, const struct earlier_backup *backup)
+{
+    struct file *self = file;
+
+    if (self->is_same || backup->keep_days == 0)
+        return;
+    self->backup = backup->name;
+    compare(self,
+        (struct earlier_listing){ { self->rollback->began_ns, .backup = backup->name },
+            .on_entry = verify_copy });
+    self->backup = NULL;
+}
+
+static enum rollback_action
+examine(struct file *self)
+{
+    const struct rollback *rollback = self->rollback;
+    struct rollback_facts facts = { .may_overwrite = rollback->overwrites,
+        .may_set_aside = rollback->sets_aside,
+        .is_directory = self->present.is_directory,
+        .has_same_size = self->present.size == self->earlier->entry.size };
+
+    if (rollback_decide(facts) == ROLLBACK_COMPARE_EARLIER)
+        facts.earlier =
+            compare(self, (struct earlier_listing){ rollback->time, .on_entry = note_hash });
+    if (rollback_decide(facts) == ROLLBACK_COMPARE_BACKUP)
+        facts.backup = compare(self,
+            (struct earlier_listing){ .time.at_ns = rollback->began_ns,
+                .on_entry = verify_copy,
+                .on_backup = ask_backup });
+    return rollback_decide(facts);
+}
+
+/* ---- files ---------------------------------------------------------------------------------- */
+
+static bool
+take_bytes(void *file, const void *bytes, size_t length, uint64_t size)
+{
+    struct file *self = file;
+
+    (void) size;
+    memcpy(self->into, bytes, length);
+    self->into += length;
+    self->offset += length;
+    if (self->rollback->on_bytes)
+        self->rollback->on_bytes(self->rollback->context, length);
+    return true;
+}
+
+static ssize_t
+read_more(void *file, void *into, size_t capacity)
+{
+    struct file *self = file;
+
+    self->into = into;
+    if (self->offset < self->earlier->entry.size &&
+        earlier_get(self->rollback->reader, self->earlier, self->rollback->time.backup,
+            self->offset, capacity, take_bytes, self, &self->read) != KNARR_DONE)
+        return -1;
+    return self->into - (char *) into;
+}
+
+/* Write the earlier file. Replace only the examined version: a later version has no copy yet. */
+static void
+write_earlier(struct file *self, struct knarr_result *result)
+{
+    const struct knarr_entry *earlier = &self->earlier->entry;
+    const struct knarr_write_options options = { .how = self->present.version ? KNARR_REPLACE
+                                                                              : KNARR_CREATE,
+        .version = self->present.version,
+        .attributes = earlier->attributes,
+        .mode = earlier->mode,
+        .acks = KNARR_ACKS_CONFIGURED,
+        .mtime_ns = earlier->mtime_ns > 0 ? earlier->mtime_ns : 1 };
+
+    self->offset = 0;
+    result_init(&self->read);
+    knarr_result_clear(result);
+    knarr_put(self->rollback->writer, earlier->uri, KNARR_SIZE_UNKNOWN, read_more, self, &options,
+        result);
+    if (self->read.outcome != KNARR_DONE) {
+        knarr_result_clear(result);
+        *result = self->read;
+    }
+}
+
+/* Describe the primary's entry. False: a failure. An absent path gives no `uri`. */
+static bool
+describe(struct rollback *self, const char *uri, struct knarr_entry *present,
+    struct knarr_result *result)
+{
+    present->uri = NULL;
+    knarr_describe(self->writer, uri, copy_entry, present, result);
+    if (strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) == 0) {
+        knarr_result_clear(result);
+        result_init(result);
+    }
+    return result->outcome == KNARR_DONE;
+}
+
+enum rollback_action
+rollback_file(struct rollback *self, const struct earlier_entry *earlier,
+    struct knarr_result *result)
+{
+    const char *uri = earlier->entry.uri;
+    struct file file = { .rollback = self, .earlier = earlier };
+    const enum rollback_action action =
+        describe(self, uri, &file.present, result) && file.present.uri ? examine(&file)
+                                                                       : ROLLBACK_CREATE;
+
+    if (self->is_dry || result->outcome != KNARR_DONE)
+        return action;
+    if (action == ROLLBACK_UNCHANGED && self->overwrites &&
+        file.present.mode != earlier->entry.mode)
+        knarr_chmod(self->writer, uri, earlier->entry.mode, NULL, result);
+    if (action == ROLLBACK_SET_ASIDE &&
+        pages_ask(self->writer,
+            &(struct message){ .tag = SET_ASIDE, .set_aside.uri = view_of(uri) },
+            &self->aside) != KNARR_DONE)
+        *result = self->aside;
+    else if (action >= ROLLBACK_CREATE)
+        write_earlier(&file, result);
+    if (file.read.outcome == KNARR_RETRY && strcmp(file.read.cause, cause_name(CAUSE_DAMAGED)) == 0)
+        write_earlier(&file, result); /* the server now looks for another copy */
+    return action;
+}
+
+/* ---- directories ---------------------------------------------------------------------------- */
+
+struct final_mode {
+    char *uri;
+    uint32_t mode;
+};
+
+enum knarr_outcome
+rollback_directory(struct rollback *self, const struct earlier_entry *earlier,
+    struct knarr_result *result)
+{
+    const struct knarr_entry *wanted = &earlier->entry;
+    const struct knarr_write_options options = { .mode = wanted->mode | S_IRWXU,
+        .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_entry present = { .mode = options.mode };
+
+    result_init(result);
+    if (self->is_dry || path_is_scope(view_of(earlier->path)) ||
+        !describe(self, wanted->uri, &present, result))
+        return result->outcome;
+    if (!present.is_directory)
+        knarr_mkdir(self->writer, wanted->uri, &options, result);
+    if (result->outcome == KNARR_DONE && present.mode != wanted->mode &&
+        (!present.uri || self->overwrites)) {
+        const struct final_mode final = { view_dup(view_of(wanted->uri)), wanted->mode };
+
+        bytes_add(&self->modes, (struct view){ (const char *) &final, sizeof final });
+    }
+    return result->outcome;
+}
+
+static bool
+make_parent(void *self, const struct earlier_entry *earlier)
+{
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    if (earlier->entry.is_directory && earlier->entry.uri[0])
+        rollback_directory(self, earlier, &result);
+    knarr_result_clear(&result);
+    return true;
+}
+
+void
+rollback_parents(struct rollback *self, const char *path)
+{
+    const bool overwrites = self->overwrites;
+
+    self->overwrites = false;
+    for (const char *end = strchr(path + 1, '/'); end; end = strchr(end + 1, '/')) {
+        char *parent = memory_copy(path, (size_t) (end - path));
+        struct knarr_result result;
+
+        earlier_list(self->reader,
+            &(struct earlier_listing){ self->time, parent, SCOPE_PATH, make_parent,
+                .context = self },
+            &result);
+        knarr_result_clear(&result);
+        free(parent);
+    }
+    self->overwrites = overwrites;
+}
+
+enum knarr_outcome
+rollback_finish(struct rollback *self, struct knarr_result *result)
+{
+    struct final_mode *modes = (void *) self->modes.at;
+
+    result_init(result);
+    for (size_t i = self->modes.length / sizeof *modes; i-- > 0;) { /* children first */
+        if (result->outcome == KNARR_DONE) {
+            knarr_result_clear(result);
+            knarr_chmod(self->writer, modes[i].uri, modes[i].mode, NULL, result);
+        }
+        free(modes[i].uri);
+    }
+    bytes_free(&self->modes);
+    return result->outcome;
+}
