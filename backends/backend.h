@@ -77,6 +77,7 @@ struct change {
     uint64_t mtime_ns;      /* since the epoch; 0: now */
     struct view attributes; /* PUT; LINK, if not empty: the source may get them, too */
     bool sets_attributes;   /* CHMOD of a file: also replace the attributes and the time */
+    bool never_copies;      /* LINK on a disk: UNSUPPORTED without hard links */
     bool is_durable;        /* PUT, LINK: the new file needs no flush; a PUT tears no old file */
     /*
      * PUT, LINK, if the kind EXTENDS: the content is only the tail of a file of this size; else 0.

@@ -329,6 +329,8 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         (struct old_versions){ m->before_ns, m->removes, m->removes ? access->pruned.bytes : 0 };
     if (outcome == DONE && self->phase == CLOSED && m->kind >= ACCESS_LOOKUP)
         outcome = open_for_now(self, fiber, m, report);
+    if (outcome == DONE && (m->kind == ACCESS_LOOKUP || m->kind == ACCESS_READ))
+        outcome = target_resolve(self, fiber, &access->path, report);
     if (outcome == DONE && m->kind < ACCESS_LOOKUP)
         outcome = change(self, access, m, report);
     else if (outcome == DONE && m->kind == ACCESS_LIST)

@@ -75,6 +75,8 @@ needs_lookup(const struct job *job)
     if (backup_has(job->backup, HAS_NO_NETWORK) || row_is_comparison(&job->facts) ||
         job->old.row.state != ITEM_APPLIED)
         return true;
+    if (row->holds && row_holds_in_place(&job->old.row))
+        return true;
     if (row->kind != PUT || row->excluded)
         return row->excluded && job->old.copy.exists;
     return copy_has(&job->old.copy, row->hash) || may_have_directory(job);
@@ -465,7 +467,8 @@ apply_excluded(struct job *job, struct inspection *here, struct report *report)
             ask_primary(job, here, PULL_PRESENCE, report);
         return DONE;
     }
-    if (!backup_is_volatile(job->backup) && (here->occupant.is_right || has_content_elsewhere(job)))
+    if (!backup_is_volatile(job->backup) && job->result.content_id == 0 &&
+        (here->occupant.is_right || has_content_elsewhere(job)))
         outcome = ask_primary(job, here, PULL_VERIFICATION, report);
     if (outcome == DONE)
         outcome = give_up_file(job, here, report);
@@ -473,6 +476,57 @@ apply_excluded(struct job *job, struct inspection *here, struct report *report)
         return outcome;
     job->result.rearranged = here->occupant.kind == A_FILE && row_is_comparison(&job->facts);
     return remove_path(job, is_no_directory(job, &here->occupant), report);
+}
+
+/* Show redirected content at its path, if a hard link can do so. Otherwise clear the path. */
+static enum outcome
+show_content(struct job *job, const struct occupant *here, const struct copy *content,
+    struct report *report)
+{
+    const bool has_file = here->kind == A_FILE || job->item.copy.exists;
+    enum outcome outcome;
+
+    if (backup_is_bucket(job->backup))
+        return has_file ? remove_path(job, true, report) : DONE;
+    outcome = check_parents(job, report);
+    if (outcome == DONE)
+        outcome = job_change(job,
+            (struct change){ .kind = LINK,
+                .path = job->content_path,
+                .to = job->item.path,
+                .never_copies = true },
+            report);
+    if (outcome == DONE)
+        job->item.copy = *content;
+    if (outcome != REFUSED ||
+        (report->cause != CAUSE_UNSUPPORTED && report->cause != CAUSE_INVALID_PATH))
+        return outcome;
+    return has_file ? remove_path(job, true, report) : DONE;
+}
+
+/* Apply a row that names this backup: first the content file, and then the path. */
+static enum outcome
+apply_redirected(struct job *job, struct inspection *here, struct report *report)
+{
+    const struct message_item *row = &job->item.row;
+    struct copy content;
+    enum outcome outcome = target_store(job, &here->occupant, &content, report);
+    const bool has_content = job->result.content_id != 0;
+
+    if (outcome != DONE)
+        return outcome;
+    if (row->hash.length == 0 && has_content && !job->offer.lost)
+        return job_defer(job, "waits until the server has hashed its content", report);
+    if (row_holds_in_place(row))
+        return DONE;
+    job->result.orphaned = has_content && job->offer.lost;
+    if (row->excluded)
+        return apply_excluded(job, here, report);
+    if (!content.exists)
+        return ask_primary(job, here, PULL_VERIFICATION, report); /* always fails, and tells why */
+    outcome = here->occupant.kind == A_DIRECTORY ? give_up_directory(job, report)
+                                                 : give_up_file(job, here, report);
+    return outcome == DONE ? show_content(job, &here->occupant, &content, report) : outcome;
 }
 
 /* Create the directory. The owner keeps the right to enter, unless the process is root. */
@@ -587,6 +641,8 @@ apply_by_kind(struct job *job, struct inspection *here, struct report *report)
 {
     const struct message_item *row = &job->item.row;
 
+    if (row->holds)
+        return apply_redirected(job, here, report);
     if (row->kind == PUT && row->excluded)
         return apply_excluded(job, here, report);
     if (row->kind == PUT)
@@ -621,6 +677,8 @@ apply_row(struct job *job, struct report *report)
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a row has an internal name");
     outcome = prior_recover_version(job, report);
     if (outcome == DONE)
+        outcome = target_secure_old(job, report);
+    if (outcome == DONE)
         outcome = inspect_and_apply(job, report);
     if (outcome != REFUSED || report->cause != CAUSE_ALREADY_EXISTS || !job->assumes_no_file)
         return outcome;
@@ -638,6 +696,8 @@ apply_is_simple(struct job *job)
     struct report ignored;
 
     begin(job);
+    if (row->holds || job->old.row.holds)
+        return false;
     if (!is_ordinary || needs_transfer || moved_is_possible(job) || row_is_comparison(&job->facts))
         return false;
     if (row->kind != MKDIR &&

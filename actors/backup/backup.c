@@ -247,6 +247,8 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         outcome = claim_check_writer(self, report);
     if (outcome == DONE)
         outcome = open_manifest(self, fiber, report);
+    if (outcome == DONE)
+        outcome = target_open(self, fiber, report);
     if (outcome != DONE) {
         backup_fail(self, report);
         return outcome;
@@ -362,6 +364,8 @@ on_feed(void *arg, struct envelope *envelope)
     head->since = m->since;
     head->cursor = m->cursor;
     self->phase = FOLLOWING;
+    if (m->lists_redirected)
+        target_report_rows(self);
     retries_begin(self);
     rounds_begin(self);
 }

@@ -89,13 +89,10 @@ enum result_kind {
     RESULT_FAILED,     /* a failed path of an earlier session */
     RESULT_TASK,
     RESULT_EXTRA_FILE, /* a file that is set aside */
+    RESULT_REDIRECTED, /* a row of the manifest whose content is here */
 };
 
 enum task_kind {
-    TASK_KEEP,       /* verify the copy at the path, and link the copy to its content id */
-    TASK_VERIFY,     /* verify redirected content, and set wrong bytes aside */
-    TASK_CHECK_FORM, /* CONFLICT: a new copy of redirected content would be encrypted differently */
-    TASK_SWEEP, /* remove redirected content up to `seq` and `mtime_ns`, except the ids in the body */
     TASK_REMOVE,      /* a file without a row, and its empty parents without a row */
     TASK_REMOVE_EMPTY /* the same for an empty directory */
 };

@@ -15,7 +15,8 @@
  *     whole.c        whole points
  *     history/       earlier rows and content: until the next whole point, or for keep_days
  *     retries.c      failed paths
- *     tasks.c        redirected content, and prunes
+ *     redirect/      the content of redirected files
+ *     tasks.c        prunes
  *     backup_scan.c  compares the place with the manifest
  *     access.c       reads and listings for the server
  *     versions.c     times, hashes and the size of versions
@@ -25,6 +26,7 @@
 #include "actors/backup/history/history.h"
 #include "actors/backup/history/thinning.h"
 #include "actors/backup/manifest.h"
+#include "actors/backup/redirect/target.h"
 #include "actors/backup/transfer/transfer.h"
 #include "backends/place/lifecycle_watch.h"
 #include "backends/place/ownership.h"
@@ -69,7 +71,7 @@ struct job {
     struct item item;           /* the row; at the end also the copy */
     struct item old;            /* of the path, when the job began */
     struct message_offer offer; /* only the flags */
-    struct message_task task;   /* only kind and content id */
+    struct message_task task;   /* only the kind */
     struct row_facts facts;     /* points to the fields above */
     enum outcome (*run)(struct job *, struct report *);
     struct body body;
@@ -83,6 +85,7 @@ struct job {
     bool assumes_no_file;         /* only the index says that the path is free */
     bool has_succession;          /* the history has the old row */
     struct bytes prior; /* for the intake log: the item of the old content, and the content */
+    char *content_path; /* owns that field of the row; or NULL */
     bool is_woken;
     uint64_t etag;                /* the result of the last change */
     struct version_id version_id; /* likewise */
@@ -103,6 +106,7 @@ struct jobs {
     struct job *offered, *unannounced, *announced, *locking, *small, *running, *ended, *sealed;
     struct size_class large[SIZE_CLASSES];
     struct partials partials;
+    struct target target; /* the redirected content of these rows */
     struct path_locks *locks;
     struct fibers fibers;
     size_t running_count, source_count;
@@ -360,6 +364,7 @@ void content_record(struct job *, struct fingerprint stored);
 /* Each of these sets job->item.copy. */
 enum outcome content_write_inlined(struct job *, struct report *);
 enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);
+enum outcome content_copy(struct job *, const struct item *right, struct report *);
 /* False: the place has no right copy. */
 bool content_reuse(struct job *, enum outcome *, struct report *);
 bool content_can_extend(const struct backup *);
@@ -432,7 +437,8 @@ enum outcome prior_keep_extra_file(struct job *, const struct item *, struct rep
 bool prior_allows_extension(struct job *);
 /*
  * Make a recorded internal file a prior, in place. The file goes when a whole point has passed the
- * change `until`, and no old row needs the content. Call job_await_index() first.
+ * change `until`, and no old row needs the content. A file of an earlier series is then set
+ * aside. Call job_await_index() first.
  */
 void prior_retire(struct backup *, const struct item *file, uint64_t until);
 enum outcome priors_adopt_unlisted(struct job *,

@@ -44,6 +44,18 @@ await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
     return report->text[0] ? RETRY : DONE;
 }
 
+/* Wait a moment for redirected content that is about to go, such as content with a retired key. */
+static void
+await_review(struct backup *self, struct fiber *fiber)
+{
+    struct waiter waiter = { .pool = host_pool(self->host), .fiber = fiber };
+    const uint64_t until_ms = clock_ms() + REWRITE_MS;
+
+    while ((target_has_review(self) || self->expiry.next_ms == UINT64_MAX) &&
+        clock_ms() < until_ms && pool_wait(&waiter, clock_ms() + POLL_MS))
+        ;
+}
+
 static enum outcome
 find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *paths,
     struct report *report)
@@ -52,6 +64,8 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
     struct bytes found = { NULL, 0, 0 };
     struct message message;
 
+    if (!after[0] && manifest_has_below(&self->manifest, ITEMS_BELOW, REDIRECTED_DIRECTORY))
+        await_review(self, fiber);
     catalog_items(self->manifest.index,
         &(struct item_search){ ITEMS_BELOW, "/", after, .limit = PAGE_ITEMS }, &found);
     for (struct view rest = bytes_view(&found);
@@ -73,7 +87,8 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
     struct past_record record;
 
     if (path_overlaps(path, view_of(REDIRECTED_DIRECTORY))) {
-        expected->kind = view_is(path, REDIRECTED_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_FILE;
+        expected->kind =
+            copy_is_known(&item->copy) && !item_is_prior(item) ? EXPECT_FILE : EXPECT_ANYTHING;
         expected->content = item->copy.stored;
     } else if (path_overlaps(path, view_of(VERSIONS))) {
         expected->kind =
@@ -93,12 +108,16 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
 static void
 expect_row(const struct backup *self, const struct item *item, struct expected *expected)
 {
-    expected->kind = item->row.excluded ? EXPECT_ANYTHING
-        : item->row.kind == MKDIR       ? EXPECT_DIRECTORY
-                                        : EXPECT_FILE;
+    const bool is_optional = item->row.holds
+        ? !item->copy.exists || (item->row.excluded && !row_holds_in_place(&item->row))
+        : item->row.excluded;
+
+    expected->kind = is_optional  ? EXPECT_ANYTHING
+        : item->row.kind == MKDIR ? EXPECT_DIRECTORY
+                                  : EXPECT_FILE;
     expected->content = item->copy.stored;
     expected->content.mtime_ns = copy_mtime_ns(item->row.mtime_ns);
-    expected->mode = (uint32_t) item->row.mode;
+    expected->mode = target_mode(&item->row);
     expected->compares =
         is_encrypting(&self->args.backend.encrypted) ? SAME_LENGTH : SAME_ATTRIBUTES;
     attributes_fill(&expected->attributes, item->row.attributes);

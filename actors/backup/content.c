@@ -110,16 +110,23 @@ content_set_aside(struct job *job, const struct verification *wrong, bool is_new
 
 /* ---- writing ------------------------------------------------------------------------------- */
 
+/* Return the path that gets the content of the row. */
+static const char *
+destination(const struct job *job)
+{
+    return job->content_path ? job->content_path : job->item.path;
+}
+
 struct change
 content_change(struct job *job, uint64_t stored_size)
 {
     const struct message_item *row = &job->item.row;
 
     return (struct change){ .kind = PUT,
-        .path = job->item.path,
+        .path = destination(job),
         .seq = ++job->backup->number,
         .size = stored_size,
-        .mode = (uint32_t) row->mode,
+        .mode = target_mode(row),
         .mtime_ns = copy_mtime_ns(row->mtime_ns),
         .as_of = row->seq,
         .succession = versions_succession(job),
@@ -297,7 +304,7 @@ enum outcome
 content_fetch(struct job *job, struct report *report)
 {
     struct transfer transfer = transfer_of(job, 0, content_hash_new());
-    const enum outcome outcome = fetch_rest(job, &transfer, job->item.path, report);
+    const enum outcome outcome = fetch_rest(job, &transfer, destination(job), report);
 
     content_hash_free(&transfer.hash);
     return outcome;
@@ -333,7 +340,8 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     struct backup *self = job->backup;
     const struct message_item *row = &job->item.row;
     struct content_source source = { .path = job->item.path, .whole.size = head->size };
-    const bool can_extend = content_can_extend(self) && prior_allows_extension(job);
+    const bool can_extend =
+        content_can_extend(self) && !job->old.row.holds && prior_allows_extension(job);
     const bool has_same_metadata =
         job->old.row.mode == row->mode && job->old.copy.label == row->label;
     struct transfer tail;
@@ -368,7 +376,7 @@ link_from(struct job *job, const struct item *other, const struct entry *entry, 
 {
     struct change change = { .kind = LINK,
         .path = other->path,
-        .to = job->item.path,
+        .to = destination(job),
         .mode = entry->mode };
     struct verification verification = { .path = other->path };
     enum outcome outcome = copy_matches_object(&other->copy, entry)
@@ -402,7 +410,7 @@ copy_from(struct job *job, const struct item *other, struct report *report)
     const struct message_item *row = &job->item.row;
     const struct entry wanted = { .size = other->copy.stored.size,
         .mtime_ns = copy_mtime_ns(row->mtime_ns),
-        .mode = (uint32_t) row->mode };
+        .mode = target_mode(row) };
     struct lookup found = { .path = other->path };
     const enum outcome outcome = blocking_lookup(job_place(job), &found, report);
     const bool is_equal =
@@ -414,6 +422,17 @@ copy_from(struct job *job, const struct item *other, struct report *report)
     if (is_equal || backup_is_bucket(job->backup))
         return link_from(job, other, &found.entry, is_equal, report);
     return content_rewrite(job, other->path, &other->copy, report);
+}
+
+enum outcome
+content_copy(struct job *job, const struct item *right, struct report *report)
+{
+    enum outcome outcome;
+
+    job_hold_source(job, right->path);
+    outcome = copy_from(job, right, report);
+    job_drop_source(job);
+    return outcome;
 }
 
 /* Return true if a running job may replace the file at any moment. Later jobs wait instead. */
@@ -447,9 +466,7 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
         if (*outcome == DONE || !can_serve || path_overlaps(other.row.path, job->item.row.path) ||
             is_changing(job, other.path))
             continue;
-        job_hold_source(job, other.path);
-        *outcome = copy_from(job, &other, report);
-        job_drop_source(job);
+        *outcome = content_copy(job, &other, report);
     }
     bytes_free(&found);
     return *outcome == DONE;

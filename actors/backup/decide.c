@@ -59,8 +59,8 @@ row_has_applied_predecessor(const struct row_facts *f)
 bool
 row_is_done(const struct row_facts *f)
 {
-    const bool is_same_row =
-        f->old->row.position == f->row->position && f->old->row.excluded == f->row->excluded;
+    const bool is_same_row = f->old->row.position == f->row->position &&
+        f->old->row.excluded == f->row->excluded && !f->old->row.holds && !f->row->holds;
     const bool must_report_held_file =
         f->row->kind == NO_ROW || (f->row->kind == REMOVE && f->old->copy.exists);
 
@@ -113,7 +113,7 @@ decide_identification(const struct row_facts *f, const struct occupant *here)
         return IDENTIFY_NOT;
     if (trusts_manifest(f, here))
         return IDENTIFY_BY_MANIFEST;
-    if (f->row->kind == NO_ROW || (f->row->excluded && !f->offer->evicts))
+    if (f->row->kind == NO_ROW || (f->row->excluded && !f->offer->evicts && !f->row->holds))
         return IDENTIFY_NOT;
     if (!row_is_comparison(f) && !hash_may_save_transfer(f, here))
         return IDENTIFY_NOT;
@@ -180,10 +180,9 @@ is_unexplained(const struct row_facts *f, const struct occupant *here)
 static bool
 is_known_absent(const struct row_facts *f, const struct occupant *here)
 {
-    const bool was_excluded_file = f->old->row.kind == PUT && f->old->row.excluded;
+    const bool had_no_file = f->old->row.kind == PUT && (f->old->row.excluded || f->old->row.holds);
 
-    return here->kind == NOT_LOOKED_UP && was_excluded_file && !f->old->copy.exists &&
-        !f->head->compares;
+    return here->kind == NOT_LOOKED_UP && had_no_file && !f->old->copy.exists && !f->head->compares;
 }
 
 /* Return true if a new rule excludes an unchanged file. The copy stays until a migration. */
@@ -230,6 +229,48 @@ decide_moved_without_prior(const struct moved_facts *f, bool may_lack_newer_file
     return f->may_be_wanted || may_lack_newer_files ? MOVED_DEFER : MOVED_ORDINARY;
 }
 
+/* ---- redirected content -------------------------------------------------------------------- */
+
+enum storing
+decide_storing(const struct row_facts *f, const struct storing_facts *found)
+{
+    const bool can_fetch = !f->row->excluded && f->row->hash.length > 0;
+    const bool is_unchanged_import = found->is_bucket && f->offer->released && f->row->seq == 0;
+
+    if (found->has_right_file)
+        return found->has_metadata || found->is_bucket || f->row->excluded ? STORE_USE_FILE
+                                                                           : STORE_NEW_FILE;
+    if (found->is_at_path && is_unchanged_import && (found->has_form_at_path || !can_fetch))
+        return STORE_IN_PLACE;
+    if (can_fetch)
+        return STORE_NEW_FILE;
+    return found->is_at_path && !found->has_other_file ? STORE_AS_IT_IS : STORE_NOTHING;
+}
+
+bool
+decide_row_keeps_content(const struct message_item *row, struct view path)
+{
+    const bool has_chosen = row->state == ITEM_APPLIED && row->content_path.length > 0;
+
+    return row->kind == PUT && row->holds && (!has_chosen || view_equal(row->content_path, path));
+}
+
+bool
+decide_explains_old_content(const struct row_facts *f, bool is_applied)
+{
+    const struct message_item *old = &f->old->row, *new = f->row;
+    const bool is_next_change =
+        old->seq > 0 && f->offer->previous_seq == old->seq && !f->offer->moved;
+    const bool is_same_file = new->kind == PUT &&
+        (view_equal(old->hash, new->hash) ||
+            (old->seq > 0 && old->seq == new->seq && old->mtime_ns == new->mtime_ns));
+
+    if (new->kind == NO_ROW || f->offer->lost)
+        return false;
+    return is_same_file ? is_applied
+                        : new->seq > old->seq && (is_next_change || !row_is_comparison(f));
+}
+
 /* ---- priors -------------------------------------------------------------------------------- */
 
 static bool
@@ -253,7 +294,8 @@ may_be_renamed_after_whole_point(const struct row_facts *f, const struct whole_f
 bool
 decide_is_plain_overwrite(const struct row_facts *f)
 {
-    const bool is_overwrite = f->row->kind == PUT && !f->row->excluded && !f->offer->moved;
+    const bool is_overwrite =
+        f->row->kind == PUT && !f->row->excluded && !f->row->holds && !f->offer->moved;
     const bool has_whole_file = row_has_applied_predecessor(f) &&
         item_is_in_whole(f->old, f->head) && copy_has(&f->old->copy, f->old->row.hash);
 

@@ -97,6 +97,31 @@ enum moved_action decide_moved(const struct moved_facts *);
 /* The action instead of MOVED_KEEP, if the bucket cannot copy the object. */
 enum moved_action decide_moved_without_prior(const struct moved_facts *, bool may_lack_newer_files);
 
+/* ---- redirected content (redirect/target.h) ---- */
+
+struct storing_facts {
+    bool is_bucket;
+    bool has_right_file;   /* a content file has the row's id and hash */
+    bool has_metadata;     /* that file also has the row's mode, time and attributes */
+    bool has_other_file;   /* a content file with the id may have the content in another form */
+    bool is_at_path;       /* the file at the row's path has the content */
+    bool has_form_at_path; /* with the row's encryption */
+};
+
+enum storing {
+    STORE_NOTHING, /* the row keeps every file with its id */
+    STORE_USE_FILE,
+    STORE_NEW_FILE,
+    STORE_AS_IT_IS, /* the file at the path becomes a content file */
+    STORE_IN_PLACE, /* an object from OpenViking stays at its path */
+};
+
+enum storing decide_storing(const struct row_facts *, const struct storing_facts *);
+/* True if a present row needs this file, which has the row's content id. */
+bool decide_row_keeps_content(const struct message_item *row, struct view path);
+/* True if a client has ended the old row, or its file lives on. Other content is set aside. */
+bool decide_explains_old_content(const struct row_facts *, bool is_applied);
+
 /* ---- priors (prior.c) ---- */
 
 /* The last durable whole point. */

@@ -1,6 +1,7 @@
 #include "actors/backup/item.h"
 
 #include "actors/backup/backup.h"
+#include "backends/place/place.h"
 #include "base/memory.h"
 #include "base/outcome.h"
 
@@ -12,6 +13,12 @@ bool
 copy_has(const struct copy *copy, struct view hash)
 {
     return copy->exists && hash.length > 0 && view_equal(content_hash_view(copy->hash), hash);
+}
+
+bool
+copy_is_known(const struct copy *copy)
+{
+    return copy->exists && content_hash_view(copy->hash).length > 0;
 }
 
 bool
@@ -75,13 +82,15 @@ read_copy(struct item *self)
 static bool
 is_valid(const struct message_item *m)
 {
-    const bool has_valid_paths =
-        !path_flaw(m->path) && (m->origin.length == 0 || !path_flaw(m->origin));
+    const bool has_valid_paths = !path_flaw(m->path) &&
+        (m->origin.length == 0 || !path_flaw(m->origin)) &&
+        (m->content_path.length == 0 || !path_flaw(m->content_path));
     const bool has_valid_lengths = m->attributes.length <= ATTRIBUTES_STORED_BYTES &&
         m->reason.length < REPORT_TEXT_BYTES &&
         (m->hash.length == 0 || m->hash.length == CONTENT_HASH_BYTES);
 
-    return has_valid_paths && has_valid_lengths && m->kind <= NO_ROW && m->state <= ITEM_FAILED;
+    return has_valid_paths && has_valid_lengths && m->kind <= NO_ROW && m->state <= ITEM_FAILED &&
+        m->content_id <= INT64_MAX;
 }
 
 bool
@@ -146,6 +155,24 @@ item_replaced_version(const struct item *self)
     if (!self->copy.exists || self->row.state == ITEM_APPLIED)
         return NULL;
     return object_version_path(&self->copy.version_id, self->path);
+}
+
+/* ---- redirected content -------------------------------------------------------------------- */
+
+uint64_t
+item_content_id(const struct item *self)
+{
+    if (!self->path || item_is_prior(self))
+        return 0;
+    if (self->row.kind == NO_ROW)
+        return redirected_id(self->row.path);
+    return self->row.holds ? self->row.content_id : 0;
+}
+
+bool
+row_holds_in_place(const struct message_item *row)
+{
+    return row->kind == PUT && row->holds && view_equal(row->content_path, row->path);
 }
 
 /* ---- whole points -------------------------------------------------------------------------- */

@@ -38,6 +38,7 @@ void item_fini(struct item *);
 /* The copy that a file with these stored bytes is, if the file is the version of the row. */
 struct copy item_copy(const struct item *, struct fingerprint stored);
 bool copy_has(const struct copy *, struct view hash);
+bool copy_is_known(const struct copy *); /* false: no row has explained the bytes yet */
 bool copy_is_plain(const struct copy *);
 bool copy_has_same_bytes(const struct copy *, const struct copy *); /* by the backup's own hashes */
 /* True if its ETag and its size show that the object has the copy's bytes. */
@@ -48,6 +49,11 @@ bool copy_matches_object(const struct copy *, const struct entry *);
  * caller frees the result.
  */
 char *item_replaced_version(const struct item *);
+
+/* The id of a present row that names this backup, or of a content file that is no prior; else 0. */
+uint64_t item_content_id(const struct item *);
+/* True if the row's redirected content lies at the row's own path, as OpenViking has left it. */
+bool row_holds_in_place(const struct message_item *);
 
 /* True for an old row, a kept point, and content that stays only for such items. */
 bool item_is_prior(const struct item *);

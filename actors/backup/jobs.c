@@ -138,6 +138,7 @@ job_free(struct job *job)
     item_fini(&job->old);
     body_clear(&job->body);
     bytes_free(&job->prior);
+    free(job->content_path);
     free(job);
 }
 
@@ -149,6 +150,7 @@ jobs_drop(struct backup *self)
     fibers_cancel(&jobs->fibers);
     while (jobs->all)
         job_free(jobs->all->older);
+    target_close(self);
     free(jobs->clear_parent);
     *jobs = (struct jobs){ .locks = jobs->locks, .fibers = jobs->fibers };
 }
@@ -170,7 +172,8 @@ receive(struct backup *self, uint64_t session, struct view item, struct envelope
     job = job_new(self, is_row ? apply_row : task_run);
     body_move(&job->body, envelope_body(envelope));
     if (item_next(&item, &job->item) &&
-        !path_is_under(job->item.row.path, view_of(PRIOR_DIRECTORY)))
+        !path_is_under(job->item.row.path, view_of(PRIOR_DIRECTORY)) &&
+        !path_is_under(job->item.row.path, view_of(REDIRECTED_DIRECTORY)))
         return job;
     job_free(job);
     backup_fail(self,
@@ -303,6 +306,7 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
         whole_note_full(self);
     if (outcome == DONE && backup_keeps_versions(self))
         record_new_form(job);
+    target_note_result(job, outcome);
     item->row.series = self->manifest.head.series;
     if (retries_is_unchanged(job))
         manifest_put_again(&self->manifest, item, due_ms);
@@ -384,6 +388,7 @@ announce(struct job *job)
         manifest_get(&self->manifest, job->item.path, &job->old);
     HASH_ADD_KEYPTR(hh, self->jobs.by_path, job->item.path, job->item.row.path.length, job);
     whole_note_row(self, old, &job->item);
+    target_announce(job, old);
     record_succession(job, old);
     if (!is_announced)
         manifest_announce(&self->manifest, &job->item);
@@ -410,11 +415,9 @@ jobs_release(struct backup *self)
     while (self->jobs.announced) {
         struct job *job = self->jobs.announced;
 
-        if (job->task.content_id)
-            redirected_path(id_path, job->task.content_id);
         job_move(job, JOB_LOCKING);
         path_lock_request(self->jobs.locks, &job->lock, job->item.path,
-            job->task.content_id ? id_path : NULL);
+            job->item.row.holds ? redirected_path(id_path, job->item.row.content_id) : NULL);
     }
 }
 

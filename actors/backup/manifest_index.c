@@ -48,7 +48,7 @@ describe_prior(const struct item *item, struct catalog_item *entry)
     } else if (row->kind != NO_ROW) {
         entry->origin = row->origin;
         entry->arrival = row->arrival > 0 ? row->arrival : 1;
-        entry->version = row->excluded ? 0 : manifest_key(row->hash);
+        entry->version = row->excluded && !row->holds ? 0 : manifest_key(row->hash);
         entry->chain = row->chain;
     }
 }
@@ -59,6 +59,7 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
     const struct copy *copy = &item->copy;
     struct catalog_item entry = { .path = item->path,
         .packed = packed,
+        .content_id = item_content_id(item),
         .seq = copy->seq,
         .chain = copy->exists ? copy->chain : 0,
         .content = copy->exists ? content_key(copy, copy->stored.size <= SMALL_BYTES) : 0 };

@@ -38,6 +38,10 @@ moved_identify(struct job *job, const struct entry *entry, struct report *report
         job->old.copy.label = LABEL_UNKNOWN;
         record_recognize(job, entry, &job->old.copy);
         job->item.copy = job->old.copy;
+        if (!job->old.path) { /* the manifest has no item at all */
+            job->old.path = view_dup(job->item.row.path);
+            job->old.row.path = view_of(job->old.path);
+        }
     }
     verification_fini(&verification);
     return outcome == RETRY ? RETRY : DONE;
@@ -185,8 +189,10 @@ moved_protect(struct job *job, struct report *report)
 
     if (copy->exists)
         job_await_source(job, job->item.path);
-    if (job->item.copy.exists && !backup_is_volatile(self) && !copy_has(copy, job->item.row.hash) &&
-        moved_is_possible(job))
+    if (copy->exists && target_has_old_copy(job))
+        outcome = DONE; /* the content file has its own protection */
+    else if (job->item.copy.exists && !backup_is_volatile(self) &&
+        !copy_has(copy, job->item.row.hash) && moved_is_possible(job))
         outcome = protect(job, report);
     else if (!job->offer.appended) /* see bring_content() */
         outcome = prior_keep_content(job, false, report);

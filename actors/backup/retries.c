@@ -130,7 +130,8 @@ retries_is_announced(const struct job *job)
     manifest_get(&self->manifest, job->item.path, &old);
     has_failed = old.row.state == ITEM_FAILED && old.row.series == self->manifest.head.series;
     is_same_row = old.row.position == row->position && old.row.seq == row->seq &&
-        old.row.kind == row->kind && view_equal(old.row.hash, row->hash);
+        old.row.holds == row->holds && old.row.kind == row->kind &&
+        view_equal(old.row.hash, row->hash);
     item_fini(&old);
     return has_failed && is_same_row;
 }

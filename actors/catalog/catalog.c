@@ -54,7 +54,9 @@ static const char common_schema[] =
 static const char index_schema[] =
     "CREATE TABLE item (path BLOB PRIMARY KEY, content INTEGER, seq INTEGER, wanted INTEGER,"
     " due INTEGER, position INTEGER, cause INTEGER, packed BLOB, lack INTEGER,"
-    " origin BLOB, arrival INTEGER, version INTEGER, chain INTEGER, review INTEGER) WITHOUT ROWID;"
+    " origin BLOB, arrival INTEGER, version INTEGER, chain INTEGER, review INTEGER,"
+    " content_id INTEGER) WITHOUT ROWID;"
+    "CREATE INDEX item_redirected ON item (content_id) WHERE content_id <> 0;"
     "CREATE INDEX item_origin ON item (origin, arrival) WHERE origin IS NOT NULL;"
     "CREATE INDEX item_version ON item (version, arrival) WHERE version <> 0;"
     "CREATE INDEX item_chain ON item (chain, arrival) WHERE chain <> 0;"
@@ -91,9 +93,7 @@ static const char schema[] =
     " is_released INTEGER NOT NULL, is_open INTEGER NOT NULL, is_moved INTEGER NOT NULL)"
     " WITHOUT ROWID;"
     "CREATE INDEX redirected_by_kept ON redirected (kept);"
-    "CREATE INDEX redirected_open ON redirected (kept) WHERE is_open;"
-    "CREATE TABLE garbage (kept INTEGER PRIMARY KEY, keepers BLOB NOT NULL,"
-    " commits INTEGER NOT NULL);";
+    "CREATE INDEX redirected_open ON redirected (kept) WHERE is_open;";
 
 /* ---- failures ----------------------------------------------------------------- */
 
@@ -409,8 +409,8 @@ load(struct catalog *self, struct report *report)
     const enum outcome outcome = catalog_load_sums(self, report);
 
     catalog_load_positions(self);
-    return outcome == DONE ? catalog_run(self, catalog_begin(self, GARBAGE_REOPEN), report)
-                           : outcome;
+    self->may_have_redirected = catalog_has_redirected(self);
+    return outcome;
 }
 
 static enum outcome
@@ -431,6 +431,8 @@ open_all(struct catalog *self, struct report *report)
         outcome = identify(self, report);
     if (outcome == DONE)
         sqlite3_file_control(self->db, "main", SQLITE_FCNTL_PERSIST_WAL, &(int){ 1 });
+    if (outcome == DONE) /* of earlier builds, which cannot open the catalog without this table */
+        outcome = execute(self, "DROP TABLE IF EXISTS garbage", report);
     if (outcome == DONE)
         outcome = prepare(self, report);
     if (outcome == DONE)
@@ -486,7 +488,7 @@ catalog_open_read_only(struct catalog **catalog, const char *directory, struct r
     int error = catalog_open_unchanged(self->file, &self->db);
     enum outcome outcome;
 
-    self->is_read_only = true;
+    self->is_read_only = self->may_have_redirected = true;
     if (error == SQLITE_OK)
         error = catalog_stamp_read(self->db, &stamp);
     outcome = error == SQLITE_OK ? catalog_stamp_check(&stamp, self->file, report)
@@ -548,7 +550,6 @@ catalog_commit(struct catalog *self, struct report *report)
     self->locks++; /* no other thread reads now, and none must wait for the lock during a sync */
     outcome = catalog_run(self, catalog_begin(self, COMMIT), report);
     if (outcome == DONE) {
-        self->commits++;
         reserve_space(self);
         outcome = catalog_run(self, catalog_begin(self, BEGIN), report);
     }

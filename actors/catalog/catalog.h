@@ -13,7 +13,6 @@
  *     scan        place -> path, time             the progress of the scheduled scan
  *     failed      (path, backup id) -> reason     the failed paths that each backup has reported
  *     redirected  path -> content id, holders     holders: the backups with the content
- *     garbage     content id -> holders           content that is no longer needed
  *     item        path -> a packed ITEM           only in a backup's index of its manifest
  *
  * All changes go into one open transaction. catalog_checkpoint() commits the transaction, with the
@@ -89,8 +88,9 @@ struct catalog_item {
     struct view origin; /* of an old row; else empty */
     uint64_t arrival;   /* of an old row */
     uint64_t version,
-        chain;          /* the content that an old row needs, or that a file offers to old rows */
-    uint64_t review_ns; /* of a prior or a kept point */
+        chain;           /* the content that an old row needs, or that a file offers to old rows */
+    uint64_t review_ns;  /* of a prior or a kept point */
+    uint64_t content_id; /* of a present row that names the backup, or of its content file */
     struct view packed;
 };
 
@@ -122,7 +122,7 @@ struct catalog_redirected {
     uint32_t mode;
     bool is_released; /* the primary no longer has the content */
     bool is_open;     /* work remains for this file */
-    bool is_moved;    /* a rename has brought the released file under another rule */
+    bool is_moved;    /* the content is to leave the holders that are no targets */
 };
 
 /* Open or create; `directory` is {workspace}/.knarr. DAMAGED: SQLite found corruption. */
@@ -300,13 +300,14 @@ void catalog_failed_each(struct catalog *, uint32_t backup, const char *path,
     bool (*each)(void *context, const struct catalog_failed *), void *context);
 
 enum item_query {
-    ITEMS_AT,      /* the path */
-    ITEMS_BELOW,   /* the path, in path order */
-    ITEMS_FAILED,  /* below the path, in path order */
-    ITEMS_DUE,     /* at `number`, the earliest first */
-    ITEMS_WITH,    /* the content `number`, from `seq` on, in that order */
-    ITEMS_WANTING, /* the content `number` */
-    ITEMS_LACKING, /* with a `lack`, the lowest first */
+    ITEMS_AT,         /* the path */
+    ITEMS_BELOW,      /* the path, in path order */
+    ITEMS_FAILED,     /* below the path, in path order */
+    ITEMS_DUE,        /* at `number`, the earliest first */
+    ITEMS_WITH,       /* the content `number`, from `seq` on, in that order */
+    ITEMS_WANTING,    /* the content `number` */
+    ITEMS_REDIRECTED, /* with the content id `number`, the last path first */
+    ITEMS_LACKING,    /* with a `lack`, the lowest first */
 
     ITEMS_OLD_BELOW, /* the old rows below the path, in the order of their origins */
     ITEMS_LATER,     /* the old rows of the path after `arrival`, the oldest first */
@@ -339,10 +340,6 @@ void catalog_item_postpone(struct catalog *, const char *path, uint64_t review_n
 void catalog_priors_make_due(struct catalog *, uint64_t version, uint64_t chain);
 void catalog_items_clear(struct catalog *);
 
-/*
- * Store a redirected file. The previous content at the path becomes garbage, unless the content id
- * is the same.
- */
 enum outcome catalog_redirected_put(struct catalog *, const struct catalog_redirected *,
     struct report *);
 bool catalog_is_holder(struct view holders, uint32_t id);
@@ -357,17 +354,6 @@ void catalog_redirected_in(struct catalog *, const char *directory,
 /* Visit at most `limit` files by `content_id`, after `after`. `are_open`: only open rows. */
 size_t catalog_redirected_files(struct catalog *, bool are_open, uint64_t after, size_t limit,
     void (*each)(void *context, const struct catalog_redirected *), void *context);
-
-/* True if the catalog has a redirected file, or garbage that a backup must remove. */
 bool catalog_has_redirected(struct catalog *);
-
-/* Set the backups that still have this garbage. Empty `holders` deletes the row. */
-void catalog_garbage_put(struct catalog *, uint64_t content_id, struct view holders);
-/* Visit the garbage that is safe to remove: no crash can bring its row back. */
-size_t catalog_garbage(struct catalog *, uint64_t after, size_t limit,
-    void (*each)(void *context, uint64_t content_id, struct view holders), void *context);
-/* Visit all content that a row refers to, now or after a crash, by id. Garbage has no path. */
-void catalog_referenced_content(struct catalog *,
-    void (*each)(void *context, const struct catalog_redirected *), void *context);
 
 #endif

@@ -137,7 +137,9 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         "SELECT * FROM failed WHERE path > ?1 AND path < ?2 AND backup = ?3 ORDER BY path")        \
     STATEMENT(ITEM_PUT,                                                                            \
         "INSERT OR REPLACE INTO item"                                                              \
-        " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14)")                   \
+        " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15)")              \
+    STATEMENT(ITEM_REDIRECTED,                                                                     \
+        "SELECT packed FROM item WHERE content_id <> 0 AND content_id = ?1 ORDER BY path DESC")    \
     STATEMENT(ITEM_GET, "SELECT packed FROM item WHERE path = ?1")                                 \
     STATEMENT(ITEM_BELOW, "SELECT packed FROM item WHERE path > ?1 AND path < ?2 ORDER BY path")   \
     STATEMENT(ITEM_FAILED,                                                                         \
@@ -197,23 +199,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(REDIRECTED_MOVE, "UPDATE redirected SET path = ?2 WHERE path = ?1")                  \
     STATEMENT(REDIRECTED_MOVE_BELOW,                                                               \
         "UPDATE redirected SET path = CAST(?3 || substr(path, ?4) AS BLOB)"                        \
-        " WHERE path > ?1 AND path < ?2")                                                          \
-    STATEMENT(GARBAGE_OF,                                                                          \
-        "INSERT OR REPLACE INTO garbage"                                                           \
-        " SELECT kept, keepers, ?2 FROM redirected WHERE path = ?1 AND keepers <> x''")            \
-    STATEMENT(GARBAGE_BELOW,                                                                       \
-        "INSERT OR REPLACE INTO garbage"                                                           \
-        " SELECT kept, keepers, ?3 FROM redirected"                                                \
-        " WHERE path > ?1 AND path < ?2 AND keepers <> x''")                                       \
-    STATEMENT(GARBAGE_PUT, "INSERT OR REPLACE INTO garbage VALUES (?1, ?2, 0)")                    \
-    STATEMENT(GARBAGE_DELETE, "DELETE FROM garbage WHERE kept = ?1")                               \
-    STATEMENT(GARBAGE_COMMITTED,                                                                   \
-        "SELECT kept, keepers FROM garbage"                                                        \
-        " WHERE commits < ?1 AND kept > ?2 ORDER BY kept LIMIT ?3")                                \
-    STATEMENT(CONTENT_ALL,                                                                         \
-        "SELECT * FROM redirected UNION ALL SELECT x'', kept, keepers, 0, 0, 0, 0, 0, 0"           \
-        " FROM garbage ORDER BY kept")                                                             \
-    STATEMENT(GARBAGE_REOPEN, "UPDATE garbage SET commits = 0")
+        " WHERE path > ?1 AND path < ?2")
 
 enum statement {
 #define STATEMENT(NAME, sql) NAME,
@@ -245,7 +231,7 @@ struct catalog {
     sqlite3 *db;
     sqlite3_stmt *statements[STATEMENT_COUNT];
     uint64_t checkpoint_seq;
-    uint64_t commits; /* since catalog_open; the first commit is number 1 */
+    bool may_have_redirected; /* false saves each offer a query */
     struct finding_sum *sums;
     uint64_t head,
         counter;          /* the highest position of a row; the last position that was handed out */

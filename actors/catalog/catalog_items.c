@@ -10,6 +10,7 @@ catalog_items(struct catalog *self, const struct item_search *search, struct byt
         [ITEMS_DUE] = ITEM_DUE,
         [ITEMS_WITH] = ITEM_WITH,
         [ITEMS_WANTING] = ITEM_WANTING,
+        [ITEMS_REDIRECTED] = ITEM_REDIRECTED,
         [ITEMS_LACKING] = ITEM_LACKING,
         [ITEMS_OLD_BELOW] = ITEM_OLD_BELOW,
         [ITEMS_LATER] = ITEM_LATER,
@@ -58,6 +59,7 @@ catalog_item_put(struct catalog *self, const struct catalog_item *item)
     catalog_bind_number(statement, 12, item->version);
     catalog_bind_number(statement, 13, item->chain);
     catalog_bind_number(statement, 14, item->review_ns);
+    catalog_bind_number(statement, 15, item->content_id);
     sqlite3_bind_blob(statement, 8, item->packed.at, (int) item->packed.length, SQLITE_STATIC);
     catalog_run_or_break(self, statement);
 }

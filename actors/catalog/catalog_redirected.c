@@ -1,10 +1,4 @@
-/*
- * catalog_redirected - the tables `redirected` and `garbage`.
- *
- * When a row of `redirected` is deleted or gets other content, the old content becomes garbage. The
- * holders may remove garbage only after the commit of that transaction. Before the commit, a crash
- * restores the row.
- */
+/* catalog_redirected - the table `redirected`. */
 
 #include "actors/catalog/catalog_internal.h"
 
@@ -65,10 +59,14 @@ bool
 catalog_redirected_get(struct catalog *self, const char *path,
     struct catalog_redirected *redirected)
 {
-    sqlite3_stmt *statement = catalog_begin(self, REDIRECTED_GET);
     char stored[PATH_BYTES_MAX + 1];
+    sqlite3_stmt *statement;
     bool found;
 
+    redirected->path = path;
+    if (!self->may_have_redirected)
+        return false;
+    statement = catalog_begin(self, REDIRECTED_GET);
     catalog_bind_path(statement, 1, path);
     found = take_one(self, statement, redirected, stored);
     redirected->path = path;
@@ -116,19 +114,10 @@ ignore_file(void *context, const struct catalog_redirected *redirected)
     (void) redirected;
 }
 
-static void
-ignore_garbage(void *context, uint64_t content_id, struct view holders)
-{
-    (void) context;
-    (void) content_id;
-    (void) holders;
-}
-
 bool
 catalog_has_redirected(struct catalog *self)
 {
-    return catalog_redirected_files(self, false, 0, 1, ignore_file, NULL) > 0 ||
-        catalog_garbage(self, 0, 1, ignore_garbage, NULL) > 0;
+    return catalog_redirected_files(self, false, 0, 1, ignore_file, NULL) > 0;
 }
 
 void
@@ -151,28 +140,6 @@ catalog_redirected_in(struct catalog *self, const char *directory,
 
 /* ---- changes ---------------------------------------------------------------------- */
 
-static void
-leave_garbage(struct catalog *self, const char *path)
-{
-    sqlite3_stmt *statement = catalog_begin(self, GARBAGE_OF);
-
-    catalog_bind_path(statement, 1, path);
-    catalog_bind_number(statement, 2, self->commits + 1);
-    catalog_run_or_break(self, statement);
-}
-
-static bool
-has_other_content(struct catalog *self, const struct catalog_redirected *redirected)
-{
-    sqlite3_stmt *statement = catalog_begin(self, REDIRECTED_GET);
-    bool is_other;
-
-    catalog_bind_path(statement, 1, redirected->path);
-    is_other =
-        catalog_step(statement) && catalog_column_number(statement, 1) != redirected->content_id;
-    return catalog_end_or_break(self, statement) && is_other;
-}
-
 /*
  * Store the row. redirected->holders may point into the result of the last get, so do not call a
  * get here.
@@ -181,13 +148,9 @@ enum outcome
 catalog_redirected_put(struct catalog *self, const struct catalog_redirected *redirected,
     struct report *report)
 {
-    sqlite3_stmt *statement;
+    sqlite3_stmt *statement = catalog_begin(self, REDIRECTED_PUT);
 
-    if (has_other_content(self, redirected))
-        leave_garbage(self, redirected->path);
-    catalog_garbage_put(self, redirected->content_id,
-        view_of("")); /* recovery may redo the change */
-    statement = catalog_begin(self, REDIRECTED_PUT);
+    self->may_have_redirected = true;
     catalog_bind_path(statement, 1, redirected->path);
     catalog_bind_number(statement, 2, redirected->content_id);
     bind_view(statement, 3, redirected->holders);
@@ -204,13 +167,8 @@ static void
 forget_below(struct catalog *self, const char *path)
 {
     struct catalog_range range;
-    sqlite3_stmt *statement = catalog_begin(self, GARBAGE_BELOW);
+    sqlite3_stmt *statement = catalog_begin(self, REDIRECTED_FORGET_BELOW);
 
-    catalog_bind_below(statement, 1, &range, path, "");
-    catalog_bind_number(statement, 3, self->commits + 1);
-    if (!catalog_run_or_break(self, statement))
-        return;
-    statement = catalog_begin(self, REDIRECTED_FORGET_BELOW);
     catalog_bind_below(statement, 1, &range, path, "");
     catalog_run_or_break(self, statement);
 }
@@ -218,10 +176,8 @@ forget_below(struct catalog *self, const char *path)
 void
 catalog_redirected_forget(struct catalog *self, const char *path)
 {
-    sqlite3_stmt *statement;
+    sqlite3_stmt *statement = catalog_begin(self, REDIRECTED_FORGET);
 
-    leave_garbage(self, path);
-    statement = catalog_begin(self, REDIRECTED_FORGET);
     catalog_bind_path(statement, 1, path);
     if (catalog_run_or_break(self, statement))
         forget_below(self, path);
@@ -242,48 +198,4 @@ catalog_redirected_move(struct catalog *self, const char *path, const char *to)
     catalog_bind_path(statement, 3, to);
     catalog_bind_number(statement, 4, strlen(path) + 1); /* 1-based position of the slash */
     catalog_run_or_break(self, statement);
-}
-
-/* ---- garbage ------------------------------------------------------------------------- */
-
-void
-catalog_garbage_put(struct catalog *self, uint64_t content_id, struct view holders)
-{
-    sqlite3_stmt *statement = catalog_begin(self, holders.length ? GARBAGE_PUT : GARBAGE_DELETE);
-
-    catalog_bind_number(statement, 1, content_id);
-    if (holders.length)
-        bind_view(statement, 2, holders);
-    catalog_run_or_break(self, statement);
-}
-
-size_t
-catalog_garbage(struct catalog *self, uint64_t after, size_t limit,
-    void (*each)(void *context, uint64_t content_id, struct view holders), void *context)
-{
-    sqlite3_stmt *statement = catalog_begin(self, GARBAGE_COMMITTED);
-    size_t count = 0;
-
-    catalog_bind_number(statement, 1, self->commits + 1);
-    catalog_bind_number(statement, 2, after);
-    catalog_bind_number(statement, 3, limit);
-    for (; catalog_step(statement); count++)
-        each(context, catalog_column_number(statement, 0), catalog_column_bytes(statement, 1));
-    catalog_end_or_break(self, statement);
-    return count;
-}
-
-void
-catalog_referenced_content(struct catalog *self,
-    void (*each)(void *context, const struct catalog_redirected *), void *context)
-{
-    sqlite3_stmt *statement = catalog_begin(self, CONTENT_ALL);
-    char stored[PATH_BYTES_MAX + 1];
-    struct catalog_redirected redirected;
-
-    while (catalog_step(statement)) {
-        get_redirected(statement, &redirected, stored);
-        each(context, &redirected);
-    }
-    catalog_end_or_break(self, statement);
 }

@@ -117,6 +117,7 @@ complete(struct journal *self, struct report *report)
     assert(self->recovery || self->pending_seq <= journal_done_seq(self)); /* all applied */
     feeds_save(self);
     node_save(self);
+    holders_save(self);
     migrate_save(self);
     maps_save(self);
     outcome = rollback_commit(self, report);
@@ -157,7 +158,7 @@ on_flushed(struct journal *self, struct step *flush)
     }
     metrics_note_checkpoint(self, clock_ns() - self->checkpoint->began_ns);
     changes_drop_stages(self);
-    garbage_committed(self);
+    offload_soon(self);
     migrate_committed(self);
     maps_committed(self);
     limits_committed(self);

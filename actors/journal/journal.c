@@ -200,6 +200,7 @@ static const struct handler handlers[] = {
     { BAD_COPY, on_bad_copy },
     { LIMIT, on_set_limit },
     { FOLDER, on_folder_report },
+    { LIST_CATALOG, on_list_rows },
     { FINDINGS, on_list_findings },
     { VERIFY, on_verify_places },
     { SCANNED, on_scanned },

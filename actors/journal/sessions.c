@@ -56,7 +56,7 @@ on_follow(void *arg, struct envelope *envelope)
         return;
     }
     if (feed_note_place(self, b, m->place))
-        offload_change_disk(self, b);
+        holders_change_disk(self, b);
     feed_begin_session(self, b, m);
 }
 
@@ -72,8 +72,12 @@ take_result(struct journal *self, unsigned b, const char *path, const struct mes
         offload_answered(self, 1 + b, m);
     else if (m->kind == RESULT_EXTRA_FILE)
         extras_found(self, b, path, m->size, false);
+    else if (m->kind == RESULT_REDIRECTED)
+        manifests_take_row(self, b, m->item);
     else if (feed_take_result(self, b, path, m) && m->rearranged)
         migrate_count_moved(self);
+    if (m->kind == RESULT_ROW && m->content_id != 0)
+        holders_take_result(self, b, path, m);
     if (m->orphaned && rows_is_current(self, path, m->position, &row))
         extras_hold(self, b, path, row.kind == REMOVE ? m->size : row.size);
 }
@@ -112,6 +116,8 @@ on_progress(void *arg, struct envelope *envelope)
         if (!feed_of(self, b)->session.is_open)
             offload_soon(self);
         take_results(self, b, body_view(envelope_body(envelope)));
+        if (m->state == PLACE_OPEN && !feed_of(self, b)->session.is_open)
+            manifests_end(self, b);
         if (m->state == PLACE_OPEN)
             feed_take_cursor(self, b, m);
     }

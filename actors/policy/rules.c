@@ -111,17 +111,6 @@ rules_rename_needs_recall(const struct conf *conf, const struct renamed_file *fi
         (file->is_unverified && loses_a_copy(conf, file));
 }
 
-enum placement
-rules_placement(const struct conf *conf, const char *path, uint64_t size, bool has_holder,
-    bool is_released)
-{
-    if (rules_redirect_targets(conf, path, size) == 0)
-        return is_released ? CONTENT_RETURNS : CONTENT_STAYS;
-    if (is_released)
-        return CONTENT_IS_RELEASED;
-    return has_holder ? CONTENT_LEAVES : CONTENT_WAITS;
-}
-
 bool
 rules_has_excludes(const struct conf *conf, unsigned backup)
 {

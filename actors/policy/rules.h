@@ -63,16 +63,4 @@ struct renamed_file {
  */
 bool rules_rename_needs_recall(const struct conf *, const struct renamed_file *);
 
-/* The next step for the content of a file. */
-enum placement {
-    CONTENT_STAYS,       /* on the primary, and needs no holder */
-    CONTENT_WAITS,       /* on the primary, until a backup holds the content */
-    CONTENT_LEAVES,      /* the primary */
-    CONTENT_IS_RELEASED, /* by backups only, as the rules say */
-    CONTENT_RETURNS,     /* to the primary, with the next migration or write */
-};
-
-enum placement rules_placement(const struct conf *, const char *path, uint64_t size,
-    bool has_holder, bool is_released);
-
 #endif

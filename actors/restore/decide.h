@@ -58,7 +58,7 @@ bool restore_keeps_other_file(const struct restore_destination *, uint64_t versi
 /* A copy of a file that the rules redirect. */
 struct redirect_facts {
     bool is_recorded;    /* the manifest has this very version */
-    bool is_at_own_path; /* not a prior, and not a file with another name */
+    bool is_at_own_path; /* or the row's content file; not a prior, nor a file with another name */
     bool is_on_target;
     bool has_forked; /* so the backup will not follow the restored primary */
 };

@@ -196,6 +196,24 @@ is_released(const struct attempt *attempt, struct catalog_redirected *known)
         catalog_redirected_get(catalog, attempt->path, known) && known->is_released;
 }
 
+/* Return true if the source has the content. Only a listing finds a file by its id alone. */
+static bool
+verify_by_id(struct attempt *attempt, unsigned source, uint64_t content_id)
+{
+    struct copy_address found[COPIES_MAX];
+    char path[REDIRECTED_PATH_BYTES];
+    bool is_verified = false;
+
+    for (size_t i = inventory_copies(attempt->run->inventory, AT_PATH, attempt, found); i-- > 0;
+         free(found[i].path))
+        if (!is_verified && found[i].source == source &&
+            redirected_id(view_of(found[i].path)) == content_id)
+            is_verified =
+                fetch_from(attempt, &(struct copy_address){ source, found[i].path, false });
+    redirected_path(path, content_id);
+    return is_verified || fetch_from(attempt, &(struct copy_address){ source, path, false });
+}
+
 /* Return true if a holder in the surviving catalog has the right content. */
 static bool
 verify_at_holder(struct attempt *attempt)
@@ -203,22 +221,34 @@ verify_at_holder(struct attempt *attempt)
     struct restore_run *run = attempt->run;
     struct catalog_redirected known;
     struct catalog_backup backup;
-    char path[REDIRECTED_PATH_BYTES];
 
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count && is_released(attempt, &known); i++) {
-        redirected_path(path, known.content_id);
         if (catalog_backup_by_place(run->destination->catalog, run->sources[i].marker.id,
                 &backup) &&
             catalog_is_holder(known.holders, backup.id) &&
-            fetch_from(attempt, &(struct copy_address){ i, path, false }))
+            verify_by_id(attempt, i, known.content_id))
             return true;
     }
     return false;
 }
 
-/* Return true if a target of the rules has the right file, and will follow the restored primary. */
+/* Return true if another path has the id. Both names of a renamed file may come back. */
 static bool
-verify_at_target(struct attempt *attempt)
+is_taken(const struct attempt *attempt, uint64_t content_id)
+{
+    struct catalog *catalog = attempt->run->destination->catalog;
+    struct catalog_redirected file;
+
+    return catalog_redirected_find(catalog, content_id, &file) &&
+        !(catalog_redirected_get(catalog, attempt->path, &file) && file.content_id == content_id);
+}
+
+/*
+ * Return true if a target of the rules has the right file, and will follow the restored primary.
+ * `content_id` is then the id of that file, or 0 for a file at its path.
+ */
+static bool
+verify_at_target(struct attempt *attempt, uint64_t *content_id)
 {
     struct restore_run *run = attempt->run;
     const uint64_t targets =
@@ -229,15 +259,20 @@ verify_at_target(struct attempt *attempt)
 
     for (size_t i = 0; i < count; free(found[i++].path)) {
         const struct restore_source *source = &run->sources[found[i].source];
+        const uint64_t found_id = redirected_id(view_of(found[i].path));
         const struct redirect_facts facts = { .is_recorded = found[i].is_recorded,
-            .is_at_own_path = strcmp(found[i].path, attempt->path) == 0,
+            .is_at_own_path = (found_id != 0 && found_id <= INT64_MAX) ||
+                strcmp(found[i].path, attempt->path) == 0,
             .is_on_target =
                 source->backup && (targets >> (source->backup - run->conf->backups) & 1),
             .has_forked = source_has_forked(source) };
 
-        if (!is_verified && restore_leaves_on_backup(&facts))
-            is_verified = fetch_from(attempt,
-                &(struct copy_address){ found[i].source, found[i].path, false });
+        if (is_verified || !restore_leaves_on_backup(&facts))
+            continue;
+        is_verified =
+            fetch_from(attempt, &(struct copy_address){ found[i].source, found[i].path, false }) &&
+            !is_taken(attempt, found_id);
+        *content_id = is_verified ? found_id : 0;
     }
     return is_verified;
 }
@@ -247,7 +282,7 @@ verify_at_target(struct attempt *attempt)
  * content.
  */
 static void
-note_redirect(struct attempt *attempt, bool stays_on_backup)
+note_redirect(struct attempt *attempt, bool stays_on_backup, uint64_t content_id)
 {
     struct restore_run *run = attempt->run;
     const struct catalog_row *row = &attempt->row;
@@ -259,7 +294,8 @@ note_redirect(struct attempt *attempt, bool stays_on_backup)
         run_check(run,
             catalog_redirected_put(run->destination->catalog,
                 &(struct catalog_redirected){ .path = attempt->path,
-                    .content_id = CONTENT_ID_GENERATED | ++run->number << 2,
+                    .content_id =
+                        content_id ? content_id : CONTENT_ID_GENERATED | ++run->number << 2,
                     .size = row->size,
                     .mtime_ns = row->mtime_ns,
                     .mode = row->mode,
@@ -305,6 +341,7 @@ destination_put_file(struct attempt *attempt)
     struct attributes attributes = { .length = 0 };
     struct lookup here = { .path = attempt->path, .attributes = &attributes };
     const bool is_occupied = lookup_primary(attempt->run, attempt->fiber, &here);
+    uint64_t content_id = 0;
 
     assert(attempt->run->stride <= 1 && !attempt->run->is_recheck); /* only a drill skips files */
     attempt->writes = false;
@@ -312,8 +349,8 @@ destination_put_file(struct attempt *attempt)
         return false;
     if (!is_occupied && verify_at_holder(attempt))
         return true;
-    if (is_occupied ? keep_right_file(attempt, &here) : verify_at_target(attempt)) {
-        note_redirect(attempt, !is_occupied);
+    if (is_occupied ? keep_right_file(attempt, &here) : verify_at_target(attempt, &content_id)) {
+        note_redirect(attempt, !is_occupied, content_id);
     } else if (is_occupied &&
         restore_keeps_other_file(attempt->run->destination, attempt->version->mtime_ns,
             here.entry.mtime_ns)) {
@@ -323,7 +360,7 @@ destination_put_file(struct attempt *attempt)
         attempt->writes = true;
         if (!fetch_anywhere(attempt))
             return false;
-        note_redirect(attempt, false);
+        note_redirect(attempt, false, 0);
     }
     catalog_finding_delete(attempt->run->destination->catalog, 0, attempt->path);
     catalog_row_put(attempt->run->destination->catalog, &attempt->row);

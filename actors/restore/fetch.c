@@ -318,6 +318,20 @@ fetch_past(struct attempt *attempt, unsigned index)
     return is_done;
 }
 
+/* Ask each backup for redirected content by its id. The backup may have lost its manifest. */
+static bool
+fetch_redirected(struct attempt *attempt)
+{
+    char path[REDIRECTED_PATH_BYTES];
+
+    redirected_path(path, attempt->version->content_id);
+    for (unsigned i = SOURCE_BACKUPS; i < attempt->run->source_count; i++)
+        if (attempt->version->content_id != 0 &&
+            fetch_from(attempt, &(struct copy_address){ i, path, false }))
+            return true;
+    return false;
+}
+
 /*
  * Search the content by path, by hash, by time, and among earlier versions. A retired key gives the
  * same content another hash, but a rename keeps the time.
@@ -333,7 +347,7 @@ fetch_anywhere(struct attempt *attempt)
     for (; own.source < run->source_count && !is_done; own.source++)
         is_done = !tried[own.source] && fetch_from(attempt, &own);
     free(own.path);
-    is_done = is_done || fetch_listed(attempt, BY_HASH, tried) ||
+    is_done = is_done || fetch_redirected(attempt) || fetch_listed(attempt, BY_HASH, tried) ||
         (run->conf->keys && fetch_listed(attempt, BY_TIME, tried));
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count && !is_done; i++)
         is_done = fetch_past(attempt, i);

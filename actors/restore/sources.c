@@ -186,7 +186,7 @@ static enum presence
 presence_of(const struct item *item)
 {
     if (item->row.origin.length == 0 && copy_has(&item->copy, item->row.hash))
-        return item->row.state == ITEM_APPLIED ? COPY_RECORDED : COPY_POSSIBLE;
+        return item->row.state == ITEM_APPLIED && !item->row.holds ? COPY_RECORDED : COPY_POSSIBLE;
     return item->row.kind == PUT && !item->row.excluded ? COPY_POSSIBLE : COPY_ABSENT;
 }
 
@@ -222,6 +222,19 @@ add_object_version(struct restore_run *self, struct restore_source *source, cons
     free(replaced);
 }
 
+/* Add the content file of a redirected row. */
+static void
+add_content_file(struct restore_run *self, struct restore_source *source, const struct item *item)
+{
+    const bool is_recorded = item->row.state == ITEM_APPLIED && !item_is_prior(item);
+    struct message_item row = item->row;
+    char *path = view_dup(row.content_path);
+
+    row.path = item_origin(item);
+    add_row(self, source, row, ROLE_NONE, is_recorded ? COPY_RECORDED : COPY_POSSIBLE, path);
+    free(path);
+}
+
 /*
  * Add the rows of a manifest's item. An item may stand for three rows: its own row, the row of an
  * older copy, and a removal.
@@ -242,6 +255,8 @@ add_item(struct restore_run *self, struct restore_source *source, const struct i
         note_excluded(self, source, &row);
     add_row(self, source, row, role, presence_of(item),
         row.origin.length > 0 ? prior_path(hash, prior) : item->path);
+    if (row.kind == PUT && row.content_path.length > 0)
+        add_content_file(self, source, item);
     if (copy->exists && !copy_has(copy, row.hash))
         add_row(self, source,
             (struct message_item){ .path = row.path,

@@ -55,6 +55,18 @@ on_assess_request(void *arg, struct envelope *envelope)
 }
 
 void
+on_list_catalog(void *arg, struct envelope *envelope)
+{
+    const struct message_list_catalog *m = &envelope_message(envelope)->list_catalog;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r)
+        send_journal(r->router,
+            &(struct message){ .tag = LIST_CATALOG, .list_catalog = { r->number, m->after } },
+            NULL);
+}
+
+void
 on_findings(void *arg, struct envelope *envelope)
 {
     const struct message_findings *m = &envelope_message(envelope)->findings;

@@ -377,6 +377,7 @@ static const struct handler handlers[] = {
     { MEASURE, on_measure },
     { EXPLAIN, on_explain },
     { RETRY_SYNC, on_retry_sync },
+    { LIST_CATALOG, on_list_catalog },
     { FINDINGS, on_findings },
     { PRUNE, on_prune },
     { PRUNE_VERSIONS, on_prune_versions },

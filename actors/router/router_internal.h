@@ -230,6 +230,7 @@ void client_error_of_failure(const struct request *, struct report *, bool of_ta
 /* admin.c */
 void on_retry_sync(void *, struct envelope *);
 void on_assess_request(void *, struct envelope *);
+void on_list_catalog(void *, struct envelope *);
 void on_findings(void *, struct envelope *);
 void on_set_aside(void *, struct envelope *);
 void on_prune(void *, struct envelope *);

@@ -158,6 +158,7 @@ link_to(struct backend *self, struct parent *from, const struct stat *source,
 {
     struct temporary temporary = { .is_unnamed = false };
     struct parent *to;
+    enum outcome outcome;
     bool is_done;
 
     if (parent_open(self, change->to, true, &to, report) == DONE) {
@@ -169,9 +170,12 @@ link_to(struct backend *self, struct parent *from, const struct stat *source,
             return DONE;
     }
     /* A hard link can fail for many reasons. The copy then reports any real problem. */
-    if (temporary_link(self, &temporary, change->to, change->seq, from, name_of(change->path),
-            report) == DONE)
+    outcome = temporary_link(self, &temporary, change->to, change->seq, from, name_of(change->path),
+        report);
+    if (outcome == DONE)
         return temporary_publish(self, &temporary, change->to, report);
+    if (change->never_copies)
+        return outcome;
     return copy_to(self, from, source, change, report);
 }
 

@@ -137,24 +137,33 @@ temporary_create(struct backend *self, struct temporary *temporary, const char *
 struct source {
     struct parent *parent;
     const char *name;
+    bool takes_no_link;
 };
 
 static int
 make_link(struct temporary *temporary, void *context)
 {
-    const struct source *source = context;
+    struct source *source = context;
 
     temporary->fd = -1;
-    return disk->linkat(source->parent->fd, source->name, temporary->parent->fd, temporary->name);
+    if (disk->linkat(source->parent->fd, source->name, temporary->parent->fd, temporary->name) == 0)
+        return 0;
+    source->takes_no_link = errno == EPERM || errno == EMLINK || errno == EXDEV ||
+        errno == EOPNOTSUPP || errno == ENOSYS;
+    return -1;
 }
 
 enum outcome
 temporary_link(struct backend *self, struct temporary *temporary, const char *path, uint64_t seq,
     struct parent *from, const char *name, struct report *report)
 {
-    struct source source = { from, name };
+    struct source source = { from, name, false };
+    const enum outcome outcome = create(self, temporary, path, seq, make_link, &source, report);
 
-    return create(self, temporary, path, seq, make_link, &source, report);
+    if (!source.takes_no_link)
+        return outcome;
+    report->cause = CAUSE_UNSUPPORTED;
+    return REFUSED;
 }
 
 void

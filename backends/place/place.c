@@ -39,10 +39,24 @@ get(const struct backend_kind *kind, struct backend *backend, const char *path, 
     return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 
-void
+const char *
 redirected_path(char path[REDIRECTED_PATH_BYTES], uint64_t content_id)
 {
     snprintf(path, REDIRECTED_PATH_BYTES, REDIRECTED_DIRECTORY "/%016" PRIx64, content_id);
+    return path;
+}
+
+uint64_t
+redirected_id(struct view path)
+{
+    enum { DIGITS = 16, END = sizeof REDIRECTED_DIRECTORY + DIGITS };
+    char digits[DIGITS + 1] = "";
+
+    if (path.length < END || !view_begins(path, REDIRECTED_DIRECTORY "/") ||
+        (path.length > END && path.at[END] != '-'))
+        return 0;
+    memcpy(digits, path.at + END - DIGITS, DIGITS);
+    return strspn(digits, "0123456789abcdef") == DIGITS ? strtoull(digits, NULL, 16) : 0;
 }
 
 /* ---- the guard ----------------------------------------------------------------------- */

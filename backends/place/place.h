@@ -19,10 +19,11 @@
 #define PLACE_SEQ PLACE_MARKER "-seq"
 #define PRIMARY_SEQ "primary_seq" /* in the catalog: the primary's file has at least this number */
 
-/* The path of redirected content on a backup. The path does not depend on the file's name. */
+/* The path by which a server asks for redirected content. The stored file has a suffix, too. */
 enum { REDIRECTED_PATH_BYTES = 40 };
 #define CONTENT_ID_GENERATED (UINT64_C(1) << 62) /* ids from here on are times, not seqs */
-void redirected_path(char path[REDIRECTED_PATH_BYTES], uint64_t content_id);
+const char *redirected_path(char path[REDIRECTED_PATH_BYTES], uint64_t content_id);
+uint64_t redirected_id(struct view path); /* with or without a suffix; 0: any other path */
 
 /* Whether the files are encrypted: according to the guard or, without a guard, to all files. */
 enum shape { SHAPE_UNKNOWN, SHAPE_PLAIN, SHAPE_ENCRYPTED, SHAPE_MIXED };

@@ -1,9 +1,12 @@
 #include "cli/knarrd/plan_preview.h"
 
+#include "actors/catalog/catalog.h"
 #include "actors/policy/rules.h"
 #include "actors/server/places/identity.h"
 #include "backends/place/walk.h"
 #include "base/memory.h"
+#include "cli/knarrd/openviking/state.h"
+#include "client/backups/operate.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -78,13 +81,15 @@ count(struct amount *amount, uint64_t size)
  * files, so the files do not count.
  */
 static void
-count_file(struct plan_preview *self, const struct conf *was, const struct conf *is,
-    const char *path, uint64_t size)
+count_file(void *context, const char *path, uint64_t size)
 {
+    struct plan_preview *self = context;
+
     count(&self->all, size);
     for (size_t i = 0; i < self->backup_count; i++) {
         struct backup_preview *backup = &self->backups[i];
-        bool had = gets(was, backup->was, path, size), has = gets(is, backup->is, path, size);
+        bool had = gets(self->was, backup->was, path, size),
+             has = gets(self->is, backup->is, path, size);
 
         if (has && !had)
             count(&backup->copy, size);
@@ -97,7 +102,7 @@ count_file(struct plan_preview *self, const struct conf *was, const struct conf 
 
 static enum outcome
 walk_all(struct plan_preview *self, const struct backend_kind *kind, struct backend *primary,
-    const struct conf *was, const struct conf *is, struct report *report)
+    struct report *report)
 {
     struct walk *walk = memory_new(sizeof *walk);
     enum outcome outcome;
@@ -106,7 +111,7 @@ walk_all(struct plan_preview *self, const struct backend_kind *kind, struct back
     walk->reads_ahead = true;
     while (walk_next(walk) == WALK_ENTRY)
         if (!walk->entry.is_directory)
-            count_file(self, was, is, walk->path, walk->entry.size);
+            count_file(self, walk->path, walk->entry.size);
     outcome = walk->outcome;
     *report = walk->report;
     walk_fini(walk);
@@ -114,27 +119,72 @@ walk_all(struct plan_preview *self, const struct backend_kind *kind, struct back
     return outcome;
 }
 
+static enum outcome
+list_primary(struct plan_preview *self, struct report *report)
+{
+    const struct conf *conf = self->was;
+    const struct backend_kind *kind = backend_kind_of(conf, &conf->primary);
+    struct backend *primary;
+    enum outcome outcome;
+
+    if (strcmp(conf->primary.kind, "local") == 0 && access(conf->primary.place, F_OK) != 0)
+        return DONE; /* the primary has no files yet, and open() would create the directory */
+    outcome = place_open_reader(conf, &conf->primary, kind, &primary, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = walk_all(self, kind, primary, report);
+    kind->close(&primary);
+    return outcome;
+}
+
+static void
+count_row(void *self, const struct catalog_row *row)
+{
+    if (row->kind != MKDIR)
+        count_file(self, row->path, row->size);
+}
+
+static enum outcome
+ask_server(struct plan_preview *self, struct report *report)
+{
+    struct knarr_result result;
+    struct knarr *knarr;
+
+    if (self->was->curve_dir) {
+        fprintf(stderr,
+            "warning: the server needs a client's key, so this plan lacks the redirected files\n");
+        return list_primary(self, report);
+    }
+    knarr = knarr_open(self->was->endpoint, NULL, &result);
+    if (knarr)
+        operate_list_catalog(knarr, (struct file_observer){ count_file, self }, &result);
+    knarr_close(&knarr);
+    return result_is_done(&result, report) ? DONE : RETRY;
+}
+
+/* A running server has locked its catalog. */
 enum outcome
 plan_preview_make(struct plan_preview *self, const struct conf *was, const struct conf *is,
     struct report *report)
 {
-    const struct backend_kind *kind = backend_kind_of(was, &was->primary);
-    struct backend *primary;
-    enum outcome outcome;
+    char *directory = memory_print("%s/.knarr", was->workspace);
+    char *file = memory_print("%s/catalog.db", directory);
+    struct catalog *catalog = NULL;
+    enum outcome outcome =
+        access(file, F_OK) == 0 ? catalog_open_read_only(&catalog, directory, report) : DONE;
 
-    *self = (struct plan_preview){ 0 };
+    free(file);
+    free(directory);
+    *self = (struct plan_preview){ .was = was, .is = is };
     conf_compare(was, is, &self->settings);
     match(self, was, is);
-    if (!(kind->traits & IS_PERSISTENT))
-        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-            "only the running server can list a primary in memory");
-    if (strcmp(was->primary.kind, "local") == 0 && access(was->primary.place, F_OK) != 0)
-        return DONE; /* the primary has no files yet, and open() would create the directory */
-    outcome = place_open_reader(was, &was->primary, kind, &primary, report);
     if (outcome != DONE)
-        return outcome;
-    outcome = walk_all(self, kind, primary, was, is, report);
-    kind->close(&primary);
+        return report->cause == CAUSE_BUSY ? ask_server(self, report) : outcome;
+    if (!catalog)
+        return list_primary(self, report);
+    catalog_rows(catalog, "/", "", INT64_MAX, count_row, self);
+    outcome = catalog_is_broken(catalog, report) ? REFUSED : DONE;
+    catalog_close(&catalog);
     return outcome;
 }
 

@@ -4,13 +4,13 @@
 /*
  * plan_preview - shows the effect of a new configuration, without a change.
  *
- * A plan lists the changed settings.  For every backup, it counts the primary's files by the
+ * A plan lists the changed settings.  For every backup, it counts the files by the
  * policies of both configurations: files that the backup gets in addition (copy), no longer gets
  * (drop), or keeps at another place (move).
  *
- * The command reads only the names on the primary, with or without a running server.  It does not
- * say when the server copies a file.  Only a backup that begins to serve reads gets all files at
- * once.  Other files stay where they are until the next write.
+ * The files come from the catalog, so redirected files count, too. Without a running server, that is
+ * the last checkpoint. Before the first start, the command lists the primary. A plan does not say
+ * when the server copies a file: most files stay where they are until the next write.
  */
 
 #include "conf/changes.h"
@@ -28,10 +28,11 @@ struct backup_preview {
 };
 
 struct plan_preview {
+    const struct conf *was, *is;
     struct conf_changes settings;
     struct backup_preview backups[2 * BACKUPS_MAX];
     size_t backup_count;
-    struct amount all; /* the files on the primary */
+    struct amount all;
 };
 
 enum outcome plan_preview_make(struct plan_preview *, const struct conf *was, const struct conf *is,

@@ -38,3 +38,28 @@ operate_scan(struct knarr *knarr, enum scan_step step, struct scan_observer obse
     return pages_read(&(struct pages){ knarr, verify, .each = deliver, .context = &observer },
         result);
 }
+
+static enum page_step
+on_catalog_entry(void *context, const struct message *m, struct texts *texts)
+{
+    const struct file_observer *observer = context;
+
+    if (m->tag != ENTRY)
+        return READ_MALFORMED;
+    if (!m->entry.is_directory)
+        observer->each(observer->context, texts_add(texts, m->entry.name), m->entry.size);
+    return READ_ON;
+}
+
+enum knarr_outcome
+operate_list_catalog(struct knarr *session, struct file_observer observer,
+    struct knarr_result *result)
+{
+    struct pages pages = { .session = session,
+        .request = { .tag = LIST_CATALOG },
+        .after = &pages.request.list_catalog.after,
+        .each = on_catalog_entry,
+        .context = &observer };
+
+    return pages_read(&pages, result);
+}

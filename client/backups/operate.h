@@ -28,4 +28,12 @@ enum knarr_outcome operate_reload(struct knarr *, bool keeps_coverage,
     bool (*found)(void *context, const struct knarr_reload_item *), void *context,
     struct knarr_result *);
 
+/* Visit the files of the server's catalog, in all accounts. */
+struct file_observer {
+    void (*each)(void *context, const char *path, uint64_t size);
+    void *context;
+};
+enum knarr_outcome operate_list_catalog(struct knarr *, struct file_observer,
+    struct knarr_result *);
+
 #endif

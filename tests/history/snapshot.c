@@ -15,6 +15,7 @@
 #include <xxhash.h>
 
 #define PRIOR ".knarr-prior"
+#define KEPT ".knarr-kept"
 
 void
 hash_print(const void *bytes, size_t length, char hash[33])
@@ -76,13 +77,13 @@ snapshot_skips(const char *name)
     for (size_t i = 0; i < sizeof whole / sizeof *whole; i++)
         if (strcmp(name, whole[i]) == 0)
             return true;
-    return strncmp(name, ".knarr", 6) == 0 && strcmp(name, PRIOR) != 0;
+    return strncmp(name, ".knarr", 6) == 0 && strcmp(name, PRIOR) != 0 && strcmp(name, KEPT) != 0;
 }
 
 bool
 snapshot_is_prior(const char *path)
 {
-    return strncmp(path, "/" PRIOR, sizeof PRIOR) == 0;
+    return strncmp(path, "/" PRIOR, sizeof PRIOR) == 0 || strncmp(path, "/" KEPT, sizeof KEPT) == 0;
 }
 
 const char *

@@ -38,7 +38,7 @@ void snapshot_print(const struct snapshot *, FILE *);
 /* Return true for the server's internal names. */
 bool snapshot_skips(const char *name);
 /* Return true for a backup's directory of priors, and for its files. */
-bool snapshot_is_prior(const char *path);
+bool snapshot_is_prior(const char *path); /* or redirected content */
 /* Return a path in the account whose key encrypts the file. */
 const char *snapshot_owner(const char *path);
 void snapshot_add(struct snapshot *, const struct snapshot_entry *); /* takes the path */

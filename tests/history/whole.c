@@ -119,24 +119,53 @@ add_rows(struct snapshot *snapshot, const char *root, const struct whole_place *
     snapshot_sort(snapshot);
 }
 
+static bool
+read_manifest(const struct whole_place *place, struct message *head, struct bytes *items)
+{
+    struct message earlier;
+    bool is_valid = read_segment(place, place->last_segment, head, NULL) ||
+        read_segment(place, place->last_segment - 1, head, NULL);
+
+    for (uint64_t number = head->segment.first; is_valid && number <= head->segment.number;
+         number++)
+        is_valid = read_segment(place, number, &earlier, items);
+    if (is_valid)
+        read_redone(place, &head->segment, items);
+    return is_valid;
+}
+
 void
 whole_add(struct snapshot *snapshot, const struct whole_place *place)
 {
     struct bytes items = { NULL, 0, 0 };
-    struct message head = { .tag = SEGMENT }, earlier;
-    bool is_valid = read_segment(place, place->last_segment, &head, NULL) ||
-        read_segment(place, place->last_segment - 1, &head, NULL);
+    struct message head = { .tag = SEGMENT };
+    const bool is_valid = read_manifest(place, &head, &items);
 
-    for (uint64_t number = head.segment.first; is_valid && number <= head.segment.number; number++)
-        is_valid = read_segment(place, number, &earlier, &items);
-    if (is_valid)
-        read_redone(place, &head.segment, &items);
     if (is_valid && head.segment.whole_ns > 0)
         add_rows(snapshot, WHOLE, place, &head.segment, replay_items(bytes_view(&items)));
     head.segment.whole_seq = head.segment.lone_seq;
     if (is_valid && head.segment.whole_ns > 0 && head.segment.lone_seq > 0)
         add_rows(snapshot, WHOLE_AFTER_LONE, place, &head.segment,
             replay_items(bytes_view(&items)));
+    bytes_free(&items);
+}
+
+void
+whole_redirected_rows(const struct whole_place *place, row_visit *each, void *context)
+{
+    struct bytes items = { NULL, 0, 0 };
+    struct message head = { .tag = SEGMENT };
+    struct row *rows =
+        read_manifest(place, &head, &items) ? replay_items(bytes_view(&items)) : NULL;
+    struct row *row, *next;
+
+    HASH_ITER(hh, rows, row, next)
+    {
+        if (row->item.kind == A_FILE && row->item.holds && row->item.origin.length == 0)
+            each(context, &row->item);
+        HASH_DEL(rows, row);
+        free(row);
+    }
     bytes_free(&items);
 }
 

@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "tests/history/snapshot.h"
+#include "transport/message.h"
 
 #define WHOLE "/.knarr-prior/whole"
 #define WHOLE_AFTER_LONE WHOLE "-lone"
@@ -29,5 +30,9 @@ struct whole_place {
 void whole_add(struct snapshot *, const struct whole_place *);
 /* The same for a real directory. $KNARR_SNAPSHOT_FULL says that the disk has been full. */
 void whole_add_directory(struct snapshot *, const char *directory);
+
+/* Visit the present rows that name the place as a holder of redirected content. */
+typedef void row_visit(void *context, const struct message_item *);
+void whole_redirected_rows(const struct whole_place *, row_visit *, void *context);
 
 #endif

@@ -20,6 +20,7 @@ enum {
     PROGRESS_MS = 30000, /* backups must finish or make progress in this time */
     TRIED_MS = 5000,     /* every pending path has been tried after this time */
     OPENED_MS = 1500,
+    REST_MS = 8000, /* for releases, and for backups to free redirected content */
     LATE_WRITE_MS = 20000,
     READBACK_MS = 600000, /* for clients to read every file */
     ARRANGE_ID = 2,
@@ -33,6 +34,7 @@ static enum {
     REPAIRING,
     ARRANGING,
     CHECKING,
+    RESTING,
     READING_BACK
 } task;                                  /* READING_BACK: the backups are complete */
 static uint64_t since_ns;                /* the start of the task */
@@ -97,6 +99,12 @@ operator_poll(void)
     case REPAIRING:
     case CHECKING: send_verify(VERIFY_REPORT); break;
     case ARRANGING: send_arrange(false); break;
+    case RESTING:
+        if (sim_now_ns() > since_ns + REST_MS * (uint64_t) MS_NS) {
+            begin_task(READING_BACK);
+            readback_begin();
+        }
+        break;
     case READING_BACK:
         if (sim_now_ns() > since_ns + READBACK_MS * (uint64_t) MS_NS) {
             world_fail("I5 unreadable", "some file cannot be read for %d s", READBACK_MS / 1000);
@@ -247,10 +255,8 @@ prune(const struct message_lag *lag)
 static void
 begin_readback(void)
 {
-    begin_task(READING_BACK);
-    if (world->settings.has_redirected)
-        readback_begin();
-    else
+    begin_task(world->settings.has_redirected ? RESTING : READING_BACK);
+    if (task == READING_BACK)
         end_when_idle();
 }
 

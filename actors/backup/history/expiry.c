@@ -221,12 +221,17 @@ is_needed_by_row(struct manifest *manifest, const struct item *prior)
 static enum outcome
 remove_content(struct job *job, const struct item *prior, enum disposal disposal)
 {
+    char *owner = view_dup(prior->row.origin.length > 0 ? prior->row.origin : prior->row.path);
     const struct verification lost = { .path = prior->path,
-        .entry = { .size = prior->copy.stored.size, .mode = 0600 } };
+        .owner = owner,
+        .entry = { .size = prior->copy.stored.size,
+            .mode = 0600,
+            .version = manifest_key(content_hash_view(prior->copy.stored.hash)) } };
     struct report report;
     const enum outcome outcome =
         disposal == DISPOSAL_SET_ASIDE ? content_set_aside(job, &lost, false, &report) : DONE;
 
+    free(owner);
     if (outcome != DONE && !is_absent(outcome, &report))
         return outcome;
     if (path_is_object_version(prior->path)) /* only the bucket's lifecycle rule frees the bytes */
@@ -328,6 +333,7 @@ end_old_series(struct job *job)
             if (!is_present || item->row.series == manifest->head.series)
                 continue;
             record_left_behind(job->backup, item);
+            target_note_id(job->backup, item_content_id(item));
             item->row.kind = NO_ROW;
             manifest_put(manifest, item, 0);
         }
@@ -353,6 +359,7 @@ expiry_job(struct job *job, struct report *report)
         if (job_await_flush(job, false, report) == DONE) /* the head must not precede the items */
             self->manifest.head.series_arrival = 0;
     }
+    target_review(job);
     if (expiry->may_have_unlisted && priors_adopt_unlisted(job, report) == DONE)
         expiry->may_have_unlisted = false;
     if (!expiry->may_have_unlisted ||
@@ -385,12 +392,13 @@ expiry_work(struct backup *self)
     struct expiry *expiry = &self->expiry;
     struct item due = { .path = NULL };
 
-    if (!expiry->is_due)
+    if (!expiry->is_due && !target_has_review(self))
         return UINT64_MAX;
     if (clock_ms() < expiry->next_ms)
         return expiry->next_ms;
     expiry->is_due = false;
-    if (has_old_series(self) || expiry->may_have_unlisted || next_due(self, &retention, &due)) {
+    if (has_old_series(self) || target_has_review(self) || expiry->may_have_unlisted ||
+        next_due(self, &retention, &due)) {
         expiry->next_ms = UINT64_MAX;
         job_start_own(self, expiry_job);
     }

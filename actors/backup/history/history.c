@@ -112,6 +112,12 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
 
     if (manifest_get(manifest, path, &present) && copy_has(&present.copy, row->hash))
         item_pack(&present, found);
+    if (row->content_path.length > 0) {
+        free(path);
+        path = view_dup(row->content_path);
+        if (manifest_get(manifest, path, &present) && present.copy.exists)
+            item_pack(&present, found);
+    }
     catalog_items(manifest->index,
         &(struct item_search){ ITEMS_PRIORS_WITH, .number = manifest_key(row->hash),
             .limit = limit },

@@ -54,6 +54,10 @@ prior_retire(struct backup *self, const struct item *file, uint64_t until)
     struct item prior = { prior_row(self, file->path, until), file->copy, file->path };
 
     prior.row.origin = file->row.origin;
+    prior.row.moved = file->row.series != prior.row.series;
+    prior.row.series = file->row.series;
+    if (!copy_is_known(&file->copy)) /* no old row finds the file, so the file stays for the term */
+        prior.row.end_ns = 0;
     manifest_put(&self->manifest, &prior, 0);
     expiry_note_prior(self, until);
 }

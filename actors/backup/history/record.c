@@ -68,10 +68,11 @@ record_offer(struct job *job)
     /* A hostile server may have set the backup's own fields, or hints that fit no change. */
     job->item.copy = (struct copy){ .exists = false };
     row->state = ITEM_ANNOUNCED;
-    row->origin = view_of("");
+    row->origin = row->content_path = view_of("");
+    row->holds &= row->kind == PUT && row->content_id != 0 && !path_is_internal(row->path);
     row->series = row->until = row->chain = row->arrival = row->since_ns = 0;
     row->end_arrival = row->end_ns = row->end_use_ns = 0;
-    job->offer.appended &= row->kind == PUT && !row->excluded && !job->offer.inlined;
+    job->offer.appended &= row->kind == PUT && !row->excluded && !row->holds && !job->offer.inlined;
     row->previous_seq = job->offer.previous_seq;
     if (!backup_keeps_versions(job->backup))
         return;
@@ -171,9 +172,11 @@ static void
 follow_present(struct job *job, struct message_item old)
 {
     struct message_item *new = &job->item.row;
+    const bool gives_content_up = old.holds && (!new->holds || old.content_id != new->content_id);
 
     new->chain = chain_of(job, &old);
-    if (is_same_version(&old, new)) {
+    /* A worker does not trust the server to send the same content again. */
+    if (is_same_version(&old, new) && !(gives_content_up && job->backup->args.relay)) {
         inherit(new, &old);
         return;
     }
@@ -232,8 +235,8 @@ record_new_form(struct job *job)
     struct item old = { .path = NULL };
 
     if (job->is_repair && history_row_before(&self->manifest, job->item.path, new->arrival, &old) &&
-        old.row.end_arrival == new->arrival &&old.row.seq ==
-            new->seq &&copy_has(&job->old.copy, old.row.hash)) {
+        old.row.end_arrival == new->arrival &&old.row.seq == new->seq &&
+        (copy_has(&job->old.copy, old.row.hash) || (old.row.holds && new->holds))) {
         old.row.hash = new->hash;
         old.row.label = new->label;
         old.row.attributes = new->attributes;

@@ -41,7 +41,7 @@ apply_to_released(struct journal *self, struct step *step, const struct op *op)
         outcome = make_parent(step, path);
     if (outcome == DONE &&
         step_change(step, (struct change){ .kind = REMOVE_TREE, .path = path }, NULL) != DONE)
-        garbage_clear_path(self, path, op->content_id);
+        remainder_remove(self, path, op->content_id);
     return outcome;
 }
 

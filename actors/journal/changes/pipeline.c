@@ -303,7 +303,7 @@ primary_refused(struct journal *self, struct op *op, const struct step *step)
 {
     primary_note_failure(self, op->to ? op->to : op->path, &step->report);
     rows_note_refused(self, op);
-    garbage_note_refused(self, op->to ? op->to : op->path);
+    remainder_note_refused(self, op->to ? op->to : op->path);
     op->outcome = step->outcome;
     op->report = step->report;
     if (op->report.cause == CAUSE_IO || op->report.cause == CAUSE_NO_SPACE)

@@ -49,6 +49,39 @@ decide_may_evict(struct eviction_facts f)
     return f.is_migrating && !f.is_lost && !is_only_older;
 }
 
+enum offload_step
+decide_offload(struct offload_facts f)
+{
+    const uint64_t ready = f.targets & f.holders & f.applied;
+    const bool has_former = f.is_moved && (f.holders & ~f.targets) != 0;
+
+    if (!f.has_hash)
+        return f.is_released || f.may_get_hash ? OFFLOAD_WAIT : OFFLOAD_FORGET;
+    if (f.targets == 0 && !f.is_released)
+        return OFFLOAD_FORGET;
+    if (f.targets == 0 && f.is_moved)
+        return OFFLOAD_RECALL;
+    if (f.is_released && !has_former)
+        return f.holders == 0 || (f.targets & ~f.holders) ? OFFLOAD_WAIT : OFFLOAD_CLOSE;
+    if (f.is_released ? ready != f.targets : ready == 0)
+        return OFFLOAD_WAIT;
+    if (!(ready & f.hashed))
+        return OFFLOAD_HASH;
+    return f.is_released ? OFFLOAD_DROP_FORMER : OFFLOAD_RELEASE;
+}
+
+enum listed_action
+decide_listed(struct listed_facts f)
+{
+    const bool may_have_path =
+        f.has_confirmed_file ? f.is_from_target && f.seq > f.path_seq : f.seq >= f.path_seq;
+    const bool may_have_id = !f.is_known || (f.is_from_target && f.seq > f.known_seq);
+
+    if (!f.is_blocked && may_have_path && may_have_id)
+        return LISTED_TAKE_ROW;
+    return f.is_known ? LISTED_ADD_HOLDER : LISTED_IGNORE;
+}
+
 enum release_answer
 decide_release(struct release_facts f)
 {

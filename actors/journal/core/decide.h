@@ -87,13 +87,54 @@ struct eviction_facts {
 /* Return `evicts` of the OFFER: the backup may drop a copy that is excluded or has an old form. */
 bool decide_may_evict(struct eviction_facts f);
 
+/* ---- the next step of a redirected file: redirect/offload.c ---------------------------------- */
+
+struct offload_facts {
+    bool is_released, is_moved; /* as in struct catalog_redirected */
+    bool has_hash;              /* the row is certain, has a hash, and describes this file */
+    bool may_get_hash;          /* the row waits for an inspection */
+
+    /* Sets of backups. */
+    uint64_t targets, holders;
+    uint64_t applied; /* the targets that have applied the present row */
+    uint64_t hashed;  /* have read their copies for that row, and have found its hash */
+};
+
+enum offload_step {
+    OFFLOAD_WAIT,
+    OFFLOAD_HASH, /* a target must hash its copy first */
+    OFFLOAD_RELEASE,
+    OFFLOAD_RECALL,
+    OFFLOAD_DROP_FORMER, /* only the targets keep the content */
+    OFFLOAD_FORGET,      /* the file is not redirected any more */
+    OFFLOAD_CLOSE,       /* no work remains */
+};
+
+enum offload_step decide_offload(struct offload_facts f);
+
+/* ---- a redirected row of a manifest, after the loss of the catalog: redirect/manifests.c ----- */
+
+struct listed_facts {
+    uint64_t seq;            /* of the listed row */
+    bool is_from_target;     /* by the present rules */
+    bool is_blocked;         /* a file on the primary, a directory or a change is in the way */
+    bool has_confirmed_file; /* the path has a released file with a holder */
+    uint64_t path_seq;       /* of the row or tombstone at the path; or 0 */
+    bool is_known;           /* a file has the content id, under any name */
+    uint64_t known_seq;      /* of that file */
+};
+
+enum listed_action { LISTED_IGNORE, LISTED_ADD_HOLDER, LISTED_TAKE_ROW };
+
+enum listed_action decide_listed(struct listed_facts f);
+
 /* ---- the release of redirected content: redirect/redirected.c -------------------------------- */
 
 struct release_facts {
     bool is_current;       /* the table has this content at the path, not yet released */
     bool is_gone, differs; /* the primary's file */
     bool has_target;       /* a rule still redirects the file */
-    bool has_holder;       /* a configured backup has confirmed the content */
+    bool has_holder;       /* a target has applied the row, and has hashed its copy */
 };
 
 enum release_answer {

@@ -10,12 +10,14 @@
 
 #include "actors/journal/core/context.h"
 
-#define EPOCH "epoch"       /* as in struct journal */
-#define LINEAGE "lineage"   /* part of every series */
-#define NEXT_SCAN "scan"    /* the enum scan for the next start */
-#define RESTORED "restored" /* not 0 from a restore until the end of the next start */
-#define STOPPED "stopped"   /* the epoch of the last clean stop */
-#define LOST "lost"         /* the last position before the last scan that replaces rows */
+#define EPOCH "epoch"               /* as in struct journal */
+#define LINEAGE "lineage"           /* part of every series */
+#define NEXT_SCAN "scan"            /* the enum scan for the next start */
+#define RESTORED "restored"         /* not 0 from a restore until the end of the next start */
+#define STOPPED "stopped"           /* the epoch of the last clean stop */
+#define LOST "lost"                 /* the last position before the last scan that replaces rows */
+#define IMPORTED "adopted"          /* 1: the last import was complete */
+#define CATALOG_LOST "catalog_lost" /* the first seq after the loss; or 0 */
 
 /* In a cluster; see cluster/node.h, and the message NODE. */
 #define CLUSTER_ID "cluster"
@@ -26,6 +28,9 @@
 
 /* Return true if no restore has happened since this backup, or this place id, was accepted. */
 bool journal_is_accepted(struct journal *, const char *backup_or_place);
+/* Return true if the catalog was lost, and the backup has not yet listed its redirected rows. */
+bool journal_awaits_manifest(struct journal *, unsigned backup);
+void journal_note_manifest(struct journal *, unsigned backup);
 /* Return true if the last start could not list some directories of the primary. */
 bool journal_has_unlisted_directories(struct catalog *);
 

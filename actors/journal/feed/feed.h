@@ -67,8 +67,9 @@ void feed_begin_session(struct journal *, unsigned backup, const struct message_
 void feed_check(struct journal *, unsigned backup, const char *path);
 /* The same, unless pending. */
 void feed_suspect(struct journal *, unsigned backup, const char *path);
-void feed_send_task(struct journal *, unsigned backup, struct message_task,
-    const struct catalog_row *, struct body *take_body);
+/* Return true if the row of the file names the backup as a target or a holder. */
+bool feed_is_named(const struct journal *, unsigned backup, const struct catalog_redirected *);
+void feed_send_task(struct journal *, unsigned backup, enum task_kind, const struct catalog_row *);
 void feeds_work(struct journal *, bool is_disk_full); /* at the end of each turn */
 void on_resend(void *, struct envelope *);
 

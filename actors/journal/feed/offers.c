@@ -15,6 +15,7 @@
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
+#include "actors/policy/rules.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -30,6 +31,17 @@ enum {
 
 /* ---- one row ------------------------------------------------------------------------------- */
 
+/* A released file without a holder in use names every backup: any backup may have the only copy. */
+bool
+feed_is_named(const struct journal *self, unsigned b, const struct catalog_redirected *file)
+{
+    const uint64_t holders = journal_set_of_ids(self, file->holders);
+
+    if (holders == 0 && file->is_released)
+        return !self->backups[b].is_fresh;
+    return (holders | rules_redirect_targets(self->conf, file->path, file->size)) >> b & 1;
+}
+
 static void
 pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
     struct bytes *packed)
@@ -39,7 +51,10 @@ pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
     struct fingerprint version = { .size = row->size };
     struct attributes attributes;
     const bool is_excluded = feed_excludes(self, b, row);
-    const struct view plain = is_excluded ? view_of("") : row->attributes;
+    struct catalog_redirected file;
+    const bool is_redirected = is_file && catalog_redirected_get(self->catalog, row->path, &file);
+    const bool is_holder = is_redirected && catalog_is_holder(file.holders, self->ids[b]);
+    const struct view plain = is_excluded && !is_holder ? view_of("") : row->attributes;
     const uint64_t label = form_label(&form, row->path, plain);
 
     memcpy(version.hash, row->hash, sizeof row->hash);
@@ -59,21 +74,23 @@ pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
                            .hash = is_file ? content_hash_view(version.hash) : view_of(""),
                            .attributes = attributes_view(&attributes),
                            .label = label,
-                           .excluded = is_excluded } },
+                           .excluded = is_excluded,
+                           .content_id = is_redirected ? file.content_id : 0,
+                           .holds = is_redirected && feed_is_named(self, b, &file) } },
         packed);
 }
 
 void
-feed_send_task(struct journal *self, unsigned b, struct message_task task,
-    const struct catalog_row *row, struct body *take_body)
+feed_send_task(struct journal *self, unsigned b, enum task_kind kind, const struct catalog_row *row)
 {
+    struct message_task task = { .kind = kind };
     struct bytes item = { NULL, 0, 0 };
 
     pack_item(self, b, row, &item);
     task.session = self->feeds->at[b].session.number;
     task.item = bytes_view(&item);
     self->feeds->at[b].session.has_batch = true;
-    feed_post(self, b, (struct message){ .tag = TASK, .task = task }, take_body);
+    feed_post(self, b, (struct message){ .tag = TASK, .task = task }, NULL);
     bytes_free(&item);
 }
 
@@ -118,6 +135,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
 {
     struct feed *feed = &self->feeds->at[b];
     struct bytes item = { NULL, 0, 0 };
+    struct catalog_redirected file;
     char former[PATH_BYTES_MAX + 1];
 
     pack_item(self, b, row, &item);
@@ -135,6 +153,8 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
     m.moved = catalog_was_moved(self->catalog, row->path,
         feed->failed > 0 ? 0 : feed->record.complete_seq);
+    m.released = catalog_redirected_get(self->catalog, row->path, &file) && file.is_released;
+    m.lost = row_is_file(row) && row->position <= self->lost_position;
     m.evicts = may_evict(self, b, row);
     feed_post(self, b, (struct message){ .tag = OFFER, .offer = m }, take);
     bytes_free(&item);

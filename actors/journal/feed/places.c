@@ -484,6 +484,7 @@ feed_begin_session(struct journal *self, unsigned b, const struct message_follow
             .feed = { .session = m->session,
                 .series = record->series,
                 .since = record->since,
-                .cursor = record->saved } },
+                .cursor = record->saved,
+                .lists_redirected = journal_awaits_manifest(self, b) } },
         NULL);
 }

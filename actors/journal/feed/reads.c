@@ -12,6 +12,7 @@
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
+#include "backends/place/place.h"
 #include "base/clock.h"
 
 #include <stdlib.h>
@@ -75,6 +76,14 @@ may_be_no_version(struct journal *self, unsigned b, const struct catalog_row *ro
         catalog_finding_at(self->catalog, self->ids[b], row->path) != FINDING_KINDS;
 }
 
+/* Return true if redirected content may lack the row's mode or time. The reader then asks for it. */
+static bool
+may_have_other_metadata(struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    return (self->conf->backups[b].bucket || !(row->mode & 0400)) &&
+        catalog_redirected_get(self->catalog, row->path, &(struct catalog_redirected){ 0 });
+}
+
 /* Return true if the backup may answer the read. For an older copy, add a STALE. */
 static bool
 may_serve(struct journal *self, unsigned b, const struct message_route *m,
@@ -83,7 +92,8 @@ may_serve(struct journal *self, unsigned b, const struct message_route *m,
     struct message stale = { .tag = STALE, .stale = { b, UINT64_MAX, 0 } };
 
     if (self->backups[b].receives) {
-        if (limits_is_paused(self, b) || may_be_no_version(self, b, row))
+        if (limits_is_paused(self, b) || may_be_no_version(self, b, row) ||
+            may_have_other_metadata(self, b, row))
             return false;
         if (m->stale_ms == 0 && (!self->feeds->at[b].session.is_open || feed_down_reason(self, b)))
             return false;
@@ -163,9 +173,12 @@ reads_for_damage(struct journal *self, const char *path, bool has_hash, uint64_t
 void
 feed_note_bad_copy(struct journal *self, unsigned b, const char *path, enum finding_kind kind)
 {
-    char owner[PATH_BYTES_MAX + 1];
+    const uint64_t content_id = redirected_id(view_of(path));
+    char owner[PATH_BYTES_MAX + 1], content_path[REDIRECTED_PATH_BYTES];
     struct catalog_row row;
 
+    if (content_id != 0) /* a repair gives the file another suffix */
+        path = redirected_path(content_path, content_id);
     if (!place_unscanned_reason(self, 1 + b) && finding_owner(self, 1 + b, path, owner) &&
         catalog_row_get(self->catalog, owner, &row) && !journal_is_changing(self, path) &&
         !feed_is_pending(self, b, path))

@@ -17,6 +17,7 @@
 
 #include "actors/journal/recovery/recovery_internal.h"
 
+#include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
 #include "backends/openviking/redirectmap.h"
@@ -34,9 +35,8 @@
 #include <string.h>
 #include <utlist.h>
 
-/* Numbers in the catalog. */
-#define IMPORTED "adopted" /* 1: the last import was complete */
-#define FOREIGN "foreign"  /* 1: OpenViking may have run since the last complete import */
+/* A number in the catalog. */
+#define FOREIGN "foreign" /* 1: OpenViking may have run since the last complete import */
 
 struct folder {
     struct folder *next;

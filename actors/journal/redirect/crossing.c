@@ -7,15 +7,15 @@
  *     a file with other targets  gets                 and offload.c
  *     -------------------------  -------------------  -------------------------------------------
  *     is on the primary          a new row, if any    treats the file like a new write
- *     is released                the mark `is_moved`  lets the new targets keep the content; then
- *                                                     recalls the file, if a holder is no target
+ *     is released                the mark `is_moved`  drops the former holders, or recalls the file
  *
- * So the old holders have the content until the primary and every new target have it. The mark
- * follows later renames.
+ * So the old holders have the content until every new target or the primary has the content. The
+ * mark follows later renames.
  */
 #include "actors/journal/redirect/redirect_internal.h"
 
 #include "actors/policy/rules.h"
+#include "backends/place/place.h"
 #include "backends/request.h"
 #include "base/memory.h"
 
@@ -41,22 +41,26 @@ find_without_holder(void *context, const struct catalog_redirected *file)
 {
     struct crossing *crossing = context;
 
-    if (file->is_released && file->holders.length == 0 &&
-        path_is_under(view_of(file->path), view_of(crossing->op->path)))
+    if (file->is_released && file->holders.length == 0 && file->content_id > CONTENT_ID_GENERATED &&
+        path_overlaps(view_of(file->path), view_of(crossing->op->path)))
         strcpy(crossing->last, file->path);
 }
 
 /*
- * Refuse to rename a directory with a released file that has no holder yet. After a restore, the
- * only copy of a file may lie at its path on a target, without a holder.
+ * Refuse to rename a released file that has no holder yet, or its directory. After an import, the
+ * only copy of a file lies at its path on a target, which does not know the content id.
  */
 enum outcome
 crossing_check(struct journal *self, const struct op *op, struct report *report)
 {
     struct crossing crossing = { self, op, "" };
+    struct catalog_redirected file;
 
-    if (may_cross(self, op))
-        catalog_redirected_files(self->catalog, true, 0, INT32_MAX, find_without_holder, &crossing);
+    if (op->content_id != 0 && catalog_redirected_get(self->catalog, op->path, &file))
+        find_without_holder(&crossing, &file);
+    if (op->is_directory && self->redirects->are_used)
+        catalog_redirected_files(self->catalog, true, CONTENT_ID_GENERATED, INT32_MAX,
+            find_without_holder, &crossing);
     if (!crossing.last[0])
         return DONE;
     return report_set(report, RETRY, CAUSE_BUSY,

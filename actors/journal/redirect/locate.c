@@ -145,6 +145,9 @@ send_located(struct journal *self, const struct message_locate *m)
         wanted = redirected_fingerprint(self, &redirected);
         naming.holders = redirected.holders;
         count = order_holders(self, redirected.holders, order);
+        for (unsigned b = 0; b < self->backup_count && redirected.holders.length == 0; b++)
+            if (fingerprint_is_known(&wanted)) /* after a restore; any right copy serves */
+                order[count++] = self->conf->backups[b].serial;
         if (count == 0) /* no holder is configured */
             catalog_backups(self->catalog, name_absent, &naming);
     }

@@ -64,6 +64,15 @@ map_freeze(struct journal *self, const char *directory)
     map_of(self, view_of(directory))->is_frozen = true;
 }
 
+void
+maps_thaw(struct journal *self)
+{
+    for (struct map *map = self->redirects->maps; map; map = map->hh.next) {
+        map->is_early |= map->is_frozen;
+        map->is_frozen = false;
+    }
+}
+
 bool
 map_is_frozen(const struct journal *self, const char *directory)
 {
@@ -152,7 +161,7 @@ make_old(void *context, const struct catalog_redirected *redirected)
 void
 journal_outdate_maps(struct catalog *catalog)
 {
-    catalog_referenced_content(catalog, make_old, catalog);
+    catalog_redirected_files(catalog, false, 0, INT64_MAX, make_old, catalog);
 }
 
 static void

@@ -55,7 +55,7 @@ struct migration {
     bool is_right;  /* this pass has found no wrong file so far */
     bool is_over;   /* the last pass is done; the next checkpoint ends the migration */
     char after[PATH_BYTES_MAX + 1]; /* the last path of the last page */
-    size_t checks;                  /* checks of backups in progress */
+    size_t checks;                  /* in progress */
     uint64_t moved;
     uint64_t request; /* of the router, answered after the next checkpoint; or 0 */
     uint64_t due_ms, backoff_ms;
@@ -222,30 +222,19 @@ redirect(struct journal *self, const char *path, const struct entry *entry)
     struct catalog_redirected redirected;
 
     note_wrong(self);
-    if (!catalog_redirected_get(self->catalog, path, &redirected) || !redirected.is_open)
+    if (!catalog_redirected_get(self->catalog, path, &redirected) || !redirected.is_open) {
         redirected_add(self, path, entry->size, entry->mtime_ns, entry->mode);
+        redirected_renew_row(self, path);
+    }
 }
 
-/* Write the file again with the current settings, from the holders or from the primary. */
+/* Write the file again with the current settings. */
 static void
 write_again(struct journal *self, const char *path)
 {
     note_wrong(self);
     host_post(self->host, "router",
         &(struct message){ .tag = REWRITE_FILE, .rewrite_file.path = view_of(path) }, NULL);
-}
-
-static size_t
-copy_wanted(struct journal *self, struct view holders, uint64_t wanted, char *ids)
-{
-    size_t length = 0;
-
-    for (size_t i = 0; i + 4 <= holders.length && length < 4 * BACKUPS_MAX; i += 4)
-        if (journal_set_of_ids(self, (struct view){ holders.at + i, 4 }) & wanted) {
-            memcpy(ids + length, holders.at + i, 4);
-            length += 4;
-        }
-    return length;
 }
 
 static void
@@ -255,67 +244,15 @@ end_check(struct journal *self)
     self->migration->checks--;
 }
 
-static void
-verify(struct journal *self, uint64_t place, const char *path, uint64_t content_id)
-{
-    offload_task_verify(self, VERIFYING, place, path, content_id);
-    self->migration->checks++;
-}
-
-/*
- * Move released content to its current targets. Former targets release the content only when every
- * target has the content, and one copy is verified again.
- */
-static void
-change_holders(struct journal *self, struct catalog_redirected *redirected, uint64_t wanted)
-{
-    const struct fingerprint version = redirected_fingerprint(self, redirected);
-    const uint64_t holders = journal_set_of_ids(self, redirected->holders);
-    const unsigned first = (unsigned) __builtin_ctzll(wanted);
-
-    if (wanted != holders)
-        note_wrong(self);
-    if (wanted & ~holders) {
-        redirected->is_open = true;
-        redirected_put(self, redirected);
-    } else if (wanted != holders && fingerprint_is_known(&version) &&
-        offload_task_may_start(self, first)) {
-        verify(self, first + 1, redirected->path, redirected->content_id);
-    }
-}
-
-static void
-release_former_holders(struct journal *self, const struct offload_task *task)
-{
-    const struct conf_targets *targets;
-    struct catalog_redirected redirected;
-    char ids[4 * BACKUPS_MAX];
-
-    if (!catalog_redirected_get(self->catalog, task->path, &redirected) ||
-        redirected.content_id != task->content_id ||
-        !rules_redirect(self->conf, task->path, redirected.size, &targets))
-        return;
-    self->redirects->unswept |= journal_set_of_ids(self, redirected.holders) & ~targets->set;
-    redirected.holders =
-        (struct view){ ids, copy_wanted(self, redirected.holders, targets->set, ids) };
-    redirected_put(self, &redirected);
-    map_changes(self, task->path);
-    journal_touch(self);
-}
-
-/*
- * Take the verification of a holder that stays, or of a primary's file with another size or time.
- */
+/* Take the verification of a primary's file with another size or time. */
 void
 migrate_verified(struct journal *self, const struct offload_task *task,
     const struct message_result *m)
 {
     end_check(self);
-    if (task->place > 0 && m->outcome == DONE)
-        release_former_holders(self, task);
-    if (m->cause == CAUSE_DAMAGED || (task->place > 0 && cause_is_absent(m->cause)))
+    if (m->cause == CAUSE_DAMAGED)
         journal_repair_primary(self, task->path);
-    if (task->place > 0 || m->outcome != REFUSED || cause_is_absent(m->cause)) {
+    if (m->outcome != REFUSED || cause_is_absent(m->cause)) {
         self->migration->is_right = false;
         return;
     }
@@ -324,26 +261,6 @@ migrate_verified(struct journal *self, const struct offload_task *task,
 }
 
 /* ---- one file: encryption ---------------------------------------------------------------- */
-
-/* Ask each holder whether its content has the current form. That content has no row of its own. */
-static void
-check_holders(struct journal *self, const struct catalog_redirected *redirected)
-{
-    const uint64_t holders = journal_set_of_ids(self, redirected->holders);
-    struct catalog_row row;
-
-    catalog_row_get(self->catalog, redirected->path, &row);
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        if (!(holders >> b & 1) || !self->backups[b].receives)
-            continue;
-        if (!offload_task_may_start(self, b) || content_hash_view(row.hash).length == 0) {
-            self->migration->is_right = false;
-            continue;
-        }
-        offload_task_order(self, CHECKING, b, TASK_CHECK_FORM, &row, redirected->content_id);
-        self->migration->checks++;
-    }
-}
 
 static enum outcome
 wrap_key_again(struct journal *self, struct step *step)
@@ -366,26 +283,25 @@ migrate_checked(struct journal *self, const struct offload_task *task,
     end_check(self);
     if (m->outcome == RETRY)
         self->migration->is_right = false;
-    else if (m->outcome == REFUSED && (task->place == 0 || m->cause == CAUSE_CONFLICT))
+    else if (m->outcome == REFUSED)
         write_again(self, task->path);
 }
 
 /* ---- the whole tree ------------------------------------------------------------------------ */
 
+/* Let offload.c move released content to its targets, or back to the primary. */
 static void
-check_released(struct journal *self, struct catalog_redirected *redirected)
+check_released(struct journal *self, struct catalog_redirected *file)
 {
+    const uint64_t targets = rules_redirect_targets(self->conf, file->path, file->size);
+
     if (form_may_be_outdated(self->conf))
-        map_changes(self, redirected->path); /* rewrite the map, so it needs no retired key */
-    if (rules_placement(self->conf, redirected->path, redirected->size, true, true) ==
-        CONTENT_RETURNS) {
-        write_again(self, redirected->path);
+        map_changes(self, file->path); /* rewrite the map, so it needs no retired key */
+    if (targets != 0 && targets == journal_set_of_ids(self, file->holders))
         return;
-    }
-    if (self->conf->keys)
-        check_holders(self, redirected);
-    change_holders(self, redirected,
-        rules_redirect_targets(self->conf, redirected->path, redirected->size));
+    note_wrong(self);
+    file->is_open = file->is_moved = true;
+    redirected_put(self, file);
 }
 
 /* Return true if the file is not the recorded version. Copies of the recorded version must stay. */
@@ -400,10 +316,12 @@ is_edited(struct journal *self, const char *path, const struct entry *entry)
     if (!fingerprint_is_known(&recorded) ||
         fingerprint_fits(&recorded, entry->size, entry->mtime_ns))
         return false;
-    if (row.seq > self->migration->since || journal_is_changing(self, path))
+    if (row.seq > self->migration->since || journal_is_changing(self, path)) {
         self->migration->is_right = false; /* the walk may be older than a client's change */
-    else
-        verify(self, 0, path, 0);
+        return true;
+    }
+    offload_task_verify(self, VERIFYING, path, 0);
+    self->migration->checks++;
     return true;
 }
 
@@ -412,8 +330,10 @@ check_stored(struct journal *self, const char *path, const struct entry *entry, 
 {
     if (entry->is_directory || is_edited(self, path, entry))
         return;
-    if (rules_placement(self->conf, path, entry->size, false, false) != CONTENT_STAYS)
+    if (rules_redirect_targets(self->conf, path, entry->size))
         redirect(self, path, entry);
+    else if (catalog_redirected_get(self->catalog, path, &(struct catalog_redirected){ 0 }))
+        self->migration->is_right = false; /* the row still names its former holders */
     else if (is_outdated)
         renew_key(self, path);
 }
@@ -447,6 +367,8 @@ on_examined(struct journal *self, struct step *step)
     if (step->number != self->epoch)
         return; /* the step began before a reload */
     end_check(self);
+    if (redirects_are_used(self) && self->migration->renewed == UINT64_MAX)
+        self->migration->position = catalog_head(self->catalog); /* new holders mean a new row */
     if (catalog_redirected_get(self->catalog, step->path, &redirected) && redirected.is_released)
         check_released(self, &redirected);
     else if (step->outcome == DONE)
@@ -491,7 +413,7 @@ conclude(struct journal *self)
 {
     struct migration *migration = self->migration;
 
-    if (migration->is_right && !garbage_is_on_primary(self)) {
+    if (migration->is_right && !remainders_may_exist(self)) {
         migration->is_over = true;
         journal_touch(self);
         return;

@@ -13,7 +13,6 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
-#include "backends/place/place.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -75,17 +74,13 @@ send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
  * restore gets a new position, because the backups have skipped that row.
  */
 static void
-note_repaired(struct journal *self, const char *path, uint64_t content_id)
+note_repaired(struct journal *self, const char *path)
 {
-    char content_path[REDIRECTED_PATH_BYTES];
     struct catalog_row row;
-
-    redirected_path(content_path, content_id);
 
     if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position)
         rows_renew(self, row);
     for (unsigned b = 0; b < self->backup_count; b++) {
-        finding_clear(self, 1 + b, content_path);
         if (catalog_finding_at(self->catalog, self->ids[b], path) == FINDING_LOST)
             finding_clear(self, 1 + b, path);
         feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
@@ -114,13 +109,10 @@ recall_ended(struct journal *self, const struct offload_task *task, const struct
         catalog_redirected_put(self->catalog, &redirected, &report);
         map_loses(self, task->path);
         offload_forget_request(self, task->content_id);
-        if (task->rewrites)
-            redirected_add(self, task->path, redirected.size, redirected.mtime_ns, redirected.mode);
-        for (unsigned b = 0; b < self->backup_count && task->rewrites; b++)
-            feed_suspect(self, b, task->path); /* a copy may have the old encryption */
+        handover_end(self, task->content_id); /* the next release needs a new hash */
     }
     if (task->is_repair && m->outcome == DONE)
-        note_repaired(self, task->path, task->content_id);
+        note_repaired(self, task->path);
     if (task->is_repair)
         findings_end_remedy(self, task->path);
     send_recalled(self, task->request, m->outcome, m->cause, m->reason);
@@ -142,10 +134,6 @@ start_recall(struct journal *self, const struct recall *recall)
         send_recalled(self, recall->request, DONE, CAUSE_NONE, view_of(""));
         return;
     }
-    for (unsigned b = 0; b < self->backup_count && is_released && recall->is_damaged; b++)
-        if (catalog_is_holder(redirected.holders, self->ids[b]) &&
-            feed_of(self, b)->session.is_open)
-            offload_task_verify(self, SETTING_ASIDE, b + 1, recall->path, redirected.content_id);
     task = offload_task_start(self, RECALLING,
         (struct step){ .run = is_released ? step_recall
                 : recall->is_damaged      ? step_repair
@@ -155,7 +143,6 @@ start_recall(struct journal *self, const struct recall *recall)
             .content_id = is_released ? redirected.content_id : 0 });
     self->redirects->recalls++;
     task->request = recall->request;
-    task->rewrites = recall->rewrites;
     task->is_repair = recall->is_damaged;
 }
 

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-/* A number in the catalog. Backups may keep unknown content after the last redirect is gone. */
-#define WERE_USED "redirects_used"
+/* A number in the catalog. 0: an earlier build has offered the rows without their content ids. */
+#define IDS_OFFERED "content_ids_offered"
 
 void
 redirects_open(struct journal *self)
@@ -20,25 +20,30 @@ redirects_close(struct journal *self)
     recalls_free(self);
     locates_free(self);
     maps_free(self);
+    handovers_drop(self);
+    bytes_free(&self->redirects->expected.paths);
+    bytes_free(&self->redirects->expected.targets);
     free(self->redirects);
 }
 
-/*
- * Find out whether redirects are used, and which files are open. After a crash, each open file may
- * have an unknown holder. Generated ids are above all seqs.
- */
 void
 redirects_configure(struct journal *self)
 {
-    self->redirects->are_used |= self->conf->redirects || catalog_has_redirected(self->catalog) ||
-        catalog_number(self->catalog, WERE_USED) > 0;
-    if (self->redirects->are_used)
-        catalog_note_number(self->catalog, WERE_USED, 1);
+    self->redirects->are_used |= self->conf->redirects || catalog_has_redirected(self->catalog);
     self->redirects->due_ms = self->redirects->are_used ? 0 : UINT64_MAX;
     self->redirects->reachable = 0;
-    self->redirects->uncertain_id = self->next_seq - 1;
-    catalog_redirected_files(self->catalog, true, self->redirects->uncertain_id, INT32_MAX,
-        redirected_note_id, &self->redirects->uncertain_id);
+}
+
+void
+redirects_upgrade(struct journal *self)
+{
+    struct redirected_copy copy = { .file.content_id = 0 };
+
+    if (catalog_number(self->catalog, IDS_OFFERED) > 0)
+        return;
+    while (redirected_next(self, false, copy.file.content_id, &copy))
+        redirected_renew_row(self, copy.path);
+    catalog_note_number(self->catalog, IDS_OFFERED, 1);
 }
 
 bool

@@ -8,7 +8,9 @@
  *     crossing.c    a renamed directory brings its files under other rules
  *     offload.c     content leaves the primary
  *     recall.c      content returns; a damaged file is repaired in the same way
- *     garbage.c     content that no file needs any more
+ *     holders.c     backups confirm content, and former targets give content up
+ *     remainders.c  files at released paths of the primary
+ *     manifests.c   the table returns from the backups after the loss of the catalog
  *     migrate.c     existing files move to match new rules
  *     locate.c      where the reader finds content
  *     maps.c        the same table in OpenViking's form
@@ -25,6 +27,7 @@
 void redirects_open(struct journal *);
 void redirects_close(struct journal *);
 void redirects_configure(struct journal *);      /* at a start, and after a reload */
+void redirects_upgrade(struct journal *);        /* at the end of a recovery */
 bool redirects_are_used(const struct journal *); /* now or in the past */
 void redirects_mark_used(struct journal *);
 
@@ -44,7 +47,6 @@ uint64_t offload_work(struct journal *); /* returns the next due time */
 bool offload_answered(struct journal *, uint64_t place, const struct message_result *);
 void offload_lose_backup(struct journal *, unsigned backup); /* its tasks fail */
 void offload_forget_backups(struct journal *);               /* after a reload */
-void offload_change_disk(struct journal *, unsigned backup);
 /* Remove a file that is held or set aside. Its finding goes when the place has answered. */
 void offload_prune_backup(struct journal *, unsigned backup, enum task_kind order,
     const struct catalog_row *);
@@ -55,12 +57,24 @@ void on_recall(void *, struct envelope *);
 void recalls_resume(struct journal *); /* after a checkpoint */
 bool recalls_are_running(const struct journal *);
 
-/* garbage.c */
+/* holders.c */
+/* Take a RESULT with a content id. */
+void holders_take_result(struct journal *, unsigned backup, const char *path,
+    const struct message_result *);
+void holders_change_disk(struct journal *, unsigned backup);
+void holders_save(struct journal *); /* right before a checkpoint commits: drop former holders */
+
+/* manifests.c */
+void manifests_expect(struct journal *, const char *path, uint64_t targets);
+void manifests_complete_import(struct journal *); /* once the expected files have come */
+void manifests_take_row(struct journal *, unsigned backup, struct view item);
+void manifests_end(struct journal *, unsigned backup); /* the backup has listed all its rows */
+
+/* remainders.c */
 /* Remove the primary's file at a released path. Retry as often as necessary. */
-void garbage_clear_path(struct journal *, const char *path, uint64_t content_id);
+void remainder_remove(struct journal *, const char *path, uint64_t content_id);
 /* The same after a failed change, if the path is released. */
-void garbage_note_refused(struct journal *, const char *path);
-void garbage_committed(struct journal *);
+void remainder_note_refused(struct journal *, const char *path);
 
 /* migrate.c */
 void migrate_open(struct journal *); /* at a start, and after a reload */

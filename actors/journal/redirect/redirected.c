@@ -6,11 +6,11 @@
  *
  *     change of the path               effect on the row
  *     -----------------------------    ------------------------------------------------
- *     PUT, or RENAME to the path,      new row: the content is on the primary, and
- *       if a policy redirects it         offload.c will move it
+ *     PUT, or RENAME under a rule      new row: the content is on the primary, and
+ *                                        offload.c will move the content
  *     RELEASE                          the primary no longer has the content
- *     RENAME of a released file,       the row moves; the content stays in place
- *     or of a directory              (but see crossing.c)
+ *     RENAME of a redirected file,     the row moves, and keeps its content id
+ *       or of a directory                (see also crossing.c)
  *     any other change                 the row is deleted
  *
  * The content id is the seq of the change that wrote the content. So the name of
@@ -19,7 +19,6 @@
 
 #include "actors/journal/redirect/redirect_internal.h"
 
-#include "actors/journal/core/decide.h"
 #include "actors/policy/rules.h"
 #include "base/mtime.h"
 
@@ -55,27 +54,49 @@ note_content(struct journal *self, const char *path, const struct op *op)
 
 /*
  * Mark the file as released. The row may be missing or different: a crash loses generated content
- * ids.
+ * ids. Further backups may have become holders since the record.
  */
 static void
 note_released(struct journal *self, const struct op *op)
 {
     struct catalog_redirected known;
+    const bool is_known = catalog_redirected_get(self->catalog, op->path, &known) &&
+        known.content_id == op->content_id;
 
-    if (catalog_redirected_get(self->catalog, op->path, &known) && known.is_released &&
-        known.content_id == op->content_id)
+    if (is_known && known.is_released)
         return; /* the checkpoint has caught the change */
-
+    offload_forget_request(self, op->content_id);
     redirected_put(self,
         &(struct catalog_redirected){ .path = op->path,
             .content_id = op->content_id,
-            .holders = body_view(&op->body),
+            .holders = is_known && !self->recovery ? known.holders : body_view(&op->body),
             .size = op->size,
             .mtime_ns = op->mtime_ns,
             .mode = op->mode,
             .is_released = true,
-            .is_open = true });
+            .is_open = true,
+            .is_moved = true });
     map_changes(self, op->path);
+}
+
+/* Record a released file that only the log knows, after the loss of the catalog. */
+static void
+note_unknown(struct journal *self, const char *path, uint64_t content_id)
+{
+    struct catalog_redirected file;
+    struct catalog_row row;
+
+    if (!catalog_redirected_find(self->catalog, content_id, &file) &&
+        !catalog_redirected_get(self->catalog, path, &file) &&
+        catalog_row_get(self->catalog, path, &row))
+        redirected_put(self,
+            &(struct catalog_redirected){ .path = path,
+                .content_id = content_id,
+                .size = row.size,
+                .mtime_ns = row.mtime_ns,
+                .mode = row.mode,
+                .is_released = true,
+                .is_open = true });
 }
 
 static void
@@ -91,28 +112,47 @@ note_mode(struct journal *self, const struct op *op)
     redirected_put(self, &redirected);
 }
 
+/* Move the row of a file. Unless the file is released, the log has its content. */
+static void
+rename_file(struct journal *self, const struct op *op)
+{
+    struct catalog_redirected file;
+    const bool keeps_id = catalog_redirected_get(self->catalog, op->path, &file) &&
+        (op->content_id != 0 ||
+            (rules_redirect_targets(self->conf, op->to, op->size) && file.size == op->size &&
+                mtime_is_near(op->mtime_ns, file.mtime_ns)));
+
+    if (keeps_id) {
+        file.path = op->to;
+        file.is_released = op->content_id != 0;
+        file.is_open = file.is_moved = true;
+        redirected_put(self, &file);
+        offload_forget_request(self, file.content_id);
+    }
+    forget(self, op->path, false);
+    if (op->content_id != 0)
+        map_changes(self, op->to);
+    else if (!keeps_id)
+        note_content(self, op->to, op);
+}
+
 static void
 note_rename(struct journal *self, const struct op *op)
 {
     forget(self, op->to, op->is_directory);
-    if (op->content_id != 0) {
-        map_changes(self, op->path);
-        map_changes(self, op->to);
-    }
-    if (op->is_directory)
-        maps_moved(self, op->path, op->to);
-    if (op->is_directory || op->content_id != 0) {
-        catalog_redirected_move(self->catalog, op->path, op->to);
-        crossing_note(self, op);
+    if (!op->is_directory) {
+        rename_file(self, op);
         return;
     }
-    forget(self, op->path, false);
-    note_content(self, op->to, op);
+    maps_moved(self, op->path, op->to);
+    catalog_redirected_move(self->catalog, op->path, op->to);
+    crossing_note(self, op);
 }
 
 void
 redirected_note(struct journal *self, const struct op *op)
 {
+    self->redirects->are_used |= op->content_id != 0;
     if (!self->redirects->are_used)
         return;
     if (op->content_id != 0 && op->seq > self->redirects->released_seq)
@@ -127,6 +167,8 @@ redirected_note(struct journal *self, const struct op *op)
     case MKDIR:
     case LINK: break;
     }
+    if (op->content_id != 0 && self->recovery)
+        note_unknown(self, op->to ? op->to : op->path, op->content_id);
 }
 
 static struct release_facts
@@ -139,7 +181,7 @@ release_facts_of(struct journal *self, const struct op *op, struct catalog_redir
         .is_gone = op->size == SIZE_UNKNOWN,
         .differs = file->size != op->size || !mtime_is_near(op->mtime_ns, file->mtime_ns),
         .has_target = rules_redirect_targets(self->conf, op->path, op->size) != 0,
-        .has_holder = journal_set_of_ids(self, file->holders) != 0,
+        .has_holder = decide_offload(holders_facts(self, file)) == OFFLOAD_RELEASE,
     };
 }
 
@@ -147,8 +189,8 @@ release_facts_of(struct journal *self, const struct op *op, struct catalog_redir
  * Check that the file has not changed since its RELEASE was requested, and add the holders to the
  * op. The op describes the file on the primary, and the path is locked. If the file differs or is
  * gone, the primary applied a change after reporting its failure, and the table has the previous
- * file. An equal file shows little: renames may have moved the file away and back, and then the
- * file soon gets another row.
+ * file. An equal file shows little: renames may have moved the file away and back, and no target
+ * has applied the new row yet.
  */
 enum outcome
 redirected_check(struct journal *self, struct op *op, struct report *report)
@@ -163,11 +205,12 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no %s", op->path);
     case RELEASE_HAS_OTHER_FILE:
         redirected_add(self, op->path, op->size, op->mtime_ns, op->mode);
+        handover_end(self, op->content_id);
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is not what it was to be", op->path);
     case RELEASE_HAS_NO_TARGET:
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);
     case RELEASE_HAS_NO_HOLDER:
-        return report_set(report, REFUSED, CAUSE_CONFLICT, "nobody keeps %s yet", op->path);
+        return report_set(report, REFUSED, CAUSE_CONFLICT, "no target has %s yet", op->path);
     case RELEASE_IS_ALLOWED: break;
     }
     op->mtime_ns = redirected.mtime_ns; /* not rounded, as on the holders */

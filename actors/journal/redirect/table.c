@@ -9,6 +9,7 @@
 #include "actors/policy/rules.h"
 #include "backends/place/place.h"
 #include "base/clock.h"
+#include <string.h>
 
 void
 offload_soon(struct journal *self)
@@ -18,26 +19,52 @@ offload_soon(struct journal *self)
 }
 
 uint64_t
-content_id_now(void)
-{
-    return CONTENT_ID_GENERATED |
-        clock_wall_ns() % CONTENT_ID_GENERATED; /* the catalog has 63 bits */
-}
-
-uint64_t
 content_id_generate(struct journal *self)
 {
-    const uint64_t now = content_id_now();
+    const uint64_t now =
+        CONTENT_ID_GENERATED | clock_wall_ns() % CONTENT_ID_GENERATED; /* 63 bits */
 
     self->redirects->generated_id =
         now > self->redirects->generated_id ? now : self->redirects->generated_id + 1;
     return self->redirects->generated_id;
 }
 
-void
-redirected_note_id(void *context, const struct catalog_redirected *redirected)
+static void
+copy_file(void *context, const struct catalog_redirected *file)
 {
-    *(uint64_t *) context = redirected->content_id;
+    struct redirected_copy *copy = context;
+
+    copy->file = *file;
+    copy->file.path = strcpy(copy->path, file->path);
+    copy->file.holders =
+        (struct view){ copy->holders, MIN(file->holders.length, sizeof copy->holders) };
+    if (file->holders.length > 0)
+        memcpy(copy->holders, file->holders.at, copy->file.holders.length);
+}
+
+bool
+redirected_next(struct journal *self, bool is_open, uint64_t after, struct redirected_copy *copy)
+{
+    return catalog_redirected_files(self->catalog, is_open, after, 1, copy_file, copy) == 1;
+}
+
+bool
+redirected_find(struct journal *self, uint64_t content_id, struct redirected_copy *copy)
+{
+    return catalog_redirected_find(self->catalog, content_id, &(struct catalog_redirected){ 0 }) &&
+        redirected_next(self, false, content_id - 1, copy);
+}
+
+void
+redirected_renew_row(struct journal *self, const char *path)
+{
+    struct catalog_row row;
+
+    if (!catalog_row_get(self->catalog, path, &row) || row.position <= self->lost_position)
+        return;
+    row.position = 0;
+    catalog_row_put(self->catalog, &row);
+    journal_touch(self);
 }
 
 struct fingerprint
@@ -71,18 +98,18 @@ void
 redirected_add(struct journal *self, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode)
 {
-    const struct conf_targets *targets;
+    struct catalog_redirected file;
     struct catalog_row row;
 
-    if (!rules_redirect(self->conf, path, size, &targets))
+    if (!rules_redirect_targets(self->conf, path, size))
         return;
     if (!catalog_row_get(self->catalog, path, &row) && !row.is_uncertain)
         rows_mark_uncertain(self, path); /* another program has added the file */
-    redirected_put(self,
-        &(struct catalog_redirected){ .path = path,
-            .content_id = content_id_generate(self),
-            .size = size,
-            .mtime_ns = mtime_ns,
-            .mode = mode,
-            .is_open = true });
+    if (!catalog_redirected_get(self->catalog, path, &file))
+        file = (struct catalog_redirected){ .path = path, .content_id = content_id_generate(self) };
+    file.size = size;
+    file.mtime_ns = mtime_ns;
+    file.mode = mode;
+    file.is_open = true;
+    redirected_put(self, &file);
 }

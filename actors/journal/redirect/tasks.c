@@ -39,7 +39,7 @@ void
 offload_task_end(struct journal *self, struct offload_task *task)
 {
     if (task->kind == PRUNING && task->place > 0)
-        feed_end_prune(self, task->backup);
+        feed_end_prune(self, (unsigned) task->place - 1);
     HASH_DEL(self->redirects->tasks, task);
     free(task);
 }
@@ -65,8 +65,8 @@ offload_free(struct journal *self)
 }
 
 /*
- * Drop the tasks and backoffs of all backups, and the checks of a migration. Late answers find no
- * task. The work is repeated, and a sweep finds unknown holders.
+ * Drop the tasks and the hashes of all backups, and the checks of a migration. Late answers find no
+ * task, and the work is repeated.
  */
 void
 offload_forget_backups(struct journal *self)
@@ -78,24 +78,16 @@ offload_forget_backups(struct journal *self)
         if (task->place > 0 || task->kind == CHECKING || task->kind == VERIFYING)
             offload_task_end(self, task);
     }
-    self->redirects->swept = 0;
-    memset(self->redirects->backoff_until_ms, 0, sizeof self->redirects->backoff_until_ms);
+    handovers_drop(self);
+    memset(self->redirects->searched, 0, sizeof self->redirects->searched);
 }
 
 bool
-offload_task_may_start(const struct journal *self, unsigned backup)
-{
-    return HASH_COUNT(self->redirects->tasks) < TASKS_MAX &&
-        feed_of(self, backup)->session.is_open && !limits_is_paused(self, backup) &&
-        clock_ms() >= self->redirects->backoff_until_ms[backup];
-}
-
-bool
-offload_task_is_under_way(const struct journal *self, enum offload_task_kind kind, unsigned backup,
+offload_task_is_under_way(const struct journal *self, enum offload_task_kind kind,
     uint64_t content_id)
 {
     for (const struct offload_task *e = self->redirects->tasks; e; e = e->hh.next)
-        if (e->kind == kind && e->backup == backup && e->content_id == content_id)
+        if (e->kind == kind && e->content_id == content_id)
             return true;
     return false;
 }
@@ -123,33 +115,11 @@ offload_task_start(struct journal *self, enum offload_task_kind kind, struct ste
 }
 
 void
-offload_task_post(struct journal *self, enum offload_task_kind kind, unsigned backup,
-    struct message_task m, struct catalog_row row, struct body *take_body)
-{
-    struct offload_task *task = offload_task_new(self, kind, primary_number(self), row.path);
-
-    task->place = 1 + backup;
-    task->backup = backup;
-    task->content_id = m.content_id;
-    row.position = task->number;
-    if (kind == PRUNING)
-        feed_begin_prune(self, backup);
-    feed_send_task(self, backup, m, &row, take_body);
-}
-
-void
-offload_task_order(struct journal *self, enum offload_task_kind kind, unsigned backup,
-    enum task_kind order, const struct catalog_row *row, uint64_t content_id)
-{
-    offload_task_post(self, kind, backup,
-        (struct message_task){ .kind = order, .content_id = content_id }, *row, NULL);
-}
-
-void
 offload_lose_backup(struct journal *self, unsigned backup)
 {
     struct offload_task *task, *next;
 
+    self->redirects->searched[backup] = 0;
     HASH_ITER(hh, self->redirects->tasks, task, next)
     {
         if (task->place == 1 + backup)
@@ -162,20 +132,14 @@ offload_lose_backup(struct journal *self, unsigned backup)
 }
 
 void
-offload_task_verify(struct journal *self, enum offload_task_kind kind, uint64_t place,
-    const char *path, uint64_t content_id)
+offload_task_verify(struct journal *self, enum offload_task_kind kind, const char *path,
+    uint64_t content_id)
 {
-    struct catalog_row row;
-
-    catalog_row_get(self->catalog, path, &row);
-    if (place > 0)
-        offload_task_order(self, kind, (unsigned) place - 1, TASK_VERIFY, &row, content_id);
-    else
-        offload_task_start(self, kind,
-            (struct step){ .run = step_verify,
-                .path = path,
-                .is_long = true,
-                .content_id = content_id });
+    offload_task_start(self, kind,
+        (struct step){ .run = step_verify,
+            .path = path,
+            .is_long = true,
+            .content_id = content_id });
 }
 
 void
@@ -189,7 +153,7 @@ offload_tasks_expire(struct journal *self)
         if (task->until_ms == 0 || task->until_ms > now_ms)
             continue;
         if (task->kind == CLEARING_PATH)
-            garbage_clear_path(self, task->path, task->content_id);
+            remainder_remove(self, task->path, task->content_id);
         offload_task_end(self, task);
     }
 }
@@ -198,7 +162,12 @@ void
 offload_prune_backup(struct journal *self, unsigned backup, enum task_kind order,
     const struct catalog_row *row)
 {
-    offload_task_order(self, PRUNING, backup, order, row, 0);
+    struct catalog_row numbered = *row;
+
+    numbered.position = primary_number(self);
+    offload_task_new(self, PRUNING, numbered.position, row->path)->place = 1 + backup;
+    feed_begin_prune(self, backup);
+    feed_send_task(self, backup, order, &numbered);
 }
 
 void

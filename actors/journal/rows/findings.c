@@ -140,9 +140,9 @@ finding_owner(struct journal *self, unsigned place, const char *path,
 {
     struct owner owner = { .holder = place_id(self, place), .path = strcpy(found, path) };
 
-    if (!path_is_under(view_of(path), view_of(REDIRECTED_DIRECTORY)))
+    owner.content_id = redirected_id(view_of(path));
+    if (owner.content_id == 0)
         return true;
-    owner.content_id = strtoull(path + sizeof REDIRECTED_DIRECTORY, NULL, 16);
     catalog_redirected_files(self->catalog, false, owner.content_id - 1, 1, note_owner, &owner);
     return strcmp(found, path) != 0;
 }

@@ -302,3 +302,46 @@ rows_expect(struct journal *self, const struct op *op)
         row.mtime_ns == op->mtime_ns && memcmp(row.hash, op->hash, sizeof row.hash) != 0)
         rows_mark_uncertain(self, row.path);
 }
+
+/* ---- for `knarr plan` -------------------------------------------------------------------- */
+
+struct listed_rows {
+    struct bytes entries;
+    uint64_t count;
+    char last[PATH_BYTES_MAX + 1];
+};
+
+static void
+add_entry(void *context, const struct catalog_row *row)
+{
+    struct listed_rows *listed = context;
+
+    strcpy(listed->last, row->path);
+    listed->count++;
+    message_append(&(struct message){ .tag = ENTRY,
+                       .entry = { .is_directory = row->kind == MKDIR,
+                           .size = row->size,
+                           .name = view_of(row->path) } },
+        &listed->entries);
+}
+
+void
+on_list_rows(void *arg, struct envelope *envelope)
+{
+    enum { PAGE_ROWS = 200 };
+    const struct message_list_catalog *m = &envelope_message(envelope)->list_catalog;
+    struct listed_rows listed = { .count = 0 };
+    struct journal *self = arg;
+    struct body body;
+
+    snprintf(listed.last, sizeof listed.last, "%.*s", VIEW(m->after));
+    catalog_rows(self->catalog, "/", listed.last, PAGE_ROWS, add_entry, &listed);
+    body_take(&body, &listed.entries);
+    host_post(self->host, "router",
+        &(struct message){ .tag = PAGE_RESPONSE,
+            .page_response = { .request = m->id,
+                .count = listed.count,
+                .more = listed.count == PAGE_ROWS,
+                .next = view_of(listed.last) } },
+        &body);
+}

@@ -21,6 +21,7 @@ row_is_file(const struct catalog_row *row)
 }
 
 /* rows.c */
+void on_list_rows(void *, struct envelope *);
 void rows_load(struct journal *); /* sets `lost_position` */
 /* Return the recorded version of a file: unknown if the row is uncertain, or has no hash. */
 struct fingerprint row_fingerprint(const struct catalog_row *);

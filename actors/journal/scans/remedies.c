@@ -5,7 +5,7 @@
  *     a finding                  the remedy
  *     ------------------------   ----------------------------------------------------------------
  *     on the primary             a repair from any right copy; an edit stays (primary/repair.c)
- *     of redirected content      the same: the content returns to the primary, and leaves again
+ *     at a former target         the same: the content returns, and leaves for the new targets
  *     of another copy            the backup compares the path; a failure joins its failed paths
  *     added or changed: adopt    the row takes the primary's state (rows/inspection.c)
  *
@@ -70,19 +70,23 @@ remedy(struct journal *self, const struct catalog_finding *finding)
     struct remedies *pass = &self->scans->remedies;
     char path[PATH_BYTES_MAX + 1];
     enum remedy_action action;
+    struct catalog_row row;
 
     if (!finding_owner(self, pass->place, finding->path, path) || path_is_internal(view_of(path)) ||
         (pass->is_asked && !path_overlaps(view_of(path), view_of(self->scans->verifying.tree))))
         return;
     action = decide_remedy((struct remedy_facts){
         .kind = finding->kind,
-        .is_copy = pass->place > 0 && strcmp(path, finding->path) == 0,
+        .is_copy = pass->place > 0,
         .is_requested = pass->is_asked,
         .adopts = pass->adopts,
     });
     if (action == REMEDY_CHECK_COPY)
         feed_check(self, pass->place - 1, path);
-    else if (action == REMEDY_ADOPT && findings_begin_remedy(self, path))
+    if (action == REMEDY_CHECK_COPY && strcmp(path, finding->path) != 0 &&
+        catalog_row_get(self->catalog, path, &row) && feed_excludes(self, pass->place - 1, &row))
+        action = REMEDY_REPAIR_PRIMARY;
+    if (action == REMEDY_ADOPT && findings_begin_remedy(self, path))
         primary_start(self, (struct step){ .run = step_adopt, .path = path, .is_long = true });
     else if (action == REMEDY_REPAIR_PRIMARY && findings_begin_remedy(self, path))
         journal_repair_primary(self, path);

@@ -1,5 +1,5 @@
 /*
- * catalog_redirected_test - redirected files, and the garbage that they leave.
+ * catalog_redirected_test - redirected files.
  */
 
 #include "actors/catalog/catalog.h"
@@ -74,23 +74,6 @@ has(bool are_open, const char *expected)
 }
 
 static void
-list_garbage(void *context, uint64_t content_id, struct view holders)
-{
-    size_t used = strlen(listed);
-
-    (void) context;
-    snprintf(listed + used, sizeof listed - used, "%" PRIu64 ":%.*s ", content_id, VIEW(holders));
-}
-
-static bool
-has_garbage(const char *expected)
-{
-    listed[0] = '\0';
-    catalog_garbage(catalog, 0, 100, list_garbage, NULL);
-    return strcmp(listed, expected) == 0;
-}
-
-static void
 a_row_is_found_by_its_path_and_by_its_content(void)
 {
     struct catalog_redirected redirected;
@@ -124,54 +107,18 @@ rows_go_and_move_with_their_directory(void)
 }
 
 static void
-unreferenced_content_is_garbage_only_after_the_commit(void)
-{
-    open_new();
-    put("/a", 1, "aaaa");
-    put("/b", 2, "bbbb");
-    put("/c/d", 3, "cccc");
-    put("/e", 4, "");
-    check(catalog_checkpoint(catalog, 4, &report) == DONE);
-    put("/a", 5, "");
-    put("/b", 2, "bbbbcccc");
-    catalog_redirected_forget(catalog, "/c");
-    catalog_redirected_forget(catalog, "/e");
-    check(has_garbage(""));
-    check(catalog_checkpoint(catalog, 5, &report) == DONE);
-    check(has_garbage("1:aaaa 3:cccc "));
-    catalog_garbage_put(catalog, 3, view_of(""));
-    check(has_garbage("1:aaaa "));
-    remove_all();
-}
-
-static void
-content_stays_referenced_while_a_crash_can_restore_its_row(void)
-{
-    open_new();
-    put("/a", 1, "aaaa");
-    put("/b", 2, "bbbb");
-    put("/c", 3, "cccc");
-    check(catalog_checkpoint(catalog, 3, &report) == DONE);
-    catalog_redirected_forget(catalog, "/b");
-    listed[0] = '\0';
-    catalog_referenced_content(catalog, list_redirected, NULL);
-    check(strcmp(listed, "/a=1 =2 /c=3 ") == 0);
-    remove_all();
-}
-
-static void
-a_crash_brings_back_the_row_and_no_garbage(void)
+a_crash_brings_back_the_row(void)
 {
     open_new();
     put("/a", 1, "aaaa");
     check(catalog_checkpoint(catalog, 1, &report) == DONE);
     catalog_redirected_forget(catalog, "/a");
     open_again();
-    check(has(false, "/a=1 ") && has_garbage(""));
+    check(has(false, "/a=1 "));
     catalog_redirected_forget(catalog, "/a");
     check(catalog_checkpoint(catalog, 2, &report) == DONE);
     open_again();
-    check(has(false, "") && has_garbage("1:aaaa "));
+    check(has(false, ""));
     remove_all();
 }
 
@@ -179,11 +126,7 @@ static const struct test tests[] = {
     { "a row is found by its path and by its content",
         a_row_is_found_by_its_path_and_by_its_content },
     { "rows go and move with their directory", rows_go_and_move_with_their_directory },
-    { "unreferenced content is garbage only after the commit",
-        unreferenced_content_is_garbage_only_after_the_commit },
-    { "content stays referenced while a crash can restore its row",
-        content_stays_referenced_while_a_crash_can_restore_its_row },
-    { "a crash brings back the row, and no garbage", a_crash_brings_back_the_row_and_no_garbage },
+    { "a crash brings back the row", a_crash_brings_back_the_row },
 };
 
 TEST_MAIN(tests)

@@ -267,12 +267,12 @@ begin_with_redirected_file(void)
     journal_begin();
     journal_redirects = "";
     done_on_the_primary(PUT, "/default/resources/a.bin", "");
-    backup_answer(backup_await_keep(to_backup), DONE, CAUSE_NONE);
+    backup_answer(backup_await_redirected(to_backup), DONE, CAUSE_NONE);
     check(journal_receive(to_router)->tag == RELEASE_FILE &&
         envelope_message(journal_received)->release_file.content_id == 1);
 }
 
-/* After the renames, the content is named after a different change. */
+/* After the renames, no target has applied the row. */
 static void
 a_release_is_refused_after_a_rename_and_its_reversal(void)
 {

@@ -3,6 +3,7 @@
  * the content.
  */
 
+#include "actors/journal/core/decide.h"
 #include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
 
@@ -43,15 +44,86 @@ a_refusing_target_does_not_delay_the_release(void)
 {
     begin_with_two_targets();
     write_redirected();
-    backup_answer(backup_await_keep(to_backup), REFUSED, CAUSE_UNSUPPORTED);
-    backup_answer(backup_await_keep(to_other), DONE, CAUSE_NONE);
+    backup_answer(backup_await_redirected(to_backup), REFUSED, CAUSE_UNSUPPORTED);
+    backup_answer(backup_await_redirected(to_other), DONE, CAUSE_NONE);
     check(journal_receive(to_router)->tag == RELEASE_FILE &&
         envelope_message(journal_received)->release_file.content_id == 1);
     journal_end();
     inbox_close(&to_other);
 }
 
+enum { A = 1, B = 2, OLD = 4 }; /* two targets, and a former target */
+
+static void
+no_place_gives_content_up_before_a_target_has_hashed_it(void)
+{
+    static const struct {
+        const char *why;
+        bool is_released, is_moved;
+        uint64_t targets, holders, applied, hashed;
+        enum offload_step step;
+    } rows[] = {
+        { "no rule", false, false, 0, OLD, 0, 0, OFFLOAD_FORGET },
+        { "the primary has the only copy", false, false, A, 0, A, 0, OFFLOAD_WAIT },
+        { "only a former target has it", false, false, A, OLD, 0, OLD, OFFLOAD_WAIT },
+        { "the target lacks this row", false, false, A, A, 0, A, OFFLOAD_WAIT },
+        { "no hash for this row", false, false, A, A, A, 0, OFFLOAD_HASH },
+        { "one target is enough", false, false, A | B, B, B, B, OFFLOAD_RELEASE },
+        { "a target is late", true, false, A | B, B, B, B, OFFLOAD_WAIT },
+        { "all is done", true, true, A, A, A, 0, OFFLOAD_CLOSE },
+        { "imported without a rule", true, false, 0, 0, 0, 0, OFFLOAD_WAIT },
+        { "the end of a rule moves nothing", true, false, 0, OLD, 0, 0, OFFLOAD_CLOSE },
+        { "moved out of its rule", true, true, 0, OLD, 0, 0, OFFLOAD_RECALL },
+        { "a new target lacks it", true, true, A | B, A | OLD, A | B, A, OFFLOAD_WAIT },
+        { "a new target lacks this row", true, true, A | B, A | B | OLD, A, A, OFFLOAD_WAIT },
+        { "only the former target has hashed", true, true, A, A | OLD, A, OLD, OFFLOAD_HASH },
+        { "all new targets have it", true, true, A, A | OLD, A, A, OFFLOAD_DROP_FORMER },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct offload_facts facts = { rows[i].is_released, rows[i].is_moved, true, true,
+            rows[i].targets, rows[i].holders, rows[i].applied, rows[i].hashed };
+
+        if (decide_offload(facts) != rows[i].step)
+            fprintf(stderr, "%s\n", rows[i].why);
+        check(decide_offload(facts) == rows[i].step);
+        facts.has_hash = false;
+        check(decide_offload(facts) == OFFLOAD_WAIT);
+        facts.may_get_hash = false;
+        check(decide_offload(facts) == (facts.is_released ? OFFLOAD_WAIT : OFFLOAD_FORGET));
+    }
+}
+
+static void
+the_newest_listed_row_of_a_target_counts(void)
+{
+    static const struct {
+        const char *why;
+        struct listed_facts facts;
+        enum listed_action action;
+    } rows[] = {
+        { "a new path", { .seq = 0 }, LISTED_TAKE_ROW },
+        { "the primary has a file", { 5, true, .is_blocked = true }, LISTED_IGNORE },
+        { "removed since", { 5, true, .path_seq = 6 }, LISTED_IGNORE },
+        { "a newer version", { 5, true, .has_confirmed_file = true, 4 }, LISTED_TAKE_ROW },
+        { "the same from no target", { 5, .has_confirmed_file = true, 4 }, LISTED_IGNORE },
+        { "the second target", { 5, true, false, true, 5, true, 5 }, LISTED_ADD_HOLDER },
+        { "an older name", { 5, true, .is_known = true, 6 }, LISTED_ADD_HOLDER },
+        { "a newer name", { 5, true, .is_known = true, 4 }, LISTED_TAKE_ROW },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        if (decide_listed(rows[i].facts) != rows[i].action)
+            fprintf(stderr, "%s\n", rows[i].why);
+        check(decide_listed(rows[i].facts) == rows[i].action);
+    }
+}
+
 static const struct test tests[] = {
+    { "no place gives content up before a target has hashed it",
+        no_place_gives_content_up_before_a_target_has_hashed_it },
+    { "after the loss of the catalog, the newest row of a target counts",
+        the_newest_listed_row_of_a_target_counts },
     { "a refusing target does not delay the release",
         a_refusing_target_does_not_delay_the_release },
 };

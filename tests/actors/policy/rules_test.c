@@ -1,5 +1,5 @@
 /*
- * rules_test - the backups, the quorum and the placement that follow from the rules.
+ * rules_test - the backups and the quorum that follow from the rules.
  */
 
 #include "actors/policy/rules.h"
@@ -154,34 +154,6 @@ a_rename_that_drops_a_copy_needs_a_recall(void)
 }
 
 static void
-content_leaves_the_primary_only_with_a_rule_and_a_holder(void)
-{
-    static const struct {
-        const char *why, *path;
-        bool has_holder, is_released;
-        enum placement placement;
-    } rows[] = {
-        { "no rule", "/a.txt", false, false, CONTENT_STAYS },
-        { "a holder from an earlier rule is no reason", "/a.txt", true, false, CONTENT_STAYS },
-        { "released under an earlier rule", "/a.txt", true, true, CONTENT_RETURNS },
-        { "the primary has the only copy", "/a.zip", false, false, CONTENT_WAITS },
-        { "a backup holds the content", "/a.zip", true, false, CONTENT_LEAVES },
-        { "nothing is left to do", "/a.zip", true, true, CONTENT_IS_RELEASED },
-    };
-    struct conf redirecting = with_two_redirects();
-
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const enum placement placement =
-            rules_placement(&redirecting, rows[i].path, 1, rows[i].has_holder, rows[i].is_released);
-
-        if (placement != rows[i].placement)
-            fprintf(stderr, "%s\n", rows[i].why);
-        check(placement == rows[i].placement);
-    }
-    policies_free(&redirecting.redirects);
-}
-
-static void
 memory_is_no_part_of_a_quorum(void)
 {
     static struct conf_backend cache_and_disk[] = { { .receives = true, .is_volatile = true },
@@ -221,8 +193,6 @@ static const struct test tests[] = {
     { "an exclusion names its rule", an_exclusion_names_its_rule },
     { "a redirected file is for its targets only", a_redirected_file_is_for_its_targets_only },
     { "a rename that drops a copy needs a recall", a_rename_that_drops_a_copy_needs_a_recall },
-    { "content leaves the primary only with a rule and a holder",
-        content_leaves_the_primary_only_with_a_rule_and_a_holder },
 };
 
 TEST_MAIN(tests)

@@ -10,6 +10,7 @@
 enum { TIMEOUT_MS = 20000 };
 
 struct reported reported;
+bool has_later_rows;
 char backup_directory[64];
 uint64_t backup_keep_days, offered_series = 7, deadline_ms;
 
@@ -145,7 +146,7 @@ offer_row(struct message_item row, const char *content, struct message_offer m)
     send_to_backup((struct message){ .tag = OFFERED,
                        .offered = { .session = reported.session,
                            .position = row.position,
-                           .is_last = true,
+                           .is_last = !has_later_rows,
                            .seq = row.seq,
                            .wall_ns = 1 } },
         view_of(""));

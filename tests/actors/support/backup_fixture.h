@@ -23,6 +23,7 @@ struct reported {
 };
 
 extern struct reported reported;
+extern bool has_later_rows; /* an OFFERED does not reach the end of the catalog */
 extern char backup_directory[64];
 extern uint64_t backup_keep_days, offered_series; /* for the next start */
 extern uint64_t deadline_ms;                      /* for the answer to the last message */

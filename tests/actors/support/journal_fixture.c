@@ -286,6 +286,7 @@ backup_receive(struct inbox *inbox, struct backup_work *work)
         work->backup = m->offer.backup; /* both messages begin with the same fields */
         work->session = m->offer.session;
         work->position = item.item.position;
+        work->content_id = item.item.holds ? item.item.content_id : 0;
         snprintf(work->path, sizeof work->path, "%.*s", VIEW(item.item.path));
     }
     return m;
@@ -310,6 +311,8 @@ backup_answer(struct backup_work work, enum outcome outcome, enum cause cause)
             .position = work.position,
             .outcome = outcome,
             .cause = cause,
+            .content_id = work.content_id,
+            .hashed = work.content_id != 0,
             .failures = outcome != DONE });
 }
 
@@ -320,7 +323,7 @@ work_until(struct inbox *inbox, enum message_tag last)
         struct backup_work work;
         const struct message *m = backup_receive(inbox, &work);
 
-        if (last == TASK && work.is_task && m->task.kind == TASK_KEEP)
+        if (last == OFFER && work.content_id != 0)
             return work;
         if (work.path[0])
             backup_answer(work, DONE, CAUSE_NONE);
@@ -336,9 +339,9 @@ work_until(struct inbox *inbox, enum message_tag last)
 }
 
 struct backup_work
-backup_await_keep(struct inbox *inbox)
+backup_await_redirected(struct inbox *inbox)
 {
-    return work_until(inbox, TASK);
+    return work_until(inbox, OFFER);
 }
 
 void

@@ -43,7 +43,7 @@ void journal_commit(struct message_commit);
 
 /* The test as a backup. These functions also open a session when the journal asks. */
 struct backup_work {
-    uint64_t backup, session, position;
+    uint64_t backup, session, position, content_id;
     bool is_task;
     char path[64];
 };
@@ -51,8 +51,8 @@ struct backup_work {
 /* Skip other work until the OFFER of this path. */
 struct backup_work backup_await_offer(struct inbox *, const char *path);
 void backup_answer(struct backup_work, enum outcome, enum cause);
-/* Do all work until a TASK_KEEP, and return that task. */
-struct backup_work backup_await_keep(struct inbox *);
+/* Do all work until a row names the backup as a target, and return that row. */
+struct backup_work backup_await_redirected(struct inbox *);
 void backup_catch_up(struct inbox *); /* do all work until the end of the catalog */
 
 #endif

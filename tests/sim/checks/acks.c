@@ -4,6 +4,7 @@
 #include "base/names/path.h"
 #include "tests/history/payload.h"
 #include "tests/sim/checks/inspect.h"
+#include "tests/sim/checks/redirects.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>
@@ -66,6 +67,8 @@ count_copies(const struct step *step, uint64_t id)
     for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
         if (!settings_is_in_memory(&world->settings, i))
             count += inspect_has(i, path, bytes, step->size) ||
+                (world->settings.has_redirected &&
+                    redirects_has(i, "/.knarr-kept/", (struct view){ bytes, step->size })) ||
                 (world->is_damaged && settings_is_remote(&world->settings, i) &&
                     inspect_has_logged(i, path, (struct view){ bytes, step->size }));
     free(path);

@@ -11,6 +11,7 @@
 #include "tests/history/whole.h"
 #include "tests/sim/checks/attributes.h"
 #include "tests/sim/checks/inspect.h"
+#include "tests/sim/checks/redirects.h"
 #include "tests/sim/checks/rows.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/world.h"
@@ -106,6 +107,8 @@ compare(struct replay *replay, unsigned place, const struct snapshot *everything
         there = &world->cached[place];
     else
         inspect_snapshot(place, &seen);
+    if (place > 0 && there == &seen && world->settings.has_redirected)
+        redirects_check_at_rest(place, &seen);
     expect(&expected, place, everything, there);
     replay_compare(replay, &expected, place == 0 ? "the primary" : name, there);
     if (place > 0 && there == &seen && !world->is_damaged)

@@ -153,6 +153,14 @@ inspect_whole_point(unsigned place, struct snapshot *snapshot)
             row->mode = 0; /* new rules have excluded or included the file since */
 }
 
+void
+inspect_redirected_rows(unsigned place, row_visit *each, void *context)
+{
+    whole_redirected_rows(&(struct whole_place){ read_for_whole, &place,
+                              .last_segment = last_number(place, SEGMENTS) },
+        each, context);
+}
+
 bool
 inspect_has(unsigned place, const char *path, const void *bytes, size_t length)
 {

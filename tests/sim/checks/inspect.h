@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/crypto/keys.h"
 #include "tests/history/snapshot.h"
+#include "tests/history/whole.h"
 
 /*
  * Take a snapshot.  In an encrypted place, a file that cannot be decrypted has the hash "closed".
@@ -31,5 +32,6 @@ bool inspect_read(struct keys *, unsigned place, const char *path, struct bytes 
 
 /* Return true if a redo of the backup's intake log would write this file. */
 bool inspect_has_logged(unsigned place, const char *path, struct view content);
+void inspect_redirected_rows(unsigned place, row_visit *, void *context);
 
 #endif

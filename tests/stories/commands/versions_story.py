@@ -208,8 +208,8 @@ def redirected(site):
     site.write(ROOT + "a.zip", "only on the backup")
     until(lambda: not site.on_primary(), "the file has left the primary")
     before = moment(site)
-    site.knarr("rm", ROOT + "a.zip")
-    until(lambda: not os.listdir(site.path("b/.knarr-kept")), "the backup has let the content go")
+    site.knarr("rm", ROOT + "a.zip", "--wait")
+    site.knarr("verify")  # a scan waits for the review of redirected content
     site.knarr("restore", "b", "--at", before)
     same(site.knarr("read", ROOT + "a.zip"), "only on the backup")
 

@@ -153,9 +153,8 @@ def unconfirmed(site):
     lose_primary(site)
     os.rename(site.path("a"), site.path("away"))
     site.start()
-    has(site.run("mv", ROOT + "at-a", ROOT + "at-b").stderr.decode(), "no backup has confirmed")
+    site.knarr("mv", ROOT + "at-a", ROOT + "at-b")
     os.rename(site.path("away"), site.path("a"))
-    until(lambda: site.run("mv", ROOT + "at-a", ROOT + "at-b").returncode == 0, "the rename")
     lies_on(site, "at-b", "b")
     is_readable(site, "at-b")
 
@@ -200,6 +199,9 @@ def planned(site):
         has(site.knarr("reload"), "FilePathPolicy 'viking://resources/twice'")
         site.knarr("plan", "--apply", "--wait")
         await_placement(site, "twice", wanted)
+    has(site.knarr("plan", site.path("old.conf")), "backup 'a'  copy 2 files")  # only the catalog knows these files
+    same(site.stop(), 0)
+    has(site.knarr("plan", site.path("old.conf")), "backup 'a'  copy 2 files")
 
 
 def contradictions(site):
@@ -224,7 +226,7 @@ if __name__ == "__main__":
         ("while the new target lags, a restore finds the files on the old target", new_target_lags),
         ("the check fails while the only backup of a folder is paused", only_taker_is_paused),
         ("a rename into an exclude does not drop the last good copy", damaged),
-        ("after a restore, a directory keeps its rule until a target confirms the files", unconfirmed),
+        ("after a restore, a directory leaves its rule while the only holder is away", unconfirmed),
         ("explain and export know rules by path", explained),
         ("after the end of an exclude, OK means that the backup has the older files", lifted),
         ("plan, reload and plan --apply know rules by path", planned),

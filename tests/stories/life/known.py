@@ -4,8 +4,6 @@ A row names a defect, the kind of failure, and the narrowest condition that expl
 with the defect.
 """
 
-from installation import WORKER
-
 
 def has_uninformed_backup(life, failure):
     """Some backup had not caught up at that time, or has started later."""
@@ -25,10 +23,6 @@ def was_added_again(life, failure):
     return life.has_done("remove_backup", failure.backup)
 
 
-def has_redirected_to_the_worker(life, _):
-    return any(step[0] == "redirect" and WORKER in step[2] for step in life.done)
-
-
 def has_excludes(life, _):
     """A redirect excludes its files from the backups that are no targets."""
     model = life.model
@@ -37,12 +31,7 @@ def has_excludes(life, _):
 
 def has_changed_a_redirect(life, _):
     """The model knows only the present rule. A former rule may have kept a file from a backup."""
-    return sum(step[0] == "redirect" for step in life.done) > 1
-
-
-def has_replaced_the_other_target(life, failure):
-    targets = life.model.targets
-    return failure.backup in targets and any(life.has_done("replace_disk", name) for name in targets - {failure.backup})
+    return any(life.model.backups - set(step[2]) for step in [step for step in life.done if step[0] == "redirect"][:-1])
 
 
 def had_outage_and_new_rule(life, failure):
@@ -55,8 +44,6 @@ def had_crash(life, _):
 
 KNOWN = [
     ("a crash during the checkpoint that saves the id of a new backup forgets the id", "mount point is used", had_crash),
-    ("the new disk of a redirect's target does not count as a target", "new disk is refused", has_replaced_the_other_target),
-    ("a start without a catalog cannot ask a worker for redirected files", "restarts do not help", has_redirected_to_the_worker),
     ("a damaged copy becomes a kept version, which no repair reaches", "remedy costs versions", had_damaged_copy),
     ("a returning backup has files that clients have removed", "files are reported as lost", was_added_again),
     ("after an outage and a new exclude, a renamed file's old copy may count as unknown", "own copy is held", had_outage_and_new_rule),

@@ -364,8 +364,6 @@ def lose_catalog(life):
     life.real.stop()
     shutil.rmtree(life.real.site.path(LOST_DIRECTORIES["catalog"]))
     life.real.start()
-    if life.has_done("redirect"):  # the start may not have reached a target
-        life.remedies.add("start")
     recover(life)
 
 

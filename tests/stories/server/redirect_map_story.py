@@ -76,14 +76,14 @@ def target_is_down(site):
     site.start()
     same(files(site), {})
     put(site, "c.zip", 1)
-    site.steer("one.control", "")
-    await_released(site, "c.zip")
-    site.knarr("reload")
-    clients_see(site, **{"c.zip": "x"})
     same(site.stop(), 0)
     same(sorted(entries_of(site)["entries"]), ["a.zip", "b.zip"])
     site.start()
-    until(lambda: files(site) == {"a.zip": 3, "b.zip": 3, "c.zip": 1}, "all are there again")
+    site.steer("one.control", "")
+    await_released(site, "a.zip", "b.zip", "c.zip")
+    clients_see(site, **{"a.zip": "xxx", "b.zip": "xxx", "c.zip": "x"})
+    same(site.stop(), 0)
+    same(sorted(entries_of(site)["entries"]), ["a.zip", "b.zip", "c.zip"])
 
 
 def target_returns(site):
@@ -219,7 +219,7 @@ def late_holder(site):
 stories = [
     ("the maps list the redirected files for OpenViking", maps_are_written),
     ("redirected files survive the loss of .knarr", without_the_catalog),
-    ("a map stays while its target is down, and the next start reads the map again", target_is_down),
+    ("a map stays while its target is down, and the files return with the target", target_is_down),
     ("after the loss of .knarr, a returning target keeps its only copy", target_returns),
     ("files that OpenViking redirected can be read", from_openviking),
     ("no file is lost with a map that could not be written", unwritten_map),

@@ -214,17 +214,19 @@ def accept(site, name, *more):
 
 
 def accept_of_the_only_holder(site):
-    """No --force is needed while another target holds the content."""
+    """No --force is needed while another target holds the content. A new disk becomes a holder by itself."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
-    for name in ("one", "two"):
-        site.knarr("plan", "--apply", "--wait")
-        await_read_order(site, "a.zip", "one, two")
+    await_released(site, "a.zip")
+    for name in ("one", "two", "one", "two"):
+        site.in_sync()
+        clients_see(site, **{"a.zip": "xxx"})
         lose(site, name)
         same(accept(site, name), "")
         site.start()
-        clients_see(site, **{"a.zip": "xxx"})
-    lose(site, "one")
+    lose(site, "two")
+    same(accept(site, "two"), "")
+    os.rename(site.path("one"), site.path("one.lost"))
     has(accept(site, "one"), "redirected files are where 'one' was, and nowhere else: 1, such as", "--force")
     same(accept(site, "one", "--force"), "")
     site.start()
@@ -417,7 +419,7 @@ def rules_change_after_a_crash(site):
         put(site, "a.zip", 3)
         await_released(site, "a.zip")
         site.stop(signal.SIGKILL)
-        for _ in range(2):  # a start sweeps content that no row needs
+        for _ in range(2):  # a target frees content that no row needs
             redirecting(site, *policies)
             clients_see(site, **{"a.zip": "xxx"})
             same(site.stop(), 0)

@@ -1,0 +1,208 @@
+/* files - the content files of a target: in its index, and in its place. */
+#include "actors/backup/backup_internal.h"
+
+enum { PAGE_NAMES = 1000, NAMES_OF_ID = 16 };
+
+size_t
+target_items(struct backup *self, uint64_t content_id, struct bytes *found)
+{
+    return catalog_items(self->manifest.index,
+        &(struct item_search){ ITEMS_REDIRECTED, .number = content_id, .limit = CONTENT_ITEMS_MAX },
+        found);
+}
+
+void
+target_record(struct backup *self, const char *path, struct view owner, const struct copy *copy)
+{
+    struct item file = { .path = view_dup(view_of(path)),
+        .row = { .path = view_of(path),
+            .kind = NO_ROW,
+            .state = ITEM_APPLIED,
+            .series = self->manifest.head.series,
+            .origin = owner },
+        .copy = copy ? *copy : (struct copy){ .exists = true } };
+
+    if (!copy)
+        content_hash_of(view_of(path), file.copy.stored.hash); /* fits no content */
+    manifest_put(&self->manifest, &file, 0);
+    item_fini(&file);
+}
+
+/* ---- a session ------------------------------------------------------------------------------- */
+
+/* Return false if a bucket certainly has no content without an item. That saves a request. */
+static bool
+may_have_unrecorded(struct backup *self)
+{
+    struct manifest *manifest = &self->manifest;
+    const bool lacks_manifest = manifest->head.series == 0 && !self->claim->was_empty;
+
+    return !backup_is_bucket(self) || lacks_manifest ||
+        manifest_has_below(manifest, ITEMS_FAILED, "/") ||
+        manifest_has_below(manifest, ITEMS_BELOW, REDIRECTED_DIRECTORY);
+}
+
+/* Record the files whose items a crash or a damaged manifest has lost. */
+enum outcome
+target_open(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    const struct listing listing = { .path = REDIRECTED_DIRECTORY, .limit = PAGE_NAMES };
+    struct names names = { .has_more = !backup_is_volatile(self) && may_have_unrecorded(self) };
+    struct item known = { .path = NULL };
+    enum outcome outcome = DONE;
+
+    while (outcome == DONE && names.has_more) {
+        outcome = blocking_list(backup_place(self, fiber), &listing, &names, report);
+        for (size_t i = 0; i < names.count && outcome == DONE; i++) {
+            char *path = memory_print(REDIRECTED_DIRECTORY "/%s", names.at[i].name);
+
+            if (redirected_id(view_of(path)) != 0 && !path_flaw(view_of(path)) &&
+                !names.at[i].entry.is_directory && !manifest_get(&self->manifest, path, &known))
+                target_record(self, path, view_of(""), NULL);
+            free(path);
+        }
+    }
+    item_fini(&known);
+    names_free(&names);
+    self->jobs.target.is_reviewed =
+        !manifest_has_below(&self->manifest, ITEMS_BELOW, REDIRECTED_DIRECTORY);
+    return outcome == RETRY && report->cause != CAUSE_PERMISSION_DENIED ? RETRY : DONE;
+}
+
+void
+target_close(struct backup *self)
+{
+    bytes_free(&self->jobs.target.changed_ids);
+    free(self->jobs.target.listed);
+    self->jobs.target = (struct target){ .listed = NULL };
+}
+
+static void
+add_rows(struct backup *self, uint64_t content_id, struct bytes *results)
+{
+    struct bytes found = { NULL, 0, 0 }, packed = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+
+    target_items(self, content_id, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &item); packed.length = 0) {
+        if (item.row.kind != PUT)
+            continue;
+        item_pack(&item, &packed);
+        message_append(&(struct message){ .tag = RESULT,
+                           .result = { .kind = RESULT_REDIRECTED,
+                               .path = item.row.path,
+                               .item = bytes_view(&packed) } },
+            results);
+    }
+    bytes_free(&packed);
+    bytes_free(&found);
+}
+
+void
+target_report_rows(struct backup *self)
+{
+    struct item_pages pages = { ITEMS_BELOW, .directory = REDIRECTED_DIRECTORY };
+    struct bytes results = { NULL, 0, 0 };
+
+    while (manifest_next_page(&self->manifest, &pages)) {
+        while (item_pages_next(&pages))
+            add_rows(self, item_content_id(&pages.item), &results);
+        send_progress(self, PLACE_OPENING, &results);
+    }
+    item_pages_fini(&pages);
+}
+
+/* ---- reads ----------------------------------------------------------------------------------- */
+
+/* Return the path of the newest file with known bytes, or else of any file with the id; or NULL. */
+static char *
+find_recorded(struct backup *self, uint64_t content_id)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    unsigned best = 0;
+    char *path = NULL;
+
+    target_items(self, content_id, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &item);) {
+        const unsigned rank = item.row.kind == PUT ? (row_holds_in_place(&item.row) ? 2 : 0)
+                                                   : (copy_is_known(&item.copy) ? 3 : 1);
+
+        if (rank > best) {
+            best = rank;
+            free(path);
+            path = view_dup(item.row.path);
+        }
+    }
+    bytes_free(&found);
+    return path;
+}
+
+/* Set target.listed to the newest file with the id, if there is one. A closed place has no index. */
+static enum outcome
+find_listed(struct backup *self, struct fiber *fiber, uint64_t content_id, struct report *report)
+{
+    char before[REDIRECTED_PATH_BYTES];
+    const struct listing listing = { REDIRECTED_DIRECTORY, before + sizeof REDIRECTED_DIRECTORY,
+        .limit = NAMES_OF_ID };
+    struct names names = { 0 };
+    enum outcome outcome;
+
+    redirected_path(before, content_id - 1);
+    strcat(before, "."); /* follows the hyphen of each suffix */
+    outcome = blocking_list(backup_place(self, fiber), &listing, &names, report);
+    for (size_t i = 0; i < names.count; i++) {
+        char *path = memory_print(REDIRECTED_DIRECTORY "/%s", names.at[i].name);
+        const bool has_id = redirected_id(view_of(path)) == content_id;
+
+        free(has_id ? self->jobs.target.listed : path);
+        if (has_id)
+            self->jobs.target.listed = path;
+    }
+    names_free(&names);
+    return is_absent(outcome, report) ? DONE : outcome;
+}
+
+static bool
+is_listed(const struct backup *self, uint64_t content_id)
+{
+    return self->jobs.target.listed &&
+        redirected_id(view_of(self->jobs.target.listed)) == content_id;
+}
+
+/* Return the id of a path without a suffix, or of a row whose path shows no file; else 0. */
+static uint64_t
+requested_id(struct backup *self, const char *path)
+{
+    uint64_t content_id = redirected_id(view_of(path));
+    struct item item = { .path = NULL };
+
+    if (content_id != 0)
+        return strchr(path + sizeof REDIRECTED_DIRECTORY, '-') ? 0 : content_id;
+    if (self->phase == FOLLOWING && !path_flaw(view_of(path)) &&
+        manifest_get(&self->manifest, path, &item) && !item.copy.exists)
+        content_id = item_content_id(&item);
+    item_fini(&item);
+    return content_id;
+}
+
+enum outcome
+target_resolve(struct backup *self, struct fiber *fiber, char **path, struct report *report)
+{
+    const uint64_t content_id = requested_id(self, *path);
+    enum outcome outcome = DONE;
+    char *found;
+
+    if (content_id == 0)
+        return DONE;
+    found = self->phase == FOLLOWING ? find_recorded(self, content_id) : NULL;
+    if (!found && !is_listed(self, content_id))
+        outcome = find_listed(self, fiber, content_id, report);
+    if (!found && is_listed(self, content_id))
+        found = view_dup(view_of(self->jobs.target.listed));
+    if (found) {
+        free(*path);
+        *path = found;
+    }
+    return outcome;
+}

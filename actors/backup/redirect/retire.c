@@ -1,0 +1,125 @@
+/*
+ * retire - hands the content that no present row needs to the history (history/expiry.c).
+ *
+ * The item of a content file has the series in which a row has last explained the file. A restore
+ * begins a new series. So content that the restore leaves without a row has an old series, and is
+ * set aside instead of removed.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include <sys/param.h>
+
+enum { TURN_IDS = 64 };
+
+void
+target_note_id(struct backup *self, uint64_t content_id)
+{
+    if (content_id != 0)
+        bytes_add(&self->jobs.target.changed_ids,
+            (struct view){ (const char *) &content_id, sizeof content_id });
+}
+
+void
+target_note_result(struct job *job, enum outcome outcome)
+{
+    struct backup *self = job->backup;
+    const uint64_t old_id = item_content_id(&job->old);
+    struct bytes found = { NULL, 0, 0 };
+    struct item file = { .path = NULL };
+
+    target_note_id(self, old_id);
+    target_note_id(self, item_content_id(&job->item));
+    if (old_id != 0 && decide_explains_old_content(&job->facts, outcome == DONE))
+        target_items(self, old_id, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &file);)
+        if (file.row.kind == NO_ROW && file.row.series != self->manifest.head.series &&
+            copy_has(&file.copy, job->old.row.hash))
+            target_record(self, file.path, file.row.origin, &file.copy);
+    bytes_free(&found);
+}
+
+static bool
+has_job(const struct backup *self, uint64_t content_id)
+{
+    for (const struct job *job = self->jobs.all; job; job = job->newer)
+        if (job->run == apply_row && job->state < JOB_ENDED &&
+            item_content_id(&job->item) == content_id)
+            return true;
+    return false;
+}
+
+static bool
+is_needed(struct view items, struct view path)
+{
+    struct item item = { .path = NULL };
+    bool has_row = false;
+
+    while (item_next(&items, &item))
+        has_row |= decide_row_keeps_content(&item.row, path);
+    return has_row;
+}
+
+/* Retire the needless files of one id. Returns their number. */
+static size_t
+review(struct backup *self, uint64_t content_id)
+{
+    const uint64_t until = MAX(self->whole.newest_seq, self->jobs.read.complete.seq);
+    struct bytes found = { NULL, 0, 0 };
+    struct item file = { .path = NULL };
+    const bool has_all_items = target_items(self, content_id, &found) < CONTENT_ITEMS_MAX;
+    size_t count = 0;
+
+    for (struct view rest = bytes_view(&found); has_all_items && item_next(&rest, &file);)
+        if (file.row.kind == NO_ROW && !is_needed(bytes_view(&found), file.row.path) &&
+            !has_job(self, content_id)) {
+            prior_retire(self, &file, until);
+            count++;
+        }
+    bytes_free(&found);
+    return count;
+}
+
+static void
+note_all_ids(struct job *job)
+{
+    struct item_pages pages = { ITEMS_BELOW, .directory = REDIRECTED_DIRECTORY };
+
+    job->backup->jobs.target.is_reviewed = true;
+    while (job_await_index(job) && manifest_next_page(&job->backup->manifest, &pages)) {
+        while (item_pages_next(&pages))
+            target_note_id(job->backup, item_content_id(&pages.item));
+        fiber_pause(job->fiber);
+    }
+    item_pages_fini(&pages);
+}
+
+bool
+target_has_review(const struct backup *self)
+{
+    return self->jobs.has_all &&
+        (self->jobs.target.changed_ids.length > 0 || !self->jobs.target.is_reviewed);
+}
+
+/* The manifest knows of a retirement before the removal begins, so no crash revives the name. */
+void
+target_review(struct job *job)
+{
+    struct backup *self = job->backup;
+    struct bytes *ids = &self->jobs.target.changed_ids;
+    uint64_t content_id;
+    struct report ignored;
+    size_t retired = 0;
+
+    if (!self->jobs.target.is_reviewed)
+        note_all_ids(job);
+    for (size_t left = ids->length / sizeof content_id;
+         left > 0 && job_await_index(job) && target_has_review(self); left--) {
+        ids->length -= sizeof content_id;
+        memcpy(&content_id, ids->at + ids->length, sizeof content_id);
+        retired += review(self, content_id);
+        if (left % TURN_IDS == 0)
+            fiber_pause(job->fiber);
+    }
+    if (retired > 0)
+        job_await_flush(job, true, &ignored);
+}

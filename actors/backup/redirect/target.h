@@ -1,0 +1,67 @@
+#ifndef ACTORS_BACKUP_REDIRECT_TARGET_H
+#define ACTORS_BACKUP_REDIRECT_TARGET_H
+/*
+ * target - a backup's side of redirected files. The place may have the only copy.
+ *
+ *     store.c    applies a row that names this backup
+ *     files.c    finds and records the content files
+ *     retire.c   gives up content that no present row needs
+ *
+ * The content lies once in /.knarr-kept/ID-SUFFIX, and has an item of its own. A disk with hard
+ * links also shows the file at its path (apply.c). Four rules keep the content safe:
+ *
+ *     1. A rename keeps the id, and so touches no content.
+ *     2. A content file never changes, and its name is never used again. So a late DELETE hits nothing.
+ *     3. A row keeps content by its id, not by its hash, which a new key changes.
+ *     4. Content goes only when the catalog is read to its end: the new name of a file may come last.
+ *
+ * An object that OpenViking has redirected to a bucket stays at its path until its next change.
+ */
+#include "actors/backup/decide.h"
+#include "backends/place/place.h"
+
+struct backup;
+struct job;
+
+enum { CONTENT_ITEMS_MAX = 64 }; /* with one id; only a hostile server causes more */
+
+struct target {
+    struct bytes changed_ids; /* whose rows have changed since the last review */
+    bool is_reviewed;         /* false: all content needs a review */
+    char *listed;             /* the last file that a listing has found for a read; or NULL */
+};
+
+/* A client's mode must not make the only copy unreadable. */
+static inline uint32_t
+target_mode(const struct message_item *row)
+{
+    return (uint32_t) row->mode | (row->holds ? 0400 : 0);
+}
+
+/* store.c */
+void target_announce(struct job *, const struct item *old); /* names the content file in the row */
+/* Store or find the content of the row. Sets `content`, unless a former target lacks this form. */
+enum outcome target_store(struct job *, const struct occupant *, struct copy *content,
+    struct report *);
+/* Call before any row changes a path: an object from OpenViking may have a new name. */
+enum outcome target_secure_old(struct job *, struct report *);
+bool target_has_old_copy(struct job *); /* the file at the path is only a second name */
+
+/* files.c */
+/* Append the present rows and the content files with this id, the newest file first. */
+size_t target_items(struct backup *, uint64_t content_id, struct bytes *found);
+/* Record a content file. Without a copy, its bytes are unknown. */
+void target_record(struct backup *, const char *path, struct view owner, const struct copy *);
+enum outcome target_open(struct backup *, struct fiber *, struct report *); /* after the manifest */
+void target_close(struct backup *);
+void target_report_rows(struct backup *); /* for a server that has lost its catalog */
+/* Replace a path of a request by the path of its redirected content, if there is such content. */
+enum outcome target_resolve(struct backup *, struct fiber *, char **path, struct report *);
+
+/* retire.c */
+void target_note_id(struct backup *, uint64_t content_id); /* a row may have given the content up */
+void target_note_result(struct job *, enum outcome);
+bool target_has_review(const struct backup *);
+void target_review(struct job *);
+
+#endif

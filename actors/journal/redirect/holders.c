@@ -1,0 +1,302 @@
+/*
+ * holders - which backups have the content of a redirected file.
+ *
+ * A backup keeps content while a row names that backup (actors/backup/redirect/target.h). A row
+ * names the targets of its rule, and its holders (feed/offers.c).
+ *
+ *     a backup becomes a holder    when the backup has applied the row, and has hashed its copy
+ *     and stops being a holder     within a checkpoint, when all targets have applied the row, or
+ *                                    when the primary has the content again
+ *
+ * Only a RELEASE records holders in the log, so a crash may lose a new holder. That backup is then
+ * asked again. But no crash brings a former holder back: the same commit has the reason for its end
+ * and the new row, and no backup gets that row before the commit.
+ */
+
+#include "actors/journal/redirect/redirect_internal.h"
+
+#include "actors/journal/feed/feed.h"
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
+#include "actors/policy/rules.h"
+#include "backends/place/place.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* A file that waits for its release, or for the next checkpoint. */
+struct handover {
+    UT_hash_handle hh;
+    uint64_t content_id;
+    uint64_t position; /* of the row */
+    uint64_t hashed;   /* the backups that have hashed their copies for that row */
+};
+
+/* ---- the next step of a file ------------------------------------------------------------------ */
+
+static struct handover *
+handover_find(struct journal *self, uint64_t content_id)
+{
+    struct handover *handover;
+
+    HASH_FIND(hh, self->redirects->handovers, &content_id, sizeof content_id, handover);
+    return handover;
+}
+
+static struct handover *
+handover_begin(struct journal *self, uint64_t content_id)
+{
+    struct handover *handover = handover_find(self, content_id);
+
+    if (handover)
+        return handover;
+    handover = memory_new(sizeof *handover);
+    handover->content_id = content_id;
+    HASH_ADD(hh, self->redirects->handovers, content_id, sizeof content_id, handover);
+    return handover;
+}
+
+void
+handover_end(struct journal *self, uint64_t content_id)
+{
+    struct handover *handover = handover_find(self, content_id);
+
+    if (handover)
+        HASH_DEL(self->redirects->handovers, handover);
+    free(handover);
+}
+
+void
+handovers_drop(struct journal *self)
+{
+    while (self->redirects->handovers)
+        handover_end(self, self->redirects->handovers->content_id);
+}
+
+struct offload_facts
+holders_facts(struct journal *self, const struct catalog_redirected *file)
+{
+    const struct handover *handover = handover_find(self, file->content_id);
+    const struct fingerprint version = redirected_fingerprint(self, file);
+    struct offload_facts facts = { .is_released = file->is_released,
+        .is_moved = file->is_moved,
+        .has_hash = fingerprint_is_known(&version),
+        .targets = rules_redirect_targets(self->conf, file->path, file->size),
+        .holders = journal_set_of_ids(self, file->holders) };
+    struct catalog_row row;
+
+    catalog_row_get(self->catalog, file->path, &row);
+    facts.may_get_hash =
+        row.is_uncertain || (row_is_file(&row) && content_hash_view(row.hash).length == 0);
+    facts.hashed = handover && handover->position == row.position ? handover->hashed : 0;
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if ((facts.targets >> b & 1) && !feed_lacks(self, b, &row) && !feed_excludes(self, b, &row))
+            facts.applied |= UINT64_C(1) << b;
+    return facts;
+}
+
+/* ---- a new holder ----------------------------------------------------------------------------- */
+
+/* Return the position of a backup in the configured list of targets. Other backups come last. */
+static size_t
+rank(const struct conf_targets *targets, uint64_t backup)
+{
+    size_t i = 0;
+
+    while (targets && i < targets->count && !(backup >> targets->at[i] & 1))
+        i++;
+    return i;
+}
+
+/* Readers ask in the order of the list. A full list loses its last disk. */
+void
+holders_add(struct journal *self, struct redirected_copy *copy, unsigned backup)
+{
+    const uint64_t added = UINT64_C(1) << backup;
+    struct catalog_redirected *file = &copy->file;
+    const size_t length = MIN(file->holders.length, sizeof copy->holders - 4);
+    const struct conf_targets *targets;
+    size_t at = 0;
+
+    if (catalog_is_holder(file->holders, self->ids[backup]))
+        return;
+    rules_redirect(self->conf, file->path, file->size, &targets);
+    while (at < length &&
+        rank(targets, journal_set_of_ids(self, (struct view){ copy->holders + at, 4 })) <=
+            rank(targets, added))
+        at += 4;
+    memmove(copy->holders + at + 4, copy->holders + at, length - at);
+    journal_ids_of_set(self, added, copy->holders + at);
+    file->holders.length = length + 4;
+    if (file->is_released)
+        map_changes(self, file->path);
+}
+
+/* An imported file gets its hash from its first holder, so size and time must do for that holder. */
+void
+holders_take_result(struct journal *self, unsigned backup, const char *path,
+    const struct message_result *m)
+{
+    const bool is_hashed = m->hashed && m->outcome == DONE;
+    char content_path[REDIRECTED_PATH_BYTES];
+    struct redirected_copy copy;
+    struct catalog_row row;
+
+    if (!catalog_row_get(self->catalog, path, &row) || row.position != m->position ||
+        !redirected_find(self, m->content_id, &copy) || strcmp(copy.path, path) != 0)
+        return;
+    if (!feed_is_named(self, backup, &copy.file)) { /* any more */
+        redirected_renew_row(self, path);
+        return;
+    }
+    if (!is_hashed && catalog_is_holder(copy.file.holders, self->ids[backup]))
+        return;
+    if (is_hashed) {
+        struct handover *handover = handover_begin(self, m->content_id);
+
+        handover->hashed =
+            (handover->position == row.position ? handover->hashed : 0) | UINT64_C(1) << backup;
+        handover->position = row.position;
+        holders_add(self, &copy, backup);
+        offload_forget_request(self, m->content_id); /* an earlier release was refused */
+        finding_clear(self, 1 + backup, redirected_path(content_path, m->content_id));
+    } else if (copy.file.is_released && content_hash_view(row.hash).length == 0) {
+        holders_add(self, &copy, backup);
+        inspection_soon(self);
+    }
+    copy.file.is_open = true;
+    redirected_put(self, &copy.file);
+}
+
+/* ---- a new session ---------------------------------------------------------------------------- */
+
+bool
+holders_may_ask(const struct journal *self, unsigned backup)
+{
+    return feed_of(self, backup)->session.is_open &&
+        HASH_COUNT(feed_of(self, backup)->suspects) < SUSPECTS_MAX;
+}
+
+/*
+ * Find out whether the backup has a released file whose holders are unknown or not all in use. That
+ * follows an import, a restore, or a change of disks.
+ */
+static void
+search(struct journal *self, unsigned backup, struct catalog_redirected *file)
+{
+    const uint64_t holders = journal_set_of_ids(self, file->holders);
+    const bool is_target = rules_redirect_targets(self->conf, file->path, file->size) >> backup & 1;
+    const bool has_absent_holder =
+        (size_t) __builtin_popcountll(holders) < file->holders.length / 4;
+
+    if (!file->is_released || (holders >> backup & 1))
+        return;
+    if (holders == 0)
+        feed_check(self, backup, file->path);
+    if (is_target && has_absent_holder && !file->is_open) {
+        file->is_open = true;
+        redirected_put(self, file);
+    }
+}
+
+bool
+holders_search(struct journal *self)
+{
+    struct redirected_copy copy;
+    bool has_more = false;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        uint64_t *after = &self->redirects->searched[b];
+
+        if (self->backups[b].is_fresh || !holders_may_ask(self, b))
+            continue;
+        for (int i = 0; i < BATCH && *after != UINT64_MAX; i++) {
+            *after =
+                redirected_next(self, false, *after, &copy) ? copy.file.content_id : UINT64_MAX;
+            if (*after != UINT64_MAX)
+                search(self, b, &copy.file);
+        }
+        has_more |= *after != UINT64_MAX;
+    }
+    return has_more;
+}
+
+/* The maps name the backup, and this disk may have content that the other disk lacks. */
+void
+holders_change_disk(struct journal *self, unsigned backup)
+{
+    struct redirected_copy copy = { .file.content_id = 0 };
+
+    handovers_drop(self);
+    while (redirected_next(self, false, copy.file.content_id, &copy))
+        if (copy.file.is_released && catalog_is_holder(copy.file.holders, self->ids[backup]))
+            map_changes(self, copy.path);
+}
+
+/* ---- former holders --------------------------------------------------------------------------- */
+
+void
+holders_drop_soon(struct journal *self, uint64_t content_id)
+{
+    handover_begin(self, content_id);
+    journal_commit_soon(self);
+}
+
+static void
+keep_only_targets(struct journal *self, struct redirected_copy *copy, uint64_t targets)
+{
+    copy->file.holders.length = 0;
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (targets >> b & 1)
+            holders_add(self, copy, b);
+    redirected_put(self, &copy->file);
+}
+
+/* Drop the former holders of a file, if that is its next step. True: the handover goes on. */
+static bool
+drop_former(struct journal *self, struct redirected_copy *copy)
+{
+    const struct offload_facts facts = holders_facts(self, &copy->file);
+    const enum offload_step step = decide_offload(facts);
+
+    if (step == OFFLOAD_RELEASE || journal_is_changing(self, copy->path))
+        return true;
+    if (step == OFFLOAD_DROP_FORMER)
+        keep_only_targets(self, copy, facts.targets);
+    else if (step == OFFLOAD_FORGET)
+        catalog_redirected_forget(self->catalog, copy->path);
+    else
+        return false;
+    redirected_renew_row(self, copy->path);
+    return false;
+}
+
+/* End the findings about content that the backup no longer holds. */
+static void
+clear_former_findings(struct journal *self, unsigned backup)
+{
+    struct catalog_finding finding = { .path = REDIRECTED_DIRECTORY };
+    char owner[PATH_BYTES_MAX + 1];
+
+    while (catalog_finding_next(self->catalog, self->ids[backup], &finding) &&
+        redirected_id(view_of(finding.path)) != 0)
+        if (finding_is_wrong_copy(finding.kind) &&
+            !finding_owner(self, 1 + backup, finding.path, owner))
+            finding_clear(self, 1 + backup, finding.path);
+}
+
+void
+holders_save(struct journal *self)
+{
+    struct handover *handover, *next;
+    struct redirected_copy copy;
+
+    HASH_ITER(hh, self->redirects->handovers, handover, next)
+    {
+        if (!redirected_find(self, handover->content_id, &copy) || !drop_former(self, &copy))
+            handover_end(self, handover->content_id);
+    }
+    for (unsigned b = 0; b < self->backup_count && self->redirects->are_used; b++)
+        clear_former_findings(self, b);
+}

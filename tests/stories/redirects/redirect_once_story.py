@@ -1,0 +1,223 @@
+#!/usr/bin/python3
+"""A target stores redirected content once, and its manifest leads to that content. A second server is the bucket."""
+
+import glob
+import json
+import os
+import shutil
+import signal
+
+import paths  # noqa: F401
+from costs import Meter
+from encryption_story import configure
+from redirect_story import ROOT, await_released, clients_see, extensions, files, rule
+from remote_story import FAR, Worker
+from s3_endpoint import Endpoint
+from s3_story import objects, store
+from support import Site, backup, files_in, has, main, needs_root, replace, same, until
+
+KEPT = "openviking/.knarr-kept/"
+LARGE = "0123456789abcdef" * (1 << 17)
+
+
+def begin(site, *items, targets=("store",), is_encrypted=False):
+    configure(site, *items, agfs={"redirects": [rule(extensions("zip"), *targets)]}, on=is_encrypted)
+    site.start()
+
+
+def write(site, contents):
+    for name, content in contents.items():
+        site.knarr("write", ROOT + name, "-", "--wait", stdin=content.encode())
+    await_released(site, *files(site))
+
+
+def kept(bucket):
+    return sorted(name for name in objects(bucket.target, KEPT) if name)
+
+
+def is_well(site):
+    until(lambda: site.run("status", "--check").returncode == 0, "all is well")
+    site.knarr("verify", "--content")
+    site.knarr("drill", "--all")
+
+
+def stored_once(site, bucket, is_encrypted):
+    begin(site, store(bucket), is_encrypted=is_encrypted)
+    write(site, {"d/first näme.zip": LARGE, "b.zip": LARGE[1:]})
+    before = kept(bucket)
+    assert before[0].endswith("-first_näme.zip"), before
+    bill = bucket.bill(lambda: (site.knarr("mv", ROOT + "d/first näme.zip", ROOT + "d/a.zip"), site.knarr("chmod", "600", ROOT + "d/a.zip"),
+                                site.knarr("mv", ROOT + "d", ROOT + "e"), site.in_sync()), 0)
+    same([request for request in bill.of("PUT", "COPY", "GET") if request.path.endswith("zip")], [])
+    same(kept(bucket), before)
+    write(site, {"b.zip": LARGE[2:]})
+    until(lambda: sum(objects(bucket.target, "").values()) <= 1.05 * 2 * len(LARGE), "the bucket has each file once")
+    is_well(site)
+    site.knarr("sync", "pause", "store")
+    clients_see(site, **{"e/a.zip": LARGE, "b.zip": LARGE[2:]})
+
+
+def without_the_workspace(site, bucket, is_encrypted):
+    contents = {"d/a.zip": LARGE, "b.zip": "small"}
+    begin(site, store(bucket), backup("rest", site.path("rest")), is_encrypted=is_encrypted)
+    write(site, contents)
+    before = kept(bucket)
+    for lost, command in ("data/.knarr", ()), ("data", ("restore",)), ("data/viking", ("restore",)), ("data", ("restore", "--whole")):
+        same(site.stop(), 0)
+        shutil.rmtree(site.path(lost))
+        if command:
+            site.knarr(*command)
+        same(site.on_primary(), [])
+        site.start()
+        site.in_sync()
+        clients_see(site, **contents)
+        is_well(site)
+        same(kept(bucket), before, lost)
+
+
+def without_the_manifest(site, bucket, is_encrypted):
+    begin(site, store(bucket), backup("rest", site.path("rest")), is_encrypted=is_encrypted)
+    write(site, {"a.zip": "only"})
+    for is_restored in False, True:
+        same(site.stop(), 0)
+        for name in objects(bucket.target, "openviking/.knarr-manifest/"):
+            bucket.target.ask("DELETE", "/%s/openviking/.knarr-manifest/%s" % (bucket.bucket, name))
+        if is_restored:
+            shutil.rmtree(site.path("data"))
+            site.run("restore")
+        site.start()
+        await_released(site, "a.zip")
+        clients_see(site, **{"a.zip": "only"})
+        is_well(site)
+
+
+def away_during_a_restore(site, bucket, _):
+    begin(site, store(bucket), backup("rest", site.path("rest")))
+    write(site, {"a.zip": "only"})
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data"))
+    working, bucket.choose_fault = bucket.choose_fault, lambda *_: lambda ask: (403, [], b"")
+    has(site.knarr("restore", code=1), "a.zip")
+    bucket.choose_fault = working
+    site.start()
+    until(lambda: "a.zip" in site.run("verify").stdout.decode(), "the file is reported")
+    site.run("verify", "--repair")
+    clients_see(site, **{"a.zip": "only"})
+
+
+def repaired(site, bucket, is_encrypted):
+    begin(site, store(bucket), backup("disk", site.path("disk")), targets=("store", "disk"), is_encrypted=is_encrypted)
+    write(site, {"a.zip": "right"})
+    for method, body in ("PUT", b"wrong"), ("DELETE", b""):
+        before = kept(bucket)
+        bucket.target.ask(method, "/%s/%s%s" % (bucket.bucket, KEPT, before[0]), body=body)
+        has(site.knarr("verify", "--content", code=1), ROOT + "a.zip")
+        site.knarr("verify", "--repair")
+        assert len(kept(bucket)) == 1 and kept(bucket) != before
+        is_well(site)
+
+
+def new_key(site, bucket, _):
+    begin(site, store(bucket), is_encrypted=True)
+    write(site, {"a.zip": LARGE})
+    before = kept(bucket)
+    same(site.stop(), 0)
+    site.knarr("key", "rotate")
+    site.start()
+    site.knarr("plan", "--apply", "--wait")
+    audit = site.knarr("key", "audit")
+    assert "(retired)" not in audit, audit
+    same([name[:16] for name in kept(bucket)], [before[0][:16]], "the content id")
+    clients_see(site, **{"a.zip": LARGE})
+
+
+def from_openviking(site, bucket, _):
+    names = "a.zip", "b.zip", "c.zip"
+    for name in names:
+        bucket.target.ask("PUT", "/%s/openviking/default/resources/%s" % (bucket.bucket, name), body=name.encode())
+    os.makedirs(site.path("data/viking/default/resources"))
+    replace(site.path("data/viking/default/resources/.redirect.json"),
+            json.dumps({"version": 1, "entries": {name: {"targets": ["store"]} for name in names}}))
+    working = bucket.choose_fault
+    bucket.choose_fault = lambda method, path: (lambda ask: (503, [], b"")) if method == "PUT" else working(method, path)
+    begin(site, store(bucket))
+    has(site.run("mv", ROOT + "a.zip", ROOT + "t.zip").stderr.decode(), "no backup has confirmed")
+    bucket.choose_fault = working
+    site.in_sync()
+    is_well(site)
+    same(kept(bucket), [])
+    site.knarr("sync", "pause", "store")
+    for old, new in ("a.zip", "t.zip"), ("b.zip", "a.zip"), ("t.zip", "b.zip"):
+        site.knarr("mv", ROOT + old, ROOT + new)
+    site.knarr("sync", "resume", "store")
+    site.in_sync()
+    until(lambda: len(kept(bucket)) == 2, "the changed files have moved")
+    same([name for name in objects(bucket.target) if name], ["c.zip"])
+    clients_see(site, **{"a.zip": "b.zip", "b.zip": "a.zip", "c.zip": "c.zip"})
+    is_well(site)
+
+
+def lagging_targets(site):
+    """No checkpoint has written a map. The worker has missed a rename and an overwrite, and answers first."""
+    begin(site, FAR, backup("disk", site.path("disk")), targets=("far", "disk"))
+    worker = Worker(site)
+    write(site, {"a.zip": "renamed", "b.zip": "old"})
+    worker.stop()
+    site.knarr("mv", ROOT + "a.zip", ROOT + "c.zip")
+    site.write(ROOT + "b.zip", "new")
+    until(lambda: not site.on_primary() and site.status("disk")["state"] == "idle", "the disk has all")
+    site.stop(signal.SIGKILL)
+    shutil.rmtree(site.path("data/.knarr"))
+    os.rename(site.path("disk"), site.path("away"))
+    site.start()
+    worker.start()
+    until(lambda: "a.zip" in files(site), "the worker has answered")
+    os.rename(site.path("away"), site.path("disk"))
+    site.in_sync()
+    clients_see(site, **{"b.zip": "new", "c.zip": "renamed"})
+    is_well(site)
+
+
+def without_hard_links(site):
+    needs_root()
+    site.disk("exfat", site.path("stick"))
+    begin(site, backup("store", site.path("stick/b")))
+    write(site, {"a.zip": "only"})
+    before = glob.glob(site.path("stick/b/.knarr-kept/0*"))
+    site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip", "--wait")
+    same((files_in(site.path("stick/b/default")), glob.glob(site.path("stick/b/.knarr-kept/0*"))), ([], before))
+    clients_see(site, **{"b.zip": "only"})
+    is_well(site)
+
+
+def in_bucket(story, is_encrypted=False):
+    def run_story(site):
+        os.mkdir(site.path("bucket"))
+        other = Site(site.programs, site.path("bucket"))
+        try:
+            with Meter(Endpoint(other)) as meter:
+                same(meter.target.ask("PUT", "/" + meter.bucket)[0], 200)
+                story(site, meter, is_encrypted)
+        finally:
+            other.close()
+    return run_story
+
+
+def in_both_forms(sentence, story):
+    return [(sentence + ": plain", in_bucket(story)), (sentence + ": encrypted", in_bucket(story, True))]
+
+
+stories = [
+    *in_both_forms("a bucket has each file once, and a rename moves no content", stored_once),
+    *in_both_forms("a lost catalog and a restore leave the content in its place", without_the_workspace),
+    *in_both_forms("a target that has lost its manifest loses no content", without_the_manifest),
+    *in_both_forms("a repair takes the content from the other target, under a new name", repaired),
+    ("a target that was away during a restore brings its files back", in_bucket(away_during_a_restore)),
+    ("a new key changes no content id", in_bucket(new_key)),
+    ("objects from OpenViking move at their next change", in_bucket(from_openviking)),
+    ("after the loss of the catalog, the newest row of any target counts", lagging_targets),
+    ("a disk without hard links has each file once", without_hard_links),
+]
+
+if __name__ == "__main__":
+    main(stories)
