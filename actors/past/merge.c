@@ -190,7 +190,7 @@ past_merge(const struct past_rows *all, size_t count, const struct history_query
         }
     }
     if (query->is_whole)
-        return version;
+        return (struct past_version){ .row = version.row, .backup = version.backup };
     /* A backup has believed the server's date, and another backup has not. Either may be right. */
     version.has_gap =
         latest != chosen && history_since_ns(latest->last) == latest->last->changed_ns;

@@ -45,6 +45,7 @@ on_message(void *context, const struct message *message, struct texts *texts)
 {
     struct progress *self = context;
     const struct message_past_backup *m = &message->past_backup;
+    const struct earlier_time *time = &self->listing->time;
 
     if (self->page != self->pages->request.list_past.id) { /* a backup may fail between two pages */
         self->listing->is_uncertain |= self->page > 0 && !self->is_covered;
@@ -55,7 +56,7 @@ on_message(void *context, const struct message *message, struct texts *texts)
         return on_entry(self, &message->past_entry, texts);
     if (message->tag != PAST_BACKUP)
         return READ_MALFORMED;
-    self->is_covered |= m->covers;
+    self->is_covered |= m->covers && (!time->is_whole || m->point_ns == time->at_ns);
     if (self->listing->on_backup)
         self->listing->on_backup(self->listing->context,
             &(struct earlier_backup){ texts_add(texts, m->name), texts_add(texts, m->failure),

@@ -15,7 +15,7 @@
 
 static struct {
     struct earlier_time time; /* at_ns 0: the present */
-    struct bytes remarks;     /* why each backup does not cover the time; each with a NUL */
+    struct bytes warnings;    /* why each backup does not cover the time; each with a NUL */
     char last_gap[URI_BYTES_MAX + 1];
     bool is_uncertain, has_gap;
 } past;
@@ -56,25 +56,25 @@ note_backup(void *context, const struct earlier_backup *backup)
     const char *lack = backup->keep_days == 0 ? "keeps no versions; see \"keep_days\" in ov.conf(5)"
         : backup->point_ns == 0               ? "has no versions from before that time"
                                               : "is behind that time. See knarr sync status";
-    char *remark = memory_print("'%s' %s%s", backup->name,
+    char *warning = memory_print("'%s' %s%s", backup->name,
         *backup->failure ? "was not seen: " : lack, backup->failure);
 
     self->backups++;
     self->has_versions |= backup->keep_days > 0;
     self->point_ns = backup->point_ns > self->point_ns ? backup->point_ns : self->point_ns;
     if (*backup->failure)
-        call_notice("%s", remark);
+        call_notice("%s", warning);
     else if (!backup->covers)
-        bytes_add(&past.remarks, (struct view){ remark, strlen(remark) + 1 });
-    free(remark);
+        bytes_add(&past.warnings, (struct view){ warning, strlen(warning) + 1 });
+    free(warning);
 }
 
 static void
-print_remarks(void)
+print_warnings(void)
 {
-    for (size_t at = 0; at < past.remarks.length; at += strlen(past.remarks.at + at) + 1)
-        call_failed("%s", past.remarks.at + at);
-    bytes_free(&past.remarks);
+    for (size_t at = 0; at < past.warnings.length; at += strlen(past.warnings.at + at) + 1)
+        call_failed("%s", past.warnings.at + at);
+    bytes_free(&past.warnings);
 }
 
 static bool
@@ -102,7 +102,7 @@ check_backups(struct knarr *knarr)
     else if (found.backups == 0)
         call_failed("there is no backup that keeps versions; see \"keep_days\" in ov.conf(5)");
     if (!found.has_versions || (past.time.is_whole && found.point_ns == 0)) {
-        print_remarks();
+        print_warnings();
         return false;
     }
     if (past.time.is_whole) {
@@ -168,7 +168,7 @@ note_uncertainty(const struct earlier_listing *listing, const struct knarr_resul
         return;
     past.is_uncertain = true;
     call_failed("no backup reaches that time, so files may be missing or older than asked");
-    print_remarks();
+    print_warnings();
 }
 
 struct visitor {

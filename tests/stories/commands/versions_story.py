@@ -512,7 +512,7 @@ def new_keys(site):
     for content in "plain", "first key":
         site.write("a", content, "--wait")
     same(site.stop(), 0)
-    encrypt(site, keeping(site), legacy_plaintext="allow")
+    encrypt(site, keeping(site), knarr={"legacy_plaintext": "allow"})
     site.start()
     site.knarr("plan", "--apply", "--wait")
     site.write("a", "both keys", "--wait")

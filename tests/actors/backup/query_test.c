@@ -1,0 +1,133 @@
+/* Questions about the past, to an index in memory. Arrivals are times here. */
+
+#include "actors/past/past.h"
+
+#include "tests/check.h"
+
+enum { FILES = 3000 };
+
+static struct manifest manifest;
+static struct history history = { .manifest = &manifest };
+static struct bytes listed;
+
+static void
+begin(void)
+{
+    struct report report;
+
+    manifest_close(&manifest);
+    check(catalog_open_index(&manifest.index, NULL, &report) == DONE);
+    manifest.head =
+        (struct message_segment){ .series = 1, .keep_days = 1, .point_arrival = 1, .point_ns = 1 };
+    history.pending_count = 0;
+}
+
+static struct message_item
+row_of(const char *path, uint64_t time)
+{
+    return (struct message_item){ .path = view_of(path),
+        .seq = time,
+        .changed_ns = time,
+        .arrival = time,
+        .state = ITEM_APPLIED,
+        .series = 1 };
+}
+
+/* Store a row. A row with an end is an old row. */
+static void
+put(const char *path, enum change_kind kind, uint64_t time, uint64_t end)
+{
+    static unsigned count;
+    char *name = end > 0 ? memory_print(OLD_ROWS "/%08u", count++) : view_dup(view_of(path));
+    struct item item = { row_of(name, time), .path = name };
+
+    item.row.kind = kind;
+    item.row.origin = view_of(end > 0 ? path : "");
+    item.row.end_arrival = item.row.end_ns = item.row.end_use_ns = end;
+    manifest_put(&manifest, &item, 0);
+    item_fini(&item);
+}
+
+static bool
+add_path(void *context, const char *path, const struct past_version *version)
+{
+    (void) context;
+    if (version->row) {
+        bytes_add_text(&listed, path);
+        bytes_add_text(&listed, " ");
+    }
+    return true;
+}
+
+/* Return true if a single page has the whole directory, and has these paths. */
+static bool
+lists(const char *directory, uint64_t time, const char *paths)
+{
+    const struct history_query query = { directory, .scope = SCOPE_CHILDREN, .at_ns = time };
+    struct history_page page = { .end = NULL };
+    char after[PATH_BYTES_MAX + 1];
+    bool has_more;
+
+    listed.length = 0;
+    history_page(&history, &query, &page);
+    has_more = past_merge_pages(&page, 1, &query, add_path, NULL, after);
+    history_page_fini(&page);
+    return !has_more && view_is(bytes_view(&listed), paths);
+}
+
+static void
+a_listing_skips_the_trees_of_its_children(void)
+{
+    char path[32];
+
+    begin();
+    put("/a", MKDIR, 10, 0);
+    put("/a-1", PUT, 10, 0);
+    put("/a/\xff\xff", PUT, 10, 0);
+    put("/a0", PUT, 10, 30);
+    put("/a0", REMOVE, 30, 30);
+    for (unsigned i = 0; i < FILES; i++) {
+        snprintf(path, sizeof path, "/a/%08u", i);
+        put(path, PUT, 10, 20);
+        put(path, PUT, 20, 0);
+    }
+    check(lists("/", 9, ""));
+    check(lists("/", 29, "/a /a-1 /a0 "));
+    check(lists("/", 30, "/a /a-1 "));
+}
+
+static void
+a_pending_row_replaces_the_row_of_the_index(void)
+{
+    struct item removed = { row_of("/d/a", 20), .path = (char[]){ "/d/a" } };
+    const struct item new = { row_of("/d/b", 20), .path = (char[]){ "/d/b" } };
+
+    begin();
+    put("/d/a", PUT, 10, 0);
+    put("/d/a", PUT, 10, 20);
+    removed.row.kind = REMOVE;
+    history = (struct history){ &manifest, (const struct item *[]){ &removed, &new }, 2 };
+    check(lists("/d", 19, "/d/a "));
+    check(lists("/d", 20, "/d/b "));
+}
+
+static void
+a_row_of_an_earlier_series_ends_with_that_series(void)
+{
+    begin();
+    put("/a", PUT, 10, 0);
+    manifest.head.series = 2;
+    manifest.head.series_arrival = manifest.head.series_ns = 20;
+    manifest.head.point_arrival = manifest.head.point_ns = 30;
+    check(lists("/", 19, "/a "));
+    check(lists("/", 30, ""));
+}
+
+static const struct test tests[] = {
+    { "a listing skips the trees of its children", a_listing_skips_the_trees_of_its_children },
+    { "a pending row replaces the row of the index", a_pending_row_replaces_the_row_of_the_index },
+    { "a row of an earlier series ends with that series",
+        a_row_of_an_earlier_series_ends_with_that_series },
+};
+
+TEST_MAIN(tests)
