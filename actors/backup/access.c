@@ -346,12 +346,17 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         (struct old_versions){ m->before_ns, m->removes, m->removes ? access->pruned.bytes : 0 };
     if (outcome == DONE && self->phase == CLOSED && m->kind >= ACCESS_LOOKUP)
         outcome = open_for_now(self, fiber, m, report);
+    if (outcome == DONE && (m->kind == ACCESS_LOOKUP || m->kind == ACCESS_READ))
+        outcome = target_resolve(self, fiber, &access->path, report);
     if (outcome == DONE && m->kind < ACCESS_LOOKUP)
         outcome = change(self, access, m, report);
     else if (outcome == DONE && m->kind == ACCESS_LIST)
         outcome = list(self, fiber, access, m, report);
     else if (outcome == DONE && m->kind == ACCESS_PRUNE)
         outcome = versions_prune(self, fiber, &access->pruned, report);
+    else if (outcome == DONE && m->kind == ACCESS_HISTORY)
+        outcome = answers_give(self, fiber, body_view(envelope_body(access->envelope)),
+            &access->body, report);
     else if (outcome == DONE && m->kind == ACCESS_SPACE)
         outcome = measure(backup_place(self, fiber), &access->answer, report);
     else if (outcome == DONE)
@@ -420,13 +425,17 @@ accesses_work(struct backup *self)
         return;
     DL_FOREACH_SAFE(self->accesses, access, next)
     {
-        if (access->is_running || awaits_round(self, access))
+        const bool needs_index = envelope_message(access->envelope)->access.kind == ACCESS_HISTORY;
+
+        if (access->is_running || awaits_round(self, access) ||
+            (needs_index && answers_must_wait(self)))
             continue;
         access->is_running = true;
         fiber_start(&self->readers, access_job, NULL, access);
     }
     if (fibers_resume(&self->readers))
         host_wake_at(self->host, 0);
+    answers_work(self);
     if (self->phase == CLOSED && !self->accesses && backup_has(self, HAS_NO_NETWORK))
         self->args.kind->close(&self->backend);
 }

@@ -117,6 +117,7 @@ close_handle(struct backup *self)
     fibers_cancel(&self->readers);
     scanner_stop(&self->scanner);
     bookmarks_drop(self);
+    manifest_close(&self->answers.manifest);
     verified_copies_fini(&self->versions.verified);
     if (backup_has(self, HAS_NO_NETWORK)) /* the next disk may be another disk */
         self->versions.count_ms = 0;
@@ -246,6 +247,8 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         outcome = claim_check_writer(self, report);
     if (outcome == DONE)
         outcome = open_manifest(self, fiber, report);
+    if (outcome == DONE)
+        outcome = target_open(self, fiber, report);
     if (outcome != DONE) {
         backup_fail(self, report);
         return outcome;
@@ -361,6 +364,8 @@ on_feed(void *arg, struct envelope *envelope)
     head->since = m->since;
     head->cursor = m->cursor;
     self->phase = FOLLOWING;
+    if (m->lists_redirected)
+        target_report_rows(self);
     retries_begin(self);
     rounds_begin(self);
 }
@@ -432,7 +437,7 @@ static void
 backup_after_batch(void *arg)
 {
     struct backup *self = arg;
-    const bool may_open = self->claim && !self->tune.paused;
+    const bool may_open = self->claim && !self->tune.paused && !self->answers.is_opening;
 
     if (host_is_stopping(self->host))
         return;

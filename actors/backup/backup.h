@@ -89,13 +89,10 @@ enum result_kind {
     RESULT_FAILED,     /* a failed path of an earlier session */
     RESULT_TASK,
     RESULT_EXTRA_FILE, /* a file that is set aside */
+    RESULT_REDIRECTED, /* a row of the manifest whose content is here */
 };
 
 enum task_kind {
-    TASK_KEEP,       /* verify the copy at the path, and link the copy to its content id */
-    TASK_VERIFY,     /* verify redirected content, and set wrong bytes aside */
-    TASK_CHECK_FORM, /* CONFLICT: a new copy of redirected content would be encrypted differently */
-    TASK_SWEEP, /* remove redirected content up to `seq` and `mtime_ns`, except the ids in the body */
     TASK_REMOVE,      /* a file without a row, and its empty parents without a row */
     TASK_REMOVE_EMPTY /* the same for an empty directory */
 };
@@ -115,7 +112,8 @@ enum access_kind {
     ACCESS_READ,
     ACCESS_LIST,
     ACCESS_SPACE,
-    ACCESS_PRUNE, /* measure the versions up to `before_ns`; with `removes`, remove them */
+    ACCESS_PRUNE,   /* measure the versions up to `before_ns`; with `removes`, remove them */
+    ACCESS_HISTORY, /* the body is a LIST_PAST, for a SPAN; or an ITEM, for its history_sources() */
 };
 
 enum { ACCESS_READ_MAX = 4 << 20 }; /* bytes of one ACCESS_READ */

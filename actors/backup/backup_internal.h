@@ -15,7 +15,8 @@
  *     whole.c        whole points
  *     history/       earlier rows and content: until the next whole point, or for keep_days
  *     retries.c      failed paths
- *     tasks.c        redirected content, and prunes
+ *     redirect/      the content of redirected files
+ *     tasks.c        prunes
  *     backup_scan.c  compares the place with the manifest
  *     access.c       reads and listings for the server
  *     versions.c     times, hashes and the size of versions
@@ -25,6 +26,7 @@
 #include "actors/backup/history/history.h"
 #include "actors/backup/history/thinning.h"
 #include "actors/backup/manifest.h"
+#include "actors/backup/redirect/target.h"
 #include "actors/backup/transfer/transfer.h"
 #include "backends/place/lifecycle_watch.h"
 #include "backends/place/ownership.h"
@@ -69,7 +71,7 @@ struct job {
     struct item item;           /* the row; at the end also the copy */
     struct item old;            /* of the path, when the job began */
     struct message_offer offer; /* only the flags */
-    struct message_task task;   /* only kind and content id */
+    struct message_task task;   /* only the kind */
     struct row_facts facts;     /* points to the fields above */
     enum outcome (*run)(struct job *, struct report *);
     struct body body;
@@ -83,6 +85,7 @@ struct job {
     bool assumes_no_file;         /* only the index says that the path is free */
     bool has_succession;          /* the history has the old row */
     struct bytes prior; /* for the intake log: the item of the old content, and the content */
+    char *content_path; /* owns that field of the row; or NULL */
     bool is_woken;
     uint64_t etag;                /* the result of the last change */
     struct version_id version_id; /* likewise */
@@ -103,6 +106,7 @@ struct jobs {
     struct job *offered, *unannounced, *announced, *locking, *small, *running, *ended, *sealed;
     struct size_class large[SIZE_CLASSES];
     struct partials partials;
+    struct target target; /* the redirected content of these rows */
     struct path_locks *locks;
     struct fibers fibers;
     size_t running_count, source_count;
@@ -134,17 +138,19 @@ struct rounds {
 struct moment {
     uint64_t seq, wall_ns;      /* as in OFFERED */
     uint64_t arrival, since_ns; /* as in a row */
+    uint64_t end_ns;            /* of the next change; 0: unknown */
 };
 
 struct whole {
-    struct bytes moments;         /* that may become whole points, the oldest first */
-    struct moment reached;        /* the whole point in the head, if this session has reached it */
-    uint64_t newest_seq;          /* of all offered rows */
-    uint64_t least_seq;           /* of a new moment */
-    uint64_t pinned_seq;          /* of the last OFFERED with `pins` */
-    struct message_segment saved; /* the last durable head */
-    bool is_reached, is_saved;    /* a whole point of this session: in the head; durable */
-    bool lacks_room;              /* since the last whole point */
+    struct bytes moments;  /* that may become whole points, the oldest first */
+    struct moment reached; /* the whole point in the head, if this session has reached it */
+    struct moment offered, announced; /* the last moment; the last with only announced rows */
+    uint64_t newest_seq;              /* of all offered rows */
+    uint64_t least_seq;               /* of a new moment */
+    uint64_t pinned_seq;              /* of the last OFFERED with `pins` */
+    struct message_segment saved;     /* the last durable head */
+    bool is_reached, is_saved;        /* a whole point of this session: in the head; durable */
+    bool lacks_room;                  /* since the last whole point */
 };
 
 struct expiry {
@@ -152,6 +158,13 @@ struct expiry {
     uint64_t next_ms;       /* the earliest time for the next reviews; UINT64_MAX: reviews run */
     bool had_secrets;       /* a removed prior is from before the encryption */
     bool may_have_unlisted; /* a crash may have come between a prior and its item */
+};
+
+/* For questions about the past while the place is closed. */
+struct answers {
+    struct manifest manifest;
+    uint64_t close_ms;
+    bool is_opening;
 };
 
 struct claim {
@@ -211,6 +224,7 @@ struct backup {
     struct rounds rounds;
     struct whole whole;
     struct expiry expiry;
+    struct answers answers;
     struct pulls pulls;
     struct retries retries;
     struct prefixes prefixes;
@@ -350,6 +364,7 @@ void content_record(struct job *, struct fingerprint stored);
 /* Each of these sets job->item.copy. */
 enum outcome content_write_inlined(struct job *, struct report *);
 enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);
+enum outcome content_copy(struct job *, const struct item *right, struct report *);
 /* False: the place has no right copy. */
 bool content_reuse(struct job *, enum outcome *, struct report *);
 bool content_can_extend(const struct backup *);
@@ -368,6 +383,7 @@ bool moved_is_possible(const struct job *);                /* the old copy may h
 /* whole.c */
 void whole_begin(struct backup *, uint64_t series); /* before the head gets this series */
 void whole_note_offered(struct backup *, const struct message_offered *);
+void whole_note_change(struct backup *, const struct message_item *); /* when a row is dated */
 /* Call when a row is announced. */
 void whole_note_row(struct backup *, const struct item *old, const struct item *new);
 bool whole_may_skip(const struct backup *, const struct item *old, const struct item *new);
@@ -398,6 +414,12 @@ void record_new_form(struct job *);
 void record_recognize(struct job *, const struct entry *, struct copy *found);
 void record_point(struct backup *); /* put the whole point in force; all rows must be announced */
 
+/* history/answers.c */
+bool answers_must_wait(const struct backup *);
+enum outcome answers_give(struct backup *, struct fiber *, struct view question, struct bytes *body,
+    struct report *);
+void answers_work(struct backup *);
+
 /* history/prior.c */
 /*
  * Before the old copy is destroyed. `is_moved`: the content may be the last copy of a present file.
@@ -415,7 +437,8 @@ enum outcome prior_keep_extra_file(struct job *, const struct item *, struct rep
 bool prior_allows_extension(struct job *);
 /*
  * Make a recorded internal file a prior, in place. The file goes when a whole point has passed the
- * change `until`, and no old row needs the content. Call job_await_index() first.
+ * change `until`, and no old row needs the content. A file of an earlier series is then set
+ * aside. Call job_await_index() first.
  */
 void prior_retire(struct backup *, const struct item *file, uint64_t until);
 enum outcome priors_adopt_unlisted(struct job *,

@@ -55,6 +55,18 @@ on_assess_request(void *arg, struct envelope *envelope)
 }
 
 void
+on_list_catalog(void *arg, struct envelope *envelope)
+{
+    const struct message_list_catalog *m = &envelope_message(envelope)->list_catalog;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r)
+        send_journal(r->router,
+            &(struct message){ .tag = LIST_CATALOG, .list_catalog = { r->number, m->after } },
+            NULL);
+}
+
+void
 on_findings(void *arg, struct envelope *envelope)
 {
     const struct message_findings *m = &envelope_message(envelope)->findings;
@@ -133,6 +145,18 @@ on_prune(void *arg, struct envelope *envelope)
                 .tag = PRUNE_FILES,
                 .prune_files = { .request = r->number, .place = m->backup },
             },
+            NULL);
+}
+
+void
+on_set_aside(void *arg, struct envelope *envelope)
+{
+    const struct message_set_aside *m = &envelope_message(envelope)->set_aside;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && request_paths(r, m->uri, view_of("")))
+        send_journal(r->router,
+            &(struct message){ .tag = SET_ASIDE, .set_aside = { r->number, view_of(r->path) } },
             NULL);
 }
 
