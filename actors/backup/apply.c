@@ -548,8 +548,11 @@ static bool
 has_directory(const struct job *job, const struct occupant *here)
 {
     const struct message_item *old = &job->old.row;
-    const bool is_recorded = old->kind == MKDIR && old->state == ITEM_APPLIED && !old->excluded &&
-        old->mode == job->item.row.mode;
+    /* A full place may have removed the directory without a segment. */
+    const bool has_no_gap = old->seq == job->item.row.seq || old->seq == job->offer.previous_seq ||
+        job->offer.previous_seq == 0;
+    const bool is_recorded = has_no_gap && old->kind == MKDIR && old->state == ITEM_APPLIED &&
+        !old->excluded && old->mode == job->item.row.mode;
 
     if (here->kind == NOT_LOOKED_UP)
         return is_recorded && row_has_applied_predecessor(&job->facts);
