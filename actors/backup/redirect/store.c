@@ -26,6 +26,7 @@ struct search {
     struct item right;  /* the content in the row's form; without a path: none */
     struct entry entry; /* of that file */
     char *broken;       /* a file that is missing, or damaged and set aside; or NULL */
+    bool is_name_free;  /* the last attempt has left an item, but no file */
     bool has_other;     /* in another form, or without a hash to compare */
 };
 
@@ -226,7 +227,10 @@ search_file(struct job *job, struct item *file, struct search *search, struct re
     } else if (copy_has(&file->copy, row->hash) && !search->broken) {
         search->broken = view_dup(file->row.path);
     } else if (is_absent(outcome, report) && !copy_is_known(&file->copy) && job_await_index(job)) {
-        manifest_put_copy(&job->backup->manifest, file->path, NULL);
+        if (view_is(row->content_path, file->path))
+            search->is_name_free = true;
+        else
+            manifest_put_copy(&job->backup->manifest, file->path, NULL);
     }
     return DONE;
 }
@@ -268,29 +272,54 @@ write_content(struct job *job, const struct search *search, const struct occupan
     return content_reuse(job, &outcome, report) ? outcome : content_fetch(job, report);
 }
 
+static void
+remove_broken(struct job *job, const char *path)
+{
+    const struct change removal = { .kind = REMOVE, .path = path, .is_path_clear = true };
+    struct report ignored;
+
+    if (job_change(job, removal, &ignored) == DONE && job_await_index(job))
+        manifest_put_copy(&job->backup->manifest, path, NULL);
+}
+
+/* Hash the new file. Wrong bytes go at once, so that further attempts do not fill the place. */
+static enum outcome
+read_back(struct job *job, const struct copy *content, struct report *report)
+{
+    struct verification verification = { .path = job->content_path, .owner = job->item.path };
+    const enum outcome outcome =
+        verify_copy(job_place(job), &verification, &content->stored, report);
+
+    verification_fini(&verification);
+    record(job, job->content_path, outcome == DONE ? content : NULL);
+    if (is_wrong_copy(outcome, report)) {
+        remove_broken(job, job->content_path);
+        set_content_path(job, NULL);
+    }
+    return outcome;
+}
+
 /* Write a new content file, and read the file back. A failed request may have left a file, too. */
 static enum outcome
 write_file(struct job *job, const struct search *search, const struct occupant *here,
     struct copy *content, struct report *report)
 {
     const struct copy shown = job->item.copy;
-    struct verification verification = { .owner = job->item.path };
     struct item taken = { .path = NULL };
     enum outcome outcome;
 
-    if (redirected_id(job->item.row.content_path) != job->item.row.content_id || search->broken ||
-        manifest_get(&job->backup->manifest, job->content_path, &taken))
+    if (redirected_id(job->item.row.content_path) != job->item.row.content_id ||
+        (!search->is_name_free && manifest_get(&job->backup->manifest, job->content_path, &taken)))
         set_content_path(job, new_path(job, job->item.row.content_id));
     item_fini(&taken);
     job->item.copy.exists = job->assumes_no_file = false;
     outcome = write_content(job, search, here, report);
     *content = job->item.copy;
     job->item.copy = shown;
-    verification.path = job->content_path;
     if (outcome == DONE)
-        outcome = verify_copy(job_place(job), &verification, &content->stored, report);
-    verification_fini(&verification);
-    record(job, job->content_path, outcome == DONE ? content : NULL);
+        outcome = read_back(job, content, report);
+    else if (!search->is_name_free)
+        record(job, job->content_path, NULL);
     job->result.hashed = outcome == DONE;
     job->result.rearranged = outcome == DONE && row_is_comparison(&job->facts) && !here->is_right;
     if (outcome == DONE && here->is_right && !backup_is_bucket(job->backup))
@@ -377,16 +406,6 @@ store(struct job *job, const struct search *search, const struct occupant *here,
     if (outcome == DONE && (storing != STORE_NOTHING || search->has_other))
         job->result.content_id = job->item.row.content_id;
     return outcome;
-}
-
-static void
-remove_broken(struct job *job, const char *path)
-{
-    const struct change removal = { .kind = REMOVE, .path = path, .is_path_clear = true };
-    struct report ignored;
-
-    if (job_change(job, removal, &ignored) == DONE && job_await_index(job))
-        manifest_put_copy(&job->backup->manifest, path, NULL);
 }
 
 enum outcome

@@ -275,7 +275,31 @@ the_intake_log_keeps_the_versions_of_awaited_changes(void)
     end_backup();
 }
 
+/* The server names the worker as a former target, and later as no target. No change follows. */
+static void
+redirected_content_stays_for_the_term(void)
+{
+    struct message_item row = row_at(2, "/x", PUT);
+
+    begin();
+    row.content_id = 2;
+    for (int step = 0; step < 3; step++) {
+        row.position = ++position;
+        row.excluded = step > 0;
+        row.holds = step < 2;
+        offer_row(row, "only", (struct message_offer){ .inlined = step == 0, .evicts = true });
+        check(result_of(position) == DONE);
+        pass_days(3);
+    }
+    check(in_place("grep -qx only .knarr-kept/*"));
+    pass_days(4);
+    check(in_place("! grep -rqx only .knarr-kept"));
+    end_backup();
+}
+
 static const struct test tests[] = {
+    { "redirected content stays for the term, whatever its row says",
+        redirected_content_stays_for_the_term },
     { "the intake log keeps the versions of awaited changes",
         the_intake_log_keeps_the_versions_of_awaited_changes },
     { "a busy path keeps its first and last versions and an hourly point",

@@ -29,11 +29,6 @@ def has_excludes(life, _):
     return any(rule != "none" for rule in model.excludes.values()) or bool(model.targets and model.backups - model.targets)
 
 
-def has_changed_a_redirect(life, _):
-    """The model knows only the present rule. A former rule may have kept a file from a backup."""
-    return any(life.model.backups - set(step[2]) for step in [step for step in life.done if step[0] == "redirect"][:-1])
-
-
 def had_outage_and_new_rule(life, failure):
     return life.has_done("detach", failure.backup) and life.has_done("exclude", failure.backup)
 
@@ -50,8 +45,6 @@ KNOWN = [
     ("--at asks one backup, which may have missed that time", "past differs", has_uninformed_backup),
     ("--at asks one backup, and a rule has kept the file from that backup", "past differs", is_kept_from_a_backup),
     ("--at asks one backup, and fails if that backup has excludes", "past is refused", has_excludes),
-    ("--at asks one backup, which was no target of a former redirect", "past differs", has_changed_a_redirect),
-    ("--at asks one backup, which was no target of a former redirect", "past is refused", has_changed_a_redirect),
 ]
 
 

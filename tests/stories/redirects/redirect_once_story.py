@@ -8,13 +8,14 @@ import shutil
 import signal
 
 import paths  # noqa: F401
-from costs import Meter
+from costs import DENIED, Meter
 from encryption_story import configure
-from redirect_story import ROOT, await_released, clients_see, extensions, files, rule
+from redirect_story import ROOT, await_released, clients_see, extensions, files, has_only, rule
 from remote_story import FAR, Worker
 from s3_endpoint import Endpoint
 from s3_story import objects, store
 from support import Site, backup, files_in, has, main, needs_root, replace, same, until
+from versions_story import moment
 
 KEPT = "openviking/.knarr-kept/"
 LARGE = "0123456789abcdef" * (1 << 17)
@@ -157,6 +158,37 @@ def from_openviking(site, bucket, _):
     is_well(site)
 
 
+def versions(site, bucket, is_encrypted):
+    begin(site, store(bucket, keep_days=30), is_encrypted=is_encrypted)
+    write(site, {"a.zip": "first", "b.zip": "renamed"})
+    before = moment(site)
+    write(site, {"a.zip": "second"})
+    site.knarr("mv", ROOT + "b.zip", ROOT + "c.zip", "--wait")
+    site.knarr("verify", "--content")
+    same((len(kept(bucket)), objects(bucket.target, "openviking/.knarr-prior/")), (3, {}))
+    same([site.knarr("read", ROOT + name, "--at", before) for name in ("a.zip", "b.zip")], ["first", "renamed"])
+
+
+def refused_upload(site, bucket, _):
+    begin(site, store(bucket))
+    working, names = bucket.choose_fault, []
+
+    def refuse(method, path):
+        if method != "PUT" or not path.endswith("zip"):
+            return working(method, path)
+        names.append(path)
+        return lambda ask: DENIED
+
+    bucket.choose_fault = refuse
+    site.write(ROOT + "a.zip", "only")
+    until(lambda: site.run("sync", "retry") and len(names) > 3, "further attempts")
+    same((site.on_primary(), len(set(names))), (["a.zip"], 1))
+    bucket.choose_fault = working
+    site.knarr("sync", "retry")
+    has_only(site, "primary")
+    clients_see(site, **{"a.zip": "only"})
+
+
 def lagging_targets(site):
     """No checkpoint has written a map. The worker has missed a rename and an overwrite, and answers first."""
     begin(site, FAR, backup("disk", site.path("disk")), targets=("far", "disk"))
@@ -212,6 +244,8 @@ stories = [
     *in_both_forms("a lost catalog and a restore leave the content in its place", without_the_workspace),
     *in_both_forms("a target that has lost its manifest loses no content", without_the_manifest),
     *in_both_forms("a repair takes the content from the other target, under a new name", repaired),
+    *in_both_forms("a version stays in place, without a copy", versions),
+    ("a refused upload keeps its name, and the file stays on the primary", in_bucket(refused_upload)),
     ("a target that was away during a restore brings its files back", in_bucket(away_during_a_restore)),
     ("a new key changes no content id", in_bucket(new_key)),
     ("objects from OpenViking move at their next change", in_bucket(from_openviking)),
