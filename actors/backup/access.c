@@ -44,7 +44,7 @@ answer_prune(struct backup *self, const struct access *access, enum outcome outc
 static void
 access_free(struct backup *self, struct access *access)
 {
-    DL_DELETE(self->accesses, access);
+    DL_DELETE(self->accesses.open, access);
     envelope_close(&access->envelope);
     bytes_free(&access->found);
     bytes_free(&access->body);
@@ -57,10 +57,10 @@ access_free(struct backup *self, struct access *access)
 void
 accesses_drop(struct backup *self)
 {
-    while (self->accesses) {
-        answer_prune(self, self->accesses, RETRY,
+    while (self->accesses.open) {
+        answer_prune(self, self->accesses.open, RETRY,
             &(struct report){ CAUSE_BUSY, "the backup has stopped" });
-        access_free(self, self->accesses);
+        access_free(self, self->accesses.open);
     }
 }
 
@@ -169,9 +169,9 @@ struct bookmark {
 static void
 drop_oldest_bookmark(struct backup *self)
 {
-    struct bookmark *bookmark = self->bookmarks;
+    struct bookmark *bookmark = self->accesses.bookmarks;
 
-    DL_DELETE(self->bookmarks, bookmark);
+    DL_DELETE(self->accesses.bookmarks, bookmark);
     names_free(&bookmark->names);
     free(bookmark);
 }
@@ -179,7 +179,7 @@ drop_oldest_bookmark(struct backup *self)
 void
 bookmarks_drop(struct backup *self)
 {
-    while (self->bookmarks)
+    while (self->accesses.bookmarks)
         drop_oldest_bookmark(self);
 }
 
@@ -189,10 +189,10 @@ take_bookmark(struct backup *self, const char *path, const char *after)
 {
     struct names names = { 0 };
 
-    for (struct bookmark *bookmark = self->bookmarks; bookmark; bookmark = bookmark->next)
+    for (struct bookmark *bookmark = self->accesses.bookmarks; bookmark; bookmark = bookmark->next)
         if (strcmp(bookmark->path, path) == 0 && strcmp(bookmark->names.last, after) == 0) {
             names = bookmark->names;
-            DL_DELETE(self->bookmarks, bookmark);
+            DL_DELETE(self->accesses.bookmarks, bookmark);
             free(bookmark);
             break;
         }
@@ -211,8 +211,8 @@ add_bookmark(struct backup *self, const char *path, struct names take)
     bookmark->names = take;
     bookmark->until_ms = clock_ms() + BOOKMARK_MS;
     strcpy(bookmark->path, path);
-    DL_APPEND(self->bookmarks, bookmark);
-    DL_COUNT(self->bookmarks, bookmark, count);
+    DL_APPEND(self->accesses.bookmarks, bookmark);
+    DL_COUNT(self->accesses.bookmarks, bookmark, count);
     if (count > BOOKMARKS_MAX)
         drop_oldest_bookmark(self);
 }
@@ -378,7 +378,7 @@ on_access(void *arg, struct envelope *envelope)
     }
     if (!self->claim)
         self->assigned.backup = m->backup; /* for the answer, without an ASSIGN */
-    DL_APPEND(self->accesses, access);
+    DL_APPEND(self->accesses.open, access);
 }
 
 /*
@@ -402,11 +402,11 @@ accesses_work(struct backup *self)
 {
     struct access *access, *next;
 
-    while (self->bookmarks && self->bookmarks->until_ms <= clock_ms())
+    while (self->accesses.bookmarks && self->accesses.bookmarks->until_ms <= clock_ms())
         drop_oldest_bookmark(self);
     if (self->phase == CLOSING || (self->phase == OPENING && !self->backend))
         return;
-    DL_FOREACH_SAFE(self->accesses, access, next)
+    DL_FOREACH_SAFE(self->accesses.open, access, next)
     {
         const bool needs_index = envelope_message(access->envelope)->access.kind == ACCESS_HISTORY;
 
@@ -414,11 +414,11 @@ accesses_work(struct backup *self)
             (needs_index && answers_must_wait(self)))
             continue;
         access->is_running = true;
-        fiber_start(&self->readers, access_job, NULL, access);
+        fiber_start(&self->accesses.fibers, access_job, NULL, access);
     }
-    if (fibers_resume(&self->readers))
+    if (fibers_resume(&self->accesses.fibers))
         host_wake_at(self->host, 0);
     answers_work(self);
-    if (self->phase == CLOSED && !self->accesses && backup_has(self, HAS_NO_NETWORK))
+    if (self->phase == CLOSED && !self->accesses.open && backup_has(self, HAS_NO_NETWORK))
         self->args.kind->close(&self->backend);
 }

@@ -114,10 +114,10 @@ backup_fail(struct backup *self, const struct report *report)
 static void
 close_handle(struct backup *self)
 {
-    fibers_cancel(&self->readers);
+    fibers_cancel(&self->accesses.fibers);
     scanner_stop(&self->scanner);
     bookmarks_drop(self);
-    manifest_close(&self->answers.manifest);
+    manifest_close(&self->accesses.answers.manifest);
     verified_copies_fini(&self->versions.verified);
     if (backup_has(self, HAS_NO_NETWORK)) /* the next disk may be another disk */
         self->versions.count_ms = 0;
@@ -355,7 +355,7 @@ on_feed(void *arg, struct envelope *envelope)
 
     if (self->phase != OPENING || m->session != self->session)
         return;
-    record_begin(self, m->series);
+    record_begin(self, m);
     whole_begin(self, m->series);
     expiry_begin(self);
     if (head->series != m->series)
@@ -437,7 +437,7 @@ static void
 backup_after_batch(void *arg)
 {
     struct backup *self = arg;
-    const bool may_open = self->claim && !self->tune.paused && !self->answers.is_opening;
+    const bool may_open = self->claim && !self->tune.paused && !self->accesses.answers.is_opening;
 
     if (host_is_stopping(self->host))
         return;
@@ -480,7 +480,7 @@ backup_open(void *arg, struct host *host, const void *backup_args, struct report
     self->jobs.locks = path_locks_new();
     self->jobs.fibers = (struct fibers){ .owner = self, .limit = FIBERS_MAX };
     self->rounds.fibers = (struct fibers){ .owner = self, .limit = 1 };
-    self->readers = (struct fibers){ .owner = self, .limit = READERS_MAX };
+    self->accesses.fibers = (struct fibers){ .owner = self, .limit = READERS_MAX };
     return DONE;
 }
 

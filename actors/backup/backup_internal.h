@@ -144,8 +144,10 @@ struct moment {
 struct whole {
     struct bytes moments;  /* that may become whole points, the oldest first */
     struct moment reached; /* the whole point in the head, if this session has reached it */
+    struct moment first;   /* the first complete moment of a history without a point */
     struct moment offered, announced; /* the last moment; the last with only announced rows */
     uint64_t newest_seq;              /* of all offered rows */
+    uint64_t newest_ns;               /* the latest date of these rows */
     uint64_t least_seq;               /* of a new moment */
     uint64_t pinned_seq;              /* of the last OFFERED with `pins` */
     struct message_segment saved;     /* the last durable head */
@@ -165,6 +167,13 @@ struct answers {
     struct manifest manifest;
     uint64_t close_ms;
     bool is_opening;
+};
+
+struct accesses {
+    struct fibers fibers;
+    struct access *open;        /* not answered yet */
+    struct bookmark *bookmarks; /* of unfinished listings, the oldest first */
+    struct answers answers;
 };
 
 struct claim {
@@ -224,16 +233,13 @@ struct backup {
     struct rounds rounds;
     struct whole whole;
     struct expiry expiry;
-    struct answers answers;
     struct pulls pulls;
     struct retries retries;
     struct prefixes prefixes;
     struct scanner *scanner;
     bool scans_manifest;
     struct version_usage versions;
-    struct fibers readers;
-    struct access *accesses;    /* not answered yet */
-    struct bookmark *bookmarks; /* of unfinished listings, the oldest first */
+    struct accesses accesses;
 };
 
 static inline struct blocking
@@ -400,9 +406,10 @@ void whole_give_up(struct backup *);      /* a prior goes too early */
 void whole_drop_moments(struct backup *); /* only a later state can become a whole point */
 
 /* history/record.c */
-void record_begin(struct backup *, uint64_t series); /* before the head gets this series */
-uint64_t record_use_ns(struct backup *);             /* read the time of use: see thinning.h */
-uint64_t record_arrival(struct backup *);            /* take the next number */
+void record_begin(struct backup *,
+    const struct message_feed *);         /* before the head gets the series */
+uint64_t record_use_ns(struct backup *);  /* read the time of use: see thinning.h */
+uint64_t record_arrival(struct backup *); /* take the next number */
 uint64_t record_since_ns(const struct backup *, uint64_t claimed_ns);
 void record_offer(struct job *); /* date a row when the row arrives */
 /* Before the announcement: keep the path's old row, and complete the new row. */

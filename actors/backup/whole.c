@@ -74,6 +74,7 @@ void
 whole_note_offered(struct backup *backup, const struct message_offered *m)
 {
     struct whole *self = &backup->whole;
+    struct moment moment;
 
     for (const struct job *job = backup->jobs.offered; job; job = job->next)
         if (job->run == apply_row && job->item.row.seq > self->newest_seq)
@@ -84,7 +85,12 @@ whole_note_offered(struct backup *backup, const struct message_offered *m)
         return;
     self->offered = (struct moment){ m->seq, m->wall_ns, record_arrival(backup),
         record_since_ns(backup, m->wall_ns), .end_ns = 0 };
-    add_moment(self, self->offered);
+    moment = self->offered;
+    /* A history begins as early as possible: with the change that has led to its first point. */
+    if (backup->manifest.head.point_arrival == 0 && self->newest_seq == m->seq &&
+        self->newest_ns > 0)
+        moment.since_ns = self->newest_ns;
+    add_moment(self, moment);
     if (m->pins)
         self->pinned_seq = m->seq;
 }
@@ -98,6 +104,8 @@ whole_note_change(struct backup *self, const struct message_item *row)
     size_t count;
     struct moment *moments = moments_of(&self->whole, &count);
 
+    if (self->whole.newest_ns < row->since_ns)
+        self->whole.newest_ns = row->since_ns;
     if (count > 0 && row->seq == moments[count - 1].seq + 1 && moments[count - 1].end_ns == 0)
         moments[count - 1].end_ns = end_ns;
     if (row->seq == head->point_seq + 1 && head->point_end_ns == 0 &&
@@ -165,6 +173,8 @@ whole_advance(struct backup *self)
         self->whole.lacks_room = self->rounds.is_full;
     while (count > 0 && moments[count - 1].seq >= lacking)
         count--;
+    if (count > 0 && head->point_arrival == 0 && self->whole.first.arrival == 0)
+        self->whole.first = moments[0];
     if (count > 0)
         self->whole.reached = moments[count - 1];
     if (count == 0 ||
@@ -290,7 +300,7 @@ void
 whole_drop_moments(struct backup *self)
 {
     self->whole.least_seq = self->whole.newest_seq;
-    self->whole.reached = (struct moment){ .arrival = 0 };
+    self->whole.reached = self->whole.first = (struct moment){ .arrival = 0 };
     drop_moments(&self->whole, 0, self->whole.least_seq);
 }
 

@@ -28,11 +28,11 @@ open_closed_manifest(struct backup *self, struct fiber *fiber, struct report *re
     const struct claim *claim = self->claim;
     const char *id =
         claim->marker.id[0] ? claim->marker.id : claim->places.backups[claim->index].id;
-    struct manifest *manifest = &self->answers.manifest;
+    struct manifest *manifest = &self->accesses.answers.manifest;
     char *path = memory_print("%s/%s", self->args.indexes, id);
     enum outcome outcome = DONE;
 
-    self->answers.is_opening = true;
+    self->accesses.answers.is_opening = true;
     if (self->args.indexes[0] && id[0])
         outcome = manifest_open(manifest, backup_place(self, fiber), path, report);
     if (!manifest->index ||
@@ -42,7 +42,7 @@ open_closed_manifest(struct backup *self, struct fiber *fiber, struct report *re
     }
     if (outcome != DONE)
         manifest_close(manifest);
-    self->answers.is_opening = false;
+    self->accesses.answers.is_opening = false;
     host_wake_at(self->host, 0);
     free(path);
     return outcome;
@@ -51,12 +51,12 @@ open_closed_manifest(struct backup *self, struct fiber *fiber, struct report *re
 void
 answers_work(struct backup *self)
 {
-    if (!self->answers.manifest.index || self->answers.is_opening)
+    if (!self->accesses.answers.manifest.index || self->accesses.answers.is_opening)
         return;
-    if (clock_ms() >= self->answers.close_ms)
-        manifest_close(&self->answers.manifest);
+    if (clock_ms() >= self->accesses.answers.close_ms)
+        manifest_close(&self->accesses.answers.manifest);
     else
-        host_wake_at(self->host, self->answers.close_ms);
+        host_wake_at(self->host, self->accesses.answers.close_ms);
 }
 
 /* ---- the three questions -------------------------------------------------------------------- */
@@ -155,7 +155,7 @@ enum outcome
 answers_give(struct backup *self, struct fiber *fiber, struct view question, struct bytes *body,
     struct report *report)
 {
-    struct history history = { .manifest = self->phase == CLOSED ? &self->answers.manifest
+    struct history history = { .manifest = self->phase == CLOSED ? &self->accesses.answers.manifest
                                                                  : &self->manifest };
     struct item row = { .path = NULL };
     struct message message;
@@ -163,12 +163,12 @@ answers_give(struct backup *self, struct fiber *fiber, struct view question, str
     if (!self->claim || !self->assigned.receives || backup_is_volatile(self))
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s has no manifest",
             self->args.backend.name);
-    while (self->answers.is_opening && !fiber_is_cancelled(fiber))
+    while (self->accesses.answers.is_opening && !fiber_is_cancelled(fiber))
         pool_wait(&(struct waiter){ host_pool(self->host), .fiber = fiber }, clock_ms() + POLL_MS);
     if (fiber_is_cancelled(fiber) ||
         (!history.manifest->index && open_closed_manifest(self, fiber, report) != DONE))
         return RETRY;
-    self->answers.close_ms = clock_ms() + LINGER_MS;
+    self->accesses.answers.close_ms = clock_ms() + LINGER_MS;
     if (item_next(&(struct view){ question.at, question.length }, &row)) {
         add_pending(self, row.row.path, &history);
         history_sources(&history, &row.row, body);

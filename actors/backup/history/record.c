@@ -44,7 +44,7 @@ record_since_ns(const struct backup *self, uint64_t claimed_ns)
 }
 
 void
-record_begin(struct backup *self, uint64_t series)
+record_begin(struct backup *self, const struct message_feed *m)
 {
     struct message_segment *head = &self->manifest.head;
 
@@ -52,7 +52,9 @@ record_begin(struct backup *self, uint64_t series)
         head->keep_days = MAX(head->keep_days, self->args.backend.keep_days);
     if (self->manifest.has_gap) /* the kept points may lack rows */
         head->complete_ns = clock_wall_ns();
-    if (series != head->series && head->number > 0) {
+    if (m->series == head->series && m->whole_seq == head->point_seq && head->point_end_ns == 0)
+        head->point_end_ns = MIN(m->whole_ns, clock_wall_ns());
+    if (m->series != head->series && head->number > 0) {
         head->series_arrival = record_arrival(self);
         head->series_ns = clock_wall_ns();
     }
@@ -303,11 +305,10 @@ end_point(struct backup *self)
 }
 
 /* The first point counts as the end of a day, because the first versions need a base. */
-void
-record_point(struct backup *self)
+static void
+begin_point(struct backup *self, const struct moment *reached)
 {
     struct message_segment *head = &self->manifest.head;
-    const struct moment *reached = &self->whole.reached;
     const bool is_first = head->point_arrival == 0 || head->point_ns < head->complete_ns;
 
     if (!backup_keeps_versions(self) || reached->arrival <= head->point_arrival)
@@ -319,4 +320,12 @@ record_point(struct backup *self)
     head->point_ns = reached->since_ns;
     head->point_end_ns = reached->end_ns;
     head->point_use_ns = is_first ? 0 : head->use_ns;
+}
+
+void
+record_point(struct backup *self)
+{
+    begin_point(self, &self->whole.first);
+    begin_point(self, &self->whole.reached);
+    self->whole.first.arrival = 0;
 }

@@ -106,6 +106,8 @@ size_t reads_for_damage(struct journal *, const char *path, bool has_hash, uint6
 void feed_note_bad_copy(struct journal *, unsigned backup, const char *path, enum finding_kind);
 
 /* pins.c */
+/* Return the time until which the backup's whole point was the state of the primary; or 0. */
+uint64_t feed_whole_until_ns(struct journal *, unsigned backup);
 void on_past_listing(void *, struct envelope *);
 void pins_keep(struct journal *, struct step *); /* before a client's change */
 

@@ -38,6 +38,12 @@ is_present(struct journal *self, unsigned b)
 }
 
 uint64_t
+feed_whole_until_ns(struct journal *self, unsigned b)
+{
+    return is_present(self, b) ? clock_wall_ns() : self->feeds->at[b].record.whole_ns;
+}
+
+uint64_t
 feed_whole_age_ms(struct journal *self, unsigned b)
 {
     const uint64_t whole_ns = self->feeds->at[b].record.whole_ns, now_ns = clock_wall_ns();
@@ -162,10 +168,9 @@ on_past_listing(void *arg, struct envelope *envelope)
     for (unsigned b = 0; b < self->backup_count; b++) {
         const struct place_record *record = &self->feeds->at[b].record;
 
-        message_append(
-            &(struct message){ .tag = REACH,
-                .reach = { self->conf->backups[b].serial, journal_done_seq(self), record->whole_seq,
-                    is_present(self, b) ? UINT64_MAX : record->whole_ns } },
+        message_append(&(struct message){ .tag = REACH,
+                           .reach = { self->conf->backups[b].serial, journal_done_seq(self),
+                               record->whole_seq, feed_whole_until_ns(self, b) } },
             &reaches);
     }
     body_take(&body, &reaches);

@@ -485,6 +485,8 @@ feed_begin_session(struct journal *self, unsigned b, const struct message_follow
                 .series = record->series,
                 .since = record->since,
                 .cursor = record->saved,
+                .whole_seq = record->whole_seq,
+                .whole_ns = feed_whole_until_ns(self, b),
                 .lists_redirected = journal_awaits_manifest(self, b) } },
         NULL);
 }

@@ -457,6 +457,7 @@ def one_was_away(site):
     has(site.refused("ls", "d", "--at", second, "--from", "b"), "no backup reaches", "'b' is behind")
     site.knarr("sync", "resume", "b")
     site.in_sync()
+    same(site.knarr("ls", "d", "--at", first, "--from", "b"), "old\n")
     has(site.refused("ls", "d", "--at", second, "--from", "b"), "d/changed may have had", "d/removed may have had")
     whole = site.run("ls", "d", "--at", second, "--from", "b", "--whole", check=True)
     same((whole.stdout, b"the whole point is from" in whole.stderr), (b"old\n", True))
