@@ -11,11 +11,12 @@
 #include <unistd.h>
 #include <uthash.h>
 
-enum { A_FILE = 0, WITHOUT_ROW = 3, ANNOUNCED = 0, FAILED = 2 };
+enum { A_FILE = 0, WITHOUT_ROW = 3, ANNOUNCED = 0, APPLIED = 1, FAILED = 2 };
 
 struct row {
     UT_hash_handle hh;
     struct message_item item;
+    struct view version_id; /* of the copy */
 };
 
 /* Append the items of a valid segment. */
@@ -72,6 +73,8 @@ replay_items(struct view items)
             row = memory_new(sizeof *row);
             HASH_ADD_KEYPTR(hh, rows, m.item.path.at, m.item.path.length, row);
         }
+        if (m.item.state != ANNOUNCED || m.item.copy != 0)
+            row->version_id = m.item.version_id;
         if (row->item.state == FAILED && m.item.state == ANNOUNCED &&
             row->item.position == m.item.position)
             continue;
@@ -90,6 +93,22 @@ is_whole_file(const struct message_item *item, const struct message_segment *hea
     const bool is_in_series = item->series == head->series || item->series == head->whole_series;
 
     return item->kind == A_FILE && was_current && (item->state == ANNOUNCED || is_in_series);
+}
+
+/* Add the version of an object that the manifest refers to. */
+static void
+add_object_version(struct snapshot *snapshot, const struct row *row)
+{
+    const struct message_item *item = &row->item;
+    struct snapshot_entry entry = { .hash = "-" };
+
+    if (item->copy != 0 && view_begins(item->path, BUCKET_VERSIONS))
+        entry.path = view_dup(item->path);
+    else if (item->state != APPLIED && row->version_id.length > 0)
+        entry.path =
+            memory_print(BUCKET_VERSIONS "%.*s%.*s", VIEW(row->version_id), VIEW(item->path));
+    if (entry.path)
+        snapshot_add(snapshot, &entry);
 }
 
 static void
@@ -113,6 +132,7 @@ add_rows(struct snapshot *snapshot, const char *root, const struct whole_place *
                     .size = item->size,
                     .hash = "-",
                     .mode = !item->excluded && !place->is_ahead });
+        add_object_version(snapshot, row);
         HASH_DEL(rows, row);
         free(row);
     }

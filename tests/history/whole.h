@@ -17,6 +17,7 @@
 
 #define WHOLE "/.knarr-prior/whole"
 #define WHOLE_AFTER_LONE WHOLE "-lone"
+#define BUCKET_VERSIONS "/.knarr-prior/versions/" /* the caller reads the size and the hash */
 #define SEGMENTS "/.knarr-manifest"
 
 struct whole_place {

@@ -1,5 +1,6 @@
 #include "tests/sim/bucket/objects.h"
 
+#include "base/bucket/object_version.h"
 #include "tests/sim/plan/settings.h"
 #include "tests/sim/runtime/arena.h"
 
@@ -12,6 +13,7 @@ enum { DIRECTORY_MODE = 0755, MODE_BITS = 07777 };
 
 struct buckets {
     struct object *first[SCRIPT_BACKUPS_MAX + 1];
+    struct object *newest[SCRIPT_BACKUPS_MAX + 1];
     struct upload *uploads[SCRIPT_BACKUPS_MAX + 1];
 };
 
@@ -50,6 +52,17 @@ objects_find(unsigned place, const char *key)
     return NULL;
 }
 
+struct object *
+objects_find_version(unsigned place, const char *key, const char *id)
+{
+    const uint64_t number = strtoull(id, NULL, 10);
+    struct object *object = buckets->newest[place];
+
+    while (object && object->version_id != number)
+        object = object->earlier;
+    return object && strcmp(object->key, key) == 0 ? object : NULL;
+}
+
 void
 objects_remove(unsigned place, const char *key)
 {
@@ -66,6 +79,9 @@ objects_make(unsigned place, const char *key)
 
     objects_remove(place, key);
     made->key = arena_text(key);
+    made->earlier = buckets->newest[place];
+    made->version_id = made->earlier ? made->earlier->version_id + 1 : 1;
+    buckets->newest[place] = made;
     DL_FOREACH(buckets->first[place], next)
     {
         if (strcmp(next->key, key) > 0)
@@ -99,8 +115,10 @@ object_value(const struct object *object, const char *label)
 bool
 objects_read(unsigned place, const char *path, struct bytes *content)
 {
-    char *key = memory_print(OBJECTS_PREFIX "%s", path);
-    const struct object *object = objects_find(place, key);
+    struct version_id id;
+    char *key = memory_print(OBJECTS_PREFIX "%s", object_version_split(path, &id));
+    const struct object *object =
+        id.text[0] ? objects_find_version(place, key, id.text) : objects_find(place, key);
 
     free(key);
     if (object)

@@ -30,11 +30,14 @@ struct object {
     struct label labels[LABELS_MAX];
     size_t label_count;
     uint64_t made_ns; /* since the epoch */
+    uint64_t version_id;
+    struct object *earlier; /* among all objects that the bucket ever had */
 };
 
 void objects_new(void);
 struct object *objects_first(unsigned place);
-struct object *objects_find(unsigned place, const char *key); /* or NULL */
+struct object *objects_find(unsigned place, const char *key);                         /* or NULL */
+struct object *objects_find_version(unsigned place, const char *key, const char *id); /* or NULL */
 /* Create an empty object.  Replace any object with this key. */
 struct object *objects_make(unsigned place, const char *key);
 void objects_remove(unsigned place, const char *key);

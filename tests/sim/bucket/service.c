@@ -151,10 +151,22 @@ range_take(const char *range, struct view *content)
     return true;
 }
 
+/* Return the present object, or the version that the request names; or NULL. */
+static const struct object *
+object_of(const struct service_request *request)
+{
+    char *id = service_request_value(request, "versionId");
+    const struct object *object = id ? objects_find_version(request->place, request->key, id)
+                                     : objects_find(request->place, request->key);
+
+    free(id);
+    return object;
+}
+
 static void
 get(const struct service_request *request, struct answer *answer)
 {
-    const struct object *object = objects_find(request->place, request->key);
+    const struct object *object = object_of(request);
     const char *range = service_request_header(request, "range");
     char date[DATE_BYTES];
     struct view content;
@@ -222,7 +234,8 @@ answer_of_bucket(const struct service_request *request, struct answer *answer)
     else if (service_request_has(request, "lifecycle"))
         answer_refuse(answer, 404, "NoSuchLifecycleConfiguration");
     else if (service_request_has(request, "versioning"))
-        answer_text(answer, "<VersioningConfiguration/>");
+        answer_text(answer, "<VersioningConfiguration>%s</VersioningConfiguration>",
+            world->settings.has_versioning ? "<Status>Enabled</Status>" : "");
     else
         service_list(request, answer);
 }
@@ -272,4 +285,7 @@ service_answer(const struct service_request *request, struct answer *answer)
         copy(request, answer);
     else
         verbs[request->method](request, answer);
+    if (world->settings.has_versioning && request->key && answer->status < 300 &&
+        object_of(request))
+        answer_field(answer, "x-amz-version-id", "%" PRIu64, object_of(request)->version_id);
 }

@@ -75,19 +75,21 @@ inspect_read(struct keys *keys, unsigned place, const char *path, struct bytes *
     return is_there;
 }
 
+/* Read the plain size and hash of each file whose path has this start. */
 static void
-decrypt_all(struct snapshot *snapshot, unsigned place)
+read_all(struct snapshot *snapshot, unsigned place, const char *start)
 {
-    struct keys *keys = inspect_keys();
+    const bool is_encrypted = settings_encrypts(&world->settings, place);
+    struct keys *keys = is_encrypted ? inspect_keys() : NULL;
 
     for (size_t i = 0; i < snapshot->count; i++) {
         struct snapshot_entry *found = &snapshot->at[i];
         struct bytes content = { 0 };
 
-        if (found->is_directory)
+        if (found->is_directory || !view_begins(view_of(found->path), start))
             continue;
         strcpy(found->hash, "closed");
-        if (keys && inspect_read(keys, place, found->path, &content)) {
+        if ((keys || !is_encrypted) && inspect_read(keys, place, found->path, &content)) {
             found->size = content.length;
             hash_print(content.at ? content.at : "", content.length, found->hash);
         }
@@ -111,7 +113,7 @@ inspect_snapshot(unsigned place, struct snapshot *snapshot)
         sim_disk_snapshot(snapshot, root);
     }
     if (settings_encrypts(&world->settings, place))
-        decrypt_all(snapshot, place);
+        read_all(snapshot, place, "");
 }
 
 static bool
@@ -147,6 +149,8 @@ inspect_whole_point(unsigned place, struct snapshot *snapshot)
         whole_add(snapshot,
             &(struct whole_place){ read_for_whole, &place, last_number(place, SEGMENTS),
                 last_number(place, "/" INTAKE_NAME) > 0 || world->filled >> place & 1 });
+    if (world->settings.has_versioning)
+        read_all(snapshot, place, BUCKET_VERSIONS);
     for (struct snapshot_entry *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
         if (world->needs_migration && strstr(row->path, WHOLE) &&
             settings_is_ruled(&world->settings, row->path))

@@ -239,6 +239,7 @@ choose_service(struct settings *s, struct random *random)
     s->deletes_singly = random_chance(random, 300);
     s->fills_markers = random_chance(random, 300);
     s->part_bytes = PICK(random, 8 << 20, 20000, 3000);
+    s->has_versioning = random_chance(random, 400);
 }
 
 static void

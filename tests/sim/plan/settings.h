@@ -57,7 +57,7 @@ struct settings {
     uint64_t request_faults_per_mille, page_keys, stall_ms, connections;
     uint64_t part_bytes; /* larger files are uploaded in parts of this size */
     enum conditions conditions;
-    bool deletes_singly, fills_markers;
+    bool deletes_singly, fills_markers, has_versioning;
     bool fills_lazily;        /* backups in memory get only new writes */
     uint64_t cache_bytes;     /* their capacity; the least used files are evicted; 0: unlimited */
     unsigned large_per_mille; /* writes of about 1 MiB and more */

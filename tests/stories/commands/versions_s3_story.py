@@ -1,18 +1,18 @@
 #!/usr/bin/python3
-"""`knarr restore --at` with the versions that a bucket keeps itself."""
+"""`knarr restore --at` from buckets with and without versioning."""
 
 import base64
 import hashlib
 import json
 
 import paths  # noqa: F401
+from costs import Meter
 from encryption_story import configure as encrypt
 from page_routes_story import encrypted
-from restore_story import lose_primary
-from s3_story import on, store
+from s3_story import objects, on, store
 from services import Ceph
-from support import content_of, has, main, same, tree, until
-from versions_story import ROOT, files, moment, round_trip, browse_the_past
+from support import content_of, has, main, same
+from versions_story import ROOT, browse_the_past, history, round_trip
 
 VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 LOCK = ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
@@ -29,20 +29,6 @@ def set_up(service, bucket, what, text):
     same(status, 200, body)
 
 
-def long_history(site, service):
-    """The versions of one key fill more than a page of a listing."""
-    site.knarr("put", "-", ROOT + "busy/a", stdin=b"first")
-    site.knarr("put", "-", ROOT + "busy/b", stdin=b"behind the page")
-    before = moment(site)
-    site.knarr("rm", "-r", ROOT + "busy", "--wait")
-    key = "/%s/openviking/default/resources/busy/a" % service.bucket
-    for _ in range(60):
-        same(service.ask("PUT", key, body=b"later")[0], 200)
-    service.ask("DELETE", key)
-    site.knarr("restore", "b", ROOT + "busy", "--at", before)
-    same((files(site)["busy/a"], files(site)["busy/b"]), (b"first", b"behind the page"))
-
-
 def drilled_manifest(site, service):
     site.configure([store(service, "b")])
     site.start()
@@ -54,31 +40,76 @@ def drilled_manifest(site, service):
     site.knarr("drill")
 
 
-def versioned(site, service):
+def copies(service):
+    return objects(service, "openviking/.knarr-prior/")
+
+
+def unversioned(site, service):
     site.configure([store(service, "b", keep_days=7)])
-    has(site.knarr("doctor", code=1), "enable versioning")
+    has(site.knarr("doctor"), "keeps copies of old files for 7 days")
     site.start()
-    until(lambda: "enable versioning" in site.knarr("sync", "status"), "the backup is down, with the reason")
-    set_up(service, service.bucket, "versioning", VERSIONING)
     round_trip(site)
     browse_the_past(site)
-    long_history(site, service)
-    has(site.refused("restore", "b", "--at", "8d"), "keeps versions for 7 days")
-    has(site.refused("prune", "b", "--versions-before", "1d", "--yes"), "lifecycle rule")
-    size = site.status("b")["versions_bytes"]
-    site.knarr("sync", "retry")
-    until(lambda: site.status("b")["versions_bytes"] >= size + 60 * len("later"), "a count finds the foreign versions")
-    size = site.status("b")["versions_bytes"]
-    for method, body in ("PUT", b"later"), ("DELETE", b""):
-        service.ask(method, "/%s/openviking/default/resources/foreign" % service.bucket, body=body)
-    site.knarr("sync", "retry")
-    until(lambda: site.status("b")["versions_bytes"] == size + len("later"), "the next count is exact")
-    site.in_sync()
+    site.knarr("verify", "--content")
+
+
+def versioned(site, service):
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    site.configure([store(service, "b", keep_days=7)])
+    site.start()
+    round_trip(site)
+    browse_the_past(site)
     site.knarr("verify")
+    site.knarr("verify", "--content")
     same(site.stop(), 0)
     has(site.knarr("doctor"), "for ever")
+
+
+def without_copies(site, service):
+    """A PUT, a multipart upload, a new mode and a rename each make a version with an id."""
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    large = b"x" * (9 << 20)
+    with Meter(service) as meter:
+        site.configure([store(meter, "b", keep_days=7)])
+        site.start()
+        for content in b"small", large:
+            site.knarr("put", "-", "a", "--wait", stdin=content)
+        for path in "a", "b":
+            site.write(path, path, "--wait")
+        site.knarr("chmod", "600", "a", "--wait")
+        site.knarr("mv", "b", "a", "--wait")
+        site.knarr("rm", "a", "--wait")
+        assert history(site, "a") == [None, b"b", b"a", b"a", large, b"small"]
+        same([request for request in meter.requests.of("PUT", "COPY", "DELETE")
+              if "knarr-prior" in request.path or "versionId" in request.path], [])
+
+
+def switched(site, service):
+    written = []
+
+    def count_copies():
+        """Restart, and replace the file twice."""
+        before = len(copies(service))
+        site.start()
+        for _ in range(2):
+            written.insert(0, b"version %d" % len(written))
+            site.knarr("put", "-", "a", "--wait", stdin=written[0])
+        same(history(site, "a"), written)
+        site.in_sync()
+        same(site.stop(), 0)
+        return len(copies(service)) - before
+
+    site.configure([store(service, "b", keep_days=7)])
+    same(count_copies(), 1)
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    same(count_copies(), 1, "only the object from before the versioning")
     set_up(service, service.bucket, "lifecycle", LIFECYCLE % 3)
-    has(site.knarr("doctor", code=1), "after 3 days")
+    has(site.knarr("doctor"), "after 3 days", "knarr copies old files")
+    same(count_copies(), 2, "the rule is too short")
+    set_up(service, service.bucket, "lifecycle", LIFECYCLE % 7)
+    same(count_copies(), 0)
+    set_up(service, service.bucket, "versioning", VERSIONING.replace("Enabled", "Suspended"))
+    same(count_copies(), 2)
 
 
 def locked(site, service):
@@ -96,13 +127,13 @@ def locked(site, service):
 
 def first_configuration(site, service):
     s3 = store(service, "b")["s3"]
-    for name, expected in ("plain", None), ("versioned", 30):
+    for name in "plain", "versioned":
         done = site.run("init", "--config", site.path(name), "--dir", site.path("d"), "--port", "0",
                         "--bucket", service.bucket + "/" + name, "--s3-endpoint", s3["endpoint"],
                         "--access-key", s3["access_key"], stdin=s3["secret_key"].encode() + b"\n")
-        same((done.returncode, b"does not keep deleted" in done.stdout), (0, not expected), done.stdout + done.stderr)
+        same(done.returncode, 0, done.stdout + done.stderr)
         (item,) = json.loads(content_of(site.path(name)))["storage"]["agfs"]["backups"]["items"]
-        same(item.get("keep_days"), expected)
+        same(item.get("keep_days"), 30)
         set_up(service, service.bucket, "versioning", VERSIONING)
 
 
@@ -113,8 +144,11 @@ def for_the_page(site, service):
 
 stories = [
     ("the page's routes find and restore a deleted file", on(Ceph, for_the_page)),
-    ("init keeps 30 days only in a bucket with versioning", on(Ceph, first_configuration)),
-    ("a bucket needs versioning, and then its files come back", on(Ceph, versioned)),
+    ("init keeps 30 days in any bucket", on(Ceph, first_configuration)),
+    ("files come back from a bucket without versioning", on(Ceph, unversioned)),
+    ("files come back from a bucket with versioning", on(Ceph, versioned)),
+    ("a versioned bucket copies no old object", on(Ceph, without_copies)),
+    ("versions survive when the versioning or its rule changes", on(Ceph, switched)),
     ("a drill triggers the repair of a bucket's manifest", on(Ceph, drilled_manifest)),
     ("encrypted files come back from a bucket with Object Lock", on(Ceph, locked)),
 ]
