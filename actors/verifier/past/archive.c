@@ -28,6 +28,7 @@ add_backup(struct archive *self, unsigned b)
     backup->keys = form.keys;
     backup->route = (struct proxy_route){ .host = self->host,
         .backup = conf->serial,
+        .is_far = archive_distance(conf) != ON_DISK,
         .silence_ms = SILENCE_MS,
         .first_ticket = FIRST_TICKET + clock_ns() };
     strcpy(backup->route.mailbox, backup_mailbox(conf, name));

@@ -40,6 +40,7 @@ struct download {
     struct source_file source;
     struct content_hash *hash; /* of the first `hashed` bytes that have left */
     uint64_t hashed;
+    bool has_unverified; /* pieces have left before the verification of their source */
     bool was_wrong;
 };
 
@@ -260,7 +261,7 @@ search(struct archive *archive, struct piece_read *read, const struct message_re
     return is_found;
 }
 
-/* Hash a piece that continues the download. False: this is the last piece of wrong content. */
+/* Hash a piece that continues the download. False: earlier pieces are wrong, or may be wrong. */
 static bool
 check_piece(struct download *self, const struct piece_read *read)
 {
@@ -271,8 +272,11 @@ check_piece(struct download *self, const struct piece_read *read)
         self->hash = content_hash_new();
         self->hashed = 0;
     }
-    if (read->offset != self->hashed || read->length == size || read->length == 0)
+    if (read->length == size || read->length == 0)
         return true;
+    if (read->offset != self->hashed) /* a second download may have restarted the hash */
+        return read->failure.cause != CAUSE_DAMAGED || !self->has_unverified || self->was_wrong;
+    self->has_unverified |= !self->source.is_verified;
     content_hash_add(self->hash, read->buffer, read->length);
     self->hashed += read->length;
     return self->hashed < size || is_right(self, self->hash);

@@ -507,6 +507,31 @@ def many_pages(site):
     same(site.knarr("ls", ".", "--at", before).split(), ["d/"])
 
 
+def many_versions(site):
+    """The long name fills a page with fewer versions."""
+    name = "/".join(["x" * 200] * 12)
+    site.configure([keeping(site), backup("c", site.path("c"), keep_days=7)])
+    site.start()
+    for size in range(40):
+        site.write(name, "a" * size, "--wait")
+    same([(v["size"], v["backup"]) for v in versions(site, name)], [(size, "b, c") for size in reversed(range(40))])
+
+
+def read_only(site):
+    needs_no_worker("a running worker prevents the remount")
+    with Mounted(site, "b", 8 << 20):
+        site.configure([keeping(site)])
+        site.start()
+        site.write("a", "1")
+        before = moment(site)
+        site.knarr("rm", "a", "--wait")
+        same(site.stop(), 0)
+        subprocess.run(["mount", "-o", "remount,ro", site.path("b")], check=True)
+        site.start()
+        site.knarr("restore", "--at", before)
+        same(files(site), {"a": b"1"})
+
+
 def new_keys(site):
     site.configure([keeping(site)])
     site.start()
@@ -615,6 +640,8 @@ stories = [
     ("a backup that was away says so, and another backup fills the gap", one_was_away),
     ("empty directories and modes come back", directories),
     ("a listing of many pages has each path once", many_pages),
+    ("a list of many versions has each version once", many_versions),
+    ("a read-only disk gives its versions", read_only),
     ("versions stay readable after encryption and a new key", new_keys),
     ("a full disk names the command that frees the oldest versions", pruned),
     ("a full disk gives up no version", full_disk),
