@@ -65,6 +65,8 @@ on_backup_response(void *arg, struct envelope *envelope)
 {
     const struct message_backup_response *m = &envelope_message(envelope)->backup_response;
     const uint64_t version = read_version(m->size, m->mtime_ns);
+    const struct conf *conf = ((struct router *) arg)->conf;
+    const unsigned b = conf_index_of(conf, m->backup); /* the past may come from the primary, too */
     struct request *r = request_find(arg, m->request);
     struct report report = { .cause = m->cause };
 
@@ -85,7 +87,7 @@ on_backup_response(void *arg, struct envelope *envelope)
                     .version = version,
                     .mode = m->mode,
                     .mtime_ns = m->mtime_ns,
-                    .source = view_of(r->named->name) } },
+                    .source = view_of(b < conf->backup_count ? conf->backups[b].name : "") } },
             envelope_body(envelope));
     }
 }
