@@ -282,7 +282,10 @@ record_recognize(struct job *job, const struct entry *entry, struct copy *found)
 
 /* ---- points --------------------------------------------------------------------------------- */
 
-/* Keep the point that was in force so far, unless its time was too short. */
+/*
+ * Keep the point that was in force so far, unless its time was too short. The last point before
+ * an outage dates that outage, and so gets its first hour in any case.
+ */
 static void
 end_point(struct backup *self)
 {
@@ -300,7 +303,7 @@ end_point(struct backup *self)
             .end_use_ns = now_ns,
             .period_ns = thinning_period_ns(head->point_use_ns, now_ns) } };
 
-    if (point.row.period_ns > 0)
+    if (point.row.period_ns > 0 || !self->whole.is_saved)
         manifest_put_now(&self->manifest, &point);
 }
 
