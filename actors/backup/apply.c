@@ -184,8 +184,10 @@ set_leftover_aside(struct job *job, struct item *leftover, struct report *report
     }
     if (outcome != DONE && !is_absent(outcome, report))
         return outcome;
-    if (job_await_index(job))
+    if (job_await_index(job)) {
+        record_left_behind(self, leftover);
         manifest_put_copy(&self->manifest, path, NULL);
+    }
     for (; strcmp(path, job->item.path) != 0; *strrchr(path, '/') = '\0')
         if (blocking_lookup(job_place(job), &found, report) == DONE && found.entry.is_directory)
             job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
@@ -387,14 +389,21 @@ is_refused_copy(const struct job *job, enum outcome outcome, const struct report
         (outcome == REFUSED || (outcome == RETRY && report->cause == CAUSE_PERMISSION_DENIED));
 }
 
-/* Return true if the copy stays, but old rows would no longer find that copy. */
+/*
+ * Return true if the recorded copy stays, but old rows would no longer find that copy. In an
+ * encrypted place, the server can even give the copy another hash.
+ */
 static bool
-hides_old_version(const struct job *job)
+hides_old_version(const struct job *job, const struct occupant *here)
 {
+    const struct message_item *row = &job->item.row;
     const struct copy *copy = &job->old.copy;
 
-    return backup_keeps_versions(job->backup) && copy_has(copy, job->item.row.hash) &&
-        (!manifest_finds_after(copy, &job->item.row) || copy->chain != job->item.row.chain);
+    if (!backup_keeps_versions(job->backup) || !copy->exists)
+        return false;
+    if (!copy_has(copy, row->hash))
+        return copy_has_same_bytes(copy, &here->copy);
+    return !manifest_finds_after(copy, row) || copy->chain != row->chain;
 }
 
 static enum outcome
@@ -409,7 +418,8 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
     if (here->occupant.kind == A_FILE && row_is_comparison(&job->facts))
         outcome = ask_primary(job, here, PULL_PRESENCE, report);
     if (has_version) {
-        outcome = hides_old_version(job) ? prior_keep_content(job, false, report) : DONE;
+        outcome =
+            hides_old_version(job, &here->occupant) ? prior_keep_content(job, false, report) : DONE;
         if (outcome == DONE)
             outcome = keep_file(job, here, report);
         if (!is_refused_copy(job, outcome, report))

@@ -353,7 +353,7 @@ on_feed(void *arg, struct envelope *envelope)
     struct backup *self = arg;
     struct message_segment *head = &self->manifest.head;
 
-    if (self->phase != OPENING || m->session != self->session)
+    if (self->phase != OPENING || m->session != self->session || m->series == 0)
         return;
     record_begin(self, m);
     whole_begin(self, m->series);

@@ -366,6 +366,17 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
 
 /* ---- content that is already here ---------------------------------------------------------- */
 
+static enum outcome
+verify_other(struct job *job, const struct item *other, struct report *report)
+{
+    struct verification verification = { .path = other->path };
+    const enum outcome outcome =
+        verify_copy(job_place(job), &verification, &other->copy.stored, report);
+
+    verification_fini(&verification);
+    return outcome;
+}
+
 /*
  * Verify the other copy, and link that copy to the job's path. A mode may forbid every read. The
  * link then moves the copy as it is, and no copy is lost.
@@ -378,18 +389,17 @@ link_from(struct job *job, const struct item *other, const struct entry *entry, 
         .path = other->path,
         .to = destination(job),
         .mode = entry->mode };
-    struct verification verification = { .path = other->path };
-    enum outcome outcome = copy_matches_object(&other->copy, entry)
-        ? DONE
-        : verify_copy(job_place(job), &verification, &other->copy.stored, report);
+    const bool trusts_etag = !job->offer.checks && copy_matches_object(&other->copy, entry);
+    enum outcome outcome = trusts_etag ? DONE : verify_other(job, other, report);
 
-    verification_fini(&verification);
     if (outcome == DONE ||
         (report->cause == CAUSE_PERMISSION_DENIED && is_equal && !(entry->mode & 0400)))
         outcome = job_change(job, change, report);
     if (outcome != DONE)
         return outcome;
     job->item.copy = other->copy;
+    if (trusts_etag && job->etag == 0 && verify_other(job, other, report) != DONE)
+        return REFUSED; /* an upload replaces the copy */
     change = content_change(job, entry->size);
     change.kind = CHMOD;
     change.sets_attributes = true;
@@ -445,6 +455,17 @@ is_changing(const struct job *job, const char *path)
     return false;
 }
 
+/* Return true if a foreign object may be at the path. A COPY, unlike a PUT, has no condition. */
+static bool
+may_meet_foreign_object(struct job *job)
+{
+    struct lookup found = { .path = job->item.path, .only_files = true };
+    struct report report;
+
+    return job->assumes_no_file && destination(job) == job->item.path &&
+        !is_absent(blocking_lookup(job_place(job), &found, &report), &report);
+}
+
 bool
 content_reuse(struct job *job, enum outcome *outcome, struct report *report)
 {
@@ -466,7 +487,8 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
         if (*outcome == DONE || !can_serve || path_overlaps(other.row.path, job->item.row.path) ||
             is_changing(job, other.path))
             continue;
-        *outcome = content_copy(job, &other, report);
+        if (!may_meet_foreign_object(job))
+            *outcome = content_copy(job, &other, report);
     }
     bytes_free(&found);
     return *outcome == DONE;

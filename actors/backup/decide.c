@@ -60,11 +60,13 @@ bool
 row_is_done(const struct row_facts *f)
 {
     const bool is_same_row = f->old->row.position == f->row->position &&
-        f->old->row.excluded == f->row->excluded && !f->old->row.holds && !f->row->holds;
+        f->old->row.kind == f->row->kind && f->old->row.excluded == f->row->excluded;
+    const bool is_redirected = f->old->row.holds || f->row->holds;
     const bool must_report_held_file =
         f->row->kind == NO_ROW || (f->row->kind == REMOVE && f->old->copy.exists);
+    const bool needs_work = is_repair(f) || is_redirected || must_report_held_file;
 
-    return row_has_applied_predecessor(f) && is_same_row && !is_repair(f) && !must_report_held_file;
+    return row_has_applied_predecessor(f) && is_same_row && !needs_work;
 }
 
 /* ---- identifying the occupant -------------------------------------------------------------- */
@@ -316,7 +318,7 @@ decide_needs_prior(const struct row_facts *f, const struct whole_facts *whole)
 }
 
 bool
-decide_keeps_version(const struct version_need *f)
+decide_keeps_version(const struct old_copy_facts *f)
 {
     const bool content_stays = f->is_rewritten && (f->can_verify || f->is_repair);
 

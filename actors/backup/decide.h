@@ -142,7 +142,7 @@ bool decide_is_plain_overwrite(const struct row_facts *);
 bool decide_needs_prior(const struct row_facts *, const struct whole_facts *);
 
 /* With keep_days, these facts replace the whole point. */
-struct version_need {
+struct old_copy_facts {
     bool
         has_old_row; /* with the copy's hash; for a repair, apart from rows that only a new key ends */
     bool has_heads;     /* earlier versions may be heads of the copy */
@@ -153,7 +153,7 @@ struct version_need {
 };
 
 /* True if the old copy must stay as a version. */
-bool decide_keeps_version(const struct version_need *);
+bool decide_keeps_version(const struct old_copy_facts *);
 
 /* True if the bucket's own version of an object outlasts the need for a prior. */
 bool decide_trusts_versioning(const struct lifecycle *, uint64_t keep_days);

@@ -233,10 +233,22 @@ note_written(struct manifest *self, const struct message_segment *head, struct v
     self->unsaved_bytes += file.length;
 }
 
+static void
+drop_ready(struct manifest *self, size_t length)
+{
+    struct bytes rest = { NULL, 0, 0 };
+
+    if (length < self->ready.length)
+        bytes_add(&rest, view_after(bytes_view(&self->ready), length));
+    bytes_free(&self->ready);
+    self->ready = rest;
+}
+
 enum outcome
 manifest_write(struct manifest *self, struct blocking place, uint64_t seq, struct report *report)
 {
     const bool ends_sweep = is_sweep_complete(self);
+    const size_t written = self->ready.length; /* jobs may add items during the PUT */
     struct message head = { .tag = SEGMENT, .segment = self->head };
     uint8_t checksum[CONTENT_HASH_BYTES];
     struct bytes file = { NULL, 0, 0 };
@@ -272,8 +284,8 @@ manifest_write(struct manifest *self, struct blocking place, uint64_t seq, struc
     else if (self->ready.length > UNWRITTEN_BYTES_MAX)
         end_sweep(self, true);
     if (outcome == DONE || self->ready.length > UNWRITTEN_BYTES_MAX)
-        bytes_free(&self->ready);
-    self->is_news.ready = outcome != DONE;
+        drop_ready(self, written);
+    self->is_news.ready = outcome != DONE || self->ready.length > 0;
     bytes_free(&file);
     return outcome;
 }

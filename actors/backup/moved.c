@@ -62,6 +62,14 @@ may_be_needed(const struct job *job, const struct copy *copy)
     return false;
 }
 
+/* Return true if the other copy has the same bytes, and does not rely on the job's copy in turn. */
+static bool
+is_safe_twin(const struct job *job, const struct item *other)
+{
+    return copy_has_same_bytes(&other->copy, &job->old.copy) && other->row.state == ITEM_APPLIED &&
+        !job_of_path(job->backup, other->path);
+}
+
 /* Return true if the content has its new name. Both rows of a rename have the same seq. */
 static bool
 has_arrived(const struct job *job)
@@ -76,7 +84,7 @@ has_arrived(const struct job *job)
         is_there |= other.copy.seq == job->item.row.seq &&
             strcmp(other.path, job->item.path) != 0 &&
             copy_has(&other.copy, content_hash_view(job->old.copy.hash)) &&
-            (trusts_rows || copy_has_same_bytes(&other.copy, &job->old.copy));
+            (trusts_rows || is_safe_twin(job, &other));
     bytes_free(&found);
     return is_there;
 }

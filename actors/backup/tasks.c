@@ -29,8 +29,10 @@ remove_file(struct job *job, const char *path, struct report *report)
 
     if (outcome == DONE && job_await_index(job) &&
         manifest_get(&job->backup->manifest, path, &job->old) &&
-        !has_row(&job->old, &job->backup->manifest.head))
+        !has_row(&job->old, &job->backup->manifest.head)) {
+        record_left_behind(job->backup, &job->old);
         manifest_put_copy(&job->backup->manifest, path, NULL);
+    }
     return outcome;
 }
 
@@ -44,13 +46,26 @@ is_wanted_directory(struct job *job, const char *path)
         (manifest_get(manifest, path, &job->old) && has_row(&job->old, &manifest->head));
 }
 
+/* Remove a parent if that is an empty directory. A hostile server may name a path below a file. */
+static bool
+remove_parent(struct job *job, const char *path)
+{
+    struct lookup found = { .path = path };
+    struct report report;
+    const enum outcome outcome = blocking_lookup(job_place(job), &found, &report);
+
+    if (outcome != DONE)
+        return is_absent(outcome,
+            &report); /* a directory without a marker goes with its last object */
+    return found.entry.is_directory && remove_file(job, path, &report) == DONE;
+}
+
 static void
 remove_empty_parents(struct job *job)
 {
     char *path = view_dup(path_parent(job->item.row.path));
-    struct report ignored;
 
-    while (!is_wanted_directory(job, path) && remove_file(job, path, &ignored) == DONE)
+    while (!is_wanted_directory(job, path) && remove_parent(job, path))
         path[path_parent(view_of(path)).length] = '\0';
     free(path);
 }

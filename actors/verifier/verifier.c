@@ -162,7 +162,9 @@ read_job(struct fiber *fiber, void *handle, void *arg, struct report *report)
         .into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES),
         .length = read->length < CHUNK_BYTES ? (size_t) read->length : CHUNK_BYTES,
         .shows_damage = read->shows_damage,
-        .ahead_key = XXH3_64bits(read->wanted.hash, sizeof read->wanted.hash) };
+        .ahead_key = fingerprint_is_known(&read->wanted)
+            ? XXH3_64bits(read->wanted.hash, sizeof read->wanted.hash)
+            : 0 };
     enum outcome outcome;
     struct body body;
 

@@ -170,6 +170,17 @@ send_copy(struct copying *self, const char *id, unsigned number)
     return send_once(self, id, number);
 }
 
+/* Return true if the ETags of source and copy should be equal, and differ: the source may be damaged. */
+static bool
+has_other_md5(const struct copying *self, const char *tag)
+{
+    const char *source = self->copy->tag;
+    const bool are_md5 = source && !strchr(source, '-') && !strchr(tag, '-') &&
+        !object_is_encrypted(&self->job->request);
+
+    return are_md5 && version_of(tag) != version_of(source);
+}
+
 /* Record the copy that the last response confirms. Ceph reports no ETag for a multipart copy. */
 static void
 remember_copy(const struct copying *self)
@@ -182,7 +193,7 @@ remember_copy(const struct copying *self)
     upload_tag(&self->job->request, tag);
     recent_remember(place, copy->to, tag, copy->size);
     if (copy->etag && *tag)
-        *copy->etag = version_of(tag);
+        *copy->etag = has_other_md5(self, tag) ? 0 : version_of(tag);
     if (copy->tag && *tag && !place->is_encrypted &&
         copy->size > (part_bytes < S3_LABEL_MAX ? part_bytes : S3_LABEL_MAX))
         sidecar_copy(self->job, copy, tag);

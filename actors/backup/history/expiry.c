@@ -205,13 +205,18 @@ review_row(struct backup *self, const struct retention *r, const struct item *ol
 
 /* ---- content -------------------------------------------------------------------------------- */
 
-/* Return true if an old row needs the content. A row that has come later has its own copy. */
+/*
+ * Return true if an old row needs the content. Later rows may share the file with the plain name,
+ * even if a crash has lost that claim. Any other file serves only the rows that have come before.
+ */
 static bool
 is_needed_by_row(struct manifest *manifest, const struct item *prior)
 {
+    char name[PRIOR_PATH_BYTES];
+    const bool is_shared = strcmp(prior->path, prior_path(prior->copy.hash, name)) == 0;
     struct item old = { .path = NULL };
     const bool is_needed = (history_row_with(manifest, prior->copy.hash, 0, &old) &&
-                               old.row.arrival <= prior->row.end_arrival) ||
+                               (is_shared || old.row.arrival <= prior->row.end_arrival)) ||
         history_row_of_chain(manifest, prior->copy.chain, &old);
 
     item_fini(&old);

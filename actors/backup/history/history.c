@@ -99,6 +99,36 @@ add_object_versions(struct bytes *found, size_t begin)
     bytes_free(&versions);
 }
 
+/*
+ * Append the copies of a search. If there may be more than the limit, add the copy that has ended
+ * first after the row. That copy has the row's own bytes, whatever a server has sent later.
+ */
+static void
+find_nearest(struct manifest *manifest, struct item_search search, const struct message_item *row,
+    struct bytes *found)
+{
+    struct bytes all = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    uint64_t nearest = UINT64_MAX;
+    size_t end;
+
+    if (catalog_items(manifest->index, &search, found) < search.limit || search.limit == 1)
+        return;
+    end = found->length;
+    search.limit = SIZE_MAX;
+    catalog_items(manifest->index, &search, &all);
+    for (struct view rest = bytes_view(&all); item_next(&rest, &item);) {
+        const uint64_t ended = item_is_prior(&item) ? item.row.end_arrival : ARRIVAL_MAX;
+
+        if (ended < row->end_arrival || ended >= nearest || item.copy.stored.size < row->size)
+            continue;
+        nearest = ended;
+        found->length = end;
+        item_pack(&item, found);
+    }
+    bytes_free(&all);
+}
+
 void
 history_find_content(struct manifest *manifest, const struct message_item *row, size_t limit,
     struct bytes *found)
@@ -118,13 +148,14 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
         if (manifest_get(manifest, path, &present) && present.copy.exists)
             item_pack(&present, found);
     }
-    catalog_items(manifest->index,
-        &(struct item_search){ ITEMS_PRIORS_WITH, .number = manifest_key(row->hash),
+    find_nearest(manifest,
+        (struct item_search){ ITEMS_PRIORS_WITH, .number = manifest_key(row->hash),
             .limit = limit },
-        found);
+        row, found);
     manifest_find(manifest, &wanted, 0, limit, found);
-    catalog_items(manifest->index,
-        &(struct item_search){ ITEMS_CHAIN_COPIES, .number = row->chain, .limit = limit }, found);
+    find_nearest(manifest,
+        (struct item_search){ ITEMS_CHAIN_COPIES, .number = row->chain, .limit = limit }, row,
+        found);
     add_object_versions(found, begin);
     item_fini(&present);
     free(path);

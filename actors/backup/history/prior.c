@@ -74,6 +74,20 @@ serves_for(const struct backup *self, const struct copy *kept, const struct copy
         (new->chain == 0 || new->chain == kept->chain);
 }
 
+static void
+add_suffix(const struct copy *copy, char path[PRIOR_PATH_BYTES + SUFFIX_BYTES])
+{
+    snprintf(path + PRIOR_PATH_BYTES - 1, SUFFIX_BYTES + 1, "-%016" PRIx64,
+        manifest_key(content_hash_view(copy->stored.hash)) ^ copy->chain);
+}
+
+/* Return false at an encrypted worker: only its server says which content a file has. */
+static bool
+can_verify_rows(const struct backup *self)
+{
+    return !self->args.relay || !is_encrypting(&self->args.backend.encrypted);
+}
+
 /* Add the suffix to the name, if other content has that name. */
 static void
 choose_name(struct backup *self, const struct copy *copy,
@@ -83,8 +97,7 @@ choose_name(struct backup *self, const struct copy *copy,
 
     if (backup_keeps_versions(self) && manifest_get(&self->manifest, path, &kept) &&
         !serves_for(self, &kept.copy, copy))
-        snprintf(path + strlen(path), SUFFIX_BYTES + 1, "-%016" PRIx64,
-            manifest_key(content_hash_view(copy->stored.hash)) ^ copy->chain);
+        add_suffix(copy, path);
     item_fini(&kept);
 }
 
@@ -132,6 +145,9 @@ find_prior(struct job *job, struct keeping *keeping, struct report *report)
         &(struct lookup){ .path = keeping->name, .only_files = true }, report);
     keeping->is_new = is_absent(outcome, report) ||
         (outcome == DONE && !is_bucket && !is_listed && is_at_path(job, keeping->old));
+    if (outcome == DONE && keeping->is_new && backup_keeps_versions(job->backup) &&
+        !can_verify_rows(job->backup))
+        add_suffix(&keeping->old->copy, keeping->name);
     return keeping->is_new ? DONE : outcome;
 }
 
@@ -347,13 +363,13 @@ is_version(struct job *job)
     const struct copy *copy = &job->old.copy;
 
     return decide_keeps_version(
-        &(struct version_need){ .has_old_row = has_old_row(&self->manifest, copy, job->is_repair),
+        &(struct old_copy_facts){ .has_old_row = has_old_row(&self->manifest, copy, job->is_repair),
             .has_heads = copy->chain > 0,
             .is_unrecorded = copy->label == LABEL_UNKNOWN,
             .is_rewritten = row->kind == PUT && !row->excluded && copy_has(copy, row->hash) &&
                 manifest_finds_after(copy, row) && copy->chain == row->chain,
             .is_repair = job->is_repair,
-            .can_verify = !self->args.relay || !is_encrypting(&self->args.backend.encrypted) });
+            .can_verify = can_verify_rows(self) });
 }
 
 enum outcome
@@ -384,8 +400,6 @@ prior_keep_extra_file(struct job *job, const struct item *extra, struct report *
 
     if (!backup_keeps_versions(self) || !extra->path || path_is_internal(extra->row.path))
         return DONE;
-    if (extra->row.series != self->manifest.head.series && job_await_index(job))
-        record_left_behind(self, extra);
     return extra->copy.exists ? keep_version(job, extra, report) : DONE;
 }
 

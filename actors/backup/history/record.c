@@ -174,11 +174,12 @@ static void
 follow_present(struct job *job, struct message_item old)
 {
     struct message_item *new = &job->item.row;
-    const bool gives_content_up = old.holds && (!new->holds || old.content_id != new->content_id);
+    const bool changes_file =
+        old.holds != new->holds || (old.holds && old.content_id != new->content_id);
 
     new->chain = chain_of(job, &old);
     /* A worker does not trust the server to send the same content again. */
-    if (is_same_version(&old, new) && !(gives_content_up && job->backup->args.relay)) {
+    if (is_same_version(&old, new) && !(changes_file && job->backup->args.relay)) {
         inherit(new, &old);
         return;
     }

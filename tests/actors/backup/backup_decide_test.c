@@ -111,7 +111,7 @@ facts_of(unsigned flags)
         .inlined = flags & INLINED };
     head = (struct message_segment){ .series = 2,
         .whole_seq = flags & POINT_BEHIND ? 9 : 10,
- .whole_ns = TIME_NS,
+        .whole_ns = TIME_NS,
         .compares = flags & HAD_FILES,
         .since = flags & PASS_HAS_ROW ? 200 : 50,
         .cursor = flags & PASS_RUNS ? 49 : 50 };
@@ -187,7 +187,7 @@ only_a_repeated_row_is_done_at_once(void)
         { SAME_POSITION | OLD_SERIES, false, "a position of another catalog" },
         { SAME_POSITION | FOR_REPAIR, false, "a repair" },
         { SAME_POSITION | EXCLUDED, false, "a new rule" },
-        { SAME_POSITION | TOMBSTONE | NO_COPY, true, "a repeated removal" },
+        { SAME_POSITION | DIRECTORY, false, "a hostile server repeats a position" },
         { SAME_POSITION | TOMBSTONE, false, "a held file is reported again" },
         { SAME_POSITION | WITHOUT_ROW | NO_COPY, false, "an unknown file may be there" },
     };
@@ -323,8 +323,12 @@ an_archived_object_goes_only_if_nothing_is_lost(void)
 static void
 content_that_the_whole_point_may_need_becomes_a_prior(void)
 {
-    static const struct whole_facts none, before_copy = { true, true, 9, 0 }, at_copy = { true, true, 10, 0 }, at_row = { true, true, 20, 0 }, of_old_session = { true, false, 20, 0 };
-    static const struct whole_facts lone = { true, true, 10, 20 }, other_lone = { true, true, 10, 15 }, old_lone = { true, false, 10, 20 };
+    static const struct whole_facts none,
+        before_copy = { true, true, 9, 0 }, at_copy = { true, true, 10, 0 },
+        at_row = { true, true, 20, 0 }, of_old_session = { true, false, 20, 0 };
+    static const struct whole_facts lone = { true, true, 10, 20 },
+                                    other_lone = { true, true, 10, 15 },
+                                    old_lone = { true, false, 10, 20 };
     static const struct {
         const struct whole_facts *whole;
         unsigned flags;
@@ -392,7 +396,8 @@ versioning_replaces_a_copy_only_for_the_whole_term(void)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const struct lifecycle rules = { .versioning = rows[i].versioning, .version_days = rows[i].rule_days };
+        const struct lifecycle rules = { .versioning = rows[i].versioning,
+            .version_days = rows[i].rule_days };
 
         expect(decide_trusts_versioning(&rules, rows[i].keep_days), rows[i].wanted, rows[i].reason);
     }
@@ -438,8 +443,10 @@ static const struct test tests[] = {
         renamed_content_stays_until_the_new_name_has_the_content },
     { "content that the whole point may need becomes a prior",
         content_that_the_whole_point_may_need_becomes_a_prior },
-    { "only a file of the whole point is plainly overwritten", only_a_file_of_the_whole_point_is_plainly_overwritten },
-    { "versioning replaces a copy only for the whole term", versioning_replaces_a_copy_only_for_the_whole_term },
+    { "only a file of the whole point is plainly overwritten",
+        only_a_file_of_the_whole_point_is_plainly_overwritten },
+    { "versioning replaces a copy only for the whole term",
+        versioning_replaces_a_copy_only_for_the_whole_term },
     { "a prior goes after the whole point or in a full place",
         a_prior_goes_after_the_whole_point_or_in_a_full_place },
     { "an archived object goes only if nothing is lost",

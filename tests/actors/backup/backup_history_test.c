@@ -297,7 +297,27 @@ redirected_content_stays_for_the_term(void)
     end_backup();
 }
 
+static void
+a_path_below_a_file_destroys_no_version(void)
+{
+    begin();
+    change("/d/f", "pruned");
+    change("/g", "covered");
+    reported.rows[position].has_ended = false;
+    offer_row(row_at(position, "/g", MKDIR), NULL, plain);
+    check(result_of(position) == DONE);
+    change("/g/x", "junk");
+    check(keeps("covered"));
+    stop_backup();
+    offered_series++;
+    start_backup();
+    prune("/d/f/x");
+    check(in_place("grep -rqx pruned ."));
+    end_backup();
+}
+
 static const struct test tests[] = {
+    { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },
     { "redirected content stays for the term, whatever its row says",
         redirected_content_stays_for_the_term },
     { "the intake log keeps the versions of awaited changes",

@@ -122,7 +122,7 @@ static void
 a_copy_stays_if_an_old_row_may_need_it(void)
 {
     static const struct {
-        struct version_need facts;
+        struct old_copy_facts facts;
         bool stays;
         const char *reason;
     } rows[] = {
