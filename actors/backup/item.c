@@ -213,6 +213,15 @@ item_is_in_whole(const struct item *self, const struct message_segment *head)
         was_current;
 }
 
+bool
+item_is_past(const struct item *self, const struct message_segment *head)
+{
+    const struct message_item *row = &self->row;
+    const bool has_ended = row->end_arrival > 0 && row->end_arrival <= head->point_arrival;
+
+    return row->kind != NO_ROW && has_ended && !item_is_in_whole(self, head);
+}
+
 /*
  * Count unfinished files, except names that the place can never take. ALREADY_EXISTS: the place
  * cannot tell the name from another name.

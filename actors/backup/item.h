@@ -63,6 +63,8 @@ struct view item_origin(const struct item *);
 bool item_is_valid_row(const struct item *, const struct message_segment *head);
 /* True for the files and directories of the last whole point, also for excluded files. */
 bool item_is_in_whole(const struct item *, const struct message_segment *head);
+/* True for a kept row or tombstone that has ended before the last point. */
+bool item_is_past(const struct item *, const struct message_segment *head);
 /* The place lacks the file of the row, and could take the file. */
 bool item_is_lacking(const struct item *);
 

@@ -443,6 +443,8 @@ replay_items(struct manifest *self, struct view items)
     for (; item_next(&rest, &item); length = items.length - rest.length) {
         struct item merged = item;
 
+        if (index_omits(self, &item))
+            continue;
         manifest_get(self, item.path, &old);
         if (item.row.state == ITEM_ANNOUNCED && item.row.series == 0)
             merged.row.series = self->head.series;
@@ -568,6 +570,8 @@ replay_all(struct manifest *self, struct blocking place, struct segment *segment
     if (outcome == DONE && !segment->is_valid && --count > 0)
         outcome = read_segment(place, numbers[count - 1], segment, report);
     first = segment->is_valid ? segment->head.first : numbers[0];
+    if (segment->is_valid)
+        self->newest = segment->head;
     for (size_t i = 0; i < count && outcome == DONE; i++) {
         if (numbers[i] < first)
             continue;
@@ -603,6 +607,7 @@ rebuild(struct manifest *self, struct blocking place, struct segment *segment,
 
     *self = (struct manifest){ .index = self->index,
         .has_segments = true,
+        .omits_past = self->omits_past,
         .head.first = 1,
         .oldest = 1 };
     catalog_items_clear(self->index);

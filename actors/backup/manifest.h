@@ -40,6 +40,7 @@ struct manifest {
     uint64_t doubted_until; /* set by the owner: a drill may have met damage in earlier segments */
     bool has_secrets;     /* set by the owner: old items tell about content that is now encrypted */
     bool may_be_replaced; /* set by the owner: a late request may have replaced a segment */
+    bool omits_past;      /* set by a reader before the opening: see index_omits() */
     bool had_plain;       /* at the opening: old items may tell about former plain copies */
     struct report refusal; /* the place has denied the last check; or an empty text */
 
@@ -48,7 +49,8 @@ struct manifest {
     struct bytes fresh, sealed, ready;    /* packed items, in the order of the drawing */
     struct {
         bool fresh, sealed, ready;
-    } is_news; /* these items need a segment */
+    } is_news;                     /* these items need a segment */
+    struct message_segment newest; /* with omits_past: the head at which the replay will end */
     uint64_t fresh_count;
     uint64_t oldest, obsolete;     /* the segments in this range may be removed */
     uint64_t saved, unsaved_bytes; /* the last segment of the committed index; the later segments */
@@ -152,6 +154,7 @@ enum outcome manifest_save(struct manifest *, struct report *);
 void manifest_remove_obsolete(struct manifest *, struct blocking, uint64_t seq);
 
 /* manifest_index.c, only for manifest.c */
+bool index_omits(const struct manifest *, const struct item *);
 void index_put(struct manifest *, const struct item *, struct view packed, uint64_t due_ms);
 
 bool segment_has_right_checksum(struct view file);

@@ -53,6 +53,22 @@ describe_prior(const struct item *item, struct catalog_item *entry)
     }
 }
 
+/*
+ * Return true if a reader of the present state can do without the item: a row of the past, or kept
+ * content that its hash alone finds. Most items of a long history are of these kinds.
+ */
+bool
+index_omits(const struct manifest *self, const struct item *item)
+{
+    const bool is_whole_version = item->copy.exists && item->copy.chain == 0 && !item->row.moved;
+    char path[PRIOR_PATH_BYTES];
+
+    if (!self->omits_past || self->newest.keep_days == 0)
+        return false;
+    return item_is_past(item, &self->newest) ||
+        (is_whole_version && strcmp(item->path, prior_path(item->copy.hash, path)) == 0);
+}
+
 void
 index_put(struct manifest *self, const struct item *item, struct view packed, uint64_t due_ms)
 {

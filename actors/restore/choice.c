@@ -27,18 +27,6 @@ complete_hash(const struct choice *self, struct message_item *row)
         }
 }
 
-static bool
-has_recorded_copy(const struct attempt *attempt)
-{
-    struct copy_address found[COPIES_MAX];
-    bool has_copy = false;
-
-    for (size_t i = inventory_copies(attempt->run->inventory, AT_PATH, attempt, found); i-- > 0;
-         free(found[i].path))
-        has_copy |= found[i].is_recorded && attempt->run->sources[found[i].source].answers;
-    return has_copy;
-}
-
 /*
  * Restore a file, or verify its content in a drill. For a file outside the sample, a drill believes
  * the manifest.
@@ -51,7 +39,7 @@ bring_file(struct attempt *attempt)
     attempt_fill_row(attempt);
     if (run->destination)
         return destination_put_file(attempt);
-    return (run->stride > 1 && has_recorded_copy(attempt)) || fetch_anywhere(attempt);
+    return (run->stride > 1 && attempt_has_recorded_copy(attempt)) || fetch_anywhere(attempt);
 }
 
 /*
@@ -106,7 +94,7 @@ is_pending(struct choice *self)
 
     for (const struct candidate *candidate = self->all; candidate < self->end; candidate++)
         is_announced |= candidate->row.seq == self->lacking->row.seq && is_on_its_way(candidate);
-    return is_announced && !has_recorded_copy(&self->attempt);
+    return is_announced && !attempt_has_recorded_copy(&self->attempt);
 }
 
 /*
@@ -150,7 +138,7 @@ note_file(const struct choice *self)
 
     summary->found.files++;
     summary->found.bytes += attempt->row.size;
-    if (!run_is_whole(run) && attempt->row.changed_ns > summary->moment_ns)
+    if (!run_is_whole(run) && !run_time(run) && attempt->row.changed_ns > summary->moment_ns)
         summary->moment_ns = attempt->row.changed_ns;
     if (self->was_removed)
         summary_note(run, NOTE_RETURNED, attempt->path, NULL);

@@ -16,13 +16,35 @@ restore_decide_fork(const struct fork_facts *facts)
     return facts->is_related ? FORK_SKIP_CHANGES : FORK_SKIP_BACKUP;
 }
 
+/*
+ * A file that was removed after the whole point returns, as without keep_days. Without a whole
+ * point, the removal may be weeks old. A damaged manifest has no series, but its last point has one.
+ */
+enum row_role
+restore_role(const struct item *item, const struct message_segment *head)
+{
+    struct message_segment at_point = *head;
+
+    at_point.series = head->whole_series;
+    if (item_is_in_whole(item, head))
+        return ROLE_WHOLE;
+    if (!item_is_valid_row(item, head) || item_is_past(item, head) ||
+        (head->series == 0 && history_is_left_behind(&item->row, &at_point)))
+        return ROLE_NONE;
+    return item->row.end_arrival > 0 && head->whole_ns == 0 ? ROLE_STAND_IN : ROLE_LISTED;
+}
+
 enum rank
 restore_rank(const struct rank_facts *facts)
 {
     const bool is_in_base = facts->is_from_base && facts->role == ROLE_WHOLE;
 
-    if (facts->role == ROLE_NONE || facts->is_left_out)
+    if (facts->role == ROLE_EARLIER)
+        return RANK_BASE;
+    if (facts->role == ROLE_NONE || facts->role == ROLE_UNDONE || facts->is_left_out)
         return RANK_NONE;
+    if (facts->role == ROLE_STAND_IN)
+        return RANK_OLDER;
     if (facts->role == ROLE_UNLISTED)
         return RANK_UNLISTED;
     if (facts->is_own_fork && !facts->wants_whole)
@@ -110,9 +132,9 @@ restore_decide_missing(const struct missing_facts *facts)
 }
 
 enum leftover_rule
-restore_leftover_rule(const struct restore_destination *destination)
+restore_leftover_rule(const struct restore_destination *destination, bool is_rewound)
 {
-    if (destination->is_whole)
+    if (destination->is_whole || is_rewound)
         return LEFTOVERS_ASIDE;
     return destination->is_described ? LEFTOVERS_ASIDE_IF_LISTED : LEFTOVERS_STAY;
 }
@@ -120,7 +142,7 @@ restore_leftover_rule(const struct restore_destination *destination)
 bool
 restore_is_complete(const uint64_t notes[NOTE_KINDS])
 {
-    return notes[NOTE_MISSING] == 0 && notes[NOTE_OLDER] == 0;
+    return notes[NOTE_MISSING] == 0 && notes[NOTE_OLDER] == 0 && notes[NOTE_UNCERTAIN] == 0;
 }
 
 bool

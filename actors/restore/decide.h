@@ -25,6 +25,9 @@ enum fork_action { FORK_MERGE, FORK_REFUSE, FORK_SKIP_CHANGES, FORK_SKIP_BACKUP 
 
 enum fork_action restore_decide_fork(const struct fork_facts *);
 
+/* Return the role of a manifest's item in a restore of the newest state. */
+enum row_role restore_role(const struct item *, const struct message_segment *head);
+
 struct rank_facts {
     enum row_role role;
     bool is_left_out;    /* the source is unread, or the row belongs to a skipped fork */
@@ -90,7 +93,7 @@ enum leftover_rule {
     LEFTOVERS_ASIDE,
 };
 
-enum leftover_rule restore_leftover_rule(const struct restore_destination *);
+enum leftover_rule restore_leftover_rule(const struct restore_destination *, bool is_rewound);
 
 /* Return true if every file has come back in its newest version. */
 bool restore_is_complete(const uint64_t notes[NOTE_KINDS]);

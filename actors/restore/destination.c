@@ -21,6 +21,7 @@
 #include "backends/place/walk.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 static struct blocking
 primary_of(const struct restore_run *self, struct fiber *fiber)
@@ -83,6 +84,8 @@ destination_begin(struct restore_run *self, uint64_t needed_bytes, struct report
     primary->answers = true;
     self->number = clock_wall_ns() >> 2;
     destination->passed_seq = destination->is_whole ? self->base->whole_seq + 1 : INT64_MAX;
+    if (run_time(self))
+        destination->passed_seq = MIN(self->point.seq, INT64_MAX - 1) + 1;
     if (has_other_workspace(self))
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "the files at %.200s belong to another workspace. Correct the path, or move them away",
@@ -351,7 +354,7 @@ destination_put_file(struct attempt *attempt)
         return true;
     if (is_occupied ? keep_right_file(attempt, &here) : verify_at_target(attempt, &content_id)) {
         note_redirect(attempt, !is_occupied, content_id);
-    } else if (is_occupied &&
+    } else if (is_occupied && !run_rewinds(attempt->run, attempt->path) &&
         restore_keeps_other_file(attempt->run->destination, attempt->version->mtime_ns,
             here.entry.mtime_ns)) {
         destination_remove_row(attempt->run, attempt->path);
@@ -403,7 +406,7 @@ destination_put_missing(struct attempt *attempt)
             .may_have_copy = attempt->may_have_copy,
             .lacks_backup = run->summary.counts[NOTE_BACKUP] > 0,
             .lacks_size = attempt->version->size > INT64_MAX,
-            .wants_whole = run->destination->is_whole });
+            .wants_whole = run_is_whole(run) || run_rewinds(run, attempt->path) });
     struct catalog_row row;
 
     if (action == MISSING_DROP_ROW) {
@@ -441,7 +444,8 @@ static enum outcome
 handle_leftover(struct restore_run *self, struct walk *walk, struct report *report)
 {
     const struct restore_destination *destination = self->destination;
-    const enum leftover_rule rule = restore_leftover_rule(destination);
+    const enum leftover_rule rule =
+        restore_leftover_rule(destination, run_rewinds(self, walk->path));
     struct catalog_row row;
     enum outcome outcome;
 

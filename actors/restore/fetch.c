@@ -11,11 +11,10 @@
 
 #include "actors/encryption/stream.h"
 #include "actors/restore/decide.h"
-#include "base/names/past.h"
 
 #include <sys/param.h>
 
-enum { PIECE_BYTES = 1 << 20, PAST_VERSIONS_MAX = 256 };
+enum { PIECE_BYTES = 1 << 20 };
 
 struct transfer {
     struct attempt *attempt;
@@ -273,6 +272,65 @@ fetch_from(struct attempt *attempt, const struct copy_address *copy)
 
 /* ---- all copies ---------------------------------------------------------------------------- */
 
+bool
+attempt_has_recorded_copy(const struct attempt *attempt)
+{
+    struct copy_address found[COPIES_MAX];
+    bool has_copy = false;
+
+    for (size_t i = inventory_copies(attempt->run->inventory, AT_PATH, attempt, found); i-- > 0;
+         free(found[i].path))
+        has_copy |= found[i].is_recorded && attempt->run->sources[found[i].source].answers;
+    return has_copy;
+}
+
+/*
+ * Try the content that a backup's history has for the version. A row of an earlier time may have the
+ * hash of a lost key, so the backup's other forms of that change count, too.
+ *
+ * A damaged manifest may have lost the end of a row. So only a base lets such a row take old content.
+ */
+bool
+fetch_kept(struct attempt *attempt, unsigned index)
+{
+    struct restore_source *source = &attempt->run->sources[index];
+    const bool is_earlier = run_rewinds(attempt->run, attempt->path);
+    const bool takes_other_forms =
+        is_earlier && attempt->run->conf->keys && source_tells_past(attempt->run, source);
+    const struct message_item *wanted = attempt->version;
+    struct message_item version = *wanted;
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    bool is_done = false;
+
+    if (!source->manifest.index || (source->has_gap && !attempt->run->base && !is_earlier))
+        return false;
+    version.path = view_of(attempt->path);
+    history_sources(&(struct history){ .manifest = &source->manifest }, &version, &found);
+    attempt->version = &version;
+    attempt_fill_row(attempt);
+    if (version.label != 0 && attempt->row.attributes.length == 0) /* these have a lost key */
+        version.excluded = true;
+    for (struct view rest = bytes_view(&found); !is_done && item_next(&rest, &item);) {
+        if (takes_other_forms)
+            version.hash = item.row.hash;
+        is_done = fetch_from(attempt, &(struct copy_address){ index, item.path, false });
+    }
+    attempt->version = wanted;
+    item_fini(&item);
+    bytes_free(&found);
+    return is_done;
+}
+
+static bool
+fetch_any_kept(struct attempt *attempt)
+{
+    for (unsigned i = SOURCE_BACKUPS; i < attempt->run->source_count; i++)
+        if (fetch_kept(attempt, i))
+            return true;
+    return false;
+}
+
 /*
  * Try the copies that the inventory finds. Mark each source in `tried` that was asked for the path
  * itself.
@@ -289,31 +347,6 @@ fetch_listed(struct attempt *attempt, enum search_scope scope, bool *tried)
 
         is_done = is_done || fetch_from(attempt, &found[i]);
         tried[found[i].source] |= is_own;
-    }
-    return is_done;
-}
-
-/*
- * Try the earlier versions on a backup. A bucket has an overwritten file only among the versions of
- * keep_days.
- */
-static bool
-fetch_past(struct attempt *attempt, unsigned index)
-{
-    const struct restore_source *source = &attempt->run->sources[index];
-    uint64_t at_ns = source->backup->keep_days > 0 ? PAST_NEWEST : 0;
-    bool is_done = false;
-    struct report ignored;
-
-    for (int i = 0; i < PAST_VERSIONS_MAX && at_ns > 0 && source->answers && !is_done; i++) {
-        const struct copy_address copy = { index, past_path(at_ns, attempt->path), false };
-        struct lookup version = { .path = copy.path };
-        const bool is_there =
-            blocking_lookup(source_place(source, attempt->fiber), &version, &ignored) == DONE;
-
-        is_done = is_there && !version.entry.is_directory && fetch_from(attempt, &copy);
-        at_ns = is_there && version.entry.since_ns - 1 < at_ns ? version.entry.since_ns - 1 : 0;
-        free(copy.path);
     }
     return is_done;
 }
@@ -342,15 +375,16 @@ fetch_anywhere(struct attempt *attempt)
     struct restore_run *run = attempt->run;
     bool tried[SOURCE_BACKUPS + BACKUPS_MAX] = { [SOURCE_JOURNAL] = true };
     struct copy_address own = { .path = view_dup(view_of(attempt->path)) };
-    bool is_done = fetch_listed(attempt, AT_PATH, tried);
+    const bool is_replaced = run_rewinds(run, attempt->path) && !attempt_has_recorded_copy(attempt);
+    bool is_done =
+        (is_replaced && fetch_any_kept(attempt)) || fetch_listed(attempt, AT_PATH, tried);
 
     for (; own.source < run->source_count && !is_done; own.source++)
         is_done = !tried[own.source] && fetch_from(attempt, &own);
     free(own.path);
     is_done = is_done || fetch_redirected(attempt) || fetch_listed(attempt, BY_HASH, tried) ||
         (run->conf->keys && fetch_listed(attempt, BY_TIME, tried));
-    for (unsigned i = SOURCE_BACKUPS; i < run->source_count && !is_done; i++)
-        is_done = fetch_past(attempt, i);
+    is_done = is_done || (!is_replaced && fetch_any_kept(attempt));
     if (is_done && !run->is_recheck) {
         run->summary.fetched.files++;
         run->summary.fetched.bytes += attempt->row.size;

@@ -226,6 +226,7 @@ choose_base(struct restore_run *self)
         if (self->base == catalog && passed_seq > 0 && source->floor >= passed_seq)
             source->floor = passed_seq - 1;
     }
+    self->summary.whole_ns = self->base ? self->base->whole_ns : 0;
     if (whole && whole->whole_ns > self->summary.moment_ns)
         self->summary.moment_ns = whole->whole_ns;
 }
@@ -244,7 +245,8 @@ check_sources(const struct restore_run *self, struct report *report)
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct restore_source *source = &self->sources[i];
-        const bool has_manifest = !source->has_gap || source->highest > 0;
+        const bool has_manifest = !source->has_gap || source->highest > 0 ||
+            (run_time(self) && source->manifest.head.arrival > 0);
 
         is_seen |= source->has_rows;
         if (source->has_rows && (has_manifest || !needs_manifest))
@@ -304,7 +306,7 @@ history_choose(struct restore_run *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "no backup that was seen has a whole point. Without --whole, every file that a backup "
             "has comes back");
-    if (!self->base && !self->is_recheck)
+    if (!self->base && !self->is_recheck && !run_rewinds(self, "/"))
         warn_of_filling(self);
     if (self->destination)
         summary_open_log(self);
@@ -373,7 +375,8 @@ history_conclude(struct restore_run *self)
 
         destination->highest_seq = MAX(destination->highest_seq, last_seq_of(source));
         if (source->has_rows &&
-            (source->backup || (destination->is_complete && !destination->is_whole)))
+            (source->backup ||
+                (destination->is_complete && !destination->is_whole && !run_time(self))))
             restored_seq = MAX(restored_seq, MIN(seq, source->limit));
     }
     for (const struct restore_source *source = self->sources;

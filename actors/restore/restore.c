@@ -163,6 +163,8 @@ take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
 
     if (!make_inventory(self, report) || !for_each_backup(self, source_find_unlisted))
         return;
+    if (run_time(self) && !run_check(self, earlier_load(self, fiber, report), report))
+        return;
     self->summary.planned = inventory_measure(self->inventory, &needed_bytes);
     self->summary.planned_ms = clock_ms();
     self->summary.done.files = 0;
@@ -181,10 +183,10 @@ take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
     if (!for_each_path(self, PATHS_ALL) || (self->stride > 1 && !read_sample(self)))
         return;
     self->summary.fetched_ms = clock_ms();
-    if (self->destination)
-        run_check(self, destination_finish(self, fiber, report), report);
-    else
+    if (!self->destination)
         recheck(self, report);
+    else if (for_each_backup(self, earlier_renew_guard))
+        run_check(self, destination_finish(self, fiber, report), report);
 }
 
 static enum outcome

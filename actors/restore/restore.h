@@ -12,6 +12,7 @@
  *
  * The base is the newest complete state: a surviving catalog, or else a whole point. A restore
  * takes the base and all later rows. Only seq orders rows, and only the hash chooses a copy.
+ * Kept versions only supply content, unless the operator asks for an earlier time (earlier.c).
  *
  * A drill is a restore without a destination, and reads neither the primary nor the catalog. A
  * restore keeps no record of its progress: the next run finds the right files on the primary.
@@ -26,6 +27,13 @@ struct conf;
 
 #define RESTORE_LOG "restore.log" /* in .knarr: every path that the last restore has named */
 
+/* The earlier time of a restore with --at. */
+struct restore_time {
+    uint64_t at_ns;   /* 0: the newest state */
+    const char *path; /* of the file or the tree that goes back; "/": all */
+    bool is_whole;    /* only the newest kept point up to the time */
+};
+
 /* The primary and its workspace. The supervisor leaves the struct alone while the actor runs. */
 struct restore_destination {
     const struct backend_kind *kind;
@@ -36,6 +44,8 @@ struct restore_destination {
     struct catalog *catalog; /* NULL: lost. Gets the restored rows, without a commit */
     bool is_described;       /* the catalog is not older than the files of the primary */
     bool is_whole, takes_unlisted;
+    struct restore_time time; /* excludes these two */
+    bool can_rewind; /* the named backup is a bucket whose own versions reach back to the time */
 
     /* Called before the first change. Opens a new catalog, if necessary. */
     enum outcome (*begin)(struct restore_destination *, struct report *);

@@ -5,6 +5,7 @@
  *     sources.c      reads markers, manifests, the catalog and the journal
  *     segments.c     reads a manifest ahead
  *     history.c      which sources belong together, and which rows count
+ *     earlier.c      the rows of an earlier time
  *     inventory.c    the rows and copies of all sources, by path
  *     choice.c       what happens to one path
  *     fetch.c        finds and verifies content
@@ -16,7 +17,7 @@
 #define ACTORS_RESTORE_RESTORE_INTERNAL_H
 
 #include "actors/backup/backup.h"
-#include "actors/backup/item.h"
+#include "actors/backup/history/query.h"
 #include "actors/catalog/catalog.h"
 #include "actors/restore/restore.h"
 #include "actors/verifier/proxy.h"
@@ -50,10 +51,25 @@ struct restore_source {
     uint64_t excluded_seq;        /* of its newest excluded file that the named backup gets */
     uint64_t floor;               /* the base knows the changes up to this seq */
     uint64_t limit;               /* later changes belong to a fork */
+
+    struct manifest manifest; /* stays open for kept versions, and for an earlier time */
+
+    /* Only for an earlier time. */
+    struct report guard_refusal; /* the guard does not fit the key; or an empty text */
+    bool is_rewound;             /* reads show the bucket of that time */
+    uint64_t idle_until_ns;      /* no change has followed the rewound manifest before this time */
 };
 
 /* What a source says about a row, and about the row's file. */
-enum row_role { ROLE_NONE, ROLE_UNLISTED, ROLE_LISTED, ROLE_WHOLE };
+enum row_role {
+    ROLE_NONE,
+    ROLE_UNLISTED,
+    ROLE_LISTED,
+    ROLE_WHOLE,
+    ROLE_STAND_IN, /* has ended, and only stands in for a successor without content */
+    ROLE_EARLIER,  /* was in force at the time of --at */
+    ROLE_UNDONE,   /* any other row of a path that goes back to that time */
+};
 enum presence { COPY_ABSENT, COPY_POSSIBLE, COPY_RECORDED };
 
 /* Orders the rows of a path, before seq does. */
@@ -104,6 +120,7 @@ enum note_kind {
     NOTE_KEY,
     NOTE_MISSING,
     NOTE_OLDER,
+    NOTE_UNCERTAIN,
     NOTE_FAULTS, /* the kinds above fail the command */
     NOTE_DAMAGED = NOTE_FAULTS,
     NOTE_ARCHIVED,
@@ -114,6 +131,8 @@ enum note_kind {
     NOTE_SET_ASIDE,
     NOTE_UNKNOWN,
     NOTE_PENDING,
+    NOTE_WITHHELD,
+    NOTE_REKEYED,
     NOTE_KINDS
 };
 
@@ -126,7 +145,7 @@ struct summary {
     json_t *names[NOTE_KINDS];    /* the first few */
     struct amount planned, done;  /* the progress */
     struct amount found, fetched; /* all files of the result; the files that were read for it */
-    uint64_t moment_ns;
+    uint64_t moment_ns, whole_ns;
     uint64_t began_ms, planned_ms, fetched_ms; /* the start, and the ends of two steps */
     int log;                                   /* RESTORE_LOG, or -1 */
     uint64_t log_bytes, name_bytes;
@@ -147,6 +166,8 @@ struct restore_run {
         *base;         /* each may be NULL; `line` has the latest history */
     uint64_t fork_seq; /* of the merged fork; else UINT64_MAX */
     struct inventory *inventory;
+    struct history_point point; /* the base of an earlier time */
+    bool has_right_key;         /* the key has opened a file, although a guard is foreign */
 
     struct fibers steps, jobs; /* the first kind starts the second */
     struct waiter waiter;      /* of the steps */
@@ -184,6 +205,30 @@ run_is_whole(const struct restore_run *self)
     return self->destination && self->destination->is_whole;
 }
 
+/* Return the time of --at, or NULL. */
+static inline const struct restore_time *
+run_time(const struct restore_run *self)
+{
+    return self->destination && self->destination->time.at_ns > 0 ? &self->destination->time : NULL;
+}
+
+/* Return true if the path goes back to an earlier time. */
+static inline bool
+run_rewinds(const struct restore_run *self, const char *path)
+{
+    const struct restore_time *time = run_time(self);
+
+    return time &&
+        (strcmp(path, time->path) == 0 || path_is_under(view_of(path), view_of(time->path)));
+}
+
+/* Return true if the backup may say what the files of the earlier time were. */
+static inline bool
+source_tells_past(const struct restore_run *run, const struct restore_source *source)
+{
+    return source->has_rows && (!run->named || source == run->named);
+}
+
 /* restore.c. Any outcome but DONE ends the run. True: the run goes on. */
 bool run_check(struct restore_run *, enum outcome, const struct report *);
 
@@ -192,12 +237,12 @@ enum outcome sources_open(struct restore_run *, struct view preferred, struct re
 void sources_close(struct restore_run *);
 fiber_job source_load, source_find_unlisted;
 enum outcome sources_load_catalog(struct restore_run *, struct report *);
+void source_add_earlier(struct restore_run *, struct restore_source *, const struct message_item *);
 /* After a failed request: wait a moment, or give the source up. Start with *until_ms 0. */
 bool source_await_retry(struct restore_run *, struct restore_source *, struct fiber *,
     uint64_t *until_ms, const struct report *);
 
 /* segments.c: as manifest_open(). */
-struct manifest;
 enum outcome segments_read(const struct restore_source *, struct fiber *, const char *index,
     struct manifest *, struct report *);
 
@@ -205,6 +250,11 @@ enum outcome segments_read(const struct restore_source *, struct fiber *, const 
 enum outcome history_choose(struct restore_run *, struct report *); /* sets `line` and `base` */
 enum rank history_rank(const struct restore_run *, unsigned source, uint64_t seq, enum row_role);
 void history_conclude(struct restore_run *); /* sets the destination's marker */
+
+/* earlier.c */
+enum outcome earlier_load(struct restore_run *, struct fiber *, struct report *);
+struct history_span earlier_span(const struct restore_run *, struct restore_source *);
+fiber_job earlier_renew_guard; /* replaces a source's foreign guard, so that the backup goes on */
 
 /* inventory.c. A failure ends the run. */
 /* PATHS_LATER, children first: the directories of a restore, or the sample of a drill. */
@@ -239,7 +289,9 @@ fiber_job choice_make;
 
 /* fetch.c. True: the content is verified, and the attempt has its row. */
 bool fetch_from(struct attempt *, const struct copy_address *);
+bool fetch_kept(struct attempt *, unsigned source);
 bool fetch_anywhere(struct attempt *);
+bool attempt_has_recorded_copy(const struct attempt *);
 void attempt_fill_row(struct attempt *); /* sets the row from the version */
 
 /* destination.c */

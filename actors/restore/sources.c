@@ -5,10 +5,10 @@
 #include "actors/restore/restore_internal.h"
 
 #include "actors/backup/intake/intake.h"
-#include "actors/backup/manifest.h"
 #include "actors/encryption/form.h"
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
+#include "actors/restore/decide.h"
 #include "backends/place/aside.h"
 #include "backends/place/walk.h"
 #include "base/names/uri.h"
@@ -96,9 +96,11 @@ void
 sources_close(struct restore_run *self)
 {
     for (struct restore_source *source = self->sources; source < self->sources + self->source_count;
-         source++)
+         source++) {
+        manifest_close(&source->manifest);
         if (source->place.backend)
             source->place.kind->close(&source->place.backend);
+    }
 }
 
 /* Stop asking a backup, and warn once. */
@@ -156,6 +158,8 @@ add_row(struct restore_run *self, struct restore_source *source, struct message_
     char *path;
 
     assert(presence != COPY_RECORDED || source->backup); /* only a manifest records a copy */
+    if (presence == COPY_RECORDED && source->is_rewound) /* a copy exists only now, or only then */
+        presence = COPY_POSSIBLE;
     if (path_flaw(row.path) || row.path.length == 1 || row.seq > SEQ_MAX)
         return;
     path = view_dup(row.path);
@@ -167,19 +171,28 @@ add_row(struct restore_run *self, struct restore_source *source, struct message_
     row.attributes = attributes_view(&attributes);
     if (row.kind == NO_ROW || path_is_internal(row.path))
         role = ROLE_NONE;
-    if (role != ROLE_NONE && row.seq > source->highest)
+    if (role != ROLE_NONE && role != ROLE_EARLIER && row.seq > source->highest)
         source->highest = row.seq;
+    if (role != ROLE_NONE && role != ROLE_EARLIER && run_rewinds(self, path))
+        role = ROLE_UNDONE;
     inventory_add_row(self->inventory, (unsigned) (source - self->sources), row, role, presence,
         at);
     free(path);
 }
 
-static enum row_role
-role_of(const struct item *item, const struct message_segment *head)
+void
+source_add_earlier(struct restore_run *self, struct restore_source *source,
+    const struct message_item *row)
 {
-    return item_is_in_whole(item, head) ? ROLE_WHOLE
-        : item_is_valid_row(item, head) ? ROLE_LISTED
-                                        : ROLE_NONE;
+    add_row(self, source, *row, ROLE_EARLIER, COPY_ABSENT, NULL);
+}
+
+/* Return true if only the history needs the item. fetch_kept() finds such content in the index. */
+static bool
+is_only_history(const struct item *item, const struct message_segment *head)
+{
+    return head->keep_days > 0 && item_is_prior(item) && !item->row.moved &&
+        restore_role(item, head) == ROLE_NONE;
 }
 
 static enum presence
@@ -244,7 +257,7 @@ add_item(struct restore_run *self, struct restore_source *source, const struct i
     const struct message_segment *head)
 {
     const struct copy *copy = &item->copy;
-    const enum row_role role = role_of(item, head);
+    const enum row_role role = restore_role(item, head);
     struct message_item row = item->row;
     uint8_t hash[CONTENT_HASH_BYTES];
     char prior[PRIOR_PATH_BYTES];
@@ -294,7 +307,7 @@ read_marker(struct restore_run *self, struct restore_source *source, struct fibe
     if (marker->id[0] ||
         (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_DAMAGED))
         return outcome;
-    if (source == self->named && run_takes_unlisted(self))
+    if (source == self->named && (run_takes_unlisted(self) || run_time(self)))
         return DONE;
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
         "%.200s has no marker of a backup. Is its disk mounted? If files are there: knarr restore "
@@ -311,6 +324,8 @@ add_items(struct restore_run *self, struct restore_source *source, struct fiber 
 
     while (self->outcome == DONE && manifest_next_page(manifest, &pages)) {
         while (item_pages_next(&pages)) {
+            if (is_only_history(&pages.item, &manifest->head))
+                continue;
             self->summary.done.files += source == &self->sources[SOURCE_BACKUPS];
             add_item(self, source, &pages.item, &manifest->head);
             add_object_version(self, source, &pages.item);
@@ -331,18 +346,22 @@ read_manifest(struct restore_run *self, struct restore_source *source, struct fi
     struct report *report)
 {
     const bool has_secrets = self->conf->primary.is_encrypted && !source->backup->is_encrypted;
-    struct manifest manifest = { .index = NULL };
-    const enum outcome outcome =
-        segments_read(source, fiber, has_secrets ? NULL : "", &manifest, report);
+    struct manifest *manifest = &source->manifest;
+    const struct message_segment *head = &manifest->head;
+    enum outcome outcome;
 
-    source->has_gap = manifest.head.series == 0 || manifest.head.whole_seq > SEQ_MAX;
+    manifest_close(manifest);
+    manifest->omits_past = !run_time(self);
+    outcome = segments_read(source, fiber, has_secrets ? NULL : "", manifest, report);
+    source->has_gap = head->series == 0 || head->whole_seq > SEQ_MAX;
     if (outcome == DONE) {
-        source->is_filling = !source->has_gap && manifest.head.cursor < manifest.head.since;
-        source->whole_ns = source->has_gap ? 0 : manifest.head.whole_ns;
-        source->highest = source->whole_seq = source->whole_ns ? manifest.head.whole_seq : 0;
-        add_items(self, source, fiber, &manifest);
+        source->is_filling = !source->has_gap && head->cursor < head->since;
+        source->whole_ns = source->has_gap ? 0 : head->whole_ns;
+        source->highest = source->whole_seq = source->whole_ns ? head->whole_seq : 0;
+        add_items(self, source, fiber, manifest);
     }
-    manifest_close(&manifest);
+    if (outcome != DONE || (head->keep_days == 0 && !run_time(self)))
+        manifest_close(manifest);
     if (outcome != DONE && report->cause == CAUSE_ARCHIVED)
         return report_set(report, REFUSED, CAUSE_ARCHIVED,
             "its manifest is archived. Retrieve the objects below %.200s" MANIFEST_DIRECTORY
@@ -371,6 +390,50 @@ warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fib
             source->name);
 }
 
+/* Check the guard: with a wrong key, every file would look damaged. earlier.c has its own check. */
+static enum outcome
+check_guard(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+    struct report *report)
+{
+    const enum outcome outcome = form_check_guard(self->conf, backup_index(self, source),
+        source_place(source, fiber), report);
+
+    if (outcome == DONE || !run_time(self))
+        return outcome;
+    source->guard_refusal = *report;
+    return DONE;
+}
+
+/*
+ * Read a bucket again as its own versions had it, because an intruder can forge a manifest. The
+ * present manifest only tells whether the bucket lagged, and which changes the restore undoes.
+ */
+static enum outcome
+rewind_bucket(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+    struct report *report)
+{
+    const struct history_span present = source->manifest.index
+        ? earlier_span(self, source)
+        : (struct history_span){ .reached_ns = 0 };
+    const struct marker marker = source->marker;
+    const uint64_t highest = source->highest;
+    enum outcome outcome;
+
+    source->backup->bucket->as_of_ns = run_time(self)->at_ns;
+    outcome = read_marker(self, source, fiber, report);
+    if (outcome == DONE)
+        outcome = read_manifest(self, source, fiber, report);
+    if (present.point.seq == source->whole_seq)
+        source->idle_until_ns =
+            present.next_point.seq == present.point.seq ? present.reached_ns : present.point.end_ns;
+    if (strcmp(marker.id, source->marker.id) == 0 &&
+        strcmp(marker.workspace, source->marker.workspace) == 0) {
+        source->marker = marker;
+        source->highest = MAX(source->highest, highest);
+    }
+    return outcome;
+}
+
 enum outcome
 source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
 {
@@ -380,15 +443,17 @@ source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
     enum outcome outcome;
 
     source->has_rows = false;
+    source->is_rewound = source == self->named && run_time(self) && self->destination->can_rewind;
     do
         outcome = read_marker(self, source, fiber, report);
     while (outcome != DONE && source_await_retry(self, source, fiber, &until_ms, report));
     source->route.silence_ms = source->backup->bucket ? BUCKET_SILENCE_MS : SILENCE_MS;
-    if (outcome == DONE) /* with a wrong key, every file would look damaged */
-        outcome = form_check_guard(self->conf, backup_index(self, source),
-            source_place(source, fiber), report);
+    if (outcome == DONE)
+        outcome = check_guard(self, source, fiber, report);
     if (outcome == DONE)
         outcome = read_manifest(self, source, fiber, report);
+    if (source->is_rewound)
+        outcome = rewind_bucket(self, source, fiber, report);
     source->has_rows = outcome == DONE;
     if (outcome != DONE)
         give_up(self, source, report);
@@ -448,7 +513,8 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
     struct walk walk;
 
     (void) report;
-    if (source_has_forked(source) || (!self->destination && (self->is_beside_server || !is_short)))
+    if (source_has_forked(source) || source->is_rewound ||
+        (!self->destination && (self->is_beside_server || !is_short)))
         return DONE;
     walk_init(&walk, source->place.kind, source->place.backend, "/");
     walk.fiber = fiber;

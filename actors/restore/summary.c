@@ -23,6 +23,7 @@ static const struct {
     [NOTE_KEY] = { "key", "put your copy of the root key back before the server stops" },
     [NOTE_MISSING] = { "missing", "no backup that was seen has a right copy" },
     [NOTE_OLDER] = { "older", "only an older version has a right copy" },
+    [NOTE_UNCERTAIN] = { "uncertain", "may have had a version at that time that no backup has" },
     [NOTE_DAMAGED] = { "damaged",
         "these copies are wrong or unreadable. See knarr verify --repair" },
     [NOTE_ARCHIVED] = { "archived",
@@ -37,6 +38,10 @@ static const struct {
         "the primary had other files here, which stay until: knarr prune primary" },
     [NOTE_UNKNOWN] = { "unknown", "only the primary has these versions, and keeps them" },
     [NOTE_PENDING] = { "pending", "on their way to a backup" },
+    [NOTE_WITHHELD] = { "withheld",
+        "these access keys or bucket settings have changed since, and return only when named" },
+    [NOTE_REKEYED] = { "rekeyed",
+        "these backups had another root key, and now take the configured key" },
 };
 
 void
@@ -148,9 +153,8 @@ json_result(const struct restore_run *run)
         if (run->sources[i].has_supplied)
             json_array_append_new(read, json_string(run->sources[i].name));
     return json_pack("{sb so sI sI so so sI sI so}", "ok", is_ok, "backups", read, "moment_ns",
-        (json_int_t) self->moment_ns, "whole_ns",
-        (json_int_t) (run->base ? run->base->whole_ns : 0), "found", json_amount(self->found),
-        "fetched", json_amount(self->fetched), "spent_ms",
+        (json_int_t) self->moment_ns, "whole_ns", (json_int_t) self->whole_ns, "found",
+        json_amount(self->found), "fetched", json_amount(self->fetched), "spent_ms",
         (json_int_t) (clock_ms() - self->began_ms), "expected_ms", (json_int_t) expected_ms(self),
         "notes", notes);
 }

@@ -15,9 +15,11 @@
 #include "actors/server/places/timed_place.h"
 #include "actors/server/serve.h"
 #include "actors/server/server.h"
+#include "backends/s3/s3.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/moment.h"
 
 #include <czmq.h>
 #include <sys/param.h>
@@ -64,6 +66,19 @@ open_catalog(struct offline_restore *self, struct report *report)
                            : outcome;
 }
 
+/* Return the command that continues this restore. The caller frees the text. */
+static char *
+print_command(const struct restore_options *options)
+{
+    char time[MOMENT_BYTES];
+
+    return memory_print("knarr restore%s%s%s%s%s%s%s%s", *options->backup ? " " : "",
+        options->backup, options->path ? " URI" : "", options->at_ns ? " --at " : "",
+        options->at_ns ? moment_print(options->at_ns, time) : "",
+        options->overwrites ? " --overwrite" : "", options->is_whole ? " --whole" : "",
+        options->takes_unlisted ? " --unlisted" : "");
+}
+
 /*
  * Record the start of the restore, and mark the primary. A new place needs its guard before the
  * first file.
@@ -73,10 +88,7 @@ begin_changes(struct restore_destination *target, struct report *report)
 {
     struct offline_restore *self = (struct offline_restore *) target;
     const struct conf *conf = self->server.conf;
-    const struct restore_options *options = self->options;
-    char *command =
-        memory_print("knarr restore%s%s%s%s", *options->backup ? " " : "", options->backup,
-            options->is_whole ? " --whole" : "", options->takes_unlisted ? " --unlisted" : "");
+    char *command = print_command(self->options);
     enum outcome outcome = workspace_set_restoring(&self->server.workspace, command, report);
     struct place place = target->place;
 
@@ -174,7 +186,8 @@ check_key(const struct conf *conf, struct report *report)
  * must not change the place.
  */
 static enum outcome
-mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+mark_promoted(const struct conf *conf, const struct conf_backend *backup, bool checks_key,
+    struct report *report)
 {
     struct backend_args args;
     struct marker marker;
@@ -182,7 +195,7 @@ mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct
 
     backend_args_of(conf, backup, &args);
     if (place_inspect_timed(conf, backup, PRIMARY_TIMEOUT_MS, &place, report) != DONE ||
-        place_check_shape(&place, &args, report) != DONE)
+        (checks_key && place_check_shape(&place, &args, report) != DONE))
         return REFUSED;
     if (!place.marker.name[0])
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
@@ -190,6 +203,41 @@ mark_promoted(const struct conf *conf, const struct conf_backend *backup, struct
     marker = place.marker;
     marker.promoted_s = MAX(marker.promoted_s + 1, clock_wall_ns() / 1000000000);
     return place_mark_timed(conf, backup, &marker, &place, report);
+}
+
+/* Refuse to turn a primary with files back unasked. An interrupted restore goes on. */
+static enum outcome
+check_overwrite(const struct offline_restore *self, struct report *report)
+{
+    char command[256];
+
+    if (self->target.place.is_empty || self->options->overwrites ||
+        workspace_read_text(self->target.directory, RESTORING, command, sizeof command) == 0)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
+        "the primary has files, and no server runs. To keep the later files, start the server, and "
+        "repeat the command. To set the later files aside, add --overwrite");
+}
+
+/*
+ * Find out whether the named backup is a bucket whose own versions reach back to the time. Beside a
+ * named path, the restore needs the present files.
+ */
+static enum outcome
+examine_bucket(struct offline_restore *self, struct report *report)
+{
+    const struct conf *conf = self->server.conf;
+    const struct conf_backend *backup = place_find_backup(conf, self->options->backup, report);
+    struct backend_args args;
+    enum outcome outcome;
+
+    if (!backup || !backup->bucket || self->options->path)
+        return DONE;
+    backend_args_of(conf, backup, &args);
+    outcome = s3_rewind(&args, PLACE_MARKER, self->options->at_ns, report);
+    self->target.can_rewind = backup->bucket->as_of_ns > 0;
+    backup->bucket->as_of_ns = 0; /* the restore reads the present manifest first */
+    return outcome;
 }
 
 /* Open the places, and start the actors. A drill needs no workspace, so its disk may be dead. */
@@ -207,10 +255,15 @@ start(struct offline_restore *self, struct report *report)
         outcome = workspace_open(&s->workspace, s->conf, report);
     if (outcome == DONE && args.destination)
         outcome = open_target(self, report);
+    if (outcome == DONE && self->options->at_ns > 0)
+        outcome = check_overwrite(self, report);
+    if (outcome == DONE && self->options->at_ns > 0)
+        outcome = examine_bucket(self, report);
     if (outcome == DONE)
         outcome = workers_open(&s->workers, s->conf, false, report);
     if (outcome == DONE && self->options->promoted)
-        outcome = mark_promoted(s->conf, self->options->promoted, report);
+        outcome =
+            mark_promoted(s->conf, self->options->promoted, self->options->at_ns == 0, report);
     if (outcome == DONE)
         outcome = replication_start_backups(s, report);
     if (outcome != DONE)
@@ -301,7 +354,8 @@ serve_restore(struct conf *conf, struct restore_options *options, struct report 
         .signals = -1,
         .inbox = inbox_open("supervisor") };
     self->target = (struct restore_destination){ .kind = backend_kind_of(conf, &conf->primary),
-        .is_whole = options->is_whole,
+        .is_whole = options->is_whole && options->at_ns == 0,
+        .time = { options->at_ns, options->path ? options->path : "/", options->is_whole },
         .takes_unlisted = options->takes_unlisted,
         .begin = begin_changes };
     backend_args_of(conf, &conf->primary, &self->target.args);

@@ -23,6 +23,9 @@ struct restore_options {
     const char *backup; /* to prefer; or "" */
     bool is_drill, reads_all;
     bool is_whole, takes_unlisted;
+    uint64_t at_ns;                                /* an earlier time; or 0 */
+    const char *path;                              /* that goes back to the time; or NULL */
+    bool overwrites;                               /* a primary with files may go back */
     const struct conf_backend *promoted;           /* is taken from its server first; or NULL */
     bool (*show)(void *context, const char *json); /* as in knarr_drill() */
     void *context;

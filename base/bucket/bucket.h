@@ -42,7 +42,7 @@ struct bucket {
     atomic_uint retry_budget_spent;
     atomic_bool limits_metadata; /* the service has answered MetadataTooLarge */
     atomic_uint holders;
-    uint64_t
+    _Atomic uint64_t
         as_of_ns; /* only for a restore: all reads see the bucket of this time; 0: the present */
 };
 

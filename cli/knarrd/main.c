@@ -26,8 +26,10 @@
 #include "actors/server/places/workers.h"
 #include "actors/server/places/workspace.h"
 #include "actors/server/serve.h"
+#include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
+#include "base/names/moment.h"
 #include "cli/knarr/output/restored.h"
 #include "cli/knarrd/cluster_command.h"
 #include "cli/knarrd/doctor/doctor.h"
@@ -59,6 +61,8 @@ struct options {
     int wants_help;
     int wants_version, wants_json, is_forced, accepts_loss;
     int is_whole, takes_unlisted, reads_all; /* of `restore` and `drill` */
+    char *at, *path;                         /* of `restore` */
+    int overwrites;
 };
 
 /* One run of a command. */
@@ -67,6 +71,7 @@ struct run {
     struct conf *conf;
     const char **arguments;              /* after the name of the command; ends with NULL */
     const struct conf_backend *promoted; /* by `promote` */
+    uint64_t at_ns;                      /* of --at; or 0 */
     struct report report;
 };
 
@@ -192,6 +197,9 @@ restore_or_drill(struct run *run, const char *workspace)
         .reads_all = run->options->reads_all,
         .is_whole = run->options->is_whole,
         .takes_unlisted = run->options->takes_unlisted,
+        .at_ns = run->at_ns,
+        .path = run->options->path,
+        .overwrites = run->options->overwrites,
         .promoted = run->promoted,
         .show = restored_show,
         .context = &restored };
@@ -228,10 +236,26 @@ on_interrupt(int number)
     _exit(write(STDERR_FILENO, text, sizeof text - 1) < 0 ? EXIT_FAILED : 128 + number);
 }
 
+/* Check the options of a restore, and read the time. */
+static bool
+take_restore_options(struct run *run)
+{
+    const struct options *options = run->options;
+    const uint64_t now_ns = clock_wall_ns();
+
+    if (options->takes_unlisted && (options->is_whole || options->at))
+        return false;
+    if (!options->at)
+        return !options->path && !options->overwrites;
+    if (options->path && path_flaw(view_of(options->path)))
+        return false;
+    return moment_parse(options->at, now_ns, &run->at_ns) && run->at_ns > 0 && run->at_ns <= now_ns;
+}
+
 static int
 do_restore(struct run *run)
 {
-    if (run->options->is_whole && run->options->takes_unlisted)
+    if (!take_restore_options(run))
         return SHOW_USAGE;
     signal(SIGINT, on_interrupt);
     signal(SIGTERM, on_interrupt);
@@ -241,6 +265,8 @@ do_restore(struct run *run)
 static int
 do_promote(struct run *run)
 {
+    if (!take_restore_options(run))
+        return SHOW_USAGE;
     if (promote_prepare(&run->conf, run->arguments[0], run->arguments[1], &run->report) != DONE)
         return finish(REFUSED, &run->report);
     run->promoted = place_find_backup(run->conf, run->arguments[0], &run->report);
@@ -250,8 +276,9 @@ do_promote(struct run *run)
 static int
 do_drill(struct run *run)
 {
-    return run->options->is_whole || run->options->takes_unlisted ? SHOW_USAGE
-                                                                  : restore_or_drill(run, NULL);
+    return run->options->is_whole || run->options->takes_unlisted || run->options->at
+        ? SHOW_USAGE
+        : restore_or_drill(run, NULL);
 }
 
 static int
@@ -328,8 +355,10 @@ static const struct command {
     { "key", "init", 0, 0, do_key_init, OWNER, key_usage },
     { "key", "rotate", 0, 0, do_key_rotate, OWNER, key_usage },
     { "plan", NULL, 1, 1, do_plan, OWNER_OR_ROOT, "NEW.conf [--json]" },
-    { "restore", NULL, 0, 1, do_restore, OWNER_OR_ROOT, "[NAME] [--whole | --unlisted] [--json]" },
-    { "promote", NULL, 1, 2, do_promote, OWNER_OR_ROOT, "NAME [WORKER.conf] [--whole] [--json]" },
+    { "restore", NULL, 0, 1, do_restore, OWNER_OR_ROOT,
+        "[NAME] [--whole | --unlisted] [--at TIME [--path PATH] [--overwrite]] [--json]" },
+    { "promote", NULL, 1, 2, do_promote, OWNER_OR_ROOT,
+        "NAME [WORKER.conf] [--whole] [--at TIME] [--json]" },
     { "drill", NULL, 0, 1, do_drill, OWNER_OR_ROOT, "[NAME] [--all] [--json]" },
     { "cluster", NULL, 0, 2, do_cluster, ANYBODY,
         "[switch NODE | promote [NODE] [--accept-loss]] [--json]" },
@@ -414,30 +443,36 @@ raise_descriptor_limit(void)
     setrlimit(RLIMIT_NOFILE, &limit); /* doctor reports a limit that stays too low */
 }
 
+static struct options given;
+static struct poptOption table[] = {
+    { "config", 'c', POPT_ARG_STRING, &given.config, 0, "the configuration file", "FILE" },
+    { "node", 0, POPT_ARG_STRING, &given.node, 0, "this node of a cluster; default: the host name",
+        "NAME" },
+    { "json", 0, POPT_ARG_NONE, &given.wants_json, 0,
+        "answer in JSON (cluster, doctor, drill, plan, promote, restore)", NULL },
+    { "force", 0, POPT_ARG_NONE, &given.is_forced, 0,
+        "give up redirected files that only the old place has (accept)", NULL },
+    { "accept-loss", 0, POPT_ARG_NONE, &given.accepts_loss, 0,
+        "let an incomplete node lead (cluster promote)", NULL },
+    { "whole", 0, POPT_ARG_NONE, &given.is_whole, 0,
+        "give exactly the newest whole point (promote, restore)", NULL },
+    { "unlisted", 0, POPT_ARG_NONE, &given.takes_unlisted, 0,
+        "also take files that no manifest lists (restore)", NULL },
+    { "at", 0, POPT_ARG_STRING, &given.at, 0,
+        "give the files of an earlier time (promote, restore)", "TIME" },
+    { "path", 0, POPT_ARG_STRING, &given.path, 0,
+        "with --at: only this path goes back, such as /default/resources/a", "PATH" },
+    { "overwrite", 0, POPT_ARG_NONE, &given.overwrites, 0,
+        "with --at: set the primary's later files aside", NULL },
+    { "all", 0, POPT_ARG_NONE, &given.reads_all, 0, "read every file, not a sample (drill)", NULL },
+    { "version", 0, POPT_ARG_NONE, &given.wants_version, 0, "print the version", NULL },
+    { "help", '?', POPT_ARG_NONE, &given.wants_help, 0, "print this text", NULL },
+    POPT_TABLEEND,
+};
+
 int
 main(int argc, const char **argv)
 {
-    struct options options = { 0 };
-    struct poptOption table[] = {
-        { "config", 'c', POPT_ARG_STRING, &options.config, 0, "the configuration file", "FILE" },
-        { "node", 0, POPT_ARG_STRING, &options.node, 0,
-            "this node of a cluster; default: the host name", "NAME" },
-        { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
-            "answer in JSON (cluster, doctor, drill, plan, promote, restore)", NULL },
-        { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
-            "give up redirected files that only the old place has (accept)", NULL },
-        { "accept-loss", 0, POPT_ARG_NONE, &options.accepts_loss, 0,
-            "let an incomplete node lead (cluster promote)", NULL },
-        { "whole", 0, POPT_ARG_NONE, &options.is_whole, 0,
-            "give exactly the newest whole point (promote, restore)", NULL },
-        { "unlisted", 0, POPT_ARG_NONE, &options.takes_unlisted, 0,
-            "also take files that no manifest lists (restore)", NULL },
-        { "all", 0, POPT_ARG_NONE, &options.reads_all, 0, "read every file, not a sample (drill)",
-            NULL },
-        { "version", 0, POPT_ARG_NONE, &options.wants_version, 0, "print the version", NULL },
-        { "help", '?', POPT_ARG_NONE, &options.wants_help, 0, "print this text", NULL },
-        POPT_TABLEEND,
-    };
     poptContext words = poptGetContext(NULL, argc, argv, table, 0);
     int problem, status;
 
@@ -454,19 +489,21 @@ main(int argc, const char **argv)
     } else if (problem < -1) {
         help_refuse(table, words, problem);
         status = EXIT_USAGE;
-    } else if (options.wants_help) {
+    } else if (given.wants_help) {
         help_print(table, words);
         status = EXIT_DONE;
-    } else if (options.wants_version) {
+    } else if (given.wants_version) {
         printf("knarrd %s\n", KNARR_VERSION);
         status = EXIT_DONE;
     } else if (poptPeekArg(words)) {
-        status = run_words(&options, poptGetArgs(words));
+        status = run_words(&given, poptGetArgs(words));
     } else {
-        status = run_command(&commands[0], &options, (const char *[]){ NULL });
+        status = run_command(&commands[0], &given, (const char *[]){ NULL });
     }
     poptFreeContext(words);
-    free(options.config);
-    free(options.node);
+    free(given.config);
+    free(given.node);
+    free(given.at);
+    free(given.path);
     return status;
 }

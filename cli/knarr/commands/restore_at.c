@@ -7,11 +7,13 @@
  */
 #include "base/clock.h"
 #include "base/memory.h"
+#include "cli/knarr/call.h"
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
 #include "client/backups/rollback.h"
+#include "conf/conf.h"
 #include "conf/gateway/key_list.h"
 
 #include <stdlib.h>
@@ -226,16 +228,53 @@ read_arguments(struct restore *self, const struct call *call)
  * Take the only argument as a backup if this backup has that name.  Otherwise the argument is a
  * short path.
  */
-static bool
-try_name(void *context, const struct knarr_backup_status *status)
+static void
+take_name(struct restore *self, const char *backup)
 {
-    struct restore *self = context;
-
-    if (!options.from && self->word && strcmp(self->word, status->backup) == 0) {
+    if (!options.from && self->word && strcmp(self->word, backup) == 0) {
         options.from = self->word;
         self->word = NULL;
     }
+}
+
+static bool
+try_name(void *context, const struct knarr_backup_status *status)
+{
+    take_name(context, status->backup);
     return true;
+}
+
+/* Hand the command to the server's program, which reads the backups itself. */
+static enum exit_code
+restore_without_server(struct restore *self, const struct call *call)
+{
+    const char *words[8] = { "--at", options.at };
+    struct call offline = { call->command, words, .count = 2 };
+    struct conf *conf = call_conf(false);
+    struct report report;
+
+    for (size_t i = 0; conf && i < conf->backup_count; i++)
+        take_name(self, conf->backups[i].name);
+    conf_free(&conf);
+    if (self->rollback.is_dry)
+        return call_usage(call, "--dry-run needs a running server");
+    if (self->word) {
+        char *uri = arguments_uri(self->word);
+        const enum outcome outcome = call_path(uri, self->top, &report);
+
+        free(uri);
+        if (outcome != DONE)
+            return call_usage(call, "%s", report.text);
+        words[offline.count++] = "--path";
+        words[offline.count++] = self->top;
+    }
+    if (options.from)
+        words[offline.count++] = options.from;
+    if (options.whole)
+        words[offline.count++] = "--whole";
+    if (self->rollback.overwrites)
+        words[offline.count++] = "--overwrite";
+    return exec_server(&offline);
 }
 
 enum exit_code
@@ -246,6 +285,8 @@ restore_at(struct call *call)
     struct knarr_result result;
     char *uri;
 
+    if (code == EXIT_DONE && !call_has_server())
+        return restore_without_server(&self, call);
     if (code != EXIT_DONE || !call_connect(call))
         return code != EXIT_DONE ? code : call->status;
     if (knarr_status(call->knarr, NULL, NULL, try_name, NULL, &self, &result) != KNARR_DONE)

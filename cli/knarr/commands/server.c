@@ -316,7 +316,7 @@ const struct command server_commands[] = {
         "[--dry-run] [--from BACKUP]",
         "Bring lost files back from all backups; or the files of an earlier time.", no_options, 0,
         -1, run_restore },
-    { "promote", "NAME [WORKER.conf] [--whole] [--json]",
+    { "promote", "NAME [WORKER.conf] [--whole] [--at TIME] [--json]",
         "Replace a lost server by this machine, which has the backup NAME.", no_options, 0, -1,
         exec_server },
     { "drill", "[NAME]", "Verify that a restore would work, without touching the primary.",

@@ -273,7 +273,58 @@ files_without_a_row_stay_or_are_set_aside(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_leftover_rule(&rows[i].destination) == rows[i].rule, rows[i].reason);
+        check_row(restore_leftover_rule(&rows[i].destination, false) == rows[i].rule,
+            rows[i].reason);
+    check(restore_leftover_rule(&rows[0].destination, true) == LEFTOVERS_ASIDE);
+}
+
+static void
+a_kept_row_brings_no_path_back(void)
+{
+    enum { SOUND, GIVEN_UP, DAMAGED };
+    static const struct {
+        const char *reason;
+        enum row_role role;
+        int manifest;
+        struct message_item row;
+    } rows[] = {
+        { "a present row", ROLE_WHOLE, SOUND, { .series = 2, .seq = 5 } },
+        { "has ended before the point", ROLE_NONE, SOUND,
+            { .series = 2, .seq = 5, .until = 6, .end_arrival = 60 } },
+        { "has ended after the point", ROLE_WHOLE, SOUND,
+            { .series = 2, .seq = 5, .until = 11, .end_arrival = 110 } },
+        { "the successor has overtaken the point", ROLE_WHOLE, SOUND,
+            { .series = 2, .seq = 5, .until = 11, .end_arrival = 99 } },
+        { "came and went after the point", ROLE_LISTED, SOUND,
+            { .series = 2, .seq = 11, .until = 12, .end_arrival = 120 } },
+        { "an old row with a high seq", ROLE_NONE, SOUND,
+            { .series = 2, .seq = 11, .until = 12, .end_arrival = 60 } },
+        { "old, and no whole point", ROLE_NONE, GIVEN_UP,
+            { .series = 2, .seq = 5, .until = 6, .end_arrival = 60 } },
+        { "recent, and no whole point", ROLE_STAND_IN, GIVEN_UP,
+            { .series = 2, .seq = 5, .until = 11, .end_arrival = 110 } },
+        { "a prior without keep_days", ROLE_LISTED, GIVEN_UP,
+            { .series = 2, .seq = 5, .until = 11 } },
+        { "a present row beside damage", ROLE_LISTED, DAMAGED, { .series = 2, .seq = 5 } },
+        { "an earlier restore has left the file out", ROLE_NONE, DAMAGED,
+            { .series = 1, .seq = 5 } },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct message_segment head = { .series = rows[i].manifest == DAMAGED ? 0 : 2,
+            .whole_ns = rows[i].manifest == SOUND ? NOON_NS : 0,
+            .whole_series = 2,
+            .whole_seq = 10,
+            .series_arrival = 20,
+            .point_arrival = 100 };
+        struct item item = { .row = rows[i].row };
+
+        item.row.state = ITEM_APPLIED;
+        check_row(restore_role(&item, &head) == rows[i].role, rows[i].reason);
+    }
+    check(
+        restore_rank(&(struct rank_facts){ ROLE_STAND_IN, .is_new_to_base = true }) == RANK_OLDER);
+    check(restore_rank(&(struct rank_facts){ ROLE_UNDONE, .is_new_to_base = true }) == RANK_NONE);
 }
 
 static void
@@ -305,6 +356,7 @@ only_a_complete_restore_explains_the_extra_files_of_a_backup(void)
 
 static const struct test tests[] = {
     { "a fork is merged only on request", a_fork_is_merged_only_on_request },
+    { "a kept row brings no path back", a_kept_row_brings_no_path_back },
     { "later rows outrank the base", later_rows_outrank_the_base },
     { "only the catalog removes a path of the base", only_the_catalog_removes_a_path_of_the_base },
     { "a row takes only the hash of its own change", a_row_takes_only_the_hash_of_its_own_change },

@@ -1,0 +1,235 @@
+/*
+ * earlier - the rows of an earlier time, for a restore with --at.
+ *
+ *     each backup's index ──▶ history_page() ──▶ past_merge_pages() ──▶ the inventory
+ *
+ * These rows replace all other rows of the named tree. Other paths get an ordinary restore, so the
+ * primary is complete afterwards.
+ *
+ * An intruder may have changed the root key, and with it the guards. So a guard refuses no backup
+ * here. Instead, a file of that time must show that the operator's key belongs to the workspace.
+ */
+#include "actors/restore/restore_internal.h"
+
+#include "actors/encryption/form.h"
+#include "actors/past/past.h"
+#include "base/names/moment.h"
+#include "conf/gateway/key_list.h"
+
+#include <sys/param.h>
+
+struct earlier {
+    struct restore_run *run;
+    struct fiber *fiber;
+    const struct restore_time *time;
+    struct restore_source *backups;
+    size_t count;
+    struct history_page pages[BACKUPS_MAX];
+    uint64_t row_count;
+};
+
+/* ---- the key ------------------------------------------------------------------------------- */
+
+/* If a guard is foreign, read files until the operator's key has opened a file. */
+static void
+try_key(struct earlier *self, const char *path, const struct message_item *row)
+{
+    struct restore_run *run = self->run;
+    struct attempt attempt = { .run = run, .fiber = self->fiber, .path = path, .version = row };
+    bool is_doubted = false;
+
+    for (size_t i = 0; i < self->count; i++)
+        is_doubted |= self->backups[i].guard_refusal.text[0] != '\0';
+    for (unsigned i = SOURCE_BACKUPS; i < run->source_count && is_doubted && !run->has_right_key;
+         i++)
+        if (run->sources[i].backup->is_encrypted || !run->conf->keys)
+            run->has_right_key = fetch_kept(&attempt, i);
+}
+
+/* Refuse a key that fits no guard and no file. The new primary would be bound to that key. */
+static enum outcome
+check_key(const struct earlier *self, struct report *report)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (self->backups[i].has_rows && !self->backups[i].guard_refusal.text[0])
+            return DONE;
+    for (size_t i = 0; i < self->count && !self->run->has_right_key; i++)
+        if (self->backups[i].has_rows) {
+            *report = self->backups[i].guard_refusal;
+            return REFUSED;
+        }
+    return DONE;
+}
+
+enum outcome
+earlier_renew_guard(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct restore_run *run = owner;
+    const struct restore_source *source = arg;
+    const struct form form = form_of(run->conf, (unsigned) (source->backup - run->conf->backups));
+    struct bytes guard = { NULL, 0, 0 };
+
+    if (!source->guard_refusal.text[0] || source_has_forked(source))
+        return DONE;
+    if (source->is_rewound)
+        source->backup->bucket->as_of_ns = 0;
+    *report = source->guard_refusal;
+    form_make_guard(&form, &guard);
+    if (run->has_right_key &&
+        blocking_change(source_place(source, fiber),
+            &(struct change){ .kind = PUT,
+                .path = PLACE_GUARD,
+                .size = guard.length,
+                .mode = 0600 },
+            guard.at, report) == DONE)
+        summary_note(run, NOTE_REKEYED, NULL, source->name);
+    else
+        summary_warn(run, "the server cannot use '%s': %s", source->name, report->text);
+    bytes_free(&guard);
+    return DONE;
+}
+
+/* ---- rows ---------------------------------------------------------------------------------- */
+
+/*
+ * Return true for access keys or bucket settings that have changed since, and are not named. The
+ * earlier file may undo a revocation, and the later file may be an intruder's.
+ */
+static bool
+is_withheld(const struct earlier *self, const char *path, const struct message_item *row)
+{
+    bool has_changed = false;
+
+    if (self->time->path[1] || !path_is_under(view_of(path), view_of("/" GATEWAY_ACCOUNT)))
+        return false;
+    for (size_t i = 0; i < self->count; i++) {
+        const struct history history = { .manifest = &self->backups[i].manifest };
+        struct item newest = { .path = NULL };
+
+        has_changed |= self->backups[i].has_rows && history_previous(&history, path, &newest) &&
+            history_since_ns(&newest.row) > history_since_ns(row) &&
+            !history_is_same_change(&newest.row, row);
+        item_fini(&newest);
+    }
+    return has_changed;
+}
+
+static bool
+add_version(void *earlier, const char *path, const struct past_version *version)
+{
+    struct earlier *self = earlier;
+    const struct message_item *row = version->row;
+
+    if (version->has_gap && run_rewinds(self->run, path))
+        summary_note(self->run, NOTE_UNCERTAIN, path, NULL);
+    if (!row)
+        return true;
+    if (row->kind == PUT && is_withheld(self, path, row)) {
+        summary_note(self->run, NOTE_WITHHELD, path, NULL);
+        return true;
+    }
+    if (row->kind == PUT)
+        try_key(self, path, row);
+    self->row_count++;
+    source_add_earlier(self->run, &self->backups[version->backup], row);
+    return true;
+}
+
+static struct history_query
+query_of(const struct restore_time *time, const char *path, enum history_scope scope)
+{
+    return (struct history_query){ path, NULL, scope, time->at_ns, time->is_whole };
+}
+
+struct history_span
+earlier_span(const struct restore_run *run, struct restore_source *source)
+{
+    const struct history_query query = query_of(run_time(run), "/", SCOPE_PATH);
+    struct history_page page = { .end = NULL };
+    struct history_span span;
+
+    history_page(&(struct history){ .manifest = &source->manifest }, &query, &page);
+    span = page.span;
+    history_page_fini(&page);
+    return span;
+}
+
+static void
+add_versions(struct earlier *self, const char *path, enum history_scope scope)
+{
+    struct history_query query = query_of(self->time, path, scope);
+    char after[PATH_BYTES_MAX + 1] = "";
+
+    query.after = after;
+    do {
+        for (size_t i = 0; i < self->count; i++) {
+            struct restore_source *source = &self->backups[i];
+            struct history_page *page = &self->pages[i];
+
+            if (!source_tells_past(self->run, source))
+                continue;
+            history_page(&(struct history){ .manifest = &source->manifest }, &query, page);
+            page->span.reached_ns = MAX(page->span.reached_ns, source->idle_until_ns);
+        }
+        fiber_pause(self->fiber);
+    } while (self->run->outcome == DONE &&
+        past_merge_pages(self->pages, self->count, &query, add_version, self, after));
+}
+
+/* Add the named path and its tree. The parents may be gone by now, so their rows follow. */
+static void
+add_tree(struct earlier *self)
+{
+    char *path = view_dup(view_of(self->time->path));
+
+    add_versions(self, path, SCOPE_TREE);
+    while (path[1]) {
+        add_versions(self, path, SCOPE_PATH);
+        path[self->row_count > 0 ? path_parent(view_of(path)).length : 1] = '\0';
+    }
+    free(path);
+}
+
+/* Record the point that the rows begin with, and say if the history does not cover the time. */
+static enum outcome
+conclude(struct earlier *self, struct report *report)
+{
+    struct restore_run *run = self->run;
+    const struct history_query query = query_of(self->time, self->time->path, SCOPE_TREE);
+    const size_t base = past_base(self->pages, self->count);
+    char time[MOMENT_BYTES], since[MOMENT_BYTES];
+
+    for (size_t i = 0; i < self->count; i++)
+        if (self->backups[i].has_rows && catalog_is_broken(self->backups[i].manifest.index, report))
+            return RETRY;
+    moment_print(query.at_ns, time);
+    if (self->row_count == 0)
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "nothing can be restored: the backups that were seen have no %s of %s at %.200s",
+            query.is_whole ? "whole point with a file" : "file", time, query.path);
+    if (base == self->count) {
+        summary_warn(run, "no backup's history goes back to %s", time);
+    } else {
+        run->point = self->pages[base].span.point;
+        if (!past_is_covered(self->pages, self->count, &query))
+            summary_warn(run, "no backup reaches %s. Changes after %s may be missing", time,
+                moment_print(run->point.since_ns, since));
+    }
+    run->summary.whole_ns = query.is_whole ? run->point.since_ns : 0;
+    run->summary.moment_ns = query.is_whole ? run->point.since_ns : query.at_ns;
+    return check_key(self, report);
+}
+
+enum outcome
+earlier_load(struct restore_run *run, struct fiber *fiber, struct report *report)
+{
+    struct earlier self = { run, fiber, run_time(run), &run->sources[SOURCE_BACKUPS],
+        .count = run->source_count - SOURCE_BACKUPS };
+    enum outcome outcome;
+
+    add_tree(&self);
+    outcome = conclude(&self, report);
+    for (size_t i = 0; i < self.count; i++)
+        history_page_fini(&self.pages[i]);
+    return outcome;
+}

@@ -1,0 +1,44 @@
+#!/usr/bin/python3
+"""`knarr restore --at` from a bucket, without a server."""
+
+import re
+
+import paths  # noqa: F401
+from history_story import BEFORE, backups_go_on, primary_has, two_states
+from restore_story import lose_primary
+from s3_story import on, store
+from services import Ceph
+from support import has, main
+from versions_s3_story import VERSIONING, set_up
+
+
+def from_the_manifest(site, service):
+    site.configure([store(service, "b", keep_days=30)])
+    before, _ = two_states(site)
+    for words in [], ["--from", "b"]:
+        lose_primary(site, catalog=True)
+        site.knarr("restore", "--at", before, *words)
+        primary_has(site, BEFORE)
+    backups_go_on(site, BEFORE)
+    return before
+
+
+def emptied(site, service):
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    before = from_the_manifest(site, service)
+    for key in re.findall("<Key>(.*?)</Key>", service.ask("GET", "/" + service.bucket)[2].decode()):
+        service.ask("DELETE", "/%s/%s" % (service.bucket, key))
+    lose_primary(site, catalog=True)
+    has(site.knarr("restore", "--from", "b", "--at", before, code=1), "no backup reaches")
+    primary_has(site, BEFORE)
+    site.knarr("accept", "b")
+    backups_go_on(site, BEFORE)
+
+
+stories = [
+    ("an earlier time comes back from a bucket without versioning", on(Ceph, from_the_manifest)),
+    ("a versioned bucket gives an earlier time after an intruder has removed every object", on(Ceph, emptied)),
+]
+
+if __name__ == "__main__":
+    main(stories)
