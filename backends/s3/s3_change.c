@@ -94,13 +94,27 @@ version_of_copy(struct job *job, const struct s3_request *source, const char *ke
     return object_version_id(&job->request);
 }
 
+/*
+ * Return true if the request for a copy must have all metadata. With suspended versioning, Ceph 16
+ * lets a copy that inherits its metadata follow later changes of the source. A prior must not follow.
+ */
+static bool
+needs_own_labels(const struct task *task)
+{
+    const struct backend *place = task->job.place;
+    const struct change *change = task->change;
+    const bool may_be_prior = !place->is_primary && !place->bucket->loses_metadata;
+
+    return change->kind == CHMOD ||
+        (change->kind == LINK && (change->attributes.length > 0 || may_be_prior));
+}
+
 /* Copy the task's file. `source` is the file's HEAD response. */
 static enum outcome
 copy_file(struct task *task, const struct s3_request *source, const char *to)
 {
     const struct change *change = task->change;
-    const bool relabels =
-        change->kind == CHMOD || (change->kind == LINK && change->attributes.length > 0);
+    const bool relabels = needs_own_labels(task);
     char *tag = tag_copy(s3_response_etag(source));
     struct entry entry;
     enum outcome outcome;

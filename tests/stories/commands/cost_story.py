@@ -45,7 +45,7 @@ def steady_writes(knarr, meter):
 
 def failing_file(knarr, meter):
     knarr.start()
-    meter.bill(knarr.begin_failure)
+    meter.bill(lambda: (knarr.begin_failure(), knarr.await_attempts(35)))  # the start of the quarantine is news
     at_most(meter.bill(lambda: knarr.await_attempts(20)).about("segment"), 0, "20 attempts")
     knarr.put_large()
     knarr.site.knarr("mkdir", "d")

@@ -77,6 +77,7 @@ def new_keys(site, service):
         site.start()
         put_files(site)
         for step in "init", "rotate":
+            site.in_sync()  # a stop does not wait for the last segment
             same(site.stop(), 0)
             configure(site, item, knarr={"legacy_plaintext": "allow"})
             site.knarr("key", step)

@@ -136,9 +136,9 @@ def storage_class(site, archive):
 
 # ---- archived objects --------------------------------------------------------------------
 
-def changes(site, archive, is_encrypted=False):
+def changes(site, archive, is_encrypted=False, keep_days=0):
     set_up(archive.target, archive.bucket, "versioning", VERSIONING)
-    encrypt(site, store(archive, "b1", keep_days=7), on=is_encrypted)
+    encrypt(site, store(archive, "b1", keep_days=keep_days), on=is_encrypted)
     site.start()
     files = fill(site, "mode", "same", "removed", "replaced", "d/1", "d/2", "log", "left", "right", "edited", "tree", "flat/leaf")
     archive.take(FILES)
@@ -160,7 +160,8 @@ def changes(site, archive, is_encrypted=False):
     same(archive.archived, set())
     site.knarr("verify", "--content")
     site.knarr("drill")
-    until(lambda: not any(objects(archive.target, "openviking/.knarr-prior/").values()), "the priors are gone")
+    if not keep_days:
+        until(lambda: not any(objects(archive.target, "openviking/.knarr-prior/").values()), "the priors are gone")
     ends_ok(site)
 
 
@@ -265,6 +266,7 @@ stories = [
     ("only content gets the storage class, also in parts and in a copy", behind_archive(storage_class)),
     ("all changes of archived files reach the backup", behind_archive(changes)),
     ("all changes of archived files reach an encrypted backup", behind_archive(lambda *scene: changes(*scene, True))),
+    ("all changes of archived files reach a backup with versions", behind_archive(lambda *scene: changes(*scene, keep_days=7))),
     ("checks and a restore name archived files, and go on", behind_archive(checks_and_restore)),
     ("an archived copy gets a new key", behind_archive(new_key)),
     ("a read takes another copy, or names the archived object", behind_archive(reads)),
