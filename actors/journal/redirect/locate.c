@@ -105,6 +105,25 @@ order_holders(struct journal *self, struct view holders, uint64_t order[BACKUPS_
 }
 
 /*
+ * List the other backups that may have a right copy. After a restore, no holder is known yet. And a
+ * file that has left its rule reaches the backups before the primary.
+ */
+static size_t
+list_others(struct journal *self, const struct catalog_redirected *file, uint64_t *serials)
+{
+    const uint64_t holders = journal_set_of_ids(self, file->holders);
+    struct catalog_row row;
+    size_t count = 0;
+
+    catalog_row_get(self->catalog, file->path, &row);
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (holders == 0 ||
+            (!(holders >> b & 1) && !feed_excludes(self, b, &row) && !feed_lacks(self, b, &row)))
+            serials[count++] = self->conf->backups[b].serial;
+    return count;
+}
+
+/*
  * Pack the paths at which a backup may have the file. A backup that lags has its copy under a
  * former name.
  */
@@ -145,11 +164,10 @@ send_located(struct journal *self, const struct message_locate *m)
         wanted = redirected_fingerprint(self, &redirected);
         naming.holders = redirected.holders;
         count = order_holders(self, redirected.holders, order);
-        for (unsigned b = 0; b < self->backup_count && redirected.holders.length == 0; b++)
-            if (fingerprint_is_known(&wanted)) /* after a restore; any right copy serves */
-                order[count++] = self->conf->backups[b].serial;
         if (count == 0) /* no holder is configured */
             catalog_backups(self->catalog, name_absent, &naming);
+        if (fingerprint_is_known(&wanted) && redirected.is_open && !naming.names[0])
+            count += list_others(self, &redirected, order + count);
     }
     if (m->repairs || (m->edited && catalog_finding_at(self->catalog, 0, path) == FINDING_KINDS))
         journal_repair_primary(self, path); /* makes the finding, and leaves an edit alone */
