@@ -105,21 +105,21 @@ def damaged(site):
 
 
 def lost_removal(site):
+    def segments_after(*words):
+        site.start()
+        site.knarr(*words)
+        site.in_sync()
+        same(site.stop(), 0)
+        return set(manifest.segment_files(site.path("b")))
+
     site.configure([disk(site)])
-    site.start()
-    site.write(ROOT + "removed", "precious")
-    site.in_sync()
-    known = set(manifest.segment_files(site.path("b")))
-    site.knarr("rm", ROOT + "removed")
-    site.in_sync()
-    lost = set(manifest.segment_files(site.path("b"))) - known
-    site.write(ROOT + "later", "later")
-    site.in_sync()
-    site.stop()
-    for file in lost:
-        os.remove(file)
+    known = segments_after("write", ROOT + "removed", "--content", "precious")
+    segments_after("rm", ROOT + "removed")
+    for file in segments_after("write", ROOT + "later", "--content", "later") - known:
+        if b"/removed" in content_of(file):
+            os.remove(file)
     lose_primary(site, catalog=True)
-    site.knarr("restore", code=1)
+    has(site.knarr("restore", code=1), "missing (1)", ROOT + "removed")
     primary_has(site, {b"later": b"later"})
 
 
