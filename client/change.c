@@ -180,11 +180,12 @@ knarr_sync_retry(struct knarr *self, const char *uri, struct knarr_result *resul
 }
 
 enum knarr_outcome
-knarr_prune_versions(struct knarr *self, const char *backup, uint64_t before_ns, bool is_dry,
-    struct knarr_result *result)
+knarr_prune_versions(struct knarr *self, const char *backup, const char *uri, uint64_t before_ns,
+    bool is_dry, struct knarr_result *result)
 {
     struct message message = { .tag = PRUNE_VERSIONS,
         .prune_versions = { .backup = view_of(backup),
+            .uri = view_of(uri ? uri : ""),
             .before_ns = before_ns > 0 ? before_ns : 1,
             .is_dry = is_dry } };
 

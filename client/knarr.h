@@ -431,8 +431,14 @@ struct knarr_backup_status {
     uint64_t scanned_s;      /* the end of the last full scan; or 0 */
     uint64_t keep_days;      /* of old versions; 0: none are kept, or not counted yet */
     uint64_t versions_bytes; /* of these versions */
-    bool has_excludes;       /* rules keep some files from the backup */
-    const char *address;     /* of the last connection of its worker; or "" */
+    uint64_t set_keep_days;  /* the setting; only a prune lowers keep_days to this value */
+    struct knarr_version_sum {
+        const char *uri;
+        uint64_t bytes;
+    } largest[3]; /* the files with the most bytes of versions */
+    size_t largest_count;
+    bool has_excludes;   /* rules keep some files from the backup */
+    const char *address; /* of the last connection of its worker; or "" */
 };
 
 /* The state of a path on a backup. */
@@ -523,8 +529,8 @@ enum knarr_outcome knarr_sync_retry(struct knarr *, const char *uri, struct knar
 enum knarr_outcome knarr_prune(struct knarr *, const char *backup, struct knarr_result *);
 
 /* Destroy the versions that ended up to a time, unless `is_dry`. result->count: their bytes. */
-enum knarr_outcome knarr_prune_versions(struct knarr *, const char *backup, uint64_t before_ns,
-    bool is_dry, struct knarr_result *);
+enum knarr_outcome knarr_prune_versions(struct knarr *, const char *backup, const char *uri,
+    uint64_t before_ns, bool is_dry, struct knarr_result *);
 
 /*
  * Test a restore of a sample, or of `all` files, and write nothing. `backup` is the preferred

@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-enum { TEXTS_MAX = 8 };
+enum { TEXTS_MAX = 10 };
 
 struct texts {
     char *at[TEXTS_MAX];

@@ -21,25 +21,7 @@ struct access {
     uint64_t session, round; /* the request waits for this round */
     struct message_accessed answer;
     struct bytes found, body;
-    struct old_versions pruned;
 };
-
-static void
-answer_prune(struct backup *self, const struct access *access, enum outcome outcome,
-    const struct report *report)
-{
-    const struct message_access *m = &envelope_message(access->envelope)->access;
-
-    if (m->kind == ACCESS_PRUNE && !self->args.relay)
-        host_post(self->host, "router",
-            &(struct message){ .tag = ADMIN_RESPONSE,
-                .admin_response = { .request = m->ticket,
-                    .outcome = outcome,
-                    .cause = report->cause,
-                    .reason = view_of(report->text),
-                    .count = access->pruned.bytes } },
-            NULL);
-}
 
 static void
 access_free(struct backup *self, struct access *access)
@@ -57,11 +39,8 @@ access_free(struct backup *self, struct access *access)
 void
 accesses_drop(struct backup *self)
 {
-    while (self->accesses.open) {
-        answer_prune(self, self->accesses.open, RETRY,
-            &(struct report){ CAUSE_BUSY, "the backup has stopped" });
+    while (self->accesses.open)
         access_free(self, self->accesses.open);
-    }
 }
 
 /* Send the ACCESSED. On a slow link, small parts show the server that the worker is alive. */
@@ -149,7 +128,7 @@ read_file(struct backup *self, struct fiber *fiber, struct access *access,
     enum outcome outcome;
 
     reading.into = bytes_more(&access->body, reading.length + 1);
-    outcome = is_read ? versions_read(self, fiber, &reading, report)
+    outcome = is_read ? blocking_read(backup_place(self, fiber), &reading, report)
                       : blocking_lookup(backup_place(self, fiber), &lookup, report);
     access->body.length = outcome == DONE ? reading.got : 0;
     if (is_read && may_show_damaged_segment(&reading, outcome, report))
@@ -342,8 +321,6 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     enum outcome outcome = fiber_is_cancelled(fiber) ? RETRY : DONE;
 
     access->found.length = access->body.length = 0;
-    access->pruned =
-        (struct old_versions){ m->before_ns, m->removes, m->removes ? access->pruned.bytes : 0 };
     if (outcome == DONE && self->phase == CLOSED && m->kind >= ACCESS_LOOKUP)
         outcome = open_for_now(self, fiber, m, report);
     if (outcome == DONE && (m->kind == ACCESS_LOOKUP || m->kind == ACCESS_READ))
@@ -352,8 +329,6 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         outcome = change(self, access, m, report);
     else if (outcome == DONE && m->kind == ACCESS_LIST)
         outcome = list(self, fiber, access, m, report);
-    else if (outcome == DONE && m->kind == ACCESS_PRUNE)
-        outcome = versions_prune(self, fiber, &access->pruned, report);
     else if (outcome == DONE && m->kind == ACCESS_HISTORY)
         outcome = answers_give(self, fiber, body_view(envelope_body(access->envelope)),
             &access->body, report);
@@ -364,11 +339,7 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     access->is_running = false;
     if (fiber_is_cancelled(fiber))
         return outcome;
-    if (m->kind == ACCESS_PRUNE)
-        answer_prune(self, access, outcome,
-            outcome == DONE ? &(struct report){ CAUSE_NONE, "" } : report);
-    else
-        answer(self, access, outcome, report);
+    answer(self, access, outcome, report);
     access_free(self, access);
     return outcome;
 }
@@ -377,12 +348,17 @@ void
 on_access(void *arg, struct envelope *envelope)
 {
     const struct message_access *m = &envelope_message(envelope)->access;
-    struct access *access = memory_new(sizeof *access);
+    struct access *access;
     struct backup *self = arg;
     struct report report;
 
     if (m->by_command && self->phase == FOLLOWING && claim_check_path(self, &report) != DONE)
         backup_fail(self, &report); /* `accept` must see the new disk */
+    if (m->kind == ACCESS_PRUNE) {
+        prune_ask(self, m);
+        return;
+    }
+    access = memory_new(sizeof *access);
     access->envelope = envelope_make(envelope_message(envelope), envelope_body(envelope));
     access->path = view_dup(m->path);
     access->to = view_dup(m->to);

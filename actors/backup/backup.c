@@ -104,7 +104,7 @@ backup_fail(struct backup *self, const struct report *report)
         return;
     self->phase = CLOSING;
     self->down = *report;
-    versions_advise(self, &self->down);
+    prune_advise(self, &self->down);
     self->open_ms = clock_ms() +
         (self->outages > 0 ? backup_backoff_ms(self, self->outages - 1, most_ms) : RETRY_MIN_MS);
     self->outages++;
@@ -118,9 +118,6 @@ close_handle(struct backup *self)
     scanner_stop(&self->scanner);
     bookmarks_drop(self);
     manifest_close(&self->accesses.answers.manifest);
-    verified_copies_fini(&self->versions.verified);
-    if (backup_has(self, HAS_NO_NETWORK)) /* the next disk may be another disk */
-        self->versions.count_ms = 0;
     file_watch_stop(&self->marker_watch);
     self->args.kind->close(&self->trial);
     self->args.kind->close(&self->backend);
@@ -135,6 +132,7 @@ end_session(struct backup *self)
     intake_free(&self->intake);
     fibers_cancel(&self->rounds.fibers);
     jobs_drop(self);
+    prune_drop(self);
     close_handle(self);
     prefixes_forget(&self->prefixes, NULL);
     bytes_free(&self->rounds.results);
@@ -404,7 +402,7 @@ follow(struct backup *self)
     if (self->jobs.unannounced && file_watch_state(&self->marker_watch) == FILE_CHANGED)
         claim_want_read(self);
     scanner_work(self->scanner);
-    versions_work(self);
+    prune_watch(self);
     if (lifecycle_watch_begin(&self->claim->lifecycle, self->args.kind))
         fiber_start(&self->jobs.fibers, lifecycle_job, NULL, NULL);
     has_more |= jobs_start(self);

@@ -78,14 +78,14 @@ struct job {
     struct read_position floor; /* the cursor stays here until the job is durable */
     uint64_t reserved;          /* bytes of memory */
     struct fiber *fiber;
-    const char *source;           /* a path that no other job may change; or NULL */
-    bool is_awaited_source;       /* another job waits to change that path */
-    bool is_replacing;            /* the old file at the path may go at any moment */
-    bool is_repair, is_extension; /* the old file does not become a kept version */
-    bool assumes_no_file;         /* only the index says that the path is free */
-    bool has_succession;          /* the history has the old row */
-    struct bytes prior; /* for the intake log: the item of the old content, and the content */
-    char *content_path; /* owns that field of the row; or NULL */
+    const char *source;     /* a path that no other job may change; or NULL */
+    bool is_awaited_source; /* another job waits to change that path */
+    bool is_replacing;      /* the old file at the path may go at any moment */
+    bool is_repair;         /* the old file does not become a kept version */
+    bool assumes_no_file;   /* only the index says that the path is free */
+    bool has_succession;    /* the history has the old row */
+    struct bytes prior;     /* for the intake log: the item of the old content, and the content */
+    char *content_path;     /* owns that field of the row; or NULL */
     bool is_woken;
     uint64_t etag;                /* the result of the last change */
     struct version_id version_id; /* likewise */
@@ -158,6 +158,7 @@ struct whole {
 struct expiry {
     bool is_due;
     uint64_t next_ms;       /* the earliest time for the next reviews; UINT64_MAX: reviews run */
+    uint64_t freed_bytes;   /* since the last line in the log */
     bool had_secrets;       /* a removed prior is from before the encryption */
     bool may_have_unlisted; /* a crash may have come between a prior and its item */
 };
@@ -200,10 +201,10 @@ struct retries {
     char *probed;           /* the path of the last probe; or NULL */
 };
 
-struct version_usage {
-    uint64_t bytes, count_ms; /* their size; the earliest time for the next count; 0: now */
-    bool is_counted, is_counting;
-    struct verified_copies verified;
+struct pruning {
+    struct prune *running; /* or NULL */
+    uint64_t next_ms;      /* at a worker: the time for the next look for an order */
+    uint64_t checked_s;    /* the place's directory had this time, and no order */
 };
 
 enum phase { CLOSED, OPENING, FOLLOWING, CLOSING };
@@ -238,7 +239,7 @@ struct backup {
     struct prefixes prefixes;
     struct scanner *scanner;
     bool scans_manifest;
-    struct version_usage versions;
+    struct pruning prune;
     struct accesses accesses;
 };
 
@@ -452,9 +453,20 @@ enum outcome priors_adopt_unlisted(struct job *,
     struct report *); /* record files without an item */
 
 /* history/expiry.c */
+/* Read the item into job->old, when no other job uses its file. False: no item, or cancelled. */
+bool expiry_await_item(struct job *, const char *path);
+/* Remove content, unless a present file or the whole point may need that content. */
+bool expiry_free_content(struct job *, const struct item *prior);
 void expiry_begin(struct backup *);
 void expiry_note_prior(struct backup *, uint64_t until);
 uint64_t expiry_work(struct backup *); /* returns the next due time */
+
+/* history/prune.c */
+void prune_ask(struct backup *, const struct message_access *);
+void prune_watch(struct backup *); /* for an order at a worker */
+void prune_run(struct job *);      /* in the job of the expiry */
+void prune_drop(struct backup *);
+void prune_advise(const struct backup *, struct report *); /* adds the remedy for a full place */
 
 /* retries.c */
 void retries_begin(struct backup *); /* reports the failed paths */
@@ -474,14 +486,7 @@ void on_scan(void *, struct envelope *);
 /* versions.c */
 struct succession versions_succession(const struct job *);
 void versions_note_aside(struct job *, const struct verification *);
-void versions_note_right(struct job *);       /* the old file has the content in another form */
-void versions_note_row(const struct job *);   /* after its change */
-void versions_note_activity(struct backup *); /* the disk is awake */
-void versions_work(struct backup *);
-void versions_advise(const struct backup *, struct report *); /* adds the remedy for a full place */
-enum outcome versions_read(struct backup *, struct fiber *, struct reading *, struct report *);
-enum outcome versions_prune(struct backup *, struct fiber *, struct old_versions *,
-    struct report *);
+void versions_note_right(struct job *); /* the old file has the content in another form */
 
 /* access.c */
 void on_access(void *, struct envelope *);

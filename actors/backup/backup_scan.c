@@ -181,7 +181,6 @@ on_scan(void *arg, struct envelope *envelope)
         claim_want_read(self);
         self->claim->lifecycle.due_ms = 0;
     }
-    versions_note_activity(self);
     if (claim_check_path(self, &report) != DONE)
         backup_fail(self, &report);
     else if (m->ticket > 0 && m->depth == SCAN_EXTRAS && !self->manifest.head.compares)

@@ -360,7 +360,6 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     if (*outcome == DONE)
         *outcome = fetch_rest(job, &tail, job->item.path, report);
     content_hash_free(&source.hash);
-    job->is_extension = *outcome == DONE;
     return !tail.has_source_failed && *outcome != REFUSED;
 }
 

@@ -327,8 +327,6 @@ void
 job_record(struct job *job, enum outcome outcome, const struct report *report)
 {
     assert(!job->backup->rounds.is_saving && !job->source);
-    if (job->run == apply_row && outcome == DONE)
-        versions_note_row(job);
     if (job->run == apply_row)
         record_row(job, outcome, report);
     if (job->item.path)
@@ -439,7 +437,7 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     self->jobs.reserved -= job->reserved;
     class_of(job)->reserved -= job->reserved;
     if (outcome != DONE)
-        versions_advise(self, report);
+        prune_advise(self, report);
     job_record(job, outcome, report);
     rounds_want(self, job->offer.awaited || is_starved(&self->jobs));
     return outcome;

@@ -69,6 +69,18 @@ index_omits(const struct manifest *self, const struct item *item)
         (is_whole_version && strcmp(item->path, prior_path(item->copy.hash, path)) == 0);
 }
 
+/* Keep the sums of the versions right. Content of an unknown file counts under its own name. */
+static void
+count_version(struct manifest *self, const struct item *item)
+{
+    const struct view origin = item->row.origin.length > 0 ? item->row.origin : item->row.path;
+
+    if (item->row.kind == NO_ROW && path_is_internal(item->row.path))
+        catalog_version_put(self->index, item->path,
+            item->copy.exists && item_is_prior(item) ? origin : view_of(""),
+            item->copy.stored.size);
+}
+
 void
 index_put(struct manifest *self, const struct item *item, struct view packed, uint64_t due_ms)
 {
@@ -92,6 +104,7 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
     }
     if (item_is_prior(item))
         describe_prior(item, &entry);
+    count_version(self, item);
     if (item->row.state == ITEM_APPLIED && item->row.kind >= REMOVE && !copy->exists &&
         !item_is_prior(item))
         catalog_item_delete(self->index, item->path);

@@ -42,10 +42,20 @@ enum {
 /* ---- reports ------------------------------------------------------------------------------- */
 
 static void
+pack_sum(void *packed, struct view path, uint64_t bytes)
+{
+    message_append(&(struct message){ .tag = VERSION_SUM, .version_sum = { path, bytes } }, packed);
+}
+
+static void
 send_part(struct backup *self, enum place_state state, struct view results)
 {
     const struct read_position *cursor = &self->rounds.cursor;
     const uint64_t now_ms = clock_ms();
+    struct bytes largest = { NULL, 0, 0 };
+    const uint64_t versions_bytes = state == PLACE_OPEN && backup_keeps_versions(self)
+        ? catalog_version_sums(self->manifest.index, LARGEST_PATHS, pack_sum, &largest)
+        : 0;
     struct body body;
 
     if (state == PLACE_CLOSED && self->claim && self->claim->is_absent &&
@@ -59,8 +69,10 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .state = state,
                 .reason = view_of(self->down.text),
                 .probe_ms = self->open_ms > now_ms ? self->open_ms - now_ms : 0,
-                .keep_days = self->versions.is_counted ? self->args.backend.keep_days : 0,
-                .versions_bytes = self->versions.is_counted ? self->versions.bytes : 0,
+                .keep_days = self->manifest.head.keep_days,
+                .set_keep_days = self->args.backend.keep_days,
+                .versions_bytes = versions_bytes,
+                .largest = bytes_view(&largest),
                 .promoted = self->claim && self->claim->is_promoted,
                 .expiry = view_of(self->claim->lifecycle.rules.expiry),
                 .archiving = view_of(self->claim->lifecycle.rules.archiving),
@@ -75,6 +87,7 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .has_newer = !self->rounds.is_full && whole_has_news(self),
                 .was_full = self->whole.lacks_room } },
         &body);
+    bytes_free(&largest);
 }
 
 /*

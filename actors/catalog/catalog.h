@@ -302,6 +302,7 @@ void catalog_failed_each(struct catalog *, uint32_t backup, const char *path,
 enum item_query {
     ITEMS_AT,         /* the path */
     ITEMS_BELOW,      /* the path, in path order */
+    ITEMS_VERSIONS,   /* the same, but only the content of versions */
     ITEMS_FAILED,     /* below the path, in path order */
     ITEMS_DUE,        /* at `number`, the earliest first */
     ITEMS_WITH,       /* the content `number`, from `seq` on, in that order */
@@ -338,6 +339,12 @@ uint64_t catalog_items_due_ms(struct catalog *); /* UINT64_MAX: no path has fail
 void catalog_item_postpone(struct catalog *, const char *path, uint64_t review_ns);
 /* Make the priors with content of this version or this chain due for a review. */
 void catalog_priors_make_due(struct catalog *, uint64_t version, uint64_t chain);
+void catalog_priors_make_all_due(struct catalog *);
+/* Count the item's file among the versions of `origin`. An empty origin: no longer count the file. */
+void catalog_version_put(struct catalog *, const char *path, struct view origin, uint64_t bytes);
+/* Return the bytes of all versions. Pass the paths with the most bytes to `each`. */
+uint64_t catalog_version_sums(struct catalog *, size_t limit,
+    void (*each)(void *context, struct view path, uint64_t bytes), void *context);
 void catalog_items_clear(struct catalog *);
 
 enum outcome catalog_redirected_put(struct catalog *, const struct catalog_redirected *,

@@ -170,6 +170,14 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(ITEM_REVIEW_CHAIN,                                                                   \
         "UPDATE item INDEXED BY item_chain SET review = 1"                                         \
         " WHERE chain <> 0 AND chain = ?1 AND arrival = 0 AND review > 0")                         \
+    STATEMENT(ITEM_REVIEW_ALL, "UPDATE item SET review = 1 WHERE review > 0")                      \
+    STATEMENT(ITEM_VERSIONS,                                                                       \
+        "SELECT packed FROM version_file v CROSS JOIN item USING (path)"                           \
+        " WHERE v.path > ?1 AND v.path < ?2 ORDER BY v.path")                                      \
+    STATEMENT(VERSION_ADD, "INSERT INTO version_file VALUES (?1, ?2, ?3)")                         \
+    STATEMENT(VERSION_DELETE, "DELETE FROM version_file WHERE path = ?1")                          \
+    STATEMENT(VERSION_CLEAR, "DELETE FROM version_file")                                           \
+    STATEMENT(VERSION_SUMS, "SELECT origin, bytes FROM version_sum ORDER BY bytes DESC, origin")   \
     STATEMENT(ITEM_DELETE, "DELETE FROM item WHERE path = ?1")                                     \
     STATEMENT(ITEM_DELAY, "UPDATE item SET due = ?2 WHERE path = ?1 AND due > 0")                  \
     STATEMENT(ITEM_MAKE_DUE,                                                                       \

@@ -6,6 +6,7 @@ catalog_items(struct catalog *self, const struct item_search *search, struct byt
 {
     static const enum statement statements[] = { [ITEMS_AT] = ITEM_GET,
         [ITEMS_BELOW] = ITEM_BELOW,
+        [ITEMS_VERSIONS] = ITEM_VERSIONS,
         [ITEMS_FAILED] = ITEM_FAILED,
         [ITEMS_DUE] = ITEM_DUE,
         [ITEMS_WITH] = ITEM_WITH,
@@ -133,4 +134,40 @@ void
 catalog_items_clear(struct catalog *self)
 {
     catalog_run_or_break(self, catalog_begin(self, ITEM_CLEAR));
+    catalog_run_or_break(self, catalog_begin(self, VERSION_CLEAR));
+}
+
+void
+catalog_priors_make_all_due(struct catalog *self)
+{
+    catalog_run_or_break(self, catalog_begin(self, ITEM_REVIEW_ALL));
+}
+
+void
+catalog_version_put(struct catalog *self, const char *path, struct view origin, uint64_t bytes)
+{
+    sqlite3_stmt *statement = catalog_begin(self, VERSION_DELETE);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_run_or_break(self, statement);
+    if (origin.length == 0)
+        return;
+    statement = catalog_begin(self, VERSION_ADD);
+    catalog_bind_path(statement, 1, path);
+    sqlite3_bind_blob(statement, 2, origin.at, (int) origin.length, SQLITE_STATIC);
+    catalog_bind_number(statement, 3, bytes);
+    catalog_run_or_break(self, statement);
+}
+
+uint64_t
+catalog_version_sums(struct catalog *self, size_t limit,
+    void (*each)(void *context, struct view path, uint64_t bytes), void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, VERSION_SUMS);
+    const uint64_t total = catalog_step(statement) ? catalog_column_number(statement, 1) : 0;
+
+    for (size_t i = 0; i < limit && total > 0 && catalog_step(statement); i++)
+        each(context, catalog_column_bytes(statement, 0), catalog_column_number(statement, 1));
+    catalog_end_or_break(self, statement);
+    return total;
 }

@@ -111,25 +111,25 @@ on_prune_versions(void *arg, struct envelope *envelope)
     char mailbox[MAILBOX_NAME_BYTES];
     struct report report;
 
-    if (!r || !is_backup(r, m->backup))
+    if (!r || !is_backup(r, m->backup) || !request_optional_path(r, m->uri))
         return;
     while (!view_is(m->backup, backup->name))
         backup++;
-    if (!backup->bucket && !backup_has_worker(backup)) {
+    if (!backup_has_worker(backup)) {
         if (!m->is_dry && !may_free_versions(r, envelope, backup->name))
             return;
         host_post(r->router->host, backup_mailbox(backup, mailbox),
             &(struct message){ .tag = ACCESS,
                 .access = { .ticket = r->number,
                     .kind = ACCESS_PRUNE,
+                    .path = view_of(r->path ? r->path : ""),
                     .before_ns = m->before_ns,
                     .removes = !m->is_dry } },
             NULL);
         return;
     }
     report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
-        "the server cannot remove the versions of '%s': %s", backup->name,
-        backup->bucket ? FREE_IN_BUCKET : FREE_AT_WORKER);
+        "the server cannot remove the versions of '%s': %s", backup->name, FREE_AT_WORKER);
     request_answer(r, REFUSED, &report);
 }
 

@@ -7,18 +7,21 @@
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
 
+#include "actors/backup/history/prune.h"
 #include "actors/worker/worker.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/moment.h"
-#include "base/names/past.h"
+#include "base/names/uri.h"
 #include "base/system/notify.h"
 #include "cli/knarr-worker/join.h"
 #include "conf/conf.h"
 
 #include <czmq.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <popt.h>
 #include <signal.h>
@@ -93,7 +96,7 @@ serve(const struct conf *conf)
 static bool
 may_free_versions(const struct conf_backend *backup, uint64_t before_ns)
 {
-    char *versions = memory_print("%s" VERSIONS, backup->place);
+    char *versions = memory_print("%s" MANIFEST_DIRECTORY, backup->place);
     const uid_t user = geteuid();
     struct stat found;
     const bool is_refused = user != 0 && stat(versions, &found) == 0 && found.st_uid != user;
@@ -109,37 +112,104 @@ may_free_versions(const struct conf_backend *backup, uint64_t before_ns)
     return !is_refused;
 }
 
+static bool
+measure(const struct conf_backend *backup, const struct prune_scope *scope, uint64_t *bytes)
+{
+    const struct backend_args args = { .name = backup->name,
+        .place = backup->place,
+        .is_reader = true };
+    struct blocking place = { .kind = backend_kind_find("local") };
+    struct manifest manifest = { .index = NULL };
+    struct report report;
+    const bool is_open = place.kind->open(&place.backend, &args, &report) == DONE &&
+        manifest_open(&manifest, place, NULL, &report) == DONE;
+
+    if (is_open)
+        *bytes = prune_measure(&manifest, scope, NULL);
+    else
+        fprintf(stderr, "knarr-worker: %s\n", report.text);
+    manifest_close(&manifest);
+    place.kind->close(&place.backend);
+    return is_open;
+}
+
+/* Write the order atomically: a partial order would cover more versions. */
+static bool
+write_order(const char *order, const struct prune_scope *scope)
+{
+    const struct timespec before = { (time_t) (scope->before_ns / 1000000000),
+        (long) (scope->before_ns % 1000000000) };
+    const size_t length = strlen(scope->path);
+    char *draft = memory_print("%s-XXXXXX", order);
+    const int file = mkstemp(draft);
+    const bool is_written = file >= 0 && write(file, scope->path, length) == (ssize_t) length &&
+        (fchmod(file, 0644) == 0 || errno == EPERM) &&
+        futimens(file, (struct timespec[]){ before, before }) == 0 && fsync(file) == 0 &&
+        rename(draft, order) == 0;
+
+    if (!is_written)
+        fprintf(stderr, "knarr-worker: cannot write %s: %s%s\n", order, strerror(errno),
+            errno == ENOSPC && length > 0 ? ". First free some versions without a path" : "");
+    if (file >= 0) {
+        close(file);
+        unlink(draft);
+    }
+    free(draft);
+    return is_written;
+}
+
+/* Wait until the running worker has finished the order. */
+static bool
+await_order(const char *order)
+{
+    enum { WAIT_MS = 60000, POLL_MS = 50 };
+
+    for (const uint64_t until_ms = clock_ms() + WAIT_MS; clock_ms() < until_ms;
+         zclock_sleep(POLL_MS))
+        if (access(order, F_OK) != 0)
+            return true;
+    fprintf(stderr,
+        "knarr-worker: the prune has not ended yet. The worker prunes while its server "
+        "is connected. To cancel, remove %s\n",
+        order);
+    return false;
+}
+
 /*
  * Measure or remove the versions that ended before a time.  Only the operator of this machine frees
  * versions, because the server may be hostile.
  */
 static int
-prune(const struct conf_backend *backup, const char *time, bool removes)
+prune(const struct conf_backend *backup, const char *uri, const char *time, bool removes)
 {
-    const struct backend_kind *kind = backend_kind_find("local");
-    const struct backend_args args = { .name = backup->name,
-        .place = backup->place,
-        .is_reader = true };
-    struct old_versions old = { .removes = removes };
-    struct backend *backend = NULL;
+    char path[PATH_BYTES_MAX + 1] = "", *order;
+    struct prune_scope scope = { .path = uri && !path_flaw(view_of(uri)) ? uri : path };
+    uint64_t bytes = 0, left = 0;
     struct report report;
     bool is_done;
 
-    if (!moment_parse(time, clock_wall_ns(), &old.before_ns) || old.before_ns > clock_wall_ns()) {
+    if (!moment_parse(time, clock_wall_ns(), &scope.before_ns) ||
+        scope.before_ns > clock_wall_ns()) {
         fprintf(stderr, "knarr-worker: '%s' is not a past time. Examples: '2026-05-12 10:02', 3d\n",
             time);
         return EXIT_USAGE;
     }
-    if (removes && !may_free_versions(backup, old.before_ns))
+    if (uri && scope.path != uri &&
+        uri_to_path(view_of(uri), view_of("default"), view_of("default"), path, &report) != DONE) {
+        fprintf(stderr, "knarr-worker: %s\n", report.text);
+        return EXIT_USAGE;
+    }
+    if ((removes && !may_free_versions(backup, scope.before_ns)) ||
+        !measure(backup, &scope, &bytes))
         return EXIT_FAILED;
-    is_done = kind->open(&backend, &args, &report) == DONE &&
-        kind->versions(backend, NULL, &old, &report) == DONE;
-    kind->close(&backend);
+    order = memory_print("%s/" PRUNE_ORDER, backup->place);
+    is_done = !removes ||
+        (await_order(order) && write_order(order, &scope) && await_order(order) &&
+            measure(backup, &scope, &left));
+    free(order);
     if (is_done)
         printf("%s %" PRIu64 " bytes of versions%s\n", removes ? "removed" : "would remove",
-            old.bytes, removes ? "" : "; add --yes");
-    else
-        fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), report.text);
+            bytes > left ? bytes - left : 0, removes ? "" : "; add --yes");
     return is_done ? EXIT_DONE : EXIT_FAILED;
 }
 
@@ -196,12 +266,12 @@ main(int argc, char **argv)
         status = EXIT_DONE;
     } else if (rest && streq(rest[0], "join") && rest[1] && !rest[2]) {
         status = run_join(rest[1], named, directory);
-    } else if (rest || !named || directory) {
+    } else if ((rest && (!before || rest[1])) || !named || directory) {
         fprintf(stderr,
             "usage: knarr-worker --config FILE\n"
             "       knarr-worker join LINE [--dir DIR] [--config FILE]\n");
     } else if ((conf = load(named))) {
-        status = before ? prune(conf->backups, before, yes) : serve(conf);
+        status = before ? prune(conf->backups, rest ? rest[0] : NULL, before, yes) : serve(conf);
         conf_free(&conf);
         zsys_shutdown();
     }

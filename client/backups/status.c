@@ -69,12 +69,20 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .whole_ms = m->whole_ms,
         .address = texts_add(texts, m->address),
         .keep_days = m->keep_days,
+        .set_keep_days = m->set_keep_days,
         .versions_bytes = m->versions_bytes,
         .has_excludes = m->has_excludes,
         .is_paused = m->is_paused,
         .gap = texts_add(texts, m->gap),
     };
+    struct view rest = m->largest;
+    struct message sum;
 
+    while (lag.largest_count < sizeof lag.largest / sizeof *lag.largest && rest.length > 0 &&
+        message_next(&rest, &sum) && sum.tag == VERSION_SUM)
+        lag.largest[lag.largest_count++] =
+            (struct knarr_version_sum){ texts_add(texts, sum.version_sum.name),
+                sum.version_sum.bytes };
     return !observer->lag || observer->lag(observer->context, &lag);
 }
 

@@ -61,6 +61,8 @@ backup_status_fini(struct knarr_backup_status *status)
     free((char *) status->oldest_uri);
     free((char *) status->reason);
     free((char *) status->gap);
+    for (size_t i = 0; i < status->largest_count; i++)
+        free((char *) status->largest[i].uri);
 }
 
 static bool
@@ -77,6 +79,8 @@ on_backup_status(void *context, const struct knarr_backup_status *status)
     copy->oldest_uri = copy_text(status->oldest_uri);
     copy->gap = copy_text(status->gap);
     copy->reason = copy_text(status->reason);
+    for (size_t i = 0; i < status->largest_count; i++)
+        copy->largest[i].uri = copy_text(status->largest[i].uri);
     return ++answer->count < BACKUPS_MAX;
 }
 

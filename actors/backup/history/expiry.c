@@ -13,7 +13,9 @@
 #include "actors/backup/backup_internal.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 
+#include <inttypes.h>
 #include <sys/param.h>
 
 enum { PAUSE_MS = 1000, TURN_ITEMS = 64 };
@@ -245,21 +247,17 @@ remove_content(struct job *job, const struct item *prior, enum disposal disposal
         (struct change){ .kind = REMOVE, .path = prior->path, .is_path_clear = true }, &report);
 }
 
-static uint64_t
-review_content(struct job *job, const struct retention *r, const struct item *prior)
+bool
+expiry_free_content(struct job *job, const struct item *prior)
 {
     struct backup *self = job->backup;
-    const bool may_have_lost_row = prior->row.end_ns <= self->manifest.head.complete_ns;
     const enum disposal disposal = disposal_of(self, prior);
     bool is_removed;
 
-    if (backup_keeps_versions(self) && is_needed_by_row(&self->manifest, prior))
-        return NEVER_NS;
-    if (r->term_ns > 0 && may_have_lost_row && r->now_ns < prior->row.end_use_ns + r->term_ns)
-        return prior->row.end_use_ns + r->term_ns;
     if (disposal == DISPOSAL_NONE)
-        return r->now_ns + HOUR_NS;
-    if (!backup_keeps_versions(self) && !is_passed(self, prior))
+        return false;
+    if (!is_passed(self, prior) &&
+        (!backup_keeps_versions(self) || is_needed_by_row(&self->manifest, prior)))
         whole_give_up(self);
     self->expiry.had_secrets |=
         is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
@@ -270,10 +268,37 @@ review_content(struct job *job, const struct retention *r, const struct item *pr
     else
         expiry_note_prior(self, prior->row.until);
     job_drop_source(job);
-    return is_removed ? 0 : r->now_ns + 1;
+    return is_removed;
+}
+
+static uint64_t
+review_content(struct job *job, const struct retention *r, const struct item *prior)
+{
+    struct backup *self = job->backup;
+    const bool may_have_lost_row = prior->row.end_ns <= self->manifest.head.complete_ns;
+
+    if (backup_keeps_versions(self) && is_needed_by_row(&self->manifest, prior))
+        return NEVER_NS;
+    if (r->term_ns > 0 && may_have_lost_row && r->now_ns < prior->row.end_use_ns + r->term_ns)
+        return prior->row.end_use_ns + r->term_ns;
+    if (disposal_of(self, prior) == DISPOSAL_NONE)
+        return r->now_ns + HOUR_NS;
+    if (!expiry_free_content(job, prior))
+        return r->now_ns + 1;
+    self->expiry.freed_bytes += prior->copy.stored.size;
+    return 0;
 }
 
 /* ---- all items ------------------------------------------------------------------------------ */
+
+bool
+expiry_await_item(struct job *job, const char *path)
+{
+    do
+        job_await_source(job, path);
+    while (job->backup->rounds.is_saving && job_await_index(job));
+    return !fiber_is_cancelled(job->fiber) && manifest_get(&job->backup->manifest, path, &job->old);
+}
 
 /* Review one item. Another job may need the content again, so the item is read after that job. */
 static void
@@ -283,10 +308,7 @@ review(struct job *job, const struct retention *r, const char *path)
     struct item *item = &job->old;
     uint64_t until_ns;
 
-    do
-        job_await_source(job, path);
-    while (self->rounds.is_saving && job_await_index(job));
-    if (fiber_is_cancelled(job->fiber) || !manifest_get(&self->manifest, path, item))
+    if (!expiry_await_item(job, path))
         return;
     if (item->copy.exists)
         until_ns = review_content(job, r, item);
@@ -367,9 +389,15 @@ expiry_job(struct job *job, struct report *report)
     target_review(job);
     if (expiry->may_have_unlisted && priors_adopt_unlisted(job, report) == DONE)
         expiry->may_have_unlisted = false;
+    if (self->prune.running)
+        prune_run(job);
     if (!expiry->may_have_unlisted ||
         self->whole.lacks_room) /* else a row may seem to lack content */
         review_all(job);
+    if (expiry->freed_bytes > 0 && backup_keeps_versions(self))
+        LOG(INFO, "versions_expired", "backup=%s bytes=%" PRIu64,
+            log_quote(self->args.backend.name), expiry->freed_bytes);
+    expiry->freed_bytes = 0;
     if (expiry->had_secrets && job_await_flush(job, true, report) == DONE) {
         expiry->had_secrets = false;
         self->manifest.has_secrets = true; /* even the last item of a prior has the hash */
@@ -397,13 +425,13 @@ expiry_work(struct backup *self)
     struct expiry *expiry = &self->expiry;
     struct item due = { .path = NULL };
 
-    if (!expiry->is_due && !target_has_review(self))
+    if (!expiry->is_due && !self->prune.running && !target_has_review(self))
         return UINT64_MAX;
     if (clock_ms() < expiry->next_ms)
         return expiry->next_ms;
     expiry->is_due = false;
-    if (has_old_series(self) || target_has_review(self) || expiry->may_have_unlisted ||
-        next_due(self, &retention, &due)) {
+    if (self->prune.running || has_old_series(self) || target_has_review(self) ||
+        expiry->may_have_unlisted || next_due(self, &retention, &due)) {
         expiry->next_ms = UINT64_MAX;
         job_start_own(self, expiry_job);
     }

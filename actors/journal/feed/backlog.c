@@ -215,8 +215,9 @@ feed_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->probe_ms =
         feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
     lag->address = view_of(feed->address);
-    lag->keep_days = feed->keep_days;
-    lag->versions_bytes = feed->versions_bytes;
+    lag->keep_days = feed->versions.keep_days;
+    lag->set_keep_days = feed->versions.set_keep_days;
+    lag->versions_bytes = feed->versions.bytes;
     lag->has_excludes = rules_has_excludes(self->conf, b);
     lag->left_out = feed->record.older_files;
     lag->set_aside = catalog_finding_count(self->catalog, self->ids[b], FINDING_ASIDE);

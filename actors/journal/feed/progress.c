@@ -207,6 +207,26 @@ note_promoted(struct journal *self, unsigned b)
     LOG(ERROR, "server_replaced", "reason=%s", log_quote(self->feeds->at[b].down.text));
 }
 
+static void
+note_versions(struct version_usage *usage, const struct message_progress *m)
+{
+    struct view rest = m->largest;
+    struct message sum;
+
+    usage->keep_days = m->keep_days;
+    usage->set_keep_days = m->set_keep_days;
+    usage->bytes = m->versions_bytes;
+    for (size_t i = 0; i < LARGEST_PATHS; i++) {
+        const bool is_valid = rest.length > 0 && message_next(&rest, &sum) &&
+            sum.tag == VERSION_SUM && !path_flaw(sum.version_sum.name);
+
+        usage->largest[i].bytes = is_valid ? sum.version_sum.bytes : 0;
+        if (is_valid)
+            snprintf(usage->largest[i].path, PATH_BYTES_MAX + 1, "%.*s",
+                VIEW(sum.version_sum.name));
+    }
+}
+
 void
 feed_begin_report(struct journal *self, unsigned b, const struct message_progress *m)
 {
@@ -214,8 +234,8 @@ feed_begin_report(struct journal *self, unsigned b, const struct message_progres
 
     feed->received_ms = clock_ms();
     feed->probe_ms = feed->received_ms + m->probe_ms;
-    feed->keep_days = m->keep_days;
-    feed->versions_bytes = m->versions_bytes;
+    if (m->state == PLACE_OPEN)
+        note_versions(&feed->versions, m);
     snprintf(feed->lifecycle.expiry, LIFECYCLE_TEXT_BYTES, "%.*s", VIEW(m->expiry));
     snprintf(feed->lifecycle.archiving, LIFECYCLE_TEXT_BYTES, "%.*s", VIEW(m->archiving));
     report_set(&feed->refusal, REFUSED, CAUSE_NONE, "%.*s", VIEW(m->refusal));

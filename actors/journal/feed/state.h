@@ -7,6 +7,7 @@
  * Other parts read this state through feed_of(). Only the files in feed/ change the state.
  */
 
+#include "actors/backup/backup.h"
 #include "actors/journal/core/context.h"
 #include "base/names/uri.h"
 
@@ -67,6 +68,14 @@ struct feed_session {
 
 enum { LIMIT_IS_PAUSED, LIMIT_BYTES, LIMIT_TIMED_BYTES, LIMIT_FROM, LIMIT_TO, LIMIT_NUMBERS };
 
+struct version_usage {
+    uint64_t keep_days, set_keep_days, bytes;
+    struct {
+        char path[PATH_BYTES_MAX + 1];
+        uint64_t bytes; /* 0: no such path */
+    } largest[LARGEST_PATHS];
+};
+
 struct feed {
     uint64_t assignment; /* the first session of the last ASSIGN */
     struct feed_session session;
@@ -76,7 +85,7 @@ struct feed {
     uint64_t behind_ms; /* the backup had all rows until this clock_ms(); 0: unknown */
     uint64_t received_ms, probe_ms;
     char address[48];                     /* as in LAG */
-    uint64_t keep_days, versions_bytes;   /* as in PROGRESS */
+    struct version_usage versions;        /* as in PROGRESS */
     struct lifecycle lifecycle;           /* the same */
     struct report refusal;                /* the same */
     bool awaits_report;                   /* after an ASSIGN; the cursor may differ */

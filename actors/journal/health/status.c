@@ -6,6 +6,7 @@
 
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/state.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/scans/scans.h"
 #include "actors/policy/rules.h"
@@ -54,6 +55,23 @@ reads_of(struct view reads, uint64_t serial)
     return (struct message_reads){ 0 };
 }
 
+/* Append the VERSION_SUMs. The LAGs of all backups must fit one page, so long names stay out. */
+static void
+pack_largest(const struct version_usage *usage, struct bytes *packed)
+{
+    enum { NAMES_BYTES = 2048 };
+    char uri[URI_BYTES_MAX + 1];
+
+    for (size_t i = 0; i < LARGEST_PATHS && usage->largest[i].bytes > 0; i++) {
+        const struct view name = view_of(path_to_uri_or_path(usage->largest[i].path, uri));
+
+        if (packed->length + name.length <= NAMES_BYTES)
+            message_append(&(struct message){ .tag = VERSION_SUM,
+                               .version_sum = { name, usage->largest[i].bytes } },
+                packed);
+    }
+}
+
 static void
 pack_lag(struct packing *p, unsigned b)
 {
@@ -83,11 +101,15 @@ pack_lag(struct packing *p, unsigned b)
             .read_rested = reads.skipped,
             .gap = view_of(status_gap(self, b)),
             .is_paused = limits_is_paused(self, b) } };
+    struct bytes largest = { NULL, 0, 0 };
 
+    pack_largest(&feed_of(self, b)->versions, &largest);
+    message.lag.largest = bytes_view(&largest);
     feed_add_counts(self, b, &message.lag);
     message.lag.scanned_s = scan_ended_s(self, 1 + b);
     message.lag.faults = findings_count_faults(self, 1 + b);
     pack(p, &message);
+    bytes_free(&largest);
 }
 
 static void

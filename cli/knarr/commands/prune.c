@@ -158,7 +158,8 @@ prune_versions(struct call *call, const char *name)
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    if (knarr_prune_versions(call->knarr, name, before_ns, !options.yes, &result) != KNARR_DONE)
+    if (knarr_prune_versions(call->knarr, name, call->count > 1 ? call->arguments[1] : NULL,
+            before_ns, !options.yes, &result) != KNARR_DONE)
         return call_end(&result);
     if (options.json)
         printf("{\"bytes\":%" PRIu64 ",\"removed\":%s}\n", result.count,
@@ -175,6 +176,8 @@ run_prune(struct call *call)
 {
     if (options.versions_before)
         return prune_versions(call, call->arguments[0]);
+    if (call->count > 1)
+        return call_usage(call, "a URI needs --versions-before");
     if (!call_connect(call))
         return call->status;
     return options.yes ? remove_extras(call, call->arguments[0])
@@ -191,9 +194,9 @@ static const struct poptOption prune_options[] = {
 };
 
 const struct command prune_commands[] = {
-    { "prune", "NAME",
+    { "prune", "NAME [URI]",
         "List the files that only backup NAME has, or that a repair set aside there or on the "
         "primary; with --yes, remove them.",
-        prune_options, 1, 1, run_prune },
+        prune_options, 1, 2, run_prune },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },
 };

@@ -35,6 +35,27 @@ print_older(const struct knarr_backup_status *status)
 }
 
 static void
+print_versions(const struct knarr_backup_status *status)
+{
+    const bool is_worker = strcmp(status->kind, "remote") == 0;
+    char bytes[TEXT_FIELD_BYTES];
+
+    if (status->versions_bytes > 0)
+        printf("    %s of versions, kept for %" PRIu64 " %s\n",
+            size_text(status->versions_bytes, bytes), status->keep_days,
+            status->keep_days == 1 ? "day" : "days");
+    for (size_t i = 0; i < status->largest_count; i++)
+        text_line(stdout, "    %12s  %s", size_text(status->largest[i].bytes, bytes),
+            status->largest[i].uri);
+    if (status->set_keep_days < status->keep_days)
+        text_line(stdout,
+            "    keep_days is lower than the recorded term. To shorten the term: %s %s "
+            "--versions-before %" PRIu64 "d --yes",
+            is_worker ? "knarr-worker" : "knarr prune",
+            is_worker ? "--config FILE" : status->backup, status->set_keep_days);
+}
+
+static void
 print_reads(const struct knarr_backup_status *status)
 {
     if (status->read_hits + status->read_misses > 0)
@@ -67,10 +88,7 @@ status_backup(void *context, const struct knarr_backup_status *status)
     print_oldest(status);
     print_older(status);
     print_reads(status);
-    if (status->versions_bytes > 0)
-        printf("    %s of versions, kept for %" PRIu64 " %s\n",
-            size_text(status->versions_bytes, bytes), status->keep_days,
-            status->keep_days == 1 ? "day" : "days");
+    print_versions(status);
     return true;
 }
 

@@ -96,6 +96,15 @@ status_backup_json(void *context, const struct knarr_backup_status *status)
     json_number(json, "left_out", status->left_out);
     json_number(json, "keep_days", status->keep_days);
     json_number(json, "versions_bytes", status->versions_bytes);
+    json_number(json, "set_keep_days", status->set_keep_days);
+    json_open(json, "largest_versions", '[');
+    for (size_t i = 0; i < status->largest_count; i++) {
+        json_open(json, NULL, '{');
+        json_text(json, "uri", status->largest[i].uri);
+        json_number(json, "bytes", status->largest[i].bytes);
+        json_close(json, '}');
+    }
+    json_close(json, ']');
     json_open(json, "reads", '{');
     json_number(json, "hits", status->read_hits);
     json_number(json, "misses", status->read_misses);

@@ -3,6 +3,7 @@
 #include "actors/backup/history/thinning.h"
 
 #include "actors/backup/decide.h"
+#include "actors/backup/history/prune.h"
 #include "tests/check.h"
 
 #define NOON (1000 * DAY_NS + 12 * HOUR_NS)
@@ -140,6 +141,32 @@ a_copy_stays_if_an_old_row_may_need_it(void)
         expect(decide_keeps_version(&rows[i].facts), rows[i].stays, rows[i].reason);
 }
 
+static void
+a_prune_covers_only_its_tree_and_its_time(void)
+{
+    static const struct {
+        const char *reason, *path, *origin;
+        uint64_t end_ns;
+        bool is_covered;
+    } rows[] = {
+        { "all paths", "", "/a/b", NOON, true },
+        { "a later end", "", "/a/b", NOON + 1, false },
+        { "the file", "/a/b", "/a/b", NOON, true },
+        { "its tree", "/a", "/a/b", NOON, true },
+        { "a longer name", "/a/b", "/a/bc", NOON, false },
+        { "content of an unknown file", "/a", "", 0, false },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        expect(prune_covers(&(struct prune_scope){ rows[i].path, NOON },
+                   &(struct message_item){ .origin = view_of(rows[i].origin),
+                       .end_ns = rows[i].end_ns }),
+            rows[i].is_covered, rows[i].reason);
+    check(prune_keep_days(&(struct prune_scope){ "", NOON - 7 * DAY_NS }, 30, 7, NOON + 1) == 7);
+    check(prune_keep_days(&(struct prune_scope){ "", NOON - 8 * DAY_NS }, 30, 7, NOON) == 30);
+    check(prune_keep_days(&(struct prune_scope){ "/a", NOON }, 30, 7, NOON) == 30);
+}
+
 static const struct test tests[] = {
     { "the time of use skips days and never goes back",
         the_time_of_use_skips_days_and_never_goes_back },
@@ -151,6 +178,7 @@ static const struct test tests[] = {
         the_first_and_last_versions_of_a_day_stay_for_the_term },
     { "a tombstone stays with the version before", a_tombstone_stays_with_the_version_before },
     { "a copy stays if an old row may need it", a_copy_stays_if_an_old_row_may_need_it },
+    { "a prune covers only its tree and its time", a_prune_covers_only_its_tree_and_its_time },
 };
 
 TEST_MAIN(tests)

@@ -174,7 +174,7 @@ def at_a_worker(site):
     browse_the_past(site, "far")
     has(site.refused("prune", "far", "--versions-before", "0s", "--yes"), "knarr-worker --config FILE --versions-before")
     for more, left in ([], 4), (["--yes"], 1):
-        subprocess.run([worker.process.args[0], "--config", worker.conf, "--versions-before", "0s", *more], check=True)
+        has(site.knarr("--config", worker.conf, "--versions-before", "0s", *more, name="knarr-worker"), "bytes of versions")
         same(len(versions(site, "seen/a")), left)
 
 
@@ -576,6 +576,35 @@ def pruned(site):
         until(lambda: site.status("b")["versions_bytes"] == 11, "the rest is counted")
 
 
+def pruned_path(site):
+    def largest():
+        return [(file["uri"][len(ROOT):], file["bytes"]) for file in site.status("b")["largest_versions"]]
+
+    needs_no_worker("the server prunes")
+    site.configure([keeping(site)])
+    site.start()
+    contents = {"d/busy": "1234", "d/twin": "12", "d-twin": "12", "other": "123"}
+    for path in contents:
+        site.write(path, contents[path])
+    before = moment(site)
+    for path in contents:
+        site.knarr("rm", path, "--wait")
+    same(largest()[:2], [("d/busy", 4), ("other", 3)])
+    has(site.knarr("sync", "status"), ROOT + "d/busy")
+    site.refused("prune", "b", "d", "--yes", code=2)
+    same(json.loads(site.knarr("prune", "b", "d", "--versions-before", "0s", "--yes", "--json"))["bytes"], 4)
+    same(site.stop(), 0)
+    site.configure([backup("b", site.path("b"), keep_days=2)])
+    site.start()
+    until(lambda: largest()[:1] == [("other", 3)], "the place is open")
+    has(site.knarr("sync", "status"), "kept for 7 days", "knarr prune b --versions-before 2d --yes")
+    for age, term in ("3d", 7), ("2d", 2):
+        site.knarr("prune", "b", "--versions-before", age, "--yes")
+        same(site.status("b")["keep_days"], term)
+    has(site.run("restore", "--at", before).stderr.decode(), "no backup has this version of /default/resources/d/busy")
+    same(sorted(files(site)), ["d-twin", "d/twin", "other"])
+
+
 def permission_to_prune(site):
     def prune(user, *more):
         return site.run("prune", "b", "--versions-before", "0s", *more, user=user, group=65534, extra_groups=[])
@@ -644,6 +673,7 @@ stories = [
     ("a read-only disk gives its versions", read_only),
     ("versions stay readable after encryption and a new key", new_keys),
     ("a full disk names the command that frees the oldest versions", pruned),
+    ("a prune of a path frees only its content, and only a prune shortens the term", pruned_path),
     ("a full disk gives up no version", full_disk),
     ("wrong settings and wrong times are refused", mistakes),
     ("only root and the server's user free versions, and the log names the user", permission_to_prune),
