@@ -71,6 +71,7 @@ enum outcome report_wrong_content(struct report *, const char *place, const char
 /* ---- values in the messages ---- */
 
 enum { REPORT_MS = 5000 };  /* the longest time between two PROGRESSes */
+enum { PASS_BITS = 20 };    /* of a series: differ for each pass of one place over one catalog */
 enum { LARGEST_PATHS = 3 }; /* VERSION_SUMs in a PROGRESS */
 enum { SESSION_BITS = 32 }; /* the higher bits of a session come from the ASSIGN */
 enum { NO_ROW = 3 };        /* the kind of an ITEM, besides PUT, MKDIR and REMOVE */
@@ -94,8 +95,10 @@ enum result_kind {
 };
 
 enum task_kind {
-    TASK_REMOVE,      /* a file without a row, and its empty parents without a row */
-    TASK_REMOVE_EMPTY /* the same for an empty directory */
+    TASK_REMOVE,          /* a file without a row, and its empty parents without a row */
+    TASK_REMOVE_EMPTY,    /* the same for an empty directory */
+    TASK_REPAIR_VERSION,  /* verify a prior, and replace wrong content */
+    TASK_GIVE_UP_VERSION, /* the same, but remove wrong content that has no other copy */
 };
 
 enum pull_kind {

@@ -457,6 +457,7 @@ enum outcome priors_adopt_unlisted(struct job *,
 bool expiry_await_item(struct job *, const char *path);
 /* Remove content, unless a present file or the whole point may need that content. */
 bool expiry_free_content(struct job *, const struct item *prior);
+bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
 void expiry_begin(struct backup *);
 void expiry_note_prior(struct backup *, uint64_t until);
 uint64_t expiry_work(struct backup *); /* returns the next due time */
@@ -467,6 +468,10 @@ void prune_watch(struct backup *); /* for an order at a worker */
 void prune_run(struct job *);      /* in the job of the expiry */
 void prune_drop(struct backup *);
 void prune_advise(const struct backup *, struct report *); /* adds the remedy for a full place */
+
+/* history/repair.c */
+enum outcome repair_version(struct job *, bool may_give_up,
+    struct report *); /* at the task's path */
 
 /* retries.c */
 void retries_begin(struct backup *); /* reports the failed paths */

@@ -9,8 +9,8 @@
 #include "backends/place/place.h"
 #include "base/bucket/bucket.h"
 #include "base/clock.h"
-#include "base/names/past.h"
 #include "base/system/pool.h"
+#include <stdio.h>
 
 enum { PAGE_ITEMS = 256, WIDTH = 16, REWRITE_MS = 5000, POLL_MS = 20 };
 
@@ -66,6 +66,8 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
 
     if (!after[0] && manifest_has_below(&self->manifest, ITEMS_BELOW, REDIRECTED_DIRECTORY))
         await_review(self, fiber);
+    if (view_begins(view_of(after), PRIOR_DIRECTORY "/") && strcmp(after, KEPT_POINTS) > 0)
+        after = PRIOR_DIRECTORY "/\xff"; /* no file has the names from there on */
     catalog_items(self->manifest.index,
         &(struct item_search){ ITEMS_BELOW, "/", after, .limit = PAGE_ITEMS }, &found);
     for (struct view rest = bytes_view(&found);
@@ -79,24 +81,67 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
     return paths->length > 0 ? DONE : await_manifest(self, fiber, report);
 }
 
+static bool
+is_held_by_job(const struct backup *self, const char *path)
+{
+    for (const struct job *job = self->jobs.running; job; job = job->next)
+        if (job->source && strcmp(job->source, path) == 0)
+            return true;
+    return false;
+}
+
+/* Describe the content of a version. A file without an item gets its item from the next expiry. */
+static void
+expect_prior(struct backup *self, struct view path, const struct item *item,
+    struct expected *expected)
+{
+    if (view_is(path, PRIOR_DIRECTORY))
+        expected->kind = EXPECT_ANYTHING;
+    else if (!item->path && view_is(path_parent(path), PRIOR_DIRECTORY))
+        self->expiry.is_due = self->expiry.may_have_unlisted = true;
+    if (!item->copy.exists || path_is_object_version(item->path) ||
+        is_held_by_job(self, item->path) || !expiry_is_needed_by_row(&self->manifest, item))
+        return;
+    expected->kind = EXPECT_VERSION;
+    expected->content = item->copy.stored;
+    expected->may_be_longer = item->copy.chain > 0;
+    snprintf(expected->origin, sizeof expected->origin, "%.*s", VIEW(item->row.origin));
+}
+
+/*
+ * Describe a path without a row. If an earlier pass over the same catalog had a row for the copy, a
+ * client has removed the file, and the catalog has dropped the tombstone.
+ */
+static void
+expect_nothing(struct backup *self, const struct item *item, struct expected *expected)
+{
+    struct item old = { .path = NULL };
+    const struct message_item *row = item->row.kind == NO_ROW ? &old.row : &item->row;
+
+    expected->kind = EXPECT_NOTHING;
+    if (!backup_keeps_versions(self) || !item->copy.exists)
+        return;
+    history_row_before(&self->manifest, item->path, ARRIVAL_MAX, &old);
+    if (row->kind == PUT && !row->excluded && row->until == 0 && copy_has(&item->copy, row->hash) &&
+        row->series >> PASS_BITS == self->manifest.head.series >> PASS_BITS) {
+        expected->content = item->copy.stored;
+        expected->content.mtime_ns = copy_mtime_ns(row->mtime_ns);
+    }
+    item_fini(&old);
+}
+
 /* Describe an internal path. The manifest has its own check, and repairs itself. */
 static void
 expect_internal(struct backup *self, struct fiber *fiber, struct view path, const struct item *item,
     struct expected *expected)
 {
-    struct past_record record;
-
-    if (path_overlaps(path, view_of(REDIRECTED_DIRECTORY))) {
+    if (backup_keeps_versions(self) &&
+        (item_is_prior(item) || path_overlaps(path, view_of(PRIOR_DIRECTORY)))) {
+        expect_prior(self, path, item, expected);
+    } else if (path_overlaps(path, view_of(REDIRECTED_DIRECTORY))) {
         expected->kind =
             copy_is_known(&item->copy) && !item_is_prior(item) ? EXPECT_FILE : EXPECT_ANYTHING;
         expected->content = item->copy.stored;
-    } else if (path_overlaps(path, view_of(VERSIONS))) {
-        expected->kind =
-            past_record_parse(path_name(path).at, &record) && record.kind == RECORD_FILE
-            ? EXPECT_VERSION
-            : EXPECT_ANYTHING;
-        if (expected->kind == EXPECT_VERSION)
-            expected->content = record.stored;
     } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scans_manifest) {
         expected->kind = view_is(path, MANIFEST_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_SKIPPED;
         manifest_check(&self->manifest, backup_place(self, fiber));
@@ -144,7 +189,7 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     else if (item.row.kind < REMOVE && item.row.series == self->manifest.head.series)
         expect_row(self, &item, expected);
     else if (strchr(path + 1, '/'))
-        expected->kind = EXPECT_NOTHING;
+        expect_nothing(self, &item, expected);
     else if (item.path || claim_has_account(self->claim, path + 1))
         expected->kind = EXPECT_ANYTHING;
     item_fini(&item);

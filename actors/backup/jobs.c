@@ -172,8 +172,9 @@ receive(struct backup *self, uint64_t session, struct view item, struct envelope
     job = job_new(self, is_row ? apply_row : task_run);
     body_move(&job->body, envelope_body(envelope));
     if (item_next(&item, &job->item) &&
-        !path_is_under(job->item.row.path, view_of(PRIOR_DIRECTORY)) &&
-        !path_is_under(job->item.row.path, view_of(REDIRECTED_DIRECTORY)))
+        (!is_row ||
+            (!path_is_under(job->item.row.path, view_of(PRIOR_DIRECTORY)) &&
+                !path_is_under(job->item.row.path, view_of(REDIRECTED_DIRECTORY)))))
         return job;
     job_free(job);
     backup_fail(self,

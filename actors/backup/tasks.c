@@ -89,6 +89,8 @@ task_run(struct job *job, struct report *report)
     struct lookup here = { .path = job->item.path };
     enum outcome outcome;
 
+    if (job->task.kind >= TASK_REPAIR_VERSION)
+        return repair_version(job, job->task.kind == TASK_GIVE_UP_VERSION, report);
     if (path_is_internal(wanted) && !path_is_under(wanted, view_of(ASIDE_DIRECTORY)))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a task has an internal name");
     if (job->task.kind == TASK_REMOVE_EMPTY &&

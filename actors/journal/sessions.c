@@ -71,7 +71,7 @@ take_result(struct journal *self, unsigned b, const char *path, const struct mes
     if (m->kind == RESULT_TASK)
         offload_answered(self, 1 + b, m);
     else if (m->kind == RESULT_EXTRA_FILE)
-        extras_found(self, b, path, m->size, false);
+        extras_found(self, b, path, m->size, EXTRA_FILE);
     else if (m->kind == RESULT_REDIRECTED)
         manifests_take_row(self, b, m->item);
     else if (feed_take_result(self, b, path, m) && m->rearranged)

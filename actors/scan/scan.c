@@ -8,6 +8,7 @@
 #include "base/mtime.h"
 #include "base/system/pool.h"
 
+#include <sys/param.h>
 #include <utlist.h>
 
 enum {
@@ -176,7 +177,8 @@ classify_entry(const struct comparison *self)
         return FINDING_BLOCKED;
     if (entry->is_directory || !fingerprint_is_known(content))
         return NO_DIFFERENCE;
-    if (entry->size > content->size || (content->mtime_ns && !has_time(self, content->mtime_ns)))
+    if ((entry->size > content->size && !expected->may_be_longer) ||
+        (content->mtime_ns && !has_time(self, content->mtime_ns)))
         return FINDING_DIFFERENT;
     if (entry->size < content->size)
         return FINDING_DAMAGED;
@@ -206,6 +208,7 @@ classify_content(struct comparison *self)
     const size_t length =
         self->entry.size < PIECE_BYTES ? (size_t) self->entry.size + 1 : PIECE_BYTES;
     const struct fingerprint *wanted = &self->expected.content;
+    const uint64_t size = self->expected.may_be_longer ? wanted->size : self->entry.size;
     struct attributes attributes = { .length = 0 };
     struct reading reading = { .path = self->path,
         .into = memory_resize(NULL, length),
@@ -218,11 +221,13 @@ classify_content(struct comparison *self)
 
     do {
         yield_if_due(self->scanner, self->place.fiber);
+        if (self->expected.may_be_longer)
+            reading.length = (size_t) MIN(length, size - reading.offset);
         outcome = blocking_read(self->place, &reading, &self->report);
         content_hash_add(hash, reading.into, outcome == DONE ? reading.got : 0);
         reading.offset += reading.got;
         reading.attributes = NULL;
-    } while (outcome == DONE && reading.got > 0 && reading.offset < self->entry.size);
+    } while (outcome == DONE && reading.got > 0 && reading.offset < size);
     is_right = outcome == DONE && has_attributes(&self->expected, &attributes) &&
         (!fingerprint_is_known(wanted) || content_hash_is(hash, wanted->hash));
     content_hash_free(&hash);
@@ -317,7 +322,7 @@ expect(struct scanner *self, struct fiber *fiber, const char *path, struct expec
 static bool
 must_exist(const struct scanner *self, const struct expected *expected)
 {
-    return expected->kind == EXPECT_FILE ||
+    return expected->kind >= EXPECT_FILE ||
         (expected->kind == EXPECT_DIRECTORY && self->source.has_directories);
 }
 
@@ -345,7 +350,18 @@ confirm(struct comparison *self, enum finding_kind kind)
         return NO_DIFFERENCE;
     if (before->kind == EXPECT_NOTHING)
         return FINDING_HELD;
-    return before->kind == EXPECT_VERSION && kind != FINDING_UNREAD ? FINDING_BAD_VERSION : kind;
+    return before->kind == EXPECT_VERSION && kind != FINDING_UNREAD && kind != FINDING_ARCHIVED
+        ? FINDING_BAD_VERSION
+        : kind;
+}
+
+static bool
+is_removed_copy(const struct comparison *self)
+{
+    const struct fingerprint *copy = &self->expected.content;
+
+    return fingerprint_is_known(copy) && !self->entry.is_directory &&
+        self->entry.size == copy->size && has_time(self, copy->mtime_ns);
 }
 
 static enum outcome
@@ -363,6 +379,8 @@ compare_job(struct fiber *fiber, void *scanner, void *take_comparison, struct re
     seen->size =
         seen->kind == FINDING_MISSING ? comparison->expected.content.size : comparison->entry.size;
     seen->is_directory = comparison->entry.is_directory;
+    seen->origin = view_of(comparison->expected.origin);
+    seen->is_removed = seen->kind == FINDING_HELD && is_removed_copy(comparison);
     if (seen->kind != NO_DIFFERENCE || seen->has_header)
         message_append(&(struct message){ .tag = SEEN, .seen = *seen }, &self->seen);
     if (comparison->expected.kind == EXPECT_FILE && !path_is_internal(seen->path)) {
@@ -495,7 +513,7 @@ needs_comparison(const struct scanner *self, const struct merged *next,
 {
     const bool is_reported = strcmp(next->path, self->after) <= 0;
     const bool is_rightly_absent = !next->is_listed && !must_exist(self, expected);
-    const bool is_internal_directory = next->entry.is_directory && expected->kind != EXPECT_FILE &&
+    const bool is_internal_directory = next->entry.is_directory && expected->kind < EXPECT_FILE &&
         path_is_internal(view_of(next->path));
     const bool is_beyond_depth =
         self->order.depth == SCAN_EXTRAS && expected->kind != EXPECT_NOTHING;

@@ -32,10 +32,10 @@ struct expected {
     enum {
         EXPECT_ANYTHING, /* a change is under way, or a copy is optional */
         EXPECT_SKIPPED,  /* the same, and for all paths below */
-        EXPECT_NOTHING,
+        EXPECT_NOTHING,  /* `content` may describe a copy whose file a client has removed */
         EXPECT_DIRECTORY,
         EXPECT_FILE,
-        EXPECT_VERSION, /* like a file, but may go at any time */
+        EXPECT_VERSION, /* the content of a kept version */
     } kind;
     uint64_t position;
     struct fingerprint content; /* without a hash, any readable file is right; time 0: any time */
@@ -43,6 +43,8 @@ struct expected {
     uint32_t mode;              /* 0: any mode */
     enum { ANY_ATTRIBUTES, SAME_LENGTH, SAME_ATTRIBUTES } compares;
     struct attributes attributes;
+    bool may_be_longer;              /* after a torn append */
+    char origin[PATH_BYTES_MAX + 1]; /* of a version; or "" */
 };
 
 /* The actor's part. */

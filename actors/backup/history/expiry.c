@@ -43,6 +43,7 @@ horizon_ns(const struct retention *r)
     return r->now_ns + (r->is_full || r->term_ns == 0 ? HOUR_NS : 0);
 }
 
+/* Return true if a durable point has the successor. The arrival of content is later than that point. */
 static bool
 is_passed(const struct backup *self, const struct item *prior)
 {
@@ -50,7 +51,8 @@ is_passed(const struct backup *self, const struct item *prior)
 
     return whole_has_passed(self,
                prior->row.series == self->manifest.head.series ? prior->row.until : 0) &&
-        (!backup_keeps_versions(self) || prior->row.end_arrival <= saved->point_arrival);
+        (!backup_keeps_versions(self) || prior->copy.exists ||
+            prior->row.end_arrival <= saved->point_arrival);
 }
 
 static enum disposal
@@ -211,8 +213,8 @@ review_row(struct backup *self, const struct retention *r, const struct item *ol
  * Return true if an old row needs the content. Later rows may share the file with the plain name,
  * even if a crash has lost that claim. Any other file serves only the rows that have come before.
  */
-static bool
-is_needed_by_row(struct manifest *manifest, const struct item *prior)
+bool
+expiry_is_needed_by_row(struct manifest *manifest, const struct item *prior)
 {
     char name[PRIOR_PATH_BYTES];
     const bool is_shared = strcmp(prior->path, prior_path(prior->copy.hash, name)) == 0;
@@ -257,7 +259,7 @@ expiry_free_content(struct job *job, const struct item *prior)
     if (disposal == DISPOSAL_NONE)
         return false;
     if (!is_passed(self, prior) &&
-        (!backup_keeps_versions(self) || is_needed_by_row(&self->manifest, prior)))
+        (!backup_keeps_versions(self) || expiry_is_needed_by_row(&self->manifest, prior)))
         whole_give_up(self);
     self->expiry.had_secrets |=
         is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
@@ -277,7 +279,7 @@ review_content(struct job *job, const struct retention *r, const struct item *pr
     struct backup *self = job->backup;
     const bool may_have_lost_row = prior->row.end_ns <= self->manifest.head.complete_ns;
 
-    if (backup_keeps_versions(self) && is_needed_by_row(&self->manifest, prior))
+    if (backup_keeps_versions(self) && expiry_is_needed_by_row(&self->manifest, prior))
         return NEVER_NS;
     if (r->term_ns > 0 && may_have_lost_row && r->now_ns < prior->row.end_use_ns + r->term_ns)
         return prior->row.end_use_ns + r->term_ns;

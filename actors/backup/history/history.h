@@ -14,6 +14,7 @@
  *     thinning.c    how long does each item stay? Pure functions
  *     expiry.c      removes the items that are due
  *     prune.c       removes versions early, for the operator: see prune.h
+ *     repair.c      replaces damaged content
  *
  * A restore, a lost catalog or a hostile server can repeat or lower a seq. So the backup orders its
  * past by a rising number of its own, the arrival:

@@ -109,7 +109,7 @@ decide_extra_file(struct extra_file_facts f)
 bool
 decide_may_prune(enum finding_kind kind)
 {
-    return kind == FINDING_HELD || kind == FINDING_ASIDE;
+    return kind == FINDING_HELD || kind == FINDING_ASIDE || kind == FINDING_BAD_VERSION;
 }
 
 bool

@@ -92,6 +92,15 @@ bool feed_is_filling(const struct journal *, unsigned backup);
 bool feed_is_idle(struct journal *, unsigned backup);
 void feed_begin_prune(struct journal *, unsigned backup); /* not idle until feed_end_prune() */
 void feed_end_prune(struct journal *, unsigned backup);
+uint64_t feed_count_prunes(const struct journal *, unsigned backup);
+
+/* Record that the present disk needs no retired key of this set of root keys. 0: the disk may. */
+void feed_note_audit(struct journal *, unsigned backup, uint64_t key_set);
+/* The other disks of a backup that lack such a record. */
+struct unaudited_disks {
+    unsigned recent, old; /* seen within 90 days; or earlier */
+};
+struct unaudited_disks feed_unaudited_disks(struct journal *, unsigned backup, uint64_t key_set);
 const char *feed_down_reason(struct journal *, unsigned backup);
 
 /* backlog.c */

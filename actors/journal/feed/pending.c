@@ -85,6 +85,12 @@ feed_begin_prune(struct journal *self, unsigned b)
     self->feeds->prunes[b]++;
 }
 
+uint64_t
+feed_count_prunes(const struct journal *self, unsigned b)
+{
+    return self->feeds->prunes[b];
+}
+
 void
 feed_end_prune(struct journal *self, unsigned b)
 {

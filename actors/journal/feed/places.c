@@ -31,7 +31,6 @@
 
 enum {
     NAME_BYTES = 48,
-    PASS_BITS = 20,           /* of a series: differ for each pass of one place */
     DISK_AWAY_S = 90 * 86400, /* another disk keeps tombstones this long */
     SINCE = offsetof(struct place_record, since) / sizeof(uint64_t),
     CURSOR = offsetof(struct place_record, cursor) / sizeof(uint64_t),
@@ -332,6 +331,52 @@ feed_is_disk_of(const struct catalog_backup *row, const char *backup)
 
     snprintf(retired, sizeof retired, "%.100s retired as %u", backup, row->id);
     return row->retired && row->place_id[0] && strcmp(row->name, retired) == 0;
+}
+
+static const char *
+audit_name(uint32_t id, char name[NAME_BYTES])
+{
+    snprintf(name, NAME_BYTES, "audit/%" PRIu32, id);
+    return name;
+}
+
+void
+feed_note_audit(struct journal *self, unsigned b, uint64_t key_set)
+{
+    char name[NAME_BYTES];
+
+    catalog_note_number(self->catalog, audit_name(self->ids[b], name), key_set);
+}
+
+struct audit {
+    struct catalog *catalog;
+    const char *backup;
+    uint64_t key_set;
+    struct unaudited_disks disks;
+};
+
+static void
+count_unaudited(void *context, const struct catalog_backup *row)
+{
+    struct audit *audit = context;
+    char name[NAME_BYTES];
+
+    if (!feed_is_disk_of(row, audit->backup) ||
+        catalog_number(audit->catalog, audit_name(row->id, name)) == audit->key_set)
+        return;
+    if (clock_wall_ns() / 1000000000 < load_record(audit->catalog, row->id).seen_s + DISK_AWAY_S)
+        audit->disks.recent++;
+    else
+        audit->disks.old++;
+}
+
+struct unaudited_disks
+feed_unaudited_disks(struct journal *self, unsigned b, uint64_t key_set)
+{
+    struct audit audit = { self->catalog, self->backups[b].name, .key_set = key_set };
+
+    catalog_backups(self->catalog, count_unaudited, &audit);
+    return audit.disks;
 }
 
 struct horizon {

@@ -12,7 +12,7 @@
  * Files in the root belong to no account, and are never held.
  *
  * PRUNE also removes the files that a repair has set aside (backends/place/aside.h), on the
- * primary, too.
+ * primary, too. And PRUNE gives up the damaged versions that have no other copy.
  */
 
 #include "actors/journal/core/decide.h"
@@ -73,7 +73,7 @@ extras_hold(struct journal *self, unsigned backup, const char *path, uint64_t si
  */
 void
 extras_found(struct journal *self, unsigned backup, const char *path, uint64_t size,
-    bool is_directory)
+    enum extra_kind kind)
 {
     struct catalog_row row;
 
@@ -82,8 +82,11 @@ extras_found(struct journal *self, unsigned backup, const char *path, uint64_t s
     else if (catalog_row_get(self->catalog, path, &row) || feed_lacks(self, backup, &row) ||
         journal_has_unlisted_directories(self->catalog))
         return;
-    else if (is_directory)
+    else if (kind == EXTRA_DIRECTORY)
         offload_prune_backup(self, backup, TASK_REMOVE_EMPTY, &row);
+    else if (kind == EXTRA_REMOVED_FILE &&
+        catalog_finding_at(self->catalog, self->ids[backup], path) == FINDING_KINDS)
+        offload_prune_backup(self, backup, TASK_REMOVE, &row);
     else
         extras_hold(self, backup, path, size);
 }
@@ -125,7 +128,8 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
                 VIEW(name));
         ++*count;
         if (place > 0)
-            offload_prune_backup(self, place - 1, TASK_REMOVE, &row);
+            offload_prune_backup(self, place - 1,
+                file.kind == FINDING_BAD_VERSION ? TASK_GIVE_UP_VERSION : TASK_REMOVE, &row);
         else
             offload_prune_primary(self, (struct step){ .run = remove_aside, .path = file.path });
     }

@@ -7,6 +7,7 @@
  *     on the primary             a repair from any right copy; an edit stays (primary/repair.c)
  *     at a former target         the same: the content returns, and leaves for the new targets
  *     of another copy            the backup compares the path; a failure joins its failed paths
+ *     of a kept version          the backup replaces the content (backup/history/repair.c)
  *     added or changed: adopt    the row takes the primary's state (rows/inspection.c)
  *
  * The pass only orders the work. A finding goes when the work has succeeded.
@@ -18,6 +19,7 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/state.h"
 #include "actors/journal/primary/primary.h"
+#include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "base/clock.h"
@@ -72,6 +74,11 @@ remedy(struct journal *self, const struct catalog_finding *finding)
     enum remedy_action action;
     struct catalog_row row;
 
+    if (finding->kind == FINDING_BAD_VERSION && pass->place > 0) {
+        catalog_row_get(self->catalog, finding->path, &row);
+        offload_prune_backup(self, pass->place - 1, TASK_REPAIR_VERSION, &row);
+        return;
+    }
     if (!finding_owner(self, pass->place, finding->path, path) || path_is_internal(view_of(path)) ||
         (pass->is_asked && !path_overlaps(view_of(path), view_of(self->scans->verifying.tree))))
         return;
@@ -138,7 +145,9 @@ remedies_work(struct journal *self)
             findings_count_remedies(self) == REMEDIES_MAX)
             return;
         if (pass->place > 0 && is_usable(self, pass->place) &&
-            HASH_COUNT(feed_of(self, pass->place - 1)->suspects) >= SUSPECTS_MAX)
+            HASH_COUNT(feed_of(self, pass->place - 1)->suspects) +
+                    feed_count_prunes(self, pass->place - 1) >=
+                SUSPECTS_MAX)
             return;
         pass->is_on = is_usable(self, pass->place) &&
             catalog_finding_next(self->catalog, place_id(self, pass->place), &pass->last);

@@ -22,7 +22,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/names/past.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -202,6 +201,7 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
             .throttled = purpose == SCHEDULED_SCAN,
             .after_failover = purpose == FAILOVER_SCAN };
     scan->key_set = scan->order.keys && !after[0] ? root_keys_set_id(self->conf->keys) : 0;
+    scan->has_other_keys = false;
     findings_set_ticket(self, place, scan->order.ticket);
     strcpy(scan->after, after);
     send_order(self, place);
@@ -332,21 +332,23 @@ scans_work(struct journal *self)
  * file that is still needed.
  */
 static bool
-count_key(struct journal *self, unsigned place, const char *path, struct view header)
+count_key(struct journal *self, unsigned place, const char *path, const struct message_seen *m)
 {
-    const bool is_version = path_is_under(view_of(path), view_of(VERSIONS));
-    const char *inner = is_version ? strchr(path + sizeof VERSIONS, '/') : path;
+    const bool is_version = m->origin.length > 0 && !path_flaw(m->origin);
     const bool is_plain =
         !(place > 0 ? &self->conf->backups[place - 1] : &self->conf->primary)->is_encrypted;
     struct scanning *scan = scanning_of(self, place);
     char owner[PATH_BYTES_MAX + 1];
     unsigned root;
 
-    if (!inner || !finding_owner(self, place, inner, owner) || path_is_internal(view_of(owner)))
+    if (is_version)
+        snprintf(owner, sizeof owner, "%.*s", VIEW(m->origin));
+    else if (!finding_owner(self, place, path, owner) || path_is_internal(view_of(owner)))
         return true;
-    root = file_header_root(self->conf->keys, owner, header);
+    root = file_header_root(self->conf->keys, owner, m->header);
     if (root == KEY_UNKNOWN && is_plain) /* plain content may begin like a header */
         root = KEY_NONE;
+    scan->has_other_keys |= root != 0 && root != KEY_NONE;
     if (scan->running == ASKED_SCAN) {
         scan->asked.keys[root]++;
         scan->asked.plain_versions += is_version && !is_plain && root == KEY_NONE;
@@ -383,24 +385,29 @@ note_on_primary(struct journal *self, const char *path, enum finding_kind kind,
 static void
 take_seen(struct journal *self, unsigned place, const char *path, const struct message_seen *m)
 {
-    const struct scanning *scan = scanning_of(self, place);
+    struct scanning *scan = scanning_of(self, place);
     const bool is_difference = m->kind <= FINDING_HELD || m->kind == FINDING_ARCHIVED;
     enum finding_kind kind = is_difference ? (enum finding_kind) m->kind : FINDING_KINDS;
     struct catalog_row row;
 
-    if (m->has_header && scan->order.keys && !count_key(self, place, path, m->header) &&
+    if (m->has_header && scan->order.keys && !count_key(self, place, path, m) &&
         kind == FINDING_KINDS)
         kind = FINDING_NO_KEY;
+    scan->has_other_keys |= kind == FINDING_UNREAD;
     if (kind == FINDING_KINDS)
         return;
     catalog_row_get(self->catalog, path, &row);
-    if (path_is_under(m->path, view_of(REDIRECTED_DIRECTORY)) && place > 0) {
+    if (path_is_under(m->path, view_of(REDIRECTED_DIRECTORY)) && place > 0 &&
+        kind != FINDING_BAD_VERSION && m->origin.length == 0) {
         feed_note_bad_copy(self, place - 1, path, kind);
     } else if (path_is_internal(m->path) || (kind == FINDING_UNREAD && m->is_directory)) {
         finding_note(self, place, path, kind == FINDING_HELD ? FINDING_ASIDE : kind, m->size);
     } else if (kind == FINDING_HELD && place > 0) {
         if (!self->has_unknown_maps && (!m->is_directory || scan->ends_fill))
-            extras_found(self, place - 1, path, m->size, m->is_directory);
+            extras_found(self, place - 1, path, m->size,
+                m->is_directory     ? EXTRA_DIRECTORY
+                    : m->is_removed ? EXTRA_REMOVED_FILE
+                                    : EXTRA_FILE);
     } else if (row.position == m->position && !is_in_flux(self, place, &row)) {
         if (place > 0)
             finding_note(self, place, path, kind, m->size);
@@ -420,7 +427,7 @@ would_have_seen(struct journal *self, unsigned place, const struct catalog_findi
 
     if (is_in_flux(self, place, &row))
         return false;
-    if (!finding_owner(self, place, finding->path, owner))
+    if (finding->kind != FINDING_BAD_VERSION && !finding_owner(self, place, finding->path, owner))
         return true;
     switch (finding->kind) {
     case FINDING_DAMAGED:
@@ -458,6 +465,8 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
     clear_passed(self, place, NULL);
     if (scan->key_set != 0)
         save_key_set(self, place, scan->key_set);
+    if (scan->key_set != 0 && place > 0)
+        feed_note_audit(self, place - 1, scan->has_other_keys ? 0 : scan->key_set);
     if (scan->ends_fill)
         feed_note_filled(self, place - 1);
     if (scan->running == SCHEDULED_SCAN || scan->order.depth == SCAN_CONTENT) {

@@ -13,6 +13,7 @@
 struct scanning {
     enum scan_purpose { NO_SCAN, FIRST_SCAN, SCHEDULED_SCAN, FAILOVER_SCAN, ASKED_SCAN } running;
     uint64_t key_set;          /* the root keys, if this scan reads all headers; else 0 */
+    bool has_other_keys;       /* this scan has met a file that may lack the current key */
     struct message_scan order; /* of the newest scan, without `after` */
     char after[PATH_BYTES_MAX + 1];
     bool ends_fill; /* the scan began after the first pass of the backup */

@@ -72,7 +72,18 @@ is_busy(struct journal *self, unsigned place)
                 catalog_has_uncertain(self->catalog));
     if (run->work != VERIFY_REPAIR || !feed->session.is_open || feed_down_reason(self, place - 1))
         return false;
-    return feed->suspects || (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS);
+    return feed->suspects || feed_count_prunes(self, place - 1) > 0 ||
+        (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS);
+}
+
+/* Count the other disks of a backup that may need a retired key. Only a key audit asks. */
+static struct unaudited_disks
+unaudited_disks(struct journal *self, unsigned place)
+{
+    if (place == 0 || self->scans->verifying.depth != SCAN_KEYS || !self->conf->keys ||
+        !self->conf->backups[place - 1].is_encrypted || keys_count(self->conf->keys) < 2)
+        return (struct unaudited_disks){ 0, 0 };
+    return feed_unaudited_disks(self, place - 1, root_keys_set_id(self->conf->keys));
 }
 
 /* Say why the scan is incomplete. An archived file may be damaged, or may need a retired key. */
@@ -87,6 +98,10 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
     if (!unseen->text[0] && archived > 0 && self->scans->verifying.depth >= SCAN_KEYS)
         report_set(unseen, REFUSED, CAUSE_ARCHIVED, "%" PRIu64 " archived file%s; %s", archived,
             archived == 1 ? "" : "s", health_kinds[HEALTH_FILES_ARCHIVED].remedy);
+    if (!unseen->text[0] && unaudited_disks(self, place).recent > 0)
+        report_set(unseen, REFUSED, CAUSE_NONE,
+            "another disk of this backup is away, and may need a retired key; "
+            "run the audit with that disk, too");
     if (place == 0 || unseen->text[0])
         return;
     backlog = feed_backlog(self, place - 1);
@@ -162,6 +177,8 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
     if (is_over && !skipped)
         describe_unseen(self, place, &unseen);
     describe_plain_versions(self, place, &advice);
+    if (!skipped && unaudited_disks(self, place).old > 0)
+        skipped = "a disk that left over 90 days ago; that disk may need a retired key";
     if (asked->is_bucket && !skipped && self->scans->verifying.depth >= SCAN_KEYS) {
         if (self->conf->keys)
             skipped = "any versions that the bucket keeps; they may be unencrypted, or need a "

@@ -28,17 +28,18 @@ find_down(void *context, const struct knarr_backup_status *status)
 }
 
 struct extras {
-    uint64_t held, lost, set_aside;
+    uint64_t held, versions, lost, set_aside;
     struct json json;
 };
 
-/* Return true for a file that the server removes at a prune: set aside, or held. */
+/* Return true for a file that the server removes at a prune: set aside, held, or a bad version. */
 static bool
 is_prunable(const struct knarr_finding *file)
 {
     const bool is_set_aside = !file->is_fault;
 
-    return is_set_aside || strcmp(file->kind, "held") == 0;
+    return is_set_aside || strcmp(file->kind, "held") == 0 ||
+        strcmp(file->kind, "bad_version") == 0;
 }
 
 static bool
@@ -52,6 +53,8 @@ print_extra(void *context, const struct knarr_finding *file)
         return true;
     if (is_lost)
         self->lost++;
+    else if (strcmp(file->kind, "bad_version") == 0)
+        self->versions++;
     else if (file->is_fault)
         self->held++;
     else
@@ -84,7 +87,11 @@ print_sum(const struct extras *self, const char *name)
         printf("%" PRIu64
                " missing on the primary, and no removal is recorded.  See knarr sync status\n",
             self->lost);
-    if (self->held + self->lost + self->set_aside == 0)
+    if (self->versions > 0)
+        printf("%" PRIu64
+               " damaged among the kept versions.  To give them up: knarr prune %s --yes\n",
+            self->versions, name);
+    if (self->versions + self->held + self->lost + self->set_aside == 0)
         printf("'%s' has no file to prune.\n", name);
     puts("This list is from the last scan.  For a new scan: knarr verify");
 }

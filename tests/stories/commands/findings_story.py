@@ -220,7 +220,7 @@ def versions(site):
     site.start()
     has(site.knarr("key", "audit", code=1), "that no root key opens")
     check(site)
-    rot(min(filter(os.path.getsize, glob.glob(site.path("b1/.knarr-versions/*/default/resources/a/*")))), -1)
+    rot(min(filter(os.path.getsize, glob.glob(site.path("b1/.knarr-prior/*")))), -1)
     has(site.knarr("verify", "--content", code=1), "1 file damaged among the kept versions")
 
 

@@ -3,6 +3,7 @@
 
 import datetime
 import glob
+import hashlib
 import json
 import os
 import signal
@@ -116,7 +117,7 @@ def browse_the_past(site, name="b", envelope=0):
     site.in_sync()
     site.knarr("rm", "-r", "seen", "--wait")
     site.knarr("put", "-", "seen/a", "--wait", stdin=LARGE)
-    same(site.status(name)["versions_bytes"] - size, len("1111" "22" "last" "1" "old" "sub/future") + 9 * envelope)
+    same(site.status(name)["versions_bytes"] - size, len("1" "22" "last" "old" "sub/future") + 5 * envelope)
 
     same(site.run("ls", "seen", "--at", first).stdout.split(), b"a gone twice was".split())
     listed = site.run("ls", "-r", "seen", "--at", second)
@@ -605,6 +606,79 @@ def pruned_path(site):
     same(sorted(files(site)), ["d-twin", "d/twin", "other"])
 
 
+def repaired(site):
+    """One version is right only on the primary, one in another copy, and one nowhere."""
+    def prior(content):
+        return site.path("b/.knarr-prior", hashlib.sha256(content).hexdigest())
+
+    site.configure([keeping(site)])
+    site.start()
+    contents = {"old": LARGE, "new": LARGE, "gone": LARGE[1:], "twin": LARGE[1:], "only": b"only", "good": b"good"}
+    for path in contents:
+        site.knarr("put", "-", path, stdin=contents[path])
+    before = moment(site)
+    site.knarr("rm", "old", "gone", "only", "good", "--wait")
+    site.knarr("verify", "--content")
+    rot(prior(LARGE))
+    rot(site.path("b/default/resources/new"), -1)
+    rot(prior(b"only"))
+    os.remove(prior(LARGE[1:]))
+    has(site.knarr("verify", "--content", code=1), "3 files damaged among the kept versions")
+    has(site.knarr("verify", "--repair", code=1), "1 file damaged among the kept versions", "knarr prune b --yes")
+    site.knarr("prune", "b", "--yes")
+    site.knarr("verify", "--content")
+    assert all(content_of(prior(contents[path])) == contents[path] for path in ("old", "gone", "good"))
+    has(site.refused("cat", "only", "--at", before), "no backup has this version")
+
+
+def swap_disks(site, leaving, coming):
+    site.in_sync()
+    same(site.stop(), 0)
+    os.rename(site.path("b"), site.path(leaving))
+    os.rename(site.path(coming), site.path("b"))
+    site.start()
+
+
+def dropped_tombstone(site):
+    needs_no_worker("the story replaces the directory")
+    site.configure([keeping(site)])
+    site.start()
+    for path in "d/removed", "edited":
+        site.write(path, path)
+    before = moment(site)
+    same(site.stop(), 0)
+    subprocess.run(["cp", "-a", site.path("b"), site.path("drawer")], check=True)
+    replace(site.path("drawer/default/resources/edited"), "by another program")
+    site.start()
+    site.knarr("rm", "-r", "d", "edited", "--wait")
+    same(site.stop(), 0)
+    site.start()
+    swap_disks(site, "newer", "drawer")
+    until(lambda: not os.path.exists(site.path("b/default/resources/d")), "the file is a version")
+    same([(file["uri"], file["state"]) for file in json.loads(site.knarr("prune", "b", "--json"))], [(ROOT + "edited", "held")])
+    same(site.run("cat", "d/removed", "--at", before).stdout, b"d/removed")
+
+
+def audit_of_two_disks(site):
+    needs_no_worker("the story replaces the directory")
+    encrypt(site, keeping(site))
+    site.start()
+    site.write("a", "1")
+    os.mkdir(site.path("second"))
+    swap_disks(site, "first", "second")
+    site.knarr("accept", "b")
+    site.in_sync()
+    site.run("key", "rotate", check=True)
+    same(site.stop(), 0)
+    site.start()
+    site.knarr("plan", "--apply", "--wait")
+    has(site.knarr("key", "audit", code=1), "another disk of this backup is away")
+    swap_disks(site, "second", "first")
+    site.knarr("plan", "--apply", "--wait")
+    site.in_sync()
+    site.knarr("key", "audit")
+
+
 def permission_to_prune(site):
     def prune(user, *more):
         return site.run("prune", "b", "--versions-before", "0s", *more, user=user, group=65534, extra_groups=[])
@@ -674,6 +748,9 @@ stories = [
     ("versions stay readable after encryption and a new key", new_keys),
     ("a full disk names the command that frees the oldest versions", pruned),
     ("a prune of a path frees only its content, and only a prune shortens the term", pruned_path),
+    ("a damaged version is repaired, or is given up alone", repaired),
+    ("a returning disk makes versions of the files that clients have removed", dropped_tombstone),
+    ("the key audit waits for the disk that is away", audit_of_two_disks),
     ("a full disk gives up no version", full_disk),
     ("wrong settings and wrong times are refused", mistakes),
     ("only root and the server's user free versions, and the log names the user", permission_to_prune),

@@ -101,11 +101,10 @@ def versions(site):
     follow(site, remedy, "knarr reload")
     follow(site, remedy, "knarr key audit")
     ends_ok(site)
-    rot(min(filter(os.path.getsize, glob.glob(site.path("b1/.knarr-versions/*/default/resources/a/*")))), -1)
+    rot(min(filter(os.path.getsize, glob.glob(site.path("b1/.knarr-prior/*")))), -1)
     scan(site)
     remedy = expect(site, "versions_damaged", "b1")
-    follow(site, remedy, "knarr prune b1 --versions-before", "0s", "--yes")
-    follow(site, remedy, "knarr verify --content")
+    follow(site, remedy, "knarr prune b1 --yes")
     ends_ok(site)
 
 
