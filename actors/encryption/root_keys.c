@@ -40,3 +40,9 @@ root_keys_have_changed(const struct keys *before, const struct keys *after)
 {
     return before && keys_count(before) != keys_count(after);
 }
+
+bool
+root_keys_have_retired(const struct keys *keys)
+{
+    return keys_count(keys) > 1;
+}

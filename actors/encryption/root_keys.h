@@ -24,6 +24,7 @@ struct root_key_label root_keys_label(const struct keys *, unsigned number);
 bool root_keys_include(const struct keys *, uint64_t id);
 /* Return a number that changes with the set of keys; 0 without keys. */
 uint64_t root_keys_set_id(const struct keys *);
+bool root_keys_have_retired(const struct keys *);
 /* Return true if a reload has added or dropped retired keys. The current key needs a restart. */
 bool root_keys_have_changed(const struct keys *before, const struct keys *after);
 

@@ -7,8 +7,9 @@
 #include "actors/backup/backup_internal.h"
 
 #include "backends/request.h"
+#include <sys/param.h>
 
-enum { CANDIDATES_MAX = 8 };
+enum { CANDIDATES_MAX = 8, PIECE_BYTES = 256 << 10 };
 
 /* Write the prior from the other item's copy; or else from the server, with that item's row. */
 static bool
@@ -33,6 +34,66 @@ write_from(struct job *job, const struct item *other, struct item *prior)
     return true;
 }
 
+/* Copy the prior of another backup. Wrong plain content does not get its last piece. */
+static enum outcome
+copy_prior(struct job *writer, uint64_t source, const struct copy *wanted, struct report *report)
+{
+    struct message_pull_prior request = { .source = source,
+        .hash = content_hash_view(wanted->hash) };
+    struct upload upload = { .change = content_change(writer, wanted->stored.size) };
+    struct content_hash *hash = content_hash_new();
+    enum outcome outcome;
+    struct piece piece;
+    bool goes_on;
+
+    do {
+        request.length = MIN(wanted->stored.size - request.offset, PIECE_BYTES);
+        outcome = pull_prior(&writer->backup->pulls, writer->fiber, request, &piece, report);
+        content_hash_add(hash, body_view(&piece.body).at, body_view(&piece.body).length);
+        if (outcome == DONE && request.offset + request.length == wanted->stored.size &&
+            copy_is_plain(wanted) && !content_hash_is(hash, wanted->hash))
+            outcome = report_wrong_content(report, "another backup", writer->content_path);
+        if (outcome == DONE && request.offset == 0)
+            upload_start(&upload, job_place(writer));
+        goes_on = outcome == DONE && upload_write(&upload, body_view(&piece.body));
+        request.offset += request.length;
+        body_clear(&piece.body);
+    } while (goes_on);
+    content_hash_free(&hash);
+    return upload_end(&upload, outcome, report);
+}
+
+/* Try each other backup. Its encrypted bytes differ, so the server verifies the copy with its key. */
+static bool
+write_from_backups(struct job *job, struct item *prior)
+{
+    struct job writer = { .backup = job->backup, .fiber = job->fiber, .content_path = prior->path };
+    struct copy found = { .exists = false };
+    struct report ignored;
+    bool is_right = false;
+
+    if (job->backup->args.relay ||
+        !history_row_with(&job->backup->manifest, prior->copy.hash, 0, &writer.item))
+        return false;
+    writer.item.row.path = writer.item.row.origin;
+    writer.item.row.mode = 0600;
+    for (uint64_t source = 0; source < BACKUPS_MAX && !is_right && !fiber_is_cancelled(job->fiber);
+         source++) {
+        struct verification verification = { .path = prior->path };
+
+        is_right = copy_prior(&writer, source, &prior->copy, &ignored) == DONE &&
+            content_verify(&writer, &verification, &prior->copy, &found, &ignored) == DONE;
+        verification_fini(&verification);
+    }
+    item_fini(&writer.item);
+    if (is_right) {
+        prior->copy.stored = found.stored;
+        prior->copy.etag = writer.etag;
+        prior->copy.version_id = writer.version_id;
+    }
+    return is_right;
+}
+
 static bool
 write_again(struct job *job, struct item *prior)
 {
@@ -50,7 +111,7 @@ write_again(struct job *job, struct item *prior)
         if (!is_written && copy_has(&other.copy, row.hash) && strcmp(other.path, prior->path) != 0)
             is_written = write_from(job, &other, prior);
     bytes_free(&found);
-    return is_written;
+    return is_written || write_from_backups(job, prior);
 }
 
 /* Repair the prior. DAMAGED: the content is wrong for certain, and has no other copy. */

@@ -190,6 +190,22 @@ pull_verification(struct pulls *all, struct fiber *fiber, struct message_verify_
     return await_answer(pull, is_outdated, report);
 }
 
+enum outcome
+pull_prior(struct pulls *all, struct fiber *fiber, struct message_pull_prior request,
+    struct piece *piece, struct report *report)
+{
+    struct pull *pull = pull_new(all, fiber, &(struct pull_request){ .item = NULL });
+    enum outcome outcome;
+
+    request.ticket = pull->ticket;
+    pull->granted = request.length;
+    all->under_way += request.length;
+    all->post(all->owner, (struct message){ .tag = PULL_PRIOR, .pull_prior = request });
+    outcome = pull_next(pull, piece, report);
+    pull_end(&pull);
+    return outcome;
+}
+
 static void
 add_piece(struct pull *pull, const struct message_piece *m, struct body *take)
 {

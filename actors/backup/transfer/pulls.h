@@ -18,7 +18,7 @@ enum { SMALL_FILE_BYTES = 64 << 10 };
 /* Start with the first four fields, and zeros. The window and the rate may change at any time. */
 struct pulls {
     void *owner;
-    void (*post)(void *owner, struct message); /* sends a PULL or a VERIFY_COPY */
+    void (*post)(void *owner, struct message); /* sends a request */
     uint64_t ticket;                           /* the last; unique also across restarts */
     uint64_t window_bytes;
     struct rate rate;
@@ -54,6 +54,9 @@ struct pull *pull_begin(struct pulls *, struct fiber *, const struct pull_reques
 /* Wait for the next piece. The caller clears the body. */
 enum outcome pull_next(struct pull *, struct piece *, struct report *);
 void pull_end(struct pull **);
+/* Get one piece from another backup. The caller clears the body. */
+enum outcome pull_prior(struct pulls *, struct fiber *, struct message_pull_prior, struct piece *,
+    struct report *);
 
 /* Questions without content. */
 enum outcome pull_ask(struct pulls *, struct fiber *, const struct item *, enum pull_kind,

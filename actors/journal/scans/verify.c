@@ -81,7 +81,7 @@ static struct unaudited_disks
 unaudited_disks(struct journal *self, unsigned place)
 {
     if (place == 0 || self->scans->verifying.depth != SCAN_KEYS || !self->conf->keys ||
-        !self->conf->backups[place - 1].is_encrypted || keys_count(self->conf->keys) < 2)
+        !self->conf->backups[place - 1].is_encrypted || !root_keys_have_retired(self->conf->keys))
         return (struct unaudited_disks){ 0, 0 };
     return feed_unaudited_disks(self, place - 1, root_keys_set_id(self->conf->keys));
 }

@@ -40,7 +40,7 @@ struct archive {
 struct archive *archive_new(struct host *, const struct conf *);
 void archive_free(struct archive **);
 bool archive_fits(const struct archive *, const struct conf *); /* has the same backups */
-void archive_receive(struct archive *, struct envelope *); /* LIST_PAST, READ_PAST or ACCESSED */
+void archive_receive(struct archive *, struct envelope *);      /* a request, or an ACCESSED */
 void archive_work(struct archive *);
 
 /* For the other two files. An empty name selects every backup. */

@@ -201,6 +201,10 @@ def on_exfat(site):
     site.start()
     round_trip(site)
     browse_the_past(site)
+    site.knarr("verify", "--content")
+    if not AT_WORKERS:
+        site.knarr("prune", "b", "--versions-before", "0s", "--yes")
+        same(os.listdir(site.path("disk/b/.knarr-prior")), [])
 
 
 def redirected(site):
@@ -631,6 +635,36 @@ def repaired(site):
     has(site.refused("cat", "only", "--at", before), "no backup has this version")
 
 
+def repaired_from_backups(site):
+    """The first other backup of each form has a damaged version, too."""
+    encrypt(site, *(backup(name, site.path(name), keep_days=7, encryption={"enabled": name < "d"}) for name in "abcdef"))
+    needs_no_worker("a worker may not read other backups")
+    site.start()
+    site.knarr("put", "-", "file", stdin=LARGE)
+    before = moment(site)
+    site.knarr("rm", "file", "--wait")
+    for name in "abde":
+        rot(without_checksums(*glob.glob(site.path(name, ".knarr-prior/*"))), -1)
+    site.knarr("verify", "--content", code=1)
+    site.knarr("verify", "--repair")
+    site.knarr("verify", "--content")
+    assert all(site.run("cat", "file", "--at", before, "--from", name).stdout == LARGE for name in "abde")
+
+
+def full_worker(site):
+    with Mounted(site, "far", 4 << 20) as disk:
+        site.configure([FAR], knarr={"quarantine_ms": 200})
+        site.start()
+        worker = Worker(site, backup=backup("far", site.path("far"), keep_days=7))
+        for content in LARGE, b"second":
+            site.knarr("put", "-", "a", "--wait", stdin=content)
+        disk.fill()
+        site.knarr("put", "-", "a", stdin=LARGE[:100000])
+        until(lambda: "knarr-worker --config FILE --versions-before" in site.knarr("sync", "status"), "the remedy is named")
+        site.knarr("--config", worker.conf, "--versions-before", "0s", "--yes", name="knarr-worker")
+        until(lambda: site.status("far")["state"] == "idle", "the worker has space")
+
+
 def swap_disks(site, leaving, coming):
     site.in_sync()
     same(site.stop(), 0)
@@ -751,6 +785,8 @@ stories = [
     ("a damaged version is repaired, or is given up alone", repaired),
     ("a returning disk makes versions of the files that clients have removed", dropped_tombstone),
     ("the key audit waits for the disk that is away", audit_of_two_disks),
+    ("a damaged version is repaired from another backup", repaired_from_backups),
+    ("a full worker frees versions for its operator", full_worker),
     ("a full disk gives up no version", full_disk),
     ("wrong settings and wrong times are refused", mistakes),
     ("only root and the server's user free versions, and the log names the user", permission_to_prune),
