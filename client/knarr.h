@@ -528,7 +528,10 @@ enum knarr_outcome knarr_sync_retry(struct knarr *, const char *uri, struct knar
  */
 enum knarr_outcome knarr_prune(struct knarr *, const char *backup, struct knarr_result *);
 
-/* Destroy the versions that ended up to a time, unless `is_dry`. result->count: their bytes. */
+/*
+ * Destroy the versions that ended up to a time, unless `is_dry`. `uri` names a file or a tree; NULL:
+ * all files. result->count: their bytes.
+ */
 enum knarr_outcome knarr_prune_versions(struct knarr *, const char *backup, const char *uri,
     uint64_t before_ns, bool is_dry, struct knarr_result *);
 

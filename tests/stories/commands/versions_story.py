@@ -576,7 +576,7 @@ def pruned(site):
         assert site.run("cat", "a", "--at", first).stdout == LARGE[:300000]
         site.knarr("prune", "b", "--versions-before", second, "--yes")
         until(lambda: site.status("b")["state"] == "idle", "the backup has space")
-        has(site.refused("cat", "a", "--at", first), "no versions from before")
+        has(site.refused("cat", "a", "--at", first), "may have had a version at that time")
         assert history(site, "a") == [LARGE[:100000], b"third", b"second"]
         until(lambda: site.status("b")["versions_bytes"] == 11, "the rest is counted")
 
@@ -608,6 +608,29 @@ def pruned_path(site):
         same(site.status("b")["keep_days"], term)
     has(site.run("restore", "--at", before).stderr.decode(), "no backup has this version of /default/resources/d/busy")
     same(sorted(files(site)), ["d-twin", "d/twin", "other"])
+
+
+def pruned_past(site):
+    needs_no_worker("the server prunes")
+    site.configure([keeping(site)])
+    site.start()
+    for path in "gone", "stays":
+        site.write(path, path)
+    before = moment(site)
+    site.knarr("rm", "gone")
+    after = moment(site)
+    site.knarr("prune", "b", "--versions-before", after, "--yes")
+    for more in [], ["--whole"]:
+        site.knarr("ls", ".", "--at", before, *more, code=1)
+    same(site.knarr("ls", ".", "--at", after), "stays\n")
+    site.configure([backup("b", site.path("b"))])
+    site.knarr("reload")
+    site.write("stays", "second", "--wait")
+    has(site.knarr("sync", "status"), "--versions-before 0d --yes")
+    site.knarr("prune", "b", "--versions-before", "0d", "--yes")
+    site.write("stays", "third", "--wait")
+    same(site.status("b")["keep_days"], 0)
+    until(lambda: not os.listdir(site.path("b/.knarr-prior")), "no version remains")
 
 
 def repaired(site):
@@ -787,6 +810,7 @@ stories = [
     ("the key audit waits for the disk that is away", audit_of_two_disks),
     ("a damaged version is repaired from another backup", repaired_from_backups),
     ("a full worker frees versions for its operator", full_worker),
+    ("a pruned time is refused, and a prune can end the versions", pruned_past),
     ("a full disk gives up no version", full_disk),
     ("wrong settings and wrong times are refused", mistakes),
     ("only root and the server's user free versions, and the log names the user", permission_to_prune),
