@@ -4,15 +4,19 @@
 import base64
 import hashlib
 import json
+import os
+import shutil
+import urllib.parse
 
 import paths  # noqa: F401
 from costs import Meter
 from encryption_story import configure as encrypt
 from page_routes_story import encrypted
+from restore_story import lose_primary
 from s3_story import objects, on, store
 from services import Ceph
-from support import content_of, has, main, same
-from versions_story import ROOT, browse_the_past, history, round_trip
+from support import content_of, has, main, same, tree
+from versions_story import ROOT, browse_the_past, history, moment, round_trip
 
 VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 LOCK = ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
@@ -112,6 +116,48 @@ def switched(site, service):
     same(count_copies(), 2)
 
 
+def old_form(site, service):
+    """An intruder encrypts the files with a new key, and keeps that key."""
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    encrypt(site, store(service, "b", keep_days=7))
+    site.start()
+    site.write("a", "precious")
+    before = moment(site)
+    same(site.stop(), 0)
+    shutil.copytree(site.path("keys"), site.path("saved"))
+    site.run("key", "rotate", check=True)
+    site.start()
+    site.knarr("plan", "--apply", "--wait")
+    site.in_sync()
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("keys"))
+    os.rename(site.path("saved"), site.path("keys"))
+    lose_primary(site, catalog=True)
+    site.knarr("restore", "--at", before)
+    site.start()
+    same(site.knarr("read", "a"), "precious")
+
+
+def emptied(site, service):
+    """An intruder has the bucket's keys. The versions of the marker fill more than a page of a listing."""
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    site.configure([store(service, "b", keep_days=7)])
+    site.start()
+    for path in "a", "d/b c+d", "gone":
+        site.write(path, path, "--wait")
+    site.knarr("rm", "gone")
+    before = moment(site)
+    site.write("a", "scrambled", "--wait")
+    same(site.stop(), 0)
+    for _ in range(60):
+        service.ask("PUT", "/%s/openviking/.knarr-place" % service.bucket, body=b"junk")
+    for key in objects(service, ""):
+        service.ask("DELETE", "/%s/%s" % (service.bucket, urllib.parse.quote(key)))
+    lose_primary(site, catalog=True)
+    site.knarr("restore", "--from", "b", "--at", before, "--whole")
+    same(tree(site.path("data/viking/default/resources")), {b"a": b"a", b"d": None, b"d/b c+d": b"d/b c+d"})
+
+
 def locked(site, service):
     same(service.ask("PUT", "/locked", x_amz_bucket_object_lock_enabled="true")[0], 200)
     set_up(service, "locked", "object-lock", LOCK)
@@ -149,6 +195,8 @@ stories = [
     ("files come back from a bucket with versioning", on(Ceph, versioned)),
     ("a versioned bucket copies no old object", on(Ceph, without_copies)),
     ("versions survive when the versioning or its rule changes", on(Ceph, switched)),
+    ("a versioned bucket keeps the old form after a new key", on(Ceph, old_form)),
+    ("files come back from a versioned bucket that an intruder has emptied", on(Ceph, emptied)),
     ("a drill triggers the repair of a bucket's manifest", on(Ceph, drilled_manifest)),
     ("encrypted files come back from a bucket with Object Lock", on(Ceph, locked)),
 ]
