@@ -58,16 +58,6 @@ enum change_kind { PUT, MKDIR, REMOVE, REMOVE_TREE, RENAME, LINK, CHMOD, CHANGE_
 
 const char *change_name(enum change_kind); /* "put" */
 
-/* For a place with keep_days: how a change follows the file at its path. Zeros if not known. */
-struct succession {
-    uint64_t changed_ns;         /* the time of the client's change; 0: now */
-    struct fingerprint replaced; /* of the stored bytes */
-    bool ends_copy;              /* the path should have a file of an earlier change */
-    bool has_gap;                /* the place has missed a change in between */
-    bool is_repeated;            /* an earlier attempt may have saved the old version */
-    bool is_repair;              /* the file is the same version: damaged, or in another form */
-};
-
 struct change {
     enum change_kind kind;
     const char *path;
@@ -84,8 +74,6 @@ struct change {
      * NOT_FOUND if the file lacks the head. A crash or DAMAGED may leave a part of the tail.
      */
     uint64_t whole;
-
-    struct succession succession;
 
     /* The content of a PUT. */
     uint64_t size;     /* or SIZE_UNKNOWN */
@@ -165,10 +153,6 @@ struct entry {
     uint64_t mtime_ns;
     uint64_t version; /* changes with a file's content; stays with a directory, also in a RENAME */
 
-    /* Only for the paths of base/names/past.h. */
-    uint64_t since_ns; /* the version or the absence counts from this time; 0: unknown */
-    bool has_gap;      /* a change that the place has missed may have ended the version earlier */
-
     /* Limits of the place. */
     bool is_dated_late; /* in a listing: mtime_ns is the upload time; a lookup has the real time */
     bool has_no_mode;
@@ -186,9 +170,7 @@ struct lookup {
     const char *path;
     struct attributes *attributes; /* a result; NULL: not wanted */
     struct entry entry;            /* a result */
-    struct fingerprint
-        *old_version; /* a disk sets this result if it finds an old version; or NULL */
-    bool only_files;  /* a hint: a directory may count as NOT_FOUND */
+    bool only_files;               /* a hint: a directory may count as NOT_FOUND */
 };
 
 enum outcome blocking_lookup(struct blocking, struct lookup *, struct report *);
@@ -278,7 +260,7 @@ struct backend_args {
     bool renews_lease;  /* only a removal needs a valid lease (base/system/lease.h) */
     bool skips_syncs;   /* "durable" covers only the end of the process, not a power cut */
     bool never_tears;   /* a power cut leaves a replaced file old or new, never torn */
-    uint64_t keep_days; /* of old versions, under the paths of base/names/past.h; or 0 */
+    uint64_t keep_days; /* the term of a backup's history; or 0 */
 
     /* The settings of single kinds. */
     uint64_t max_bytes;  /* memory; 0 is unlimited */
@@ -305,13 +287,6 @@ struct space {
     uint64_t free_bytes, total_bytes, free_files; /* UINT64_MAX: unknown */
 };
 
-/* The old versions that ended up to a time. */
-struct old_versions {
-    uint64_t before_ns;
-    bool removes;   /* only on a disk */
-    uint64_t bytes; /* a result */
-};
-
 struct backend_kind {
     const char *name; /* as in conf: "local" */
     unsigned traits;
@@ -336,9 +311,6 @@ struct backend_kind {
     enum outcome (*finish)(struct backend *, struct upload *, struct report *);
     void (*drop)(struct backend *, struct draft *);
 
-    /* Optional: visit all old versions. The job pauses, so its owner must call fibers_resume(). */
-    enum outcome (
-        *versions)(struct backend *, struct fiber *, struct old_versions *, struct report *);
     /* Optional: read how the place itself keeps, removes or archives files. Always sets `versioning`. */
     enum outcome (
         *lifecycle)(struct backend *, struct fiber *, struct lifecycle *, struct report *);

@@ -88,8 +88,6 @@ found_pack(const char *name, const struct entry *entry, const struct attributes 
                            .size = entry->size,
                            .mtime_ns = entry->mtime_ns,
                            .version = entry->version,
-                           .since_ns = entry->since_ns,
-                           .has_gap = entry->has_gap,
                            .is_dated_late = entry->is_dated_late,
                            .has_no_mode = entry->has_no_mode,
                            .least_ns = entry->least_ns,

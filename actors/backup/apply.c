@@ -427,7 +427,7 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
         outcome = DONE;
     }
     if (here->occupant.is_right)
-        versions_note_right(job);
+        prior_note_right(job);
     if (outcome == DONE)
         outcome = here->occupant.kind == A_DIRECTORY ? give_up_directory(job, report)
                                                      : give_up_file(job, here, report);

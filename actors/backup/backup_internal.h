@@ -19,7 +19,6 @@
  *     tasks.c        prunes
  *     backup_scan.c  compares the place with the manifest
  *     access.c       reads and listings for the server
- *     versions.c     times, hashes and the size of versions
  */
 #include "actors/backup/backup.h"
 #include "actors/backup/decide.h"
@@ -32,7 +31,6 @@
 #include "backends/place/ownership.h"
 #include "backends/place/prefixes.h"
 #include "backends/place/verification.h"
-#include "backends/place/verified_read.h"
 #include "base/memory.h"
 #include "base/path_locks.h"
 
@@ -191,6 +189,7 @@ struct claim {
     bool is_absent;        /* the last checked place had no marker, and was refused */
     struct report refusal; /* of the last read of the marker; or an empty text */
     struct lifecycle_watch lifecycle;
+    bool has_legacy_versions;
 };
 
 struct retries {
@@ -433,7 +432,8 @@ void answers_work(struct backup *);
  * Before the old copy is destroyed. `is_moved`: the content may be the last copy of a present file.
  */
 enum outcome prior_keep_content(struct job *, bool is_moved, struct report *);
-bool prior_can_refer(const struct backup *, const struct copy *); /* to the bucket's own version */
+void prior_note_aside(struct job *, const struct verification *);
+void prior_note_right(struct job *); /* the old file has the content in another form */
 /* Before a further attempt: a crash may have lost the item of the version in a versioned bucket. */
 enum outcome prior_recover_version(struct job *, struct report *);
 enum outcome prior_fetch(struct job *, struct report *); /* the row's content, from the server */
@@ -487,11 +487,6 @@ enum outcome task_run(struct job *, struct report *);
 
 /* backup_scan.c */
 void on_scan(void *, struct envelope *);
-
-/* versions.c */
-struct succession versions_succession(const struct job *);
-void versions_note_aside(struct job *, const struct verification *);
-void versions_note_right(struct job *); /* the old file has the content in another form */
 
 /* access.c */
 void on_access(void *, struct envelope *);

@@ -90,7 +90,7 @@ content_set_aside(struct job *job, const struct verification *wrong, bool is_new
     enum outcome outcome =
         aside_link(job_place(job), self->args.backend.name, ++self->number, wrong, name, report);
 
-    versions_note_aside(job, wrong);
+    prior_note_aside(job, wrong);
     if (outcome == DONE && job_await_index(job)) {
         content_hash_of(view_of(name), unknown.stored.hash); /* fits no content */
         if (strlen(listed) <= PATH_BYTES_MAX)
@@ -129,7 +129,6 @@ content_change(struct job *job, uint64_t stored_size)
         .mode = target_mode(row),
         .mtime_ns = copy_mtime_ns(row->mtime_ns),
         .as_of = row->seq,
-        .succession = versions_succession(job),
         .attributes = row->attributes,
         .is_encrypted = !is_plain(job),
         .only_creates = job->assumes_no_file && !job->item.copy.exists,

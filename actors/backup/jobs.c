@@ -600,7 +600,6 @@ enum outcome
 job_change(struct job *job, struct change change, struct report *report)
 {
     change.seq = ++job->backup->number;
-    change.succession = versions_succession(job);
     change.etag = &job->etag;
     change.version_id = &job->version_id;
     change.has_parents = true; /* each directory has its own row */

@@ -3,7 +3,6 @@
 #include "base/crypto/cipher.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/names/past.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -21,7 +20,7 @@ encrypted_owner(const struct backend *self, const char *path, const char *owner)
 {
     if (self->args.owner)
         return self->args.owner;
-    return past_time(view_of(path)) > 0 ? past_plain(view_of(path)).at : owner ? owner : path;
+    return owner ? owner : path;
 }
 
 /*

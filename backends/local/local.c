@@ -7,7 +7,8 @@
  * another file system mounted below the root is refused with an explanation.
  */
 
-#include "backends/local/local_versions.h"
+#include "backends/local/local_internal.h"
+
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -179,8 +180,6 @@ backend_new(const struct backend_args *args)
     self->never_tears = args->never_tears && !args->skips_syncs;
     self->makes_sums = !is_encrypting(&args->encrypted);
     self->checks_sums = self->makes_sums || args->encrypted.allows_other;
-    self->keep_days = args->keep_days;
-    self->keeps_versions = args->keep_days > 0 && !args->is_reader && !args->is_trial;
     self->top = memory_new(sizeof *self->top + 1);
     self->top->references = 1;
     self->top->fd = -1;
@@ -267,7 +266,6 @@ const struct backend_kind backend_local = {
     .read = local_read,
     .list = local_list,
     .space = local_space,
-    .versions = local_versions,
     .directory = local_directory,
     .patch = local_patch,
 };

@@ -224,7 +224,7 @@ attributes_save(struct backend *self, const struct change *change, struct report
         report);
 }
 
-enum outcome
+static enum outcome
 attributes_copy(struct backend *self, const char *from, const char *to, struct report *report)
 {
     char bytes[FILE_BYTES_MAX];

@@ -4,7 +4,6 @@
  */
 #include "backends/local/local_internal.h"
 
-#include "backends/local/local_versions.h"
 #include "backends/request.h"
 #include "base/mtime.h"
 
@@ -156,15 +155,9 @@ static enum outcome
 set_attributes(struct backend *self, int dir, int fd, const struct change *change,
     struct report *report)
 {
-    const struct change put = { .kind = PUT,
-        .path = change->path,
-        .seq = change->seq,
-        .succession = change->succession };
-    enum outcome outcome = versions_record(self, &put, true, report);
+    enum outcome outcome;
     struct stat found;
 
-    if (outcome != DONE)
-        return outcome;
     if (disk->stat(fd, &found) != 0)
         return local_failed(self, errno, "look at", change->path, report);
     outcome = found.st_nlink > 1 ? copy_with_mode(self, dir, change, report)
@@ -260,7 +253,7 @@ local_prepare(struct backend *self, const struct change *change, bool *is_noop,
         return outcome;
     self->is_dirty = true; /* even if the change fails */
     self->root_changes += change->kind == MKDIR || change->kind == RENAME;
-    return *is_noop ? DONE : versions_record(self, change, false, report);
+    return DONE;
 }
 
 enum outcome

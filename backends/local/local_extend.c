@@ -18,7 +18,8 @@
  * base/disk.h.
  */
 
-#include "backends/local/local_versions.h"
+#include "backends/local/local_internal.h"
+
 #include "backends/request.h"
 #include "base/mtime.h"
 #include "base/sums/sums.h"
@@ -174,7 +175,6 @@ extend_by_copy(struct backend *self, const struct extension *e, int head, struct
 
     if (outcome != DONE)
         return outcome;
-    birth_copy(self, head, temporary.fd);
     /* Sync now: after a power cut, the repeated change writes only the tail. */
     if (copy_to(head, e->head_bytes, temporary.fd, 0) == 0 && write_tail(e, temporary.fd) == 0 &&
         disk->sync(temporary.fd) == 0)

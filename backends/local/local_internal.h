@@ -21,7 +21,6 @@
  *     local_probe.c      probes which times, modes and names the place can store
  *     local_names.c      file systems where several names lead to one file
  *     local_rights.c     directories without write permission for the owner
- *     local_versions.h   old versions
  *
  * Functions that take a directory's fd and a name never follow a link.
  */
@@ -35,7 +34,6 @@ enum {
     TRIES_MAX = 16,           /* when another process changes the place concurrently */
     PARENT_MODE = 0755,       /* of directories created on demand */
     MODE_MASK = 0777,         /* set-id bits are never kept */
-    DAY_PATH_BYTES = 64,      /* of a day with old versions */
     PREALLOCATE_MIN = 8 << 20 /* bytes */
 };
 
@@ -104,13 +102,6 @@ struct backend {
         trash_ns;       /* wall clock: older trash is swept; of the last name in the trash */
     bool has_leftovers; /* a tree in the trash could not be deleted */
     bool has_lent;      /* some parent has is_lent set */
-
-    uint64_t keep_days;
-    bool keeps_versions; /* this handle writes records and removes expired days */
-    char day_path[DAY_PATH_BYTES];
-    uint64_t day_wall_ns, day_ms; /* when the day was last entered, by both clocks */
-    bool is_expiring;             /* the removal of an expired day has run out of time */
-    uint64_t record_ns;           /* wall clock: of the last record */
 };
 
 /* Fail with a report that names the action, the path and the root. */
@@ -255,7 +246,6 @@ bool name_is_attribute_file(const char *name);
 /* These functions change attribute files, and do nothing in other places. */
 enum outcome attributes_forget(struct backend *, const char *path, struct report *);
 enum outcome attributes_save(struct backend *, const struct change *, struct report *);
-enum outcome attributes_copy(struct backend *, const char *from, const char *to, struct report *);
 /* Move, copy or remove the attribute file after a successful change other than PUT. */
 enum outcome attributes_follow(struct backend *, const struct change *, struct report *);
 
@@ -270,11 +260,6 @@ enum outcome local_lookup(struct backend *, struct fiber *, struct lookup *, str
 enum outcome local_read(struct backend *, struct fiber *, struct reading *, struct report *);
 enum outcome local_list(struct backend *, struct fiber *, const struct listing *, struct names *,
     struct report *);
-
-/* Keep the names after names->last for the next pages. In `all`, each name ends with a NUL. */
-void later_pages_fill(struct names *, const struct bytes *all);
-bool later_pages_next(struct names *, size_t limit,
-    const char **name); /* false: the page is complete */
 
 /* The last part of a legal path. */
 static inline const char *

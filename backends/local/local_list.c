@@ -5,10 +5,8 @@
  */
 #include "backends/local/local_internal.h"
 
-#include "backends/local/local_versions.h"
 #include "backends/request.h"
 #include "base/memory.h"
-#include "base/names/past.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -26,7 +24,8 @@ is_hidden(const char *name)
         strcmp(name, PROBE_DIRECTORY) == 0 || strlen(name) > NAME_BYTES_MAX;
 }
 
-void
+/* Keep the names after names->last for the next pages. In `all`, each name ends with a NUL. */
+static void
 later_pages_fill(struct names *names, const struct bytes *all)
 {
     const char **sorted;
@@ -46,7 +45,8 @@ later_pages_fill(struct names *names, const struct bytes *all)
     free(sorted);
 }
 
-bool
+/* Take the next name. False: the page is complete. */
+static bool
 later_pages_next(struct names *names, size_t limit, const char **name)
 {
     names->has_more = names->rest_offset < names->rest.length;
@@ -122,8 +122,6 @@ local_list(struct backend *self, struct fiber *fiber, const struct listing *list
     (void) fiber;
     if (path_check(self->name, listing->path, report) != DONE)
         return REFUSED;
-    if (past_time(view_of(listing->path)) > 0)
-        return past_list(self, listing, names, report);
     if (names_differ(self, listing->path, NULL))
         return local_failed(self, ENOENT, "list", listing->path, report);
     dir = disk->openat(self->root, listing->path[1] ? listing->path + 1 : ".",

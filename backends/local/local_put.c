@@ -9,7 +9,6 @@
  */
 #include "backends/local/local_internal.h"
 
-#include "backends/local/local_versions.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -109,19 +108,13 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
 
     if (outcome == DONE && change->partial && partial_seal(self, temporary, change) != 0)
         return local_failed(self, errno, "finish", change->path, report);
-    if (outcome == DONE && change->whole > 0)
-        outcome = versions_record(self, change, true, report);
     if (outcome != DONE)
         return outcome;
     if (change->whole > 0)
         return local_extend(self, temporary->parent->fd, temporary->name, change, report);
     if (finish_temporary(self, upload) != 0)
         return local_failed(self, errno, "finish", change->path, report);
-    outcome = versions_set_birth(self, change, temporary->fd, report);
-    if (outcome == DONE)
-        outcome = versions_record(self, change, true, report);
-    if (outcome == DONE)
-        outcome = attributes_forget(self, change->path, report);
+    outcome = attributes_forget(self, change->path, report);
     if (outcome != DONE)
         return outcome;
     outcome = temporary->is_unnamed ? temporary_publish_unnamed(self, temporary, change, report)

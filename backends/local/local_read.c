@@ -5,11 +5,9 @@
  */
 #include "backends/local/local_internal.h"
 
-#include "backends/local/local_versions.h"
 #include "backends/request.h"
 #include "base/log.h"
 #include "base/mtime.h"
-#include "base/names/past.h"
 #include "base/sums/sums.h"
 
 #include <errno.h>
@@ -86,8 +84,6 @@ local_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
     enum outcome outcome;
 
     (void) fiber;
-    if (past_time(view_of(lookup->path)) > 0)
-        return past_lookup(self, lookup, report);
     outcome = open_path(self, "look at", lookup->path, attributes ? TO_READ : TO_STAT, &fd, report);
     if (outcome != DONE && attributes && report->cause == CAUSE_PERMISSION_DENIED) {
         attributes = NULL; /* only a readable file shows its attributes */
@@ -190,9 +186,6 @@ local_read(struct backend *self, struct fiber *fiber, struct reading *reading,
     int fd = -1;
 
     (void) fiber;
-    days_update(self); /* without changes, the reads of a scan let days expire */
-    if (past_time(view_of(reading->path)) > 0)
-        return past_read(self, reading, report);
     outcome = open_path(self, "read", reading->path, TO_READ, &fd, report);
     if (outcome != DONE)
         return outcome;

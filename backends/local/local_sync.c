@@ -128,7 +128,7 @@ local_sync_file(struct backend *self, struct fiber *fiber, const char *path, str
 {
     const uint64_t root_changes = self->root_changes;
     struct syncing syncing = { .place = self };
-    bool has_all = !self->skips_syncs && !self->has_attribute_files && !self->keeps_versions;
+    bool has_all = !self->skips_syncs && !self->has_attribute_files;
     enum outcome outcome;
 
     for (struct view at = view_of(path); has_all && at.length > 1; at = path_parent(at))

@@ -15,7 +15,8 @@
  * the current directory to the correct directory.
  */
 
-#include "backends/local/local_versions.h"
+#include "backends/local/local_internal.h"
+
 #include "backends/request.h"
 #include "base/sums/sums.h"
 
@@ -316,10 +317,8 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
         /* Sync now: after a power cut, the repeated change sets only the mode, not the content. */
         if (local_set_time(temporary.fd, source.st_mtim) == 0 &&
             copy_attributes(self, from, temporary.fd) == 0 &&
-            copy_sums(from, &source, temporary.fd) == 0 && disk->datasync(temporary.fd) == 0) {
-            birth_copy(self, from, temporary.fd);
+            copy_sums(from, &source, temporary.fd) == 0 && disk->datasync(temporary.fd) == 0)
             return temporary_publish(self, &temporary, path, report);
-        }
     }
     outcome = local_failed(self, errno, "copy to", path, report);
     temporary_drop(&temporary);

@@ -1,9 +1,7 @@
 /* Attribute files, on a disk that pretends to have no extended attributes. */
 
-#include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"
-#include "base/names/past.h"
 #include "tests/backends/support/contract.h"
 #include "tests/backends/support/folder.h"
 
@@ -18,19 +16,9 @@
 #define OLD "etag: old\n"
 #define NEW "etag: new\n"
 
-static void
-keep_days(struct backend_args *args)
-{
-    args->keep_days = 3;
-}
-
 static const struct subject subject = { .kind = "local",
     .place_new = folder_new_quick,
     .place_remove = folder_remove };
-static const struct subject keeping = { .kind = "local",
-    .place_new = folder_new_quick,
-    .place_remove = folder_remove,
-    .complete = keep_days };
 
 /* All files have the same size and time. */
 static enum outcome
@@ -153,13 +141,12 @@ stop_at(enum change_kind kind, const char *disk, int n)
     struct scene scene;
     enum outcome outcome;
     bool has_fired;
-    char *then;
 
     fault_plan(disk);
-    scene_begin(&scene, &keeping);
+    scene_begin(&scene, &subject);
     check(put_with(&scene, "/d/f", "old", OLD) == DONE);
     check(put_with(&scene, "/source", "new", NEW) == DONE);
-    then = past_path(clock_wall_ns(), "/d/f");
+    check(change(&scene, (struct change){ .kind = LINK, .path = "/d/f", .to = "/prior" }) == DONE);
     fault_plan(rules);
     outcome = replace(&scene, kind);
     has_fired = fault_count("fired") > 0;
@@ -171,8 +158,7 @@ stop_at(enum change_kind kind, const char *disk, int n)
     if (outcome != DONE) /* the queue follows a failed RENAME with a copy */
         check(replace(&scene, kind == RENAME ? PUT : kind) == DONE);
     check(kind == REMOVE ? count_in_d(&scene) == 0 : has(&scene, "/d/f", NEW));
-    check(is_file(&scene, then, "old") && has(&scene, then, OLD));
-    free(then);
+    check(is_file(&scene, "/prior", "old") && has(&scene, "/prior", OLD));
     free(rules);
     scene_end(&scene);
     return has_fired;

@@ -241,8 +241,8 @@ keep_as_file(struct job *job, const struct item *old, bool is_moved, struct repo
                                                                : job_await_round(job, report);
 }
 
-bool
-prior_can_refer(const struct backup *self, const struct copy *copy)
+static bool
+can_refer_to_version(const struct backup *self, const struct copy *copy)
 {
     return copy->version_id.text[0] &&
         decide_trusts_versioning(&self->claim->lifecycle.rules, self->manifest.head.keep_days);
@@ -273,8 +273,9 @@ refer_to_version(struct job *job, const struct item *old, struct report *report)
 static enum outcome
 keep_content(struct job *job, const struct item *old, struct report *report)
 {
-    const enum outcome outcome =
-        prior_can_refer(job->backup, &old->copy) ? refer_to_version(job, old, report) : REFUSED;
+    const enum outcome outcome = can_refer_to_version(job->backup, &old->copy)
+        ? refer_to_version(job, old, report)
+        : REFUSED;
 
     return outcome == REFUSED ? keep_as_file(job, old, false, report) : outcome;
 }
@@ -353,6 +354,35 @@ keep_version(struct job *job, const struct item *old, struct report *report)
     const enum outcome outcome = keep_content(job, old, report);
 
     return outcome == REFUSED && backup_is_bucket(job->backup) ? DONE : outcome;
+}
+
+/*
+ * Note whether the job replaces a damaged copy. The backup's own hash decides, so a server cannot
+ * have a good copy replaced without a version.
+ */
+void
+prior_note_aside(struct job *job, const struct verification *wrong)
+{
+    const struct copy *old = &job->old.copy;
+
+    job->is_repair = job->run == apply_row && !job->item.row.excluded &&
+        old->seq == job->item.row.seq && copy_has(old, job->item.row.hash) &&
+        !(wrong->hash && content_hash_is(wrong->hash, old->stored.hash));
+}
+
+/*
+ * Note that a new key or form is no new version. But a worker does not trust the server's claim of
+ * equal content, and the versions before an append are heads of the old file. A versioned bucket
+ * keeps the old form in any case.
+ */
+void
+prior_note_right(struct job *job)
+{
+    const bool keeps_old_form =
+        job->backup->args.relay || can_refer_to_version(job->backup, &job->old.copy);
+
+    job->is_repair = !keeps_old_form && !job->offer.appended && job->old.copy.exists &&
+        job->old.copy.seq == job->item.row.seq;
 }
 
 static bool

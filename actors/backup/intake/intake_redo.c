@@ -205,7 +205,6 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
         .mode = (uint32_t) m->mode,
         .mtime_ns = copy_mtime_ns(m->mtime_ns),
         .attributes = m->attributes,
-        .succession.changed_ns = m->changed_ns,
     };
     enum outcome outcome;
 

@@ -142,9 +142,9 @@ def on_a_disk(site):
     site.start()
     round_trip(site)
     browse_the_past(site)
-    same([content_of(path) for path in glob.glob(site.path("b/.knarr-versions/*/default/resources/removed/until-*.file"))],
-         [b"precious"])
-    same(os.stat(site.path("b/.knarr-versions")).st_mode & 0o777, 0o700)
+    kept = site.path("b/.knarr-prior", hashlib.sha256(b"precious").hexdigest())
+    same(content_of(kept), b"precious")
+    same(os.stat(site.path("b/.knarr-prior")).st_mode & 0o777, 0o700)
     same(site.stop(), 0)
     site.start()
     site.knarr("accept", "b")
@@ -154,8 +154,8 @@ def on_a_disk(site):
     site.knarr("prune", "b", "--yes")
     same(site.stop(), 0)
     if not AT_WORKERS:  # root's socket is closed to the worker
-        assert ".knarr-versions" not in site.knarr("doctor")
-    same(len(glob.glob(site.path("b/.knarr-versions/*/default/resources/removed/until-*.file"))), 1)
+        assert ".knarr-prior" not in site.knarr("doctor")
+    same(content_of(kept), b"precious")
 
 
 def encrypted(site):
@@ -163,8 +163,8 @@ def encrypted(site):
     site.start()
     round_trip(site)
     browse_the_past(site, envelope=100)
-    (kept,) = glob.glob(site.path("b/.knarr-versions/*/default/resources/removed/until-*.file"))
-    assert b"precious" not in content_of(kept)
+    kept = glob.glob(site.path("b/.knarr-prior/*"))
+    assert kept and not any(b"precious" in content_of(path) for path in kept)
 
 
 def at_a_worker(site):
@@ -181,7 +181,7 @@ def at_a_worker(site):
 
 def hostile_server(site):
     """The server sends the message with which it prunes its own disks, and then a MKDIR."""
-    kept = site.path("far/.knarr-versions/2026-01-01.1/a/until-2026-01-01T00.00.00.000000000_1_1_%s.file" % ("0" * 64))
+    kept = site.path("far/.knarr-prior", hashlib.sha256(b"1").hexdigest())
     os.makedirs(os.path.dirname(kept))
     replace(kept, "1")
     with Server(site) as server:
@@ -258,7 +258,7 @@ def mistakes(site):
     site.start()
     site.write(ROOT + "a", "first", "--wait")
     site.write(ROOT + "a", "second", "--wait")
-    assert not os.path.exists(site.path("c/.knarr-versions"))
+    until(lambda: not glob.glob(site.path("c/.knarr-prior/*")), "only b keeps the first version")
     has(site.refused("restore", "c", "--at", "0s"), "keeps no versions")
     has(site.refused("restore", "d", "a", "--at", "0s"), "no backup 'd'")
     has(site.refused("restore", "b", "--at", "3d"), "no versions from before")

@@ -12,7 +12,7 @@ from disk_story import Mounted
 from health_story import MIB, begin, disk
 from health_support import ends_ok, expect, follow
 from repair_story import PRIMARY, at, edit, put, rot, sync_and_restart
-from support import LeftOut, backup, has, main, needs_root, same
+from support import LeftOut, backup, content_of, has, main, needs_root, replace, same
 
 
 def with_file(site, *items):
@@ -41,6 +41,22 @@ def wrong_copies(site):
     follow(site, expect(site, "files_damaged", "b1"), "knarr verify --repair")
     ends_ok(site, "files_set_aside")
     follow(site, expect(site, "files_set_aside", "b1"), "knarr prune b1", "--yes")
+    ends_ok(site)
+
+
+def legacy_versions(site):
+    with_file(site)
+    same(site.stop(), 0)
+    old = site.path("b1/.knarr-versions/2020-01-01.1/default/resources/a/until.file")
+    os.makedirs(os.path.dirname(old))
+    replace(old, "old")
+    site.start()
+    scan(site)
+    site.knarr("prune", "b1", "--yes")
+    remedy = expect(site, "legacy_versions", "b1")
+    same(content_of(old), b"old")
+    shutil.rmtree(site.path("b1/.knarr-versions"))
+    follow(site, remedy, "knarr verify")
     ends_ok(site)
 
 
@@ -156,6 +172,7 @@ def overdue(site):
 
 main([
     ("a repair ends the problems of missing, different and damaged copies", wrong_copies),
+    ("the versions of an earlier build stay, with a note", legacy_versions),
     ("adopt and prune end the problems of foreign files", foreign_files),
     ("a directory in the way of a file is a problem", blocked),
     ("a file that the server cannot read is a problem", unreadable),
