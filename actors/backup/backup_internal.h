@@ -237,7 +237,7 @@ struct backup {
     struct retries retries;
     struct prefixes prefixes;
     struct scanner *scanner;
-    bool scans_manifest;
+    bool scans_manifest, scans_object_versions;
     struct pruning prune;
     struct accesses accesses;
 };

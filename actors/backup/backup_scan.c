@@ -61,13 +61,16 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
     struct report *report)
 {
     struct backup *self = backup;
+    const char *next_content =
+        self->scans_object_versions ? OBJECT_VERSIONS : PRIOR_DIRECTORY "/\xff";
     struct bytes found = { NULL, 0, 0 };
     struct message message;
 
     if (!after[0] && manifest_has_below(&self->manifest, ITEMS_BELOW, REDIRECTED_DIRECTORY))
         await_review(self, fiber);
-    if (view_begins(view_of(after), PRIOR_DIRECTORY "/") && strcmp(after, KEPT_POINTS) > 0)
-        after = PRIOR_DIRECTORY "/\xff"; /* no file has the names from there on */
+    if (strcmp(after, KEPT_POINTS) > 0 &&
+        strcmp(after, next_content) < 0) /* skip items without files */
+        after = next_content;
     catalog_items(self->manifest.index,
         &(struct item_search){ ITEMS_BELOW, "/", after, .limit = PAGE_ITEMS }, &found);
     for (struct view rest = bytes_view(&found);
@@ -90,6 +93,16 @@ is_held_by_job(const struct backup *self, const char *path)
     return false;
 }
 
+/* Return true for a bucket's own version that is too costly for this scan, or may have expired. */
+static bool
+skips_object_version(const struct backup *self, const struct item *item)
+{
+    const uint64_t expiry_ns = item->row.end_ns + self->manifest.head.keep_days * DAY_NS;
+
+    return path_is_object_version(item->path) &&
+        (!self->scans_object_versions || expiry_ns <= clock_wall_ns());
+}
+
 /* Describe the content of a version. A file without an item gets its item from the next expiry. */
 static void
 expect_prior(struct backup *self, struct view path, const struct item *item,
@@ -99,7 +112,7 @@ expect_prior(struct backup *self, struct view path, const struct item *item,
         expected->kind = EXPECT_ANYTHING;
     else if (!item->path && view_is(path_parent(path), PRIOR_DIRECTORY))
         self->expiry.is_due = self->expiry.may_have_unlisted = true;
-    if (!item->copy.exists || path_is_object_version(item->path) ||
+    if (!item->copy.exists || skips_object_version(self, item) ||
         is_held_by_job(self, item->path) || !expiry_is_needed_by_row(&self->manifest, item))
         return;
     expected->kind = EXPECT_VERSION;
@@ -220,6 +233,7 @@ on_scan(void *arg, struct envelope *envelope)
         (m->depth > SCAN_EXTRAS &&
             (backup_has(self, HAS_NO_NETWORK) ||
                 self->manifest.head.first < self->manifest.doubted_until));
+    self->scans_object_versions = m->depth == SCAN_CONTENT || m->keys; /* no listing has them */
     self->expiry.is_due = true;
     self->manifest.may_be_replaced |= m->after_failover && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0) {

@@ -106,6 +106,8 @@ write_again(struct job *job, struct item *prior)
     struct item other = { .path = NULL };
     bool is_written = false;
 
+    if (path_is_object_version(prior->path)) /* no request can write a bucket's own version */
+        return false;
     history_find_content(&job->backup->manifest, &row, CANDIDATES_MAX, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &other);)
         if (!is_written && copy_has(&other.copy, row.hash) && strcmp(other.path, prior->path) != 0)
@@ -141,8 +143,7 @@ repair_version(struct job *job, bool may_give_up, struct report *report)
     struct item *prior = &job->old;
     enum outcome outcome;
 
-    if (!expiry_await_item(job, job->item.path) || !item_is_prior(prior) || !prior->copy.exists ||
-        path_is_object_version(prior->path))
+    if (!expiry_await_item(job, job->item.path) || !item_is_prior(prior) || !prior->copy.exists)
         return DONE;
     job_hold_source(job, prior->path);
     outcome = repair(job, prior, report);

@@ -86,6 +86,12 @@ def without_copies(site, service):
         assert history(site, "a") == [None, b"b", b"a", b"a", large, b"small"]
         same([request for request in meter.requests.of("PUT", "COPY", "DELETE")
               if "knarr-prior" in request.path or "versionId" in request.path], [])
+        site.knarr("verify", "--content")
+        oldest = next(request.path for request in meter.requests if "versionId" in request.path)
+        same(service.ask("DELETE", *oldest.split("?"))[0], 204)
+        has(site.knarr("verify", "--content", code=1), "version")
+        site.knarr("prune", "b", "--yes")
+        site.knarr("verify", "--content")
 
 
 def switched(site, service):
@@ -193,7 +199,7 @@ stories = [
     ("init keeps 30 days in any bucket", on(Ceph, first_configuration)),
     ("files come back from a bucket without versioning", on(Ceph, unversioned)),
     ("files come back from a bucket with versioning", on(Ceph, versioned)),
-    ("a versioned bucket copies no old object", on(Ceph, without_copies)),
+    ("a versioned bucket copies no old object, and a scan finds a lost version", on(Ceph, without_copies)),
     ("versions survive when the versioning or its rule changes", on(Ceph, switched)),
     ("a versioned bucket keeps the old form after a new key", on(Ceph, old_form)),
     ("files come back from a versioned bucket that an intruder has emptied", on(Ceph, emptied)),
