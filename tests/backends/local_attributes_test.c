@@ -174,7 +174,7 @@ a_stop_at_any_call_leaves_no_file_or_version_with_wrong_attributes(void)
 
         while (stop_at(kinds[i / 2], i % 2 ? NO_XATTRS NO_LINKS : NO_XATTRS, n))
             n++;
-        check(n > 3);
+        check(kinds[i / 2] == REMOVE ? n == 3 : n > 3); /* a removal only unlinks two files */
     }
 }
 

@@ -51,7 +51,7 @@ def legacy_versions(site):
     os.makedirs(os.path.dirname(old))
     replace(old, "old")
     site.start()
-    scan(site)
+    site.knarr("verify", "--content")
     site.knarr("prune", "b1", "--yes")
     remedy = expect(site, "legacy_versions", "b1")
     same(content_of(old), b"old")
