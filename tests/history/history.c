@@ -55,16 +55,16 @@ field_unescape(const char *text)
     return out;
 }
 
-struct history *
+struct op_history *
 history_new(void)
 {
-    return memory_new(sizeof(struct history));
+    return memory_new(sizeof(struct op_history));
 }
 
 void
-history_free(struct history **history)
+history_free(struct op_history **history)
 {
-    struct history *self = *history;
+    struct op_history *self = *history;
 
     if (!self)
         return;
@@ -128,7 +128,7 @@ read_to(struct op *op, const char *field)
 }
 
 static bool
-add_begin(struct history *self, char **field)
+add_begin(struct op_history *self, char **field)
 {
     struct op op = { .end_ns = UINT64_MAX, .deadline_ns = UINT64_MAX };
     uint64_t client;
@@ -147,7 +147,7 @@ add_begin(struct history *self, char **field)
 
 /* Find an operation by its id.  Search from the end, because a client waits for its answers. */
 static struct op *
-find_op(const struct history *self, uint64_t id)
+find_op(const struct op_history *self, uint64_t id)
 {
     for (size_t i = self->count; i > 0; i--)
         if (self->ops[i - 1]->id == id)
@@ -156,7 +156,7 @@ find_op(const struct history *self, uint64_t id)
 }
 
 static bool
-add_end(struct history *self, char **field)
+add_end(struct op_history *self, char **field)
 {
     uint64_t at_ns, id, seq, required, acked;
     struct op *op;
@@ -180,7 +180,7 @@ add_end(struct history *self, char **field)
 }
 
 static bool
-add_mark(struct history *self, char **field)
+add_mark(struct op_history *self, char **field)
 {
     uint64_t at_ns;
 
@@ -195,7 +195,7 @@ add_mark(struct history *self, char **field)
 }
 
 static bool
-add_observation(struct history *self, char **field)
+add_observation(struct op_history *self, char **field)
 {
     struct observation seen;
 
@@ -211,7 +211,7 @@ add_observation(struct history *self, char **field)
 }
 
 static bool
-add_read(struct history *self, char **field)
+add_read(struct op_history *self, char **field)
 {
     struct recorded_read read = { 0 };
 
@@ -230,7 +230,7 @@ add_read(struct history *self, char **field)
 static const struct {
     const char *letter;
     size_t fields;
-    bool (*add)(struct history *, char **field);
+    bool (*add)(struct op_history *, char **field);
 } lines[] = {
     { "b", 8, add_begin },
     { "e", 8, add_end },
@@ -241,7 +241,7 @@ static const struct {
 };
 
 bool
-history_line(struct history *self, const char *line)
+history_line(struct op_history *self, const char *line)
 {
     char *copy = memory_copy(line, strlen(line));
     char *field[FIELDS_MAX] = { NULL }, *rest = copy, *next;
@@ -258,7 +258,7 @@ history_line(struct history *self, const char *line)
 }
 
 bool
-history_read(struct history *self, const char *path)
+history_read(struct op_history *self, const char *path)
 {
     FILE *file = fopen(path, "re");
     char *line = NULL;
@@ -308,7 +308,7 @@ by_end(const void *a, const void *b)
 }
 
 static uint64_t
-first_end_after(const struct history *self, uint64_t at_ns)
+first_end_after(const struct op_history *self, uint64_t at_ns)
 {
     size_t low = 0, high = self->server_end_count;
 
@@ -323,7 +323,7 @@ first_end_after(const struct history *self, uint64_t at_ns)
 }
 
 void
-history_seal(struct history *self)
+history_seal(struct op_history *self)
 {
     if (self->count)
         qsort(self->ops, self->count, sizeof *self->ops, by_begin);

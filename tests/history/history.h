@@ -89,7 +89,7 @@ struct recorded_read { /* an `r` line */
     struct snapshot_entry found; /* the path; size and hash if the file exists */
 };
 
-struct history {
+struct op_history {
     struct op **ops; /* sorted by begin time */
     size_t count, capacity;
     uint64_t *server_ends_ns; /* ascending */
@@ -100,15 +100,15 @@ struct history {
     size_t read_count, read_capacity;
 };
 
-struct history *history_new(void);
-void history_free(struct history **);
+struct op_history *history_new(void);
+void history_free(struct op_history **);
 
 /* Add a line, without the newline. For an invalid line, returns false and stores no data. */
-bool history_line(struct history *, const char *line);
+bool history_line(struct op_history *, const char *line);
 /* Add all lines of a file. On failure, prints a message to stderr and returns false. */
-bool history_read(struct history *, const char *path);
+bool history_read(struct op_history *, const char *path);
 /* Call once after the last line.  Sort the history and derives the deadlines. */
-void history_seal(struct history *);
+void history_seal(struct op_history *);
 
 /* Convert between names and the fields of a line. The caller owns the result. */
 char *field_escape(const char *);

@@ -308,3 +308,12 @@ node_add_floor(struct node *self, uint64_t ns, uint64_t seq)
     if (self->now.count > 0 && !self->now.is_anything)
         floors_add(&self->made, (struct floor){ ns, seq, node_version(self) });
 }
+
+size_t
+node_version_at(const struct node *node, uint64_t seq)
+{
+    for (size_t i = node->made.count; i > 0; i--)
+        if (node->made.at[i - 1].seq > 0 && node->made.at[i - 1].seq <= seq)
+            return node->made.at[i - 1].version;
+    return 0;
+}

@@ -102,6 +102,7 @@ void node_become(struct node *, struct possibilities *set, const struct op *by);
 void node_become_value(struct node *, const struct value *, const struct op *by);
 /* Return the earliest version that the node may have now. */
 uint32_t node_version(const struct node *);
+size_t node_version_at(const struct node *, uint64_t seq); /* the same, after this change */
 /*
  * Record a floor.  From `ns` on, reads must return a currently possible version or a later version.
  */

@@ -16,6 +16,7 @@
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/rot.h"
 #include "tests/sim/operator.h"
+#include "tests/sim/past/past.h"
 #include "tests/sim/pieces.h"
 #include "tests/sim/rekey.h"
 #include "tests/sim/runtime/clock.h"
@@ -214,6 +215,7 @@ do_fault(const struct client *client, const struct action *action)
         return;
     case ACTION_STOP: sim_signal(SIGTERM); return;
     case ACTION_CLOCK:
+        world->has_clock_gone_back |= action->amount % 2;
         sim_clock()->wall_minus_ns +=
             (action->amount % 2 ? -1 : 1) * (int64_t) (action->amount * MS_NS);
         return;
@@ -277,6 +279,7 @@ do_next(struct client *client)
     client->action = (size_t) (action - world->script.actions);
     if (client->action % SNAPSHOT_ACTIONS == 0)
         world_capture_backups(true);
+    past_note_instant();
     id = client->action + 1;
     if (sim_traces) {
         sim_trace("%s: action %zu", client->name, client->action);
@@ -329,7 +332,7 @@ on_answer(const struct client *client, const struct message_answer *m)
         (m->cause == CAUSE_TIMEOUT || m->cause == CAUSE_NETWORK);
 
     if (action->kind == ACTION_CHANGE && !is_uncertain)
-        acks_on_answer(client->action, m->acked);
+        acks_on_answer(client->action, m->seq, m->acked);
     if (action->kind == ACTION_READ && m->cause == CAUSE_NOT_FOUND)
         world_record("r %" PRIu64 " %" PRIu64 " 0 - 0 - " PREFIX "%s\n", client->began_ns,
             sim_now_ns(), action->step.path);

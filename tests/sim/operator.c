@@ -20,7 +20,7 @@ enum {
     PROGRESS_MS = 30000, /* backups must finish or make progress in this time */
     TRIED_MS = 5000,     /* every pending path has been tried after this time */
     OPENED_MS = 1500,
-    REST_MS = 8000, /* for releases, and for backups to free redirected content */
+    REST_MS = 8000, /* for releases, and for backups to free content */
     LATE_WRITE_MS = 20000,
     READBACK_MS = 600000, /* for clients to read every file */
     ARRANGE_ID = 2,
@@ -255,7 +255,8 @@ prune(const struct message_lag *lag)
 static void
 begin_readback(void)
 {
-    begin_task(world->settings.has_redirected ? RESTING : READING_BACK);
+    begin_task(
+        world->settings.has_redirected || world->settings.keep_days > 0 ? RESTING : READING_BACK);
     if (task == READING_BACK)
         end_when_idle();
 }
@@ -310,7 +311,8 @@ check_verified(struct view places)
         if (m.tag == VERIFIED && m.verified.findings.length + m.verified.unseen.length > 0)
             world_fail("verify", "%.*s: %.*s %.*s", VIEW(place), VIEW(m.verified.findings),
                 VIEW(m.verified.unseen));
-        if (m.tag == COUNTER && world->has_old_key && view_is(m.counter.name, "retired"))
+        if (m.tag == COUNTER && world->has_old_key && world->settings.keep_days == 0 &&
+            view_is(m.counter.name, "retired"))
             world_fail("I8 old key", "%.*s has %" PRIu64 " files that need key %.*s", VIEW(place),
                 m.counter.value, VIEW(m.counter.subject));
     }

@@ -40,8 +40,9 @@ remove_old(void)
 void
 rekey_end(void)
 {
-    remove_old();
-    sim_trace("the old root key is gone");
+    if (world->settings.keep_days == 0) /* earlier versions keep their key */
+        remove_old();
+    sim_trace("no present file needs the old root key");
     world->has_old_key = false;
     world->has_other_conf = world->is_damaged = true;
 }

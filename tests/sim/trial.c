@@ -2,6 +2,7 @@
 
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
+#include "tests/sim/past/past.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/process.h"
 #include "tests/sim/world.h"
@@ -51,17 +52,23 @@ has_next(enum end end)
     sim_clock()->ahead_ns = 0;
     sim_clock()->now_ns +=
         (uint64_t) (end == END_SELF ? AFTER_GIVING_UP_MS : BETWEEN_RUNS_MS) * 1000000;
-    if (end == END_IDLE || *world->rule)
+    if (end == END_IDLE)
+        past_inspect(true);
+    if (*world->rule || (end == END_IDLE && !past_age()))
         return false;
     world_capture_backups(false);
     if (end == END_CUT)
         sim_disk_cut(DEVICES_MAX);
+    if (end == END_IDLE)
+        world->is_idle = false;
+    else
+        past_inspect(false);
     world->is_damaged |= end == END_CUT;
     world->is_openviking_next = end == END_STOP && world->script.settings.has_openviking;
     world_record("m %" PRIu64 " %s\n", sim_now_ns(),
-        end == END_CUT        ? "cut"
-            : end == END_STOP ? "stop"
-                              : "kill");
+        end == END_CUT                           ? "cut"
+            : end == END_STOP || end == END_IDLE ? "stop"
+                                                 : "kill");
     if (++world->runs > RUNS_MAX)
         world_fail("I1 no progress", "the server does not last: %d runs", RUNS_MAX);
     return !*world->rule;

@@ -54,7 +54,9 @@ serve_once(unsigned machine)
         .server = WORKERS_ENDPOINT,
         .backup = workers[machine].name,
         .kind = backend_kind_find("local"),
-        .backend = { .name = workers[machine].name, .place = workers[machine].place },
+        .backend = { .name = workers[machine].name,
+            .place = workers[machine].place,
+            .keep_days = settings_keep_days(&world->settings, backup_of(machine)) },
         .rate = world->settings.remote_rate,
         .stop = -1,
     };

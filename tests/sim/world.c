@@ -6,6 +6,7 @@
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
+#include "tests/sim/past/past.h"
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/runtime/clock.h"
 
@@ -51,6 +52,7 @@ world_new(uint64_t seed, uint64_t order, const struct scenario *scenario)
         sim_device(i)->is_ordered = world->script.settings.has_ordered_disks;
     world->settings = world->script.settings;
     objects_new();
+    past_new();
     world_write_conf();
     sim_disk_sync_all();
 }

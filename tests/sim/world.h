@@ -40,11 +40,13 @@ struct simulation {
     bool is_damaged;          /* backups may have content that never should exist */
     unsigned rotten;          /* a bit for each backup that rot has struck */
     unsigned filled;          /* a bit for each disk that has been full */
+    bool has_clock_gone_back;
     size_t next_action;
     struct random random; /* for every choice outside the script */
     char *history;        /* lines, see tests/history/history.h */
     size_t history_length;
     struct capture *captures, **last_capture;
+    struct state_claim *claims;
     struct snapshot readback; /* the clients' final view, if files are redirected */
     char readback_after[1024];
     struct snapshot cached[1 + SCRIPT_BACKUPS_MAX]; /* the final content of memory backups */

@@ -61,7 +61,7 @@ load(struct snapshot *into, const char *from, const char *beside)
 
 /* Count the snapshots of backups that have the same time, and so are checked together. */
 static size_t
-count_simultaneous(const struct history *history, size_t from)
+count_simultaneous(const struct op_history *history, size_t from)
 {
     size_t count = 0;
 
@@ -73,7 +73,7 @@ count_simultaneous(const struct history *history, size_t from)
 }
 
 static bool
-check_observation(struct replay *replay, const struct history *history, const char *file,
+check_observation(struct replay *replay, const struct op_history *history, const char *file,
     size_t *next)
 {
     const struct observation *observation = &history->observations[*next];
@@ -134,7 +134,7 @@ check_counters(const char *path, struct violations *violations)
 static bool
 check(const char *file, char **places, int count, struct violations *violations)
 {
-    struct history *history = history_new();
+    struct op_history *history = history_new();
     struct replay replay;
     bool is_ok = history_read(history, file);
 

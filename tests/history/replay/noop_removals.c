@@ -117,7 +117,7 @@ check_removal(struct path_ops *all, const struct op *removal, struct violations 
 }
 
 void
-noop_removals_check(const struct history *history, struct violations *violations)
+noop_removals_check(const struct op_history *history, struct violations *violations)
 {
     struct path_ops *all = NULL, *ops, *next;
 

@@ -12,6 +12,6 @@
 #include "tests/history/history.h"
 #include "tests/history/violations.h"
 
-void noop_removals_check(const struct history *, struct violations *);
+void noop_removals_check(const struct op_history *, struct violations *);
 
 #endif

@@ -36,7 +36,7 @@ is_removal(const struct op *op)
 }
 
 static void
-collect(struct order *self, const struct history *history, struct violations *violations)
+collect(struct order *self, const struct op_history *history, struct violations *violations)
 {
     for (size_t i = 0; i < history->count; i++) {
         struct op *op = history->ops[i];
@@ -78,7 +78,7 @@ check_order(const struct order *self, struct violations *violations)
 }
 
 void
-order_init(struct order *self, const struct history *history, struct violations *violations)
+order_init(struct order *self, const struct op_history *history, struct violations *violations)
 {
     *self = (struct order){ .ops = memory_new((history->count + 1) * sizeof *self->ops) };
     collect(self, history, violations);

@@ -17,7 +17,7 @@ struct order {
     struct edge *by_end;
 };
 
-void order_init(struct order *, const struct history *, struct violations *);
+void order_init(struct order *, const struct op_history *, struct violations *);
 void order_fini(struct order *);
 
 /* Return the first slot after all changes that ended before `ns`. */

@@ -82,7 +82,7 @@ raise_floor(struct node *node, const struct recorded_read *read, uint32_t versio
 }
 
 void
-reads_check(struct path_tree *tree, const struct history *history, struct violations *violations)
+reads_check(struct path_tree *tree, const struct op_history *history, struct violations *violations)
 {
     for (size_t i = 0; i < history->read_count; i++) {
         const struct recorded_read *read = &history->reads[i];

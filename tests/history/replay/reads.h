@@ -12,6 +12,6 @@
 #include "tests/history/path_tree.h"
 #include "tests/history/violations.h"
 
-void reads_check(struct path_tree *, const struct history *, struct violations *);
+void reads_check(struct path_tree *, const struct op_history *, struct violations *);
 
 #endif

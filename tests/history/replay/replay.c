@@ -17,7 +17,7 @@ by_slot(const void *a, const void *b)
 }
 
 void
-replay_start(struct replay *self, const struct history *history, struct violations *violations)
+replay_start(struct replay *self, const struct op_history *history, struct violations *violations)
 {
     *self = (struct replay){ .violations = violations };
     self->first_ns = history->count ? history->ops[0]->begin_ns : UINT64_MAX;

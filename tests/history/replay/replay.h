@@ -27,7 +27,7 @@ struct replay {
     bool may_be_half;  /* the primary may half apply a failed change; set after replay_start */
 };
 
-void replay_start(struct replay *, const struct history *, struct violations *);
+void replay_start(struct replay *, const struct op_history *, struct violations *);
 
 /* Check the primary while no operation is in progress. The snapshot becomes the known state. */
 void replay_check_primary(struct replay *, uint64_t at_ns, const struct snapshot *);

@@ -38,15 +38,6 @@ has_content(const struct snapshot *copy, const struct value *file)
     return file->size == 0;
 }
 
-static size_t
-first_version_at(const struct node *node, uint64_t seq)
-{
-    for (size_t i = node->made.count; i > 0; i--)
-        if (node->made.at[i - 1].seq > 0 && node->made.at[i - 1].seq <= seq)
-            return node->made.at[i - 1].version;
-    return 0;
-}
-
 /*
  * Return the problem with a path's row, or NULL.  Unanswered operations leave several versions
  * possible.
@@ -57,7 +48,7 @@ flaw_of(const struct node *node, uint64_t seq, const struct snapshot_entry *row,
 {
     const char *flaw = row ? "the primary had no such file then" : "the primary had a file then";
 
-    for (size_t first = first_version_at(node, seq), i = first; i < node->version_count; i++) {
+    for (size_t first = node_version_at(node, seq), i = first; i < node->version_count; i++) {
         const struct value *value = node->versions[i].value;
 
         if (i > first && node->versions[i].by && node->versions[i].by->seq > seq)

@@ -15,7 +15,7 @@
 #include "tests/history/payload.h"
 
 static struct {
-    struct history *history;
+    struct op_history *history;
     struct replay replay;
     struct violations violations;
     struct snapshot primary, copies[BACKUPS_MAX];

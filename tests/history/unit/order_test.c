@@ -66,7 +66,7 @@ invalid_lines_are_refused(void)
     static const char *const lines[] = { "", "b", "b x 1 0 put 20 /a -", "b 1 1 0 chew 20 /a -",
         "b 1 1 0 rename 0 /a -", "b 1 1 0 put 20 /a /b", "e 1 99 done 1 0 0 none", "m 1",
         "b 1 1 0 put 20 /a - more" };
-    struct history *history = history_new();
+    struct op_history *history = history_new();
 
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
         check(!history_line(history, lines[i]));

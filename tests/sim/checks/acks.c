@@ -5,6 +5,7 @@
 #include "tests/history/payload.h"
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/checks/redirects.h"
+#include "tests/sim/past/ledger.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>
@@ -53,40 +54,46 @@ acks_on_request(size_t action)
 }
 
 /*
- * Count the copies that survive a restart. A worker's power may fail while its report is on the
- * way. Then only its log has the file.
+ * Return a bit for each backup with a copy that survives a restart. A worker's power may fail while
+ * its report is on the way. Then only its log has the file.
  */
 static unsigned
-count_copies(const struct step *step, uint64_t id)
+find_copies(const struct step *step, const char *path, uint64_t id)
 {
-    char *path = memory_print("/default/resources/" SIM_TOP "%s", step->path);
     char *bytes = memory_new(step->size + 1);
-    unsigned count = 0;
+    unsigned holders = 0;
 
     payload_fill(id, 0, bytes, step->size);
     for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
-        if (!settings_is_in_memory(&world->settings, i))
-            count += inspect_has(i, path, bytes, step->size) ||
+        if (!settings_is_in_memory(&world->settings, i) &&
+            (inspect_has(i, path, bytes, step->size) ||
                 (world->settings.has_redirected &&
                     redirects_has(i, "/.knarr-kept/", (struct view){ bytes, step->size })) ||
                 (world->is_damaged && settings_is_remote(&world->settings, i) &&
-                    inspect_has_logged(i, path, (struct view){ bytes, step->size }));
-    free(path);
+                    inspect_has_logged(i, path, (struct view){ bytes, step->size }))))
+            holders |= 1U << i;
     free(bytes);
-    return count;
+    return holders;
 }
 
 void
-acks_on_answer(size_t action, uint64_t acked)
+acks_on_answer(size_t action, uint64_t seq, uint64_t acked)
 {
     const struct step *step = step_of(action);
     const bool is_put = step->kind == OP_PUT && !step->is_chmod;
-    unsigned count;
+    unsigned holders, count;
+    char *path;
 
     asked[action].is_under_way = false;
     if (acked == 0 || world->rotten || asked[action].is_disturbed || !is_put)
         return;
-    count = count_copies(step, action + 1);
+    path = memory_print("/default/resources/" SIM_TOP "%s", step->path);
+    holders = find_copies(step, path, action + 1);
+    count = (unsigned) __builtin_popcount(holders);
+    for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
+        if (count == acked && holders >> i & 1)
+            ledger_note_acknowledged(i, path, seq);
+    free(path);
     if (count < acked)
         world_fail("I2 acknowledged", "%s: %" PRIu64 " backups are said to have it, but %u do",
             step->path, acked, count);

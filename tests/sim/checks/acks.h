@@ -13,6 +13,6 @@
 
 void acks_on_request(size_t action);
 /* Check an answer, which says that `acked` backups have the change. */
-void acks_on_answer(size_t action, uint64_t acked);
+void acks_on_answer(size_t action, uint64_t seq, uint64_t acked);
 
 #endif

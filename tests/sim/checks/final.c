@@ -14,6 +14,7 @@
 #include "tests/sim/checks/redirects.h"
 #include "tests/sim/checks/rows.h"
 #include "tests/sim/checks/trace.h"
+#include "tests/sim/past/claims.h"
 #include "tests/sim/world.h"
 
 #include <stdlib.h>
@@ -24,10 +25,10 @@ enum { AROUND_BYTES = 1000 }; /* the maximum overhead of a file in memory */
 #define ABOVE "/default/resources/" SIM_TOP
 
 /* Read the history line by line, as from a file. */
-static struct history *
+static struct op_history *
 read_history(void)
 {
-    struct history *history = history_new();
+    struct op_history *history = history_new();
     char *line = world->history, *end;
 
     while ((end = strchr(line, '\n'))) {
@@ -184,7 +185,7 @@ final_check(void)
     size_t length;
     FILE *out = open_memstream(&output, &length);
     struct violations violations = { .out = out };
-    struct history *history = read_history();
+    struct op_history *history = read_history();
     struct snapshot primary = { 0 };
     struct replay replay;
 
@@ -203,6 +204,8 @@ final_check(void)
         check_busy_captures(&replay);
     compare_all(&replay, &primary);
     reads_check(&replay.tree, history, &violations);
+    if (violations.total == 0)
+        claims_check(&replay);
     replay_finish(&replay);
     history_free(&history);
     if (violations.total == 0)

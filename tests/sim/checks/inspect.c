@@ -1,6 +1,7 @@
 #include "tests/sim/checks/inspect.h"
 
 #include "actors/backup/intake/intake_internal.h"
+#include "actors/backup/manifest.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
@@ -11,9 +12,11 @@
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/world.h"
 
+#include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { ROOT_BYTES = 32 };
 
@@ -142,13 +145,19 @@ last_number(unsigned place, const char *directory)
     return last;
 }
 
+bool
+inspect_is_ahead(unsigned place)
+{
+    return last_number(place, "/" INTAKE_NAME) > 0 || world->filled >> place & 1;
+}
+
 void
 inspect_whole_point(unsigned place, struct snapshot *snapshot)
 {
     if (!settings_is_in_memory(&world->settings, place))
         whole_add(snapshot,
             &(struct whole_place){ read_for_whole, &place, last_number(place, SEGMENTS),
-                last_number(place, "/" INTAKE_NAME) > 0 || world->filled >> place & 1 });
+                inspect_is_ahead(place) });
     if (world->settings.has_versioning)
         read_all(snapshot, place, BUCKET_VERSIONS);
     for (struct snapshot_entry *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
@@ -285,4 +294,60 @@ inspect_has_logged(unsigned place, const char *path, struct view content)
     bytes_free(&plain);
     keys_free(&keys);
     return has;
+}
+
+/* ---- a place without faults and delays, for the reader of manifests ------------------------- */
+
+static enum outcome
+read_directly(struct backend *place, struct fiber *fiber, struct reading *reading,
+    struct report *report)
+{
+    struct bytes file = { 0 };
+
+    (void) fiber;
+    if (!read_for_whole(place, reading->path, &file))
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "no such file");
+    reading->entry.size = file.length;
+    reading->got = MIN(reading->length, file.length - reading->offset);
+    if (reading->got > 0)
+        memcpy(reading->into, file.at + reading->offset, reading->got);
+    bytes_free(&file);
+    return DONE;
+}
+
+static enum outcome
+list_segments(struct backend *place, struct fiber *fiber, const struct listing *listing,
+    struct names *names, struct report *report)
+{
+    const uint64_t last = last_number(*(unsigned *) place, listing->path);
+    char name[17];
+
+    (void) fiber, (void) report;
+    for (uint64_t number = 1; number <= last; number++) {
+        snprintf(name, sizeof name, "%016" PRIx64, number);
+        names_add(names, name, &(struct entry){ .size = 0 });
+    }
+    return DONE;
+}
+
+/* Only a kind with this function has the file MANIFEST_REDONE. */
+static int
+no_directory(struct backend *place)
+{
+    (void) place;
+    return -1;
+}
+
+void
+inspect_manifest(unsigned place, struct manifest *manifest)
+{
+    static const struct backend_kind kind = { .traits = IS_PERSISTENT,
+        .read = read_directly,
+        .list = list_segments,
+        .directory = no_directory };
+    struct report report;
+
+    if (manifest_open(manifest, (struct blocking){ &kind, (void *) &place, NULL }, NULL, &report) !=
+        DONE)
+        world_fail("history unreadable", "b%u: %s", place, report.text);
 }

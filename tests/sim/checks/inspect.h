@@ -34,4 +34,10 @@ bool inspect_read(struct keys *, unsigned place, const char *path, struct bytes 
 bool inspect_has_logged(unsigned place, const char *path, struct view content);
 void inspect_redirected_rows(unsigned place, row_visit *, void *context);
 
+/* Return true if the files may be ahead of the manifest: see struct whole_place. */
+bool inspect_is_ahead(unsigned place);
+/* Open a manifest as a reader without a server does. Call only between two runs. */
+struct manifest;
+void inspect_manifest(unsigned place, struct manifest *);
+
 #endif

@@ -15,6 +15,7 @@ enum { SCRIPT_LENGTH_MIN = 20, SCRIPT_LENGTH_MAX = 260 };
 #define ANYTHING                                                                                \
     .faults = ~0U, .has_stores = true, .buckets_per_mille = 40, .request_faults_per_mille = 50, \
     .workers_per_mille = 200
+#define HISTORY .faults = ~0U, .has_stores = true, .workers_per_mille = 300, .keeps_versions = true
 
 static const struct scenario scenarios[] = {
     { "any", ANYTHING, .large_per_mille = 10, .openviking_per_mille = 50 },
@@ -33,6 +34,9 @@ static const struct scenario scenarios[] = {
     { "paths", ANYTHING, .rules_paths = true },
     { "logs", .faults = ~(CONF | OPERATIONS), .large_per_mille = 50, .has_logs = true,
         .workers_per_mille = 300 },
+    { "history", HISTORY },
+    { "history-keys", HISTORY, .replaces_keys = true },
+    { "history-logs", HISTORY, .has_logs = true },
 };
 
 const struct scenario *
@@ -279,6 +283,42 @@ add_crossings(struct script *self, uint64_t seed)
     }
 }
 
+/* Give backups a term, and let minutes, hours and days pass between the changes. */
+static void
+add_history(struct script *self, uint64_t seed)
+{
+    enum { MINUTE_MS = 60000 };
+    struct random random;
+    uint64_t per_mille;
+
+    random_seed(&random, seed, 'H');
+    self->settings.keep_days = (unsigned) PICK(&random, 1, 3, 3);
+    self->settings.forgetful = (unsigned) PICK(&random, 0, 0, 1U << 2);
+    per_mille = PICK(&random, 0, 20, 60);
+    for (struct action *action = self->actions; action < self->actions + self->count; action++) {
+        if (!random_chance(&random, per_mille))
+            continue;
+        *action = (struct action){ .kind = ACTION_CLOCK, .pause_ms = PICK(&random, 0, 300, 1500) };
+        action->amount = MINUTE_MS * PICK(&random, 1, 20, 61, 61, 600, 1500);
+    }
+}
+
+/* Change the plain script. Each addition has its own random stream. */
+static void
+add_specials(struct script *self, uint64_t seed, const struct scenario *scenario, struct plan *plan)
+{
+    if (scenario->has_logs)
+        add_appends(self, seed);
+    if (scenario->rules_paths)
+        add_crossings(self, seed);
+    add_large(self, seed);
+    add_rotations(self, seed, plan);
+    add_operations(self, seed, scenario);
+    add_interruptions(self, seed, scenario);
+    if (scenario->keeps_versions)
+        add_history(self, seed);
+}
+
 void
 script_write(struct script *self, uint64_t seed, const struct scenario *scenario)
 {
@@ -331,14 +371,7 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
         add_extension(action->step.path);
         add_extension(action->step.to);
     }
-    if (scenario->has_logs)
-        add_appends(self, seed);
-    if (scenario->rules_paths)
-        add_crossings(self, seed);
-    add_large(self, seed);
-    add_rotations(self, seed, &plan);
-    add_operations(self, seed, scenario);
-    add_interruptions(self, seed, scenario);
+    add_specials(self, seed, scenario, &plan);
 }
 
 /* ---- printing --------------------------------------------------------------------------- */

@@ -70,6 +70,7 @@ struct scenario {
     uint64_t openviking_per_mille; /* worlds where OpenViking sometimes runs */
     bool replaces_keys;            /* every world is encrypted, and gets a new root key */
     bool has_logs;                 /* most writes are appends, and can be made in place */
+    bool keeps_versions;           /* backups have keep_days, and hours and days pass */
     bool rules_paths; /* policies match directories, and clients rename many directories */
 };
 

@@ -164,6 +164,12 @@ settings_waits(const struct settings *s)
     return s->remote || s->in_buckets;
 }
 
+unsigned
+settings_keep_days(const struct settings *s, unsigned backup)
+{
+    return (s->in_memory | s->forgetful) >> backup & 1 ? 0 : s->keep_days;
+}
+
 bool
 settings_may_lack(const struct settings *s, unsigned place)
 {

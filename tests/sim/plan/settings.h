@@ -65,6 +65,8 @@ struct settings {
     uint64_t body_bytes, checkpoint_ms, window_bytes, in_flight, flush_delay_ms, flush_items,
         breaker_ms, quarantine_ms, quarantine_after, concurrency;
     uint64_t late_per_mille, late_ms, batch_max;
+    unsigned keep_days; /* of each durable backup without a bit in `forgetful` */
+    unsigned forgetful;
     int64_t drift_ppm;   /* of the wall clock */
     bool has_attributes; /* see checks/attributes.h */
     bool has_openviking; /* between two runs OpenViking may run */
@@ -108,6 +110,7 @@ bool settings_is_shared(const struct settings *, unsigned place); /* by two work
 bool settings_is_in_bucket(const struct settings *, unsigned place);
 /* Return true if a call to a place may have to wait while other actors continue. */
 bool settings_waits(const struct settings *);
+unsigned settings_keep_days(const struct settings *, unsigned backup);
 bool settings_may_lack(const struct settings *, unsigned place);
 
 /* Return the server's configuration as text, on the heap (settings_conf.c). */

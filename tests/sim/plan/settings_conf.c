@@ -66,7 +66,9 @@ static char *
 backup_conf(const struct settings *s, unsigned backup)
 {
     char *place = place_conf(s, backup);
-    char *text = memory_print("{\"name\": \"b%u\", %s%s%s%s}", backup, place,
+    const unsigned days = settings_is_remote(s, backup) ? 0 : settings_keep_days(s, backup);
+    char *term = days > 0 ? memory_print(", \"keep_days\": %u", days) : memory_copy("", 0);
+    char *text = memory_print("{\"name\": \"b%u\", %s%s%s%s%s}", backup, place, term,
         s->encrypts && !settings_encrypts(s, backup) ? ", \"encryption\": {\"enabled\": false}"
                                                      : "",
         !(s->excludes >> backup & 1) ? ""
@@ -76,6 +78,7 @@ backup_conf(const struct settings *s, unsigned backup)
                           "{\"operation\": \"write\", \"priority\": 1}]"
                         : "");
 
+    free(term);
     free(place);
     return text;
 }

@@ -1,0 +1,244 @@
+#include "tests/sim/past/ledger.h"
+
+#include "actors/backup/backup_internal.h"
+#include "actors/backup/history/query.h"
+#include "tests/sim/checks/trace.h"
+#include "tests/sim/runtime/arena.h"
+#include "tests/sim/world.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+enum { OUTERMOST = 3 };
+
+/* The times are times of use. An end of 0 has not come yet. */
+struct noted_version {
+    struct noted_version *next;
+    const char *path;
+    uint64_t seq, arrival, end_ns;
+    bool is_stored;
+};
+
+struct noted_point {
+    struct noted_point *next;
+    uint64_t arrival, begin_ns, end_ns;
+};
+
+static struct ledger {
+    struct noted_version *versions;
+    struct noted_point *points;     /* the newest first */
+    struct message_segment attempt; /* the head at the last write */
+} * ledgers;
+
+void
+ledger_new(void)
+{
+    ledgers = arena_new((1 + SCRIPT_BACKUPS_MAX) * sizeof *ledgers);
+}
+
+/* ---- notes ---------------------------------------------------------------------------------- */
+
+/* Find or add a version. An arrival of 0 is unknown. */
+static struct noted_version *
+version_of(struct ledger *self, struct view path, uint64_t seq, uint64_t arrival)
+{
+    struct noted_version *version = self->versions;
+
+    for (; version; version = version->next)
+        if (version->seq == seq && view_is(path, version->path) &&
+            (version->arrival == arrival || MIN(version->arrival, arrival) == 0))
+            break;
+    if (!version) {
+        version = arena_new(sizeof *version);
+        *version = (struct noted_version){ self->versions,
+            memcpy(arena_new(path.length + 1), path.at, path.length), .seq = seq };
+        self->versions = version;
+    }
+    version->arrival = MAX(version->arrival, arrival);
+    return version;
+}
+
+/* A full place goes on without segments, so a crash may lose the rows of that time. */
+static bool
+is_full(unsigned backup)
+{
+    return world->filled >> backup & 1 && !world->is_calm;
+}
+
+void
+ledger_note_acknowledged(unsigned backup, const char *path, uint64_t seq)
+{
+    if (!is_full(backup))
+        version_of(&ledgers[backup], view_of(path), seq, 0)->is_stored = true;
+}
+
+static void
+note_item(struct ledger *self, const struct item *item)
+{
+    const struct message_item *row = &item->row;
+    struct noted_version *version;
+
+    sim_trace("item of b%td: %s %.*s kind=%" PRIu64 " state=%" PRIu64 " seq=%" PRIu64
+              " previous=%" PRIu64 " size=%" PRIu64 " hash=%016" PRIx64 " copy=%d chain=%" PRIu64
+              "/%" PRIu64 " arrival=%" PRIu64 " since=%" PRIu64 "%s",
+        self - ledgers, item->path, VIEW(row->origin), row->kind, row->state, row->seq,
+        row->previous_seq, row->size, manifest_key(row->hash), item->copy.exists, row->chain,
+        item->copy.chain, row->arrival, row->since_ns, row->excluded ? " excluded" : "");
+    if (row->kind >= REMOVE)
+        return;
+    version = version_of(self, item_origin(item), row->seq, row->arrival);
+    if (item_is_prior(item))
+        version->end_ns = row->end_use_ns;
+    else if (row->state == ITEM_APPLIED && row->kind == PUT && !row->excluded)
+        version->is_stored |= !is_full((unsigned) (self - ledgers));
+}
+
+/* A head counts as durable when the next segment follows. */
+static void
+note_head(struct ledger *self, const struct message_segment *next)
+{
+    const struct message_segment *head = &self->attempt;
+    struct noted_point *last = self->points;
+
+    sim_trace("head of b%td: number=%" PRIu64 " series=%" PRIu64 " point=%" PRIu64 " seq=%" PRIu64
+              " since=%" PRIu64 " end=%" PRIu64,
+        self - ledgers, next->number + 1, next->series, next->point_arrival, next->point_seq,
+        next->point_ns, next->point_end_ns);
+    if (next->number == head->number + 1 && head->point_arrival > (last ? last->arrival : 0)) {
+        if (last)
+            last->end_ns = head->use_ns;
+        self->points = arena_new(sizeof *last);
+        *self->points = (struct noted_point){ last, head->point_arrival, .begin_ns = head->use_ns };
+    }
+    self->attempt = *next;
+}
+
+/* The linker leads each write of a segment through this wrapper (cmake/sim.cmake). */
+enum outcome __real_manifest_write(struct manifest *, struct blocking, uint64_t, struct report *);
+enum outcome __wrap_manifest_write(struct manifest *, struct blocking, uint64_t, struct report *);
+
+enum outcome
+__wrap_manifest_write(struct manifest *manifest, struct blocking place, uint64_t seq,
+    struct report *report)
+{
+    const struct backup *owner = (void *) ((char *) manifest - offsetof(struct backup, manifest));
+    struct ledger *self = &ledgers[owner->args.backend.name[1] - '0'];
+    struct item item = { .path = NULL };
+
+    if (manifest->head.keep_days > 0) {
+        note_head(self, &manifest->head);
+        for (struct view rest = bytes_view(&manifest->ready); item_next(&rest, &item);)
+            note_item(self, &item);
+    }
+    return __real_manifest_write(manifest, place, seq, report);
+}
+
+/* ---- what must stay ------------------------------------------------------------------------- */
+
+static uint64_t
+term_of_point(const struct noted_point *point, uint64_t term_ns)
+{
+    if (point->begin_ns / DAY_NS < point->end_ns / DAY_NS)
+        return term_ns;
+    return point->begin_ns / HOUR_NS < point->end_ns / HOUR_NS ? MIN(2 * DAY_NS, term_ns) : 0;
+}
+
+static uint64_t
+term_of_version(unsigned backup, const struct noted_version *version, uint64_t term_ns)
+{
+    unsigned earlier = 0, later = 0;
+
+    for (const struct noted_version *other = ledgers[backup].versions; other; other = other->next)
+        if (other->end_ns / DAY_NS == version->end_ns / DAY_NS &&
+            strcmp(other->path, version->path) == 0) {
+            earlier += other->arrival < version->arrival;
+            later += other->arrival > version->arrival;
+        }
+    if (MIN(earlier, later) < OUTERMOST)
+        return term_ns;
+    return world->filled >> backup & 1 ? 0 : HOUR_NS;
+}
+
+/* A new key may replace a row by another form of the same change. Only one form then has an end. */
+static bool
+is_promised(unsigned backup, const struct noted_version *version,
+    const struct message_segment *head)
+{
+    for (const struct noted_version *form = ledgers[backup].versions; form; form = form->next)
+        if (form->seq == version->seq && form->end_ns > 0 &&
+            strcmp(form->path, version->path) == 0 &&
+            head->use_ns >= form->end_ns + term_of_version(backup, form, head->keep_days * DAY_NS))
+            return false;
+    return version->is_stored;
+}
+
+void
+ledger_check_kept(unsigned backup, struct manifest *manifest,
+    void (*visit)(unsigned, const struct message_item *))
+{
+    const struct history history = { .manifest = manifest };
+    const struct message_segment *head = &manifest->head;
+    struct item item = { .path = NULL };
+    char path[PRIOR_PATH_BYTES];
+
+    for (const struct noted_point *point = ledgers[backup].points; point; point = point->next)
+        if (head->use_ns < point->end_ns + term_of_point(point, head->keep_days * DAY_NS) &&
+            !manifest_get(manifest, history_point_path(point->arrival, path), &item))
+            world_fail("history lost", "b%u lacks the point %" PRIu64, backup, point->arrival);
+    for (const struct noted_version *version = ledgers[backup].versions; version;
+         version = version->next) {
+        item_fini(&item);
+        if (!is_promised(backup, version, head))
+            continue;
+        while (history_previous(&history, version->path, &item) &&
+            (item.row.seq != version->seq || item.row.kind != PUT || item.row.excluded))
+            ;
+        if (item.path)
+            visit(backup, &item.row);
+        else
+            world_fail("history lost", "b%u lacks the row of %s at seq %" PRIu64, backup,
+                version->path, version->seq);
+    }
+    item_fini(&item);
+}
+
+/* ---- what must go --------------------------------------------------------------------------- */
+
+/* Count the path's versions from this version on that end on its day, and belong to no point. */
+static unsigned
+count_loose_versions(struct manifest *manifest, const struct message_item *first)
+{
+    struct item old = { .row.arrival = first->arrival - 1 }, point = { .path = NULL };
+    char *path = view_dup(first->origin);
+    unsigned count = 0;
+
+    while (history_row_after(manifest, path, old.row.arrival, &old) &&
+        old.row.end_use_ns / DAY_NS == first->end_use_ns / DAY_NS)
+        count += old.row.kind < REMOVE &&
+            !(history_point_from(manifest, old.row.arrival, &point) &&
+                point.row.arrival < old.row.end_arrival);
+    item_fini(&old);
+    item_fini(&point);
+    free(path);
+    return count;
+}
+
+void
+ledger_check_thinned(unsigned backup, struct manifest *manifest)
+{
+    struct item_pages pages = { ITEMS_BELOW, .directory = PRIOR_DIRECTORY };
+    const struct message_item *row = &pages.item.row;
+
+    while (manifest_next_page(manifest, &pages))
+        while (item_pages_next(&pages)) {
+            const uint64_t age_ns = manifest->head.use_ns - row->end_use_ns;
+
+            if (view_begins(row->path, KEPT_POINTS) && row->period_ns < DAY_NS &&
+                age_ns > (row->period_ns == HOUR_NS ? 2 * DAY_NS : 0) + 2 * HOUR_NS)
+                world_fail("history too dense", "b%u still has %s", backup, pages.item.path);
+            if (row->kind < REMOVE && count_loose_versions(manifest, row) > 2 * OUTERMOST)
+                world_fail("history too dense", "b%u has too many versions of %.*s", backup,
+                    VIEW(row->origin));
+        }
+    item_pages_fini(&pages);
+}

@@ -1,0 +1,20 @@
+#ifndef TESTS_SIM_PAST_LEDGER_H
+#define TESTS_SIM_PAST_LEDGER_H
+
+/*
+ * ledger - every version and point that a backup has ever had, and the table of thinning
+ * (docs/reference/manifest.md) without the backup's code.
+ */
+
+#include "actors/backup/manifest.h"
+
+void ledger_new(void);
+void ledger_note_acknowledged(unsigned backup, const char *path, uint64_t seq);
+
+/* Check that the promised points exist, and visit the row of each promised version. */
+void ledger_check_kept(unsigned backup, struct manifest *,
+    void (*visit)(unsigned backup, const struct message_item *));
+/* Check that no other points and versions remain. The last change must be two hours ago. */
+void ledger_check_thinned(unsigned backup, struct manifest *);
+
+#endif
