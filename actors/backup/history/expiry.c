@@ -319,6 +319,8 @@ review(struct job *job, const struct retention *r, const char *path)
             item->row.kind == NO_ROW ? review_point(self, r, item) : review_row(self, r, item);
     if (until_ns > 0)
         catalog_item_postpone(self->manifest.index, path, MAX(until_ns, horizon_ns(r) + 1));
+    else if (r->term_ns > 0 && (item->copy.exists || item->row.kind != NO_ROW))
+        manifest_want_segment(&self->manifest); /* or readers would take a point without content */
 }
 
 static bool
@@ -377,6 +379,16 @@ has_old_series(const struct backup *self)
     return self->whole.is_saved && self->manifest.head.series_arrival > 0;
 }
 
+/*
+ * Before the first point of a session, a review would only postpone every row. Before the adoption,
+ * a row may seem to lack content.
+ */
+static bool
+can_judge(const struct backup *self)
+{
+    return self->whole.is_saved && !self->expiry.may_have_unlisted;
+}
+
 static enum outcome
 expiry_job(struct job *job, struct report *report)
 {
@@ -393,8 +405,7 @@ expiry_job(struct job *job, struct report *report)
         expiry->may_have_unlisted = false;
     if (self->prune.running)
         prune_run(job);
-    if (!expiry->may_have_unlisted ||
-        self->whole.lacks_room) /* else a row may seem to lack content */
+    if (can_judge(self) || self->whole.lacks_room)
         review_all(job);
     if (expiry->freed_bytes > 0 && backup_keeps_versions(self))
         LOG(INFO, "versions_expired", "backup=%s bytes=%" PRIu64,

@@ -233,7 +233,9 @@ ledger_check_thinned(unsigned backup, struct manifest *manifest)
         while (item_pages_next(&pages)) {
             const uint64_t age_ns = manifest->head.use_ns - row->end_use_ns;
 
-            if (view_begins(row->path, KEPT_POINTS) && row->period_ns < DAY_NS &&
+            /* In a bucket, the removal of a mere point waits for other news. */
+            if (view_begins(row->path, KEPT_POINTS) &&
+                !settings_is_in_bucket(&world->settings, backup) && row->period_ns < DAY_NS &&
                 age_ns > (row->period_ns == HOUR_NS ? 2 * DAY_NS : 0) + 2 * HOUR_NS)
                 world_fail("history too dense", "b%u still has %s", backup, pages.item.path);
             if (row->kind < REMOVE && count_loose_versions(manifest, row) > 2 * OUTERMOST)
