@@ -37,10 +37,19 @@ record_arrival(struct backup *self)
     return head->arrival;
 }
 
+/*
+ * After a crash, a change has the time of its record in the journal. The last point may have come
+ * while that change was under way.
+ */
 uint64_t
 record_since_ns(const struct backup *self, uint64_t claimed_ns)
 {
-    return thinning_since_ns(claimed_ns, self->manifest.head.point_ns, clock_wall_ns());
+    enum { UNDER_WAY_S = 10 };
+    const uint64_t point_ns = self->manifest.head.point_ns;
+
+    if (claimed_ns < point_ns && point_ns - claimed_ns < UNDER_WAY_S * SECOND_NS)
+        claimed_ns = point_ns + 1;
+    return thinning_since_ns(claimed_ns, point_ns, clock_wall_ns());
 }
 
 void

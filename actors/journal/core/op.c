@@ -3,6 +3,7 @@
 #include "actors/encryption/form.h"
 #include "actors/journal/core/context.h"
 #include "base/memory.h"
+#include "base/clock.h"
 
 #include <stdlib.h>
 
@@ -51,6 +52,12 @@ bool
 op_renames_directory(const struct op *op)
 {
     return op->kind == RENAME && op->is_directory;
+}
+
+uint64_t
+op_changed_ns(const struct op *op)
+{
+    return op->stamp.changed_ns > 0 || op->stamp.position > 0 ? op->stamp.changed_ns : clock_wall_ns();
 }
 
 struct op *
@@ -122,7 +129,7 @@ op_append_promise(struct journal *self, const struct op *op, struct report *repo
             .old_mtime_ns = op->old_mtime_ns,
             .position = op->stamp.position,
             .row_seq = op->stamp.seq,
-            .changed_ns = op->stamp.changed_ns,
+            .changed_ns = op_changed_ns(op),
             .row_kind = op->stamp.kind,
             .awaited = op->stamp.is_awaited,
         },

@@ -48,7 +48,7 @@ struct op {
     uint64_t old_mtime_ns; /* as in COMMIT, like the next four */
     bool lacks_base, creates, has_base;
     struct fingerprint base;
-    struct stamp stamp;   /* only at a standby */
+    struct stamp stamp;   /* at a standby; else only the time of a replayed change */
     struct report report; /* the reason for an abort */
     enum outcome outcome;
 };
@@ -62,6 +62,7 @@ void op_set_attributes(struct op *, struct view attributes);
 struct view op_attributes(const struct op *);
 void op_decrypt_attributes(const struct journal *, const struct op *, struct attributes *plain);
 bool op_renames_directory(const struct op *);
+uint64_t op_changed_ns(const struct op *); /* now; but a replayed change keeps its time */
 
 /* Append a record. The next wal_commit() makes the record durable. */
 enum outcome op_append_promise(struct journal *, const struct op *, struct report *);

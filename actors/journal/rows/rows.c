@@ -82,7 +82,7 @@ put(struct journal *self, const struct op *op, struct catalog_row row)
     row.seq = op->seq;
     row.position = 0;
     row.is_append = op->is_tail;
-    row.changed_ns = clock_wall_ns();
+    row.changed_ns = op_changed_ns(op);
     catalog_row_put(self->catalog, &row);
 }
 
@@ -225,7 +225,7 @@ rows_note(struct journal *self, const struct op *op)
     }
     if (takes_tree(op))
         catalog_tree_remove(self->catalog,
-            &(struct catalog_tree){ op->path, op->to, op->seq, clock_wall_ns() });
+            &(struct catalog_tree){ op->path, op->to, op->seq, op_changed_ns(op) });
     if (removes || op->kind == RENAME)
         put(self, op, (struct catalog_row){ .path = op->path, .kind = REMOVE });
     if (op->kind == RENAME)
