@@ -310,6 +310,25 @@ add_source(struct item source, struct view hash, struct bytes *found)
         item_pack(&source, found);
 }
 
+/* Guess the paths of other rows with this hash. A crash may have lost the item of a renamed file. */
+static void
+add_other_names(struct manifest *manifest, const struct message_item *row, struct bytes *found)
+{
+    struct item_search search = { ITEMS_WANTING, .number = manifest_key(row->hash),
+        .limit = SOURCES_MAX };
+    struct bytes items = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+
+    catalog_items(manifest->index, &search, &items);
+    search.query = ITEMS_ROWS_WITH;
+    search.arrival = row->arrival;
+    catalog_items(manifest->index, &search, &items);
+    for (struct view rest = bytes_view(&items); item_next(&rest, &item);)
+        add_source((struct item){ .row = { .path = item_origin(&item), .kind = NO_ROW } },
+            row->hash, found);
+    bytes_free(&items);
+}
+
 /* The prior's name comes last, because a job may just move the content there. */
 static void
 add_sources(struct manifest *manifest, const struct message_item *row, struct bytes *found)
@@ -325,6 +344,7 @@ add_sources(struct manifest *manifest, const struct message_item *row, struct by
         add_source(item, row->hash, found);
     item.row.path = row->path;
     add_source(item, row->hash, found);
+    add_other_names(manifest, row, found);
     item.row.path = view_of(prior_path((const uint8_t *) row->hash.at, prior));
     add_source(item, row->hash, found);
     bytes_free(&items);

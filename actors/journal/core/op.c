@@ -2,8 +2,8 @@
 
 #include "actors/encryption/form.h"
 #include "actors/journal/core/context.h"
-#include "base/memory.h"
 #include "base/clock.h"
+#include "base/memory.h"
 
 #include <stdlib.h>
 
@@ -57,7 +57,8 @@ op_renames_directory(const struct op *op)
 uint64_t
 op_changed_ns(const struct op *op)
 {
-    return op->stamp.changed_ns > 0 || op->stamp.position > 0 ? op->stamp.changed_ns : clock_wall_ns();
+    return op->stamp.changed_ns > 0 || op->stamp.position > 0 ? op->stamp.changed_ns
+                                                              : clock_wall_ns();
 }
 
 struct op *
