@@ -64,7 +64,9 @@ row_is_done(const struct row_facts *f)
     const bool is_redirected = f->old->row.holds || f->row->holds;
     const bool must_report_held_file =
         f->row->kind == NO_ROW || (f->row->kind == REMOVE && f->old->copy.exists);
-    const bool needs_work = is_repair(f) || is_redirected || must_report_held_file;
+    /* A history finds content only by the hash, so the file must follow a new key. */
+    const bool has_new_form = f->head->keep_days > 0 && !view_equal(f->old->row.hash, f->row->hash);
+    const bool needs_work = is_repair(f) || has_new_form || is_redirected || must_report_held_file;
 
     return row_has_applied_predecessor(f) && is_same_row && !needs_work;
 }

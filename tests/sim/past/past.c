@@ -85,8 +85,7 @@ static void
 add_with_content(struct state_claim *claim, unsigned backup, const struct message_item *row)
 {
     const bool is_encrypted = settings_encrypts(&world->settings, backup);
-    const bool needs_content =
-        row->kind == PUT && row->size > 0 && !row->excluded && !(world->rotten >> backup & 1);
+    const bool needs_content = row->kind == PUT && row->size > 0 && !row->excluded;
     struct bytes sources = { 0 }, content = { 0 };
     struct item source = { .path = NULL };
     uint8_t hash[CONTENT_HASH_BYTES];

@@ -15,7 +15,9 @@ enum { SCRIPT_LENGTH_MIN = 20, SCRIPT_LENGTH_MAX = 260 };
 #define ANYTHING                                                                                \
     .faults = ~0U, .has_stores = true, .buckets_per_mille = 40, .request_faults_per_mille = 50, \
     .workers_per_mille = 200
-#define HISTORY .faults = ~0U, .has_stores = true, .workers_per_mille = 300, .keeps_versions = true
+/* Rot would destroy versions, and so hide their loss. */
+#define HISTORY \
+    .faults = ~BIT(ACTION_ROT), .has_stores = true, .workers_per_mille = 300, .keeps_versions = true
 
 static const struct scenario scenarios[] = {
     { "any", ANYTHING, .large_per_mille = 10, .openviking_per_mille = 50 },
