@@ -92,7 +92,7 @@ def now():
     return datetime.datetime.now(datetime.timezone.utc).isoformat()
 
 
-def browse_the_past(site, name="b", envelope=0):
+def browse_the_past(site, name="b", envelope=0, shares_content=True):
     """A version counts from its change, not from the file's time or from the time of its copy."""
     for path, mtime in ("old", 1577836800), ("sub/future", 4102444800):
         os.makedirs(site.path("in/sub"), exist_ok=True)
@@ -117,7 +117,8 @@ def browse_the_past(site, name="b", envelope=0):
     site.in_sync()
     site.knarr("rm", "-r", "seen", "--wait")
     site.knarr("put", "-", "seen/a", "--wait", stdin=LARGE)
-    same(site.status(name)["versions_bytes"] - size, len("1" "22" "last" "old" "sub/future") + 5 * envelope)
+    kept = ["1"] * (1 if shares_content else 4) + ["22", "last", "old", "sub/future"]
+    same(site.status(name)["versions_bytes"] - size, sum(len(content) + envelope for content in kept))
 
     same(site.run("ls", "seen", "--at", first).stdout.split(), b"a gone twice was".split())
     listed = site.run("ls", "-r", "seen", "--at", second)
