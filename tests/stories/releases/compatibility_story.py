@@ -72,8 +72,13 @@ def record(site, release, kind):
     tar(site, "--owner=0", "--group=0", "-cJf", "%s/%s.tar.xz" % (release, kind), "ov.conf", "keys", "data", "a", "b")
 
 
+def legacy_versions(site):
+    return {path: content_of(path) for path in glob.glob(site.path("a/.knarr-versions/**/*.file"), recursive=True)}
+
+
 def start_on(site, archive, lost):
     tar(site, "-xf", archive)
+    legacy = legacy_versions(site)
     if lost:
         shutil.rmtree(site.path(lost))
         site.knarr("restore")
@@ -87,7 +92,13 @@ def start_on(site, archive, lost):
     site.knarr("read", TOP + "gone", code=1)
     site.in_sync()
     site.knarr("verify", "--content")
-    has(site.knarr("versions", TOP + "kept.txt"), " 5  a")
+    if legacy:  # from before the history was part of the manifest
+        same(legacy_versions(site), legacy)
+        has(site.knarr("status"), ".knarr-versions holds versions of an earlier build")
+    else:
+        has(site.knarr("versions", TOP + "kept.txt"), " 5  a")
+    site.knarr("write", TOP + "kept.txt", "--content", "the third", "--wait")
+    has(site.knarr("versions", TOP + "kept.txt"), " 6  a")
     same(content_of(site.path("b/default/resources/late.txt")).decode(), LATE["late.txt"])
 
 
