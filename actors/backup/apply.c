@@ -442,23 +442,6 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
     return outcome;
 }
 
-/*
- * Return true if any copy may have the row's content. If a rename has brought the file under a
- * rule, its copy still has the old name.
- */
-static bool
-has_content_elsewhere(const struct job *job)
-{
-    const struct copy wanted =
-        item_copy(&job->item, (struct fingerprint){ .size = job->item.row.size });
-    struct bytes found = { NULL, 0, 0 };
-
-    if (job->item.row.hash.length > 0)
-        manifest_find(&job->backup->manifest, &wanted, 0, 1, &found);
-    free(found.at);
-    return found.length > 0;
-}
-
 static bool
 may_be_occupied(const struct job *job, const struct occupant *occupant)
 {
@@ -478,7 +461,7 @@ apply_excluded(struct job *job, struct inspection *here, struct report *report)
         return DONE;
     }
     if (!backup_is_volatile(job->backup) && job->result.content_id == 0 &&
-        (here->occupant.is_right || has_content_elsewhere(job)))
+        (here->occupant.is_right || content_may_be_here(job)))
         outcome = ask_primary(job, here, PULL_VERIFICATION, report);
     if (outcome == DONE)
         outcome = give_up_file(job, here, report);

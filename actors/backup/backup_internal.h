@@ -374,6 +374,7 @@ enum outcome content_copy(struct job *, const struct item *right, struct report 
 /* False: the place has no right copy. */
 bool content_reuse(struct job *, enum outcome *, struct report *);
 bool content_can_extend(const struct backup *);
+bool content_may_be_here(const struct job *); /* under any name */
 bool content_extend(struct job *, const struct entry *head, enum outcome *, struct report *);
 enum outcome content_fetch(struct job *, struct report *);
 enum outcome content_fetch_to(struct job *, const char *target, struct copy *, struct report *);

@@ -364,6 +364,23 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
 
 /* ---- content that is already here ---------------------------------------------------------- */
 
+/*
+ * Return true if any copy may have the row's content. If a rename has brought the file under a
+ * rule, its copy still has the old name.
+ */
+bool
+content_may_be_here(const struct job *job)
+{
+    const struct copy wanted =
+        item_copy(&job->item, (struct fingerprint){ .size = job->item.row.size });
+    struct bytes found = { NULL, 0, 0 };
+
+    if (job->item.row.hash.length > 0)
+        manifest_find(&job->backup->manifest, &wanted, 0, 1, &found);
+    free(found.at);
+    return found.length > 0;
+}
+
 static enum outcome
 verify_other(struct job *job, const struct item *other, struct report *report)
 {

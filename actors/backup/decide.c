@@ -240,6 +240,8 @@ decide_storing(const struct row_facts *f, const struct storing_facts *found)
 {
     const bool can_fetch = !f->row->excluded && f->row->hash.length > 0;
     const bool is_unchanged_import = found->is_bucket && f->offer->released && f->row->seq == 0;
+    const bool may_be_renamed_import =
+        found->is_bucket && f->offer->released && found->is_at_any_path;
 
     if (found->has_right_file)
         return found->has_metadata || found->is_bucket || f->row->excluded ? STORE_USE_FILE
@@ -248,7 +250,11 @@ decide_storing(const struct row_facts *f, const struct storing_facts *found)
         return STORE_IN_PLACE;
     if (can_fetch)
         return STORE_NEW_FILE;
-    return found->is_at_path && !found->has_other_file ? STORE_AS_IT_IS : STORE_NOTHING;
+    if (found->has_other_file)
+        return STORE_NOTHING;
+    if (found->is_at_path)
+        return STORE_AS_IT_IS;
+    return may_be_renamed_import ? STORE_NEW_FILE : STORE_NOTHING;
 }
 
 bool

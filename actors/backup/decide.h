@@ -106,6 +106,7 @@ struct storing_facts {
     bool has_other_file;   /* a content file with the id may have the content in another form */
     bool is_at_path;       /* the file at the row's path has the content */
     bool has_form_at_path; /* with the row's encryption */
+    bool is_at_any_path;   /* a recorded copy has the row's hash */
 };
 
 enum storing {

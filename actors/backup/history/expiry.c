@@ -227,6 +227,7 @@ expiry_is_needed_by_row(struct manifest *manifest, const struct item *prior)
     return is_needed;
 }
 
+/* DONE: the item may go. Without its item, content that is not set aside would count as garbage. */
 static enum outcome
 remove_content(struct job *job, const struct item *prior, enum disposal disposal)
 {
@@ -236,6 +237,7 @@ remove_content(struct job *job, const struct item *prior, enum disposal disposal
         .entry = { .size = prior->copy.stored.size,
             .mode = 0600,
             .version = manifest_key(content_hash_view(prior->copy.stored.hash)) } };
+    const struct change removal = { .kind = REMOVE, .path = prior->path, .is_path_clear = true };
     struct report report;
     const enum outcome outcome =
         disposal == DISPOSAL_SET_ASIDE ? content_set_aside(job, &lost, false, &report) : DONE;
@@ -245,8 +247,7 @@ remove_content(struct job *job, const struct item *prior, enum disposal disposal
         return outcome;
     if (path_is_object_version(prior->path)) /* only the bucket's lifecycle rule frees the bytes */
         return DONE;
-    return job_change(job,
-        (struct change){ .kind = REMOVE, .path = prior->path, .is_path_clear = true }, &report);
+    return job_change(job, removal, &report) == RETRY ? RETRY : DONE;
 }
 
 bool
@@ -254,6 +255,7 @@ expiry_free_content(struct job *job, const struct item *prior)
 {
     struct backup *self = job->backup;
     const enum disposal disposal = disposal_of(self, prior);
+    enum outcome outcome;
     bool is_removed;
 
     if (disposal == DISPOSAL_NONE)
@@ -264,10 +266,11 @@ expiry_free_content(struct job *job, const struct item *prior)
     self->expiry.had_secrets |=
         is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
     job_hold_source(job, prior->path);
-    is_removed = remove_content(job, prior, disposal) != RETRY && job_await_index(job);
+    outcome = remove_content(job, prior, disposal);
+    is_removed = outcome == DONE && job_await_index(job);
     if (is_removed)
         manifest_forget(&self->manifest, prior->path);
-    else
+    else if (outcome == RETRY)
         expiry_note_prior(self, prior->row.until);
     job_drop_source(job);
     return is_removed;

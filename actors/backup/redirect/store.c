@@ -9,7 +9,7 @@
  *     nothing, or an outdated encryption               gets the content from the server
  *
  * A new file is read back and hashed, because the RESULT lets the primary release its own copy. A
- * former target has an excluded row: that backup keeps its content, and asks the server for none.
+ * former target has an excluded row: that backup keeps the content that its place has.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -342,13 +342,26 @@ link_as_it_is(struct job *job, uint64_t content_id, struct report *report)
 
 /* ---- one row --------------------------------------------------------------------------------- */
 
-/* Return true if the file at the path has the content. Without a hash, size and time must do. */
+/* Return true if the last row had this content as an object from OpenViking. */
+static bool
+was_in_place(const struct job *job)
+{
+    return row_holds_in_place(&job->old.row) &&
+        item_content_id(&job->old) == job->item.row.content_id;
+}
+
+/*
+ * Return true if the file at the path has the content. Without a hash, size and time must do. For
+ * a former target the id must do, because a new key changes the hash.
+ */
 static bool
 has_content_at_path(const struct job *job, const struct occupant *here)
 {
     const struct message_item *row = &job->item.row;
     const bool is_plain = !job->backup->args.backend.encrypted.holder;
 
+    if (here->kind == A_FILE && row->excluded && row->seq > 0 && was_in_place(job))
+        return true;
     if (here->kind != A_FILE || row->hash.length > 0)
         return here->is_right;
     return job->offer.released &&
@@ -385,7 +398,8 @@ store(struct job *job, const struct search *search, const struct occupant *here,
         .has_metadata = has_metadata(job, search),
         .has_other_file = search->has_other,
         .is_at_path = has_content_at_path(job, here),
-        .has_form_at_path = copy_has(&here->copy, job->item.row.hash) };
+        .has_form_at_path = copy_has(&here->copy, job->item.row.hash),
+        .is_at_any_path = content_may_be_here(job) };
     const enum storing storing = decide_storing(&job->facts, &facts);
     enum outcome outcome = DONE;
 
@@ -420,8 +434,7 @@ target_store(struct job *job, const struct occupant *here, struct copy *content,
         outcome = store(job, &search, here, content, report);
     if (outcome == DONE && content->exists && search.broken)
         remove_broken(job, search.broken);
-    if (outcome != DONE && row_holds_in_place(&job->old.row) &&
-        item_content_id(&job->old) == job->item.row.content_id)
+    if (outcome != DONE && was_in_place(job))
         set_content_path(job, view_dup(job->item.row.path));
     item_fini(&search.right);
     free(search.broken);

@@ -229,6 +229,17 @@ give_up_row(void *catalog, const struct catalog_row *row)
     catalog_row_put(catalog, &(struct catalog_row){ .path = row->path, .kind = REMOVE });
 }
 
+/* Refuse to move only copies without syncs. Redirected files can outlast their rules. */
+static enum outcome
+check_durability(struct journal *self, struct report *report)
+{
+    if (self->conf->durability == DURABILITY_POWER || !catalog_has_redirected(self->catalog))
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "redirected files need the durability 'power'. Remove storage.agfs.knarr.durability until "
+        "knarr plan --apply has brought these files back");
+}
+
 enum outcome
 recovery_open(struct journal *self, const struct journal_args *args, struct report *report)
 {
@@ -238,6 +249,8 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     self->directory_fd = -1;
     self->recovery = memory_new(sizeof *self->recovery);
     outcome = open_directory(self, args->directory, report);
+    if (outcome == DONE)
+        outcome = check_durability(self, report);
     if (outcome == DONE)
         outcome = open_rows(self, report);
     if (outcome == DONE)

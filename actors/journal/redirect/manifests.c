@@ -86,14 +86,17 @@ put_row(struct journal *self, unsigned backup, const struct item *listed)
     rows_renew(self, row);
 }
 
-/* Remove the name that a backup with a lag has listed. */
+/*
+ * Remove the name that a backup with a lag has listed. The tombstone gets the lowest possible seq,
+ * because another file may have taken that name between two renames.
+ */
 static void
-remove_former_name(struct journal *self, const char *path, uint64_t seq)
+remove_former_name(struct journal *self, const char *path, uint64_t former_seq)
 {
     catalog_change_begin(self->catalog, path, NULL);
     catalog_redirected_forget(self->catalog, path);
     catalog_row_put(self->catalog,
-        &(struct catalog_row){ .path = path, .kind = REMOVE, .seq = seq });
+        &(struct catalog_row){ .path = path, .kind = REMOVE, .seq = former_seq + 1 });
     catalog_change_end(self->catalog);
     map_changes(self, path);
 }
@@ -103,13 +106,14 @@ take_listed(struct journal *self, unsigned backup, const struct item *listed)
 {
     struct redirected_copy copy = { .file.holders.at = copy.holders };
     const bool is_known = redirected_find(self, listed->row.content_id, &copy);
-    const enum listed_action action =
-        decide_listed(collect_facts(self, backup, listed, is_known ? &copy.file : NULL));
+    const struct listed_facts facts =
+        collect_facts(self, backup, listed, is_known ? &copy.file : NULL);
+    const enum listed_action action = decide_listed(facts);
 
     if (action == LISTED_IGNORE)
         return;
     if (action == LISTED_TAKE_ROW && is_known && strcmp(copy.path, listed->path) != 0)
-        remove_former_name(self, copy.path, listed->row.seq);
+        remove_former_name(self, copy.path, facts.known_seq);
     catalog_change_begin(self->catalog, listed->path, NULL);
     if (action == LISTED_TAKE_ROW) {
         put_row(self, backup, listed);

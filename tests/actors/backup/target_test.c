@@ -203,7 +203,29 @@ a_comparison_explains_only_the_same_file_or_its_next_change(void)
     }
 }
 
+static void
+a_former_target_secures_any_copy_in_its_bucket(void)
+{
+    static const struct {
+        struct storing_facts found;
+        enum storing storing;
+    } rows[] = {
+        { { .is_bucket = true }, STORE_NOTHING },
+        { { .is_bucket = true, .has_right_file = true }, STORE_USE_FILE },
+        { { .is_bucket = true, .has_other_file = true, .is_at_any_path = true }, STORE_NOTHING },
+        { { .is_bucket = true, .is_at_path = true, .is_at_any_path = true }, STORE_AS_IT_IS },
+        { { .is_bucket = true, .is_at_any_path = true }, STORE_NEW_FILE },
+    };
+    const struct message_item row = { .seq = 5, .hash = view_of("hash"), .excluded = true };
+    const struct row_facts facts = { &row, .offer = &(struct message_offer){ .released = true } };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        check(decide_storing(&facts, &rows[i].found) == rows[i].storing);
+}
+
 static const struct test tests[] = {
+    { "a former target secures any copy in its bucket",
+        a_former_target_secures_any_copy_in_its_bucket },
     { "only a chosen file ends the claim to other files",
         only_a_chosen_file_ends_the_claim_to_other_files },
     { "a comparison explains only the same file, or its next change",

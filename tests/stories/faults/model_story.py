@@ -45,7 +45,7 @@ def configure(site):
         agfs={"redirects": [
             {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["one", "two"]},
             {"type": "FileOverSizePolicy", "max_size_mb": 1, "target": ["two"]}]},
-        knarr={"durability": "process", "checkpoint_interval_ms": 300, "breaker_max_ms": 50})
+        knarr={"checkpoint_interval_ms": 300, "breaker_max_ms": 50})
 
 
 def places_of(path, content):

@@ -132,13 +132,16 @@ def new_key(site, bucket, _):
     clients_see(site, **{"a.zip": LARGE})
 
 
-def from_openviking(site, bucket, _):
-    names = "a.zip", "b.zip", "c.zip"
+def redirect_as_openviking(site, bucket, *names):
     for name in names:
         bucket.target.ask("PUT", "/%s/openviking/default/resources/%s" % (bucket.bucket, name), body=name.encode())
     os.makedirs(site.path("data/viking/default/resources"))
     replace(site.path("data/viking/default/resources/.redirect.json"),
             json.dumps({"version": 1, "entries": {name: {"targets": ["store"]} for name in names}}))
+
+
+def from_openviking(site, bucket, _):
+    redirect_as_openviking(site, bucket, "a.zip", "b.zip", "c.zip")
     working = bucket.choose_fault
     bucket.choose_fault = lambda method, path: (lambda ask: (503, [], b"")) if method == "PUT" else working(method, path)
     begin(site, store(bucket))

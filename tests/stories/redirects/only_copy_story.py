@@ -1,0 +1,120 @@
+#!/usr/bin/python3
+"""Two mishaps together do not cost a redirected file its only copy."""
+
+import os
+import shutil
+
+import paths  # noqa: F401
+from encryption_story import configure
+from redirect_once_story import KEPT, begin, in_bucket, kept, redirect_as_openviking, write
+from redirect_story import ROOT, clients_see, extensions, files, rule
+from s3_story import objects, store
+from start_story import fails
+from support import backup, main, same, until
+
+
+def refuse_copies(bucket, directory, code):
+    """Refuse new objects in a directory. Return the list of refused paths, and the function that ends the fault."""
+    working, refused = bucket.choose_fault, []
+
+    def choose(method, path):
+        if method != "PUT" or directory not in path or path.endswith("/"):
+            return working(method, path)
+        refused.append(path)
+        return lambda ask: (403, [], b"<Error><Code>%s</Code></Error>" % code)
+
+    bucket.choose_fault = choose
+    return refused, lambda: setattr(bucket, "choose_fault", working)
+
+
+def missed_swap(site):
+    begin(site, backup("late", site.path("late")), backup("disk", site.path("disk")), targets=("late", "disk"))
+    write(site, {"a.zip": "first", "b.zip": "second"})
+    site.knarr("sync", "pause", "late")
+    for old, new in ("a.zip", "t.zip"), ("b.zip", "a.zip"), ("t.zip", "b.zip"):
+        site.knarr("mv", ROOT + old, ROOT + new)
+    until(lambda: site.status("disk")["state"] == "idle", "the disk has all")
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    os.rename(site.path("disk"), site.path("away"))
+    site.start()
+    until(lambda: len(files(site)) == 2 and site.status("late")["state"] == "idle", "the late target has answered")
+    os.rename(site.path("away"), site.path("disk"))
+    site.in_sync()
+    clients_see(site, **{"a.zip": "second", "b.zip": "first"})
+
+
+def refused_set_aside(site, bucket, _):
+    """The target misses the rename, and the catalog is lost. So no row explains the content."""
+    begin(site, store(bucket))
+    write(site, {"a.zip": "only"})
+    site.knarr("sync", "pause", "store")
+    site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
+    site.write(ROOT + "a.zip", "next")
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    content, = kept(bucket)
+    refused, end_fault = refuse_copies(bucket, ".knarr-aside/", b"InvalidObjectState")
+    site.start()
+    until(lambda: refused, "the bucket refuses to set the content aside")
+    site.knarr("write", ROOT + "c.zip", "-", "--wait", stdin=b"later")
+    site.knarr("write", ROOT + "d.zip", "-", "--wait", stdin=b"later")
+    same(site.stop(), 0)
+    end_fault()
+    site.start()
+    until(lambda: content not in kept(bucket), "the content has moved")
+    same([size for name, size in objects(bucket.target, "openviking/.knarr-aside/").items() if name.endswith("a.zip")], [4])
+
+
+def failed_move(site, bucket, _):
+    redirect_as_openviking(site, bucket, "a.zip")
+    items = store(bucket), backup("disk", site.path("disk"))
+    begin(site, *items)
+    site.in_sync()
+    configure(site, *items, on=False, agfs={"redirects": [rule(extensions("zip"), "disk")]})
+    site.knarr("reload")
+    site.knarr("sync", "pause", "disk")
+    refused, end_fault = refuse_copies(bucket, KEPT, b"AccessDenied")
+    site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
+    until(lambda: refused, "the copy fails")
+    end_fault()
+    until(lambda: site.run("sync", "retry") and site.status("store")["state"] == "idle", "the bucket has all")
+    assert kept(bucket), objects(bucket.target, "")
+    clients_see(site, **{"b.zip": "a.zip"})
+
+
+def other_hash(site, bucket, _):
+    redirect_as_openviking(site, bucket, "a.zip")
+    items = store(bucket), backup("disk", site.path("disk"))
+    begin(site, *items)
+    site.in_sync()
+    site.knarr("sync", "pause", "disk")
+    same(site.stop(), 0)
+    configure(site, *items, agfs={"redirects": [rule(extensions("zip"), "disk")]}, knarr={"legacy_plaintext": "allow"})
+    site.start()
+    site.knarr("chmod", "600", ROOT + "a.zip")
+    until(lambda: site.status("store")["state"] == "idle", "the bucket has all")
+    assert kept(bucket), objects(bucket.target, "")
+    clients_see(site, **{"a.zip": "a.zip"})
+
+
+def without_syncs(site):
+    target = backup("store", site.path("store"))
+    begin(site, target)
+    write(site, {"a.zip": "only"})
+    same(site.stop(), 0)
+    for rules, code, subject in ([rule(extensions("zip"), "store")], 2, "redirects"), ([], 1, "redirected files"):
+        site.configure([target], knarr={"durability": "process"}, agfs={"redirects": rules})
+        fails(site, code, subject + " need the durability 'power'")
+
+
+stories = [
+    ("the catalog is lost, and the first target has missed a swap", missed_swap),
+    ("content that cannot be set aside stays, also after a restart", in_bucket(refused_set_aside)),
+    ("a former target keeps a renamed object from OpenViking after a failed copy", in_bucket(failed_move)),
+    ("a former target keeps an object from OpenViking whose row has a new hash", in_bucket(other_hash)),
+    ("redirects refuse the durability process", without_syncs),
+]
+
+if __name__ == "__main__":
+    main(stories)
