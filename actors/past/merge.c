@@ -51,7 +51,7 @@ is_certain(const struct past_rows *rows, uint64_t at_ns)
     if (!next)
         return true;
     return !rows->last && later > 0 && later < next->arrival &&
-        next->previous_seq > span->next_point.seq;
+        next->previous_seq > span->next_point.seq && next->previous_seq != UNKNOWN_SEQ;
 }
 
 /* Return true if the next row is a later change in the same line of seqs. */
@@ -59,6 +59,13 @@ static bool
 has_later_change(const struct past_rows *rows)
 {
     return rows->next && rows->next->seq > (rows->last ? rows->last->seq : 0);
+}
+
+/* Return true if the next row names its predecessor. A lost catalog takes only a kept row's own seq. */
+static bool
+names_predecessor(const struct past_rows *rows)
+{
+    return has_later_change(rows) || (rows->next->seq == 0 && rows->next->arrival > 0);
 }
 
 /* ---- all backups --------------------------------------------------------------------------- */
@@ -106,6 +113,13 @@ next_ns(const struct past_rows *rows, uint64_t at_ns)
     return history_since_ns(rows->next) > at_ns ? history_since_ns(rows->next) : UINT64_MAX;
 }
 
+/* Rank two backups' rows of one change: the later predecessor wins, and an unknown loses. */
+static uint64_t
+predecessor_rank(const struct message_item *row)
+{
+    return row->previous_seq == UNKNOWN_SEQ ? 0 : row->previous_seq + 1;
+}
+
 /* Return the backup with the first row after the time; or NULL. */
 static const struct past_rows *
 first_successor(const struct merge *self)
@@ -118,7 +132,7 @@ first_successor(const struct merge *self)
             continue;
         if (!best || next_ns(rows, at_ns) < next_ns(best, at_ns) ||
             (next_ns(rows, at_ns) == next_ns(best, at_ns) &&
-                rows->next->previous_seq > best->next->previous_seq))
+                predecessor_rank(rows->next) > predecessor_rank(best->next)))
             best = rows;
     }
     return best;
@@ -152,7 +166,7 @@ has_gap(const struct merge *self, const struct past_rows *chosen)
     next = successor->next;
     if (live && history_is_same_change(live, next))
         return false;
-    if (next_ns(successor, self->query->at_ns) == UINT64_MAX || !has_later_change(successor))
+    if (next_ns(successor, self->query->at_ns) == UINT64_MAX || !names_predecessor(successor))
         return true;
     if (live) /* a catalog forgets a tombstone, and the next row then names no predecessor */
         return next->previous_seq != live->seq;

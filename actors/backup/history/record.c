@@ -6,6 +6,7 @@
  */
 #include "actors/backup/backup_internal.h"
 
+#include "actors/backup/history/query.h"
 #include "base/clock.h"
 
 #include <inttypes.h>
@@ -116,6 +117,21 @@ inherit(struct message_item *new, const struct message_item *old)
     new->previous_seq = old->previous_seq;
 }
 
+/* Return the predecessor of a new version. A lost or restored catalog cannot name that change. */
+static uint64_t
+previous_seq_of(const struct job *job, const struct message_item *old)
+{
+    const struct message_item *new = &job->item.row;
+    const bool has_other_series =
+        old->series != 0 && old->series != job->backup->manifest.head.series;
+    const bool is_forgotten =
+        old->kind < REMOVE && has_other_series && new->previous_seq < old->seq;
+
+    if ((new->seq <= old->seq || is_forgotten) && !history_is_same_change(old, new))
+        return UNKNOWN_SEQ;
+    return MAX(new->previous_seq, old->seq);
+}
+
 /* Return the chain of a new row. The rows of a chain are heads of one file. */
 static uint64_t
 chain_of(const struct job *job, const struct message_item *old)
@@ -192,7 +208,7 @@ follow_present(struct job *job, struct message_item old)
         inherit(new, &old);
         return;
     }
-    new->previous_seq = MAX(new->previous_seq, old.seq);
+    new->previous_seq = previous_seq_of(job, &old);
     old.chain = new->chain > 0 ? new->chain : old.chain;
     put_old_row(job->backup, old, new);
     if (new->kind == REMOVE)
@@ -210,7 +226,7 @@ follow_absence(struct job *job)
     if (new->kind == REMOVE && last.row.kind == REMOVE &&last.row.seq == new->seq) {
         inherit(new, &last.row);
     } else {
-        new->previous_seq = MAX(new->previous_seq, last.row.seq);
+        new->previous_seq = previous_seq_of(job, &last.row);
         if (new->kind == REMOVE)
             put_old_row(job->backup, *new, new);
     }
