@@ -10,6 +10,7 @@
 A lane ends every server that it starts.  Times are CLOCK_MONOTONIC, as in the history.
 """
 
+import datetime
 import json
 import os
 import pathlib
@@ -20,6 +21,7 @@ import subprocess
 import time
 
 import rows
+from support import tree
 
 # Only a hang takes this long, even on a busy machine.
 TIMEOUT_SECONDS = int(os.environ.get("KNARR_STORY_TIMEOUT", 240))
@@ -37,7 +39,7 @@ READ_AND_WRITE = [{"operation": "read", "priority": 1}, {"operation": "write", "
 
 
 def configuration(directory, backups, acks, durability="power", ack_timeout_ms=5000, reads=0,
-                  redirect_mib=None, key_file=None, store=None, **knarr):
+                  redirect_mib=None, key_file=None, store=None, keep_days=0, **knarr):
     backup_conf = {
         "sync_type": "sync" if acks else "async",
         "retry_interval_ms": 50,
@@ -49,6 +51,8 @@ def configuration(directory, backups, acks, durability="power", ack_timeout_ms=5
             for name, place in backups
         ],
     }
+    if keep_days:  # the other backups keep no versions
+        backup_conf["items"][0]["keep_days"] = keep_days
     if acks:
         backup_conf["write_ack_count"] = acks
         backup_conf["write_ack_timeout_ms"] = ack_timeout_ms
@@ -121,6 +125,8 @@ class Lane:
         self.seed = None  # of the last workload
         self.snapshots = 0
         self.deaths = 0
+        self.keeps_versions = bool(settings.get("keep_days"))
+        self.marks = {}  # the clients' files, by time
 
     def program(self, name):
         return os.path.join(self.programs, name)
@@ -359,6 +365,27 @@ class Lane:
             if done.returncode != 0:
                 raise Broken(done.stderr)
         return copy
+
+    # ---- earlier times -----------------------------------------------------------------
+
+    def mark(self):
+        """Let the backups catch up, and note the time and the files of the last snapshot."""
+        self.wait_until_in_sync()
+        files = tree(os.path.join(self.primary, "default", "resources"))
+        if files:
+            self.marks[datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")] = files
+
+    def check_marks(self):
+        """Check that the backup with keep_days has the files of each mark."""
+        target = os.path.join(self.records, "past")
+        for at, files in self.marks.items():
+            done = subprocess.run([self.program("knarr"), "--endpoint", self.endpoint, "get", "-r", "viking://resources", target,
+                                   "--at", at, "--from", self.backups[0][0]],
+                                  stdin=subprocess.DEVNULL, capture_output=True, text=True)
+            wrong = sorted({path for path, _ in files.items() ^ tree(target).items()})
+            if wrong:
+                raise Broken("the files of %s differ: %s\n%s" % (at, wrong, done.stderr))
+            shutil.rmtree(target)
 
     # ---- the end -----------------------------------------------------------------------
 
