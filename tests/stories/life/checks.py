@@ -4,11 +4,9 @@ A check uses exit statuses and files, never the time that something takes.
 """
 
 import os
-import shutil
 
-from installation import files_below, poll
+from installation import poll
 from life import Abandoned
-from model import ROOT
 
 BUSY_STATES = {"filling", "syncing", "behind"}
 
@@ -45,11 +43,14 @@ def backups_restore_the_model(life):
     with life.real.clone() as clone:
         code, text = clone.run("restore")
         clone.start()
-        found = clone.files()
+        found, modes = clone.files(), clone.modes()
     # The whole point follows a removal after a moment. Until then, a restore brings the file back, and names the file.
     returned = text.partition("removed after the last whole point")[2].split()
     extra = {path for path in found if path not in life.model.files and "viking://resources/" + path in returned}
     compare(life, "restore differs", life.model.files, found, {*optional, *extra, *lagging_in_a_pause(life, found)})
+    if not life.has_outage():
+        expected = life.real.modes()
+        compare(life, "restored mode differs", expected, modes, {*optional, *modes.keys() - expected})
     if code != 0 and not optional and not names_a_paused_new_disk(life, text):
         life.fail("complete restore fails", text)
 
@@ -57,7 +58,7 @@ def backups_restore_the_model(life):
 def mount_points_are_unused(life):
     real = life.real
     for name in sorted(real.detached):
-        if not real.is_remote(name) and os.path.exists(real.site.path(name)):
+        if real.is_local(name) and os.path.exists(real.site.path(name)):
             life.fail("mount point is used", "the server has created the directory of " + name, backup=name)
             raise Abandoned
 
@@ -80,13 +81,14 @@ def copies_follow_the_rules(life):
     """Each backup has its files at their paths, and encrypted if the settings say so."""
     model = life.model
     for name in sorted(model.backups):
-        copies = files_below(life.real.stored_path(name))
+        copies = life.real.copies(name)
         for path, content in model.files.items():
             is_plain = copies.get(path) == content
             if model.is_encrypted and is_plain and content:
                 life.fail("copy is not encrypted", "%s on %s" % (path, name), path=path)
             has_copy = path in copies if model.is_encrypted else is_plain
-            if name in model.holders(path) and not has_copy:
+            is_at_path = not (name in life.real.buckets and model.is_redirected(path))
+            if name in model.holders(path) and is_at_path and not has_copy:
                 life.fail("copy differs", "%s on %s" % (path, name), path=path)
 
 
@@ -101,22 +103,3 @@ def loss_is_within_the_lag(life, found):
     for path, difference in life.model.files.differences(found).items():
         if not is_recent_state(life, path, found):
             life.fail("loss exceeds the lag", "%s is %s" % (path, difference), path=path)
-
-
-def past_is_right_or_refused(life, mark, result, expected, found):
-    """A command with --at gives the files of that time. If the backups have not seen all files, the command may fail."""
-    code, text = result
-    if not mark.witnesses & life.model.backups:
-        return
-    unrecoverable = mark.unrecoverable(life.model.backups)
-    if code == 0:
-        compare(life, "past differs", expected, found, unrecoverable, mark=mark)
-    elif not unrecoverable:
-        life.fail("past is refused", text, mark=mark)
-
-
-def past_is_readable(life, mark):
-    target = life.real.site.path("past")
-    result = life.real.run("get", "-r", ROOT, target, "--at", mark.time)
-    past_is_right_or_refused(life, mark, result, mark.model.files, files_below(target))
-    shutil.rmtree(target, ignore_errors=True)

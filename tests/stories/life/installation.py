@@ -1,6 +1,7 @@
 """installation - the real side of a life: a server, a worker, the backups' disks, and a transcript.
 
 Each backup is the directory with the backup's name. The backup WORKER is at a worker, which outlives the server.
+The backups in BUCKETS have no directory.
 """
 
 import contextlib
@@ -8,9 +9,11 @@ import json
 import os
 import shutil
 import signal
+import stat
 import subprocess
 import time
 
+from bucket import BUCKETS, KEEP_DAYS, Bucket
 from model import ROOT, Files
 from support import TIMEOUT_SECONDS, Site, backup, content_of, replace, same, tree, until
 
@@ -19,6 +22,7 @@ import knarr
 WORKER = "w"
 CACHE = {"name": "cache", "backend": "memfs", "operations": [{"operation": "read", "priority": 10}]}
 POLL_SECONDS_MAX = 2
+STORED_ROOT = "default/resources/"
 
 
 def poll(condition, what):
@@ -37,25 +41,40 @@ def files_below(directory):
     return Files({os.fsdecode(path): content for path, content in tree(directory).items() if content is not None})
 
 
+def modes_below(directory):
+    return Files({path: os.stat(os.path.join(directory, path)).st_mode for path in map(os.fsdecode, tree(directory))})
+
+
 class Installation:
-    def __init__(self, site, transcript):
+    def __init__(self, site, transcript, service=None):
         self.site = site
+        self.service = service  # for buckets
+        self.buckets = {}  # by the backup's name
         self.transcript = transcript  # a list of lines
         self.worker = None
         self.log_start = 0  # where the log of the running server begins
         self.is_promoted = False  # the worker's backup has become a disk of the server
-        self.detached = set()  # backups whose disk is unmounted, or whose worker is down
+        self.detached = set()  # backups whose disk is unmounted, or whose worker or bucket is down
+
+    def close(self):
+        for bucket in self.buckets.values():
+            bucket.close()
 
     # ---- the configuration -----------------------------------------------------------------
 
     def disk_item(self, name):
-        return backup(name, self.site.path(name), keep_days=30)
+        return backup(name, self.site.path(name), keep_days=KEEP_DAYS)
 
     def item(self, name):
+        if name in self.buckets:
+            return self.buckets[name].item()
         return {"name": name, "backend": "remote"} if self.is_remote(name) else self.disk_item(name)
 
     def is_remote(self, name):
         return name == WORKER and not self.is_promoted
+
+    def is_local(self, name):
+        return not self.is_remote(name) and name not in self.buckets
 
     def conf(self):
         return json.loads(content_of(self.site.conf))
@@ -64,6 +83,7 @@ class Installation:
         site = self.site
         endpoint = "ipc://" + site.path("workers.sock")
         os.mkdir(site.path("keys"))
+        self.buckets = {name: Bucket(self.service, name) for name in names if name in BUCKETS}
         site.configure([self.item(name) for name in names], knarr={"quarantine_ms": 500, "worker_endpoint": endpoint})
         encryption = {"enabled": is_encrypted, "local": {"key_file": site.path("keys/root")}}
         site.write_conf(json.dumps({**self.conf(), "encryption": encryption}, indent=1))
@@ -140,12 +160,6 @@ class Installation:
     def states(self):
         return {entry["name"]: entry["state"] for entry in json.loads(self.site.knarr("status", "--json"))["backups"]}
 
-    def free_versions(self, name):
-        if self.is_remote(name):
-            self.site.knarr("--config", "worker.conf", "--versions-before", "0s", "--yes", name="knarr-worker")
-        else:
-            self.knarr("prune", name, "--versions-before", "0s", "--yes")
-
     def client(self):
         return knarr.Client(self.site.endpoint(), timeout=TIMEOUT_SECONDS)
 
@@ -168,27 +182,45 @@ class Installation:
                     self.transcript.append("    read %s: %s" % (path, error))
         return found
 
+    def modes(self):
+        with self.client() as client:
+            return Files({entry.uri.removeprefix(ROOT + "/"): entry.mode | (stat.S_IFDIR if entry.is_directory else stat.S_IFREG)
+                          for entry in client.ls(recursive=True)})
+
     # ---- disks -----------------------------------------------------------------------------
 
     def disk(self, name):
         """Returns the directory of "primary" or of a backup, also while the backup is detached."""
-        if name in self.detached and not self.is_remote(name):
+        if name in self.detached and self.is_local(name):
             return self.site.path(name + ".detached")
         return self.site.path("data/viking" if name == "primary" else name)
 
     def stored_path(self, name, path=""):
-        return os.path.join(self.disk(name), "default/resources", path)
+        return os.path.join(self.disk(name), STORED_ROOT, path)
+
+    def copies(self, name):
+        return self.buckets[name].files_below(STORED_ROOT) if name in self.buckets else files_below(self.stored_path(name))
+
+    def remove_copy(self, name, path):
+        if name in self.buckets:
+            self.buckets[name].remove(STORED_ROOT + path)
+        else:
+            os.unlink(self.stored_path(name, path))
 
     def detach(self, name):
         self.detached.add(name)
         if self.is_remote(name):
             self.kill_worker()
+        elif name in self.buckets:
+            self.buckets[name].set_reachable(False)
         else:
             os.rename(self.site.path(name), self.disk(name))
 
     def attach(self, name):
         if self.is_remote(name):
             self.start_worker()
+        elif name in self.buckets:
+            self.buckets[name].set_reachable(True)
         else:
             os.rename(self.disk(name), self.site.path(name))
         self.detached.remove(name)
@@ -200,13 +232,15 @@ class Installation:
         os.mkdir(directory)
         conf = self.conf()
         shutil.copytree(self.site.path("keys"), os.path.join(directory, "keys"))
-        with self.frozen():
-            for item in conf["storage"]["agfs"]["backups"]["items"]:
-                if item == CACHE:
-                    continue
-                item.update(self.disk_item(item["name"]))
-                subprocess.run(["cp", "-a", self.disk(item["name"]), os.path.join(directory, item["name"])], check=True)
-        with contextlib.closing(Site(self.site.programs, directory)) as site:
+        with contextlib.ExitStack() as buckets, contextlib.closing(Site(self.site.programs, directory)) as site:
+            with self.frozen():
+                for item in conf["storage"]["agfs"]["backups"]["items"]:
+                    name = item["name"]
+                    if name in self.buckets:
+                        item.update(buckets.enter_context(self.buckets[name].clone()).item())
+                    elif item != CACHE:
+                        item.update(self.disk_item(name))
+                        subprocess.run(["cp", "-a", self.disk(name), os.path.join(directory, name)], check=True)
             site.write_conf(json.dumps(conf).replace(self.site.directory, directory))
             self.transcript.append("    with copies of the backups:")
             yield Installation(site, self.transcript)

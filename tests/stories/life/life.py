@@ -22,9 +22,9 @@ class Abandoned(Exception):
 
 
 class Life:
-    def __init__(self, site):
+    def __init__(self, site, service):
         self.transcript = []
-        self.real = Installation(site, self.transcript)
+        self.real = Installation(site, self.transcript, service)
         self.model = Model()
         self.done = []  # the words of each step so far, without skipped steps
         self.marks = []
@@ -32,6 +32,7 @@ class Life:
         self.paused = set()
         self.remedies = set()  # the commands that the faults so far may require
         self.has_damage = False  # a stored file is damaged, and the server may not know
+        self.endangered = []  # contents whose only copy on a backup was damaged
         self.is_rearranged = False  # backups or rules have changed since all backups were last complete
         self.needs_plan = False  # existing files await `plan --apply`
         self.known_failures = collections.Counter()

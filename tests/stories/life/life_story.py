@@ -2,7 +2,7 @@
 """The life of an installation: clients, operators and faults in random order, against a model.
 
     script.py ──▶ steps.py ──▶ installation.py ──┐
-     (a seed)         └──────▶ model.py ─────────┴──▶ checks.py ──▶ known.py
+     (a seed)         └──────▶ model.py ─────────┴──▶ checks.py, past.py ──▶ known.py
 
 A seed fixes the steps, but not their timing. A life that fails prints its transcript, and the command that repeats the life.
 """
@@ -20,7 +20,8 @@ import paths  # noqa: F401
 import steps
 from life import Abandoned, Life
 from model import Files
-from script import THEMES, TOUR, parse, script_of
+from script import REGRESSIONS, THEMES, TOUR, parse, script_of
+from services import Ceph
 from support import SEED, run_story
 
 Result = collections.namedtuple("Result", "failure report done known_failures")
@@ -45,7 +46,7 @@ def live(options, title, script):
 
     def story(site):
         nonlocal life, failure
-        life = Life(site)
+        life = Life(site, options.service)
         try:
             for line in [*script, "end"]:
                 take_step(life, line)
@@ -54,13 +55,16 @@ def live(options, title, script):
         except Exception as error:
             failure = "%s: %s" % (type(error).__name__, str(error).partition(":")[0])
             raise
+        finally:
+            life.real.close()
 
     with contextlib.redirect_stdout(io.StringIO()) as report:
         run_story(os.path.abspath(options.programs), title, story)
         if failure or options.script:
             print("\n".join(life.transcript))
         if failure:
-            print("To repeat %s:" % title, shlex.join([sys.argv[0], options.programs, "--script", "; ".join(script)]))
+            words = [sys.argv[0], options.programs, *["--buckets"] * options.buckets, "--script", "; ".join(script)]
+            print("To repeat %s:" % title, shlex.join(words))
     return Result(failure, report.getvalue(), life.done, life.known_failures)
 
 
@@ -87,8 +91,8 @@ def run_script(options):
 
 
 def run_seeds(options):
-    scripts = {} if options.themes else {"the tour": parse(TOUR)}
-    scripts.update({"life %d" % seed: script_of(seed, options.themes) for seed in range(SEED, SEED + options.lives)})
+    scripts = {} if options.themes else {title: parse(text) for title, text in {"the tour": TOUR, **REGRESSIONS}.items()}
+    scripts.update({"life %d" % seed: script_of(seed, options.themes, options.buckets) for seed in range(SEED, SEED + options.lives)})
     done, known_failures, failed = collections.Counter(), collections.Counter(), 0
     with concurrent.futures.ProcessPoolExecutor(options.jobs) as pool:
         futures = [pool.submit(live, options, title, script) for title, script in scripts.items()]
@@ -114,10 +118,12 @@ def main():
     parser.add_argument("--lives", type=int, default=8, help="the number of random lives; KNARR_SEED is the first seed")
     parser.add_argument("--jobs", type=int, default=4, help="lives at the same time")
     parser.add_argument("--themes", nargs="+", choices=THEMES, help="the themes of every life, instead of random themes")
+    parser.add_argument("--buckets", action="store_true", help="start Ceph, and give each random life a bucket or two")
     parser.add_argument("--script", help="run these steps, separated by semicolons, and print the transcript")
     parser.add_argument("--shrink", action="store_true", help="with --script: drop the steps that the failure does not need")
     options = parser.parse_args()
-    has_passed = run_script(options) if options.script else run_seeds(options)
+    with Ceph(durable=True) if options.buckets else contextlib.nullcontext() as options.service:
+        has_passed = run_script(options) if options.script else run_seeds(options)
     sys.exit(0 if has_passed else 1)
 
 

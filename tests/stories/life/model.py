@@ -1,6 +1,7 @@
 """model - what an installation must have: files, backups, rules, and earlier states.
 
-The model runs no program. Paths are relative to ROOT, and the model knows no empty directories.
+The model runs no program. Paths are relative to ROOT, and the model knows only files. For directories and modes, the
+server's listing is the reference.
 """
 
 import copy
@@ -38,7 +39,7 @@ def is_within(path, top):
 
 
 class Files(dict):
-    """The content of each file, by path."""
+    """The content of each file, by path. In a table of modes: the type and the mode of each file and directory."""
 
     def within(self, top):
         return [path for path in self if is_within(path, top)]
@@ -93,7 +94,9 @@ class Mark:
     """A time that --at can ask for."""
 
     time: str
+    steps: int  # before that time
     model: Model
+    modes: Files
     witnesses: set  # the backups that had caught up at that time, and still have the same disk
 
     def unrecoverable(self, backups):

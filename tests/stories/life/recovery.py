@@ -55,12 +55,8 @@ def clear_costly_alarm(life, advice):
     for name in sorted(life.model.backups):
         if "prune %s --versions-before" % name in advice:
             life.fail("remedy costs versions", advice, backup=name)
-            life.real.free_versions(name)
-            life.forget_past_of(name)
-            life.real.run("verify", "--content")
         elif "--unlisted" in advice and "accept " + name in advice and not life.remedies & {"restore", "accept " + name}:
             life.fail("files are reported as lost", advice, backup=name)
-            life.real.knarr("accept", name)
         elif "never had (knarr prune %s)" % name in advice and not life.remedies:
             life.fail("own copy is held", advice, backup=name)
             life.real.knarr("prune", name, "--yes")

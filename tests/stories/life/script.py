@@ -13,18 +13,30 @@ DIRECTORIES = ["home", "mail", "work", "home/x", "mail/x"]
 NEW_DIRECTORIES = ["old", "work/y"]
 NAMES = ["1.txt", "2.txt", "3.zip", "4.zip", "5.tmp", "x"]  # "x" is a file or a directory
 SIZES = [0, 10, 10, 300, 300, 5000, 70000, 200000, MIB + 1000]
+MODES = ["700", "750", "711"]
+BACKUPS = ["ab", "aw", "abw"]  # a letter for each backup
+BACKUPS_WITH_BUCKETS = ["as", "av", "sw", "sv", "avw"]
 THEMES = sorted({row.theme for row in STEPS} - {"clients", "checks"})
-SHARES = {"clients": 52, "checks": 8, "later": 12, "themes": 28}
+SHARES = {"clients": 55, "checks": 11, "later": 12, "themes": 28}
 FIRST_WRITES = 5
 
 # One life with every step, so that a short run does not depend on luck.
 TOUR = """
-    begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; add_cache; mark;
-    pause a; remove mail; check; resume a; undo 0; detach b; move home old; kill_server; attach b; kill_worker;
+    begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; add_cache;
+    mkdir mail/empty; chmod mail 750; chmod mail/1.txt 700; mark; pause a; remove mail; mark_at_once; check; resume a; undo 0;
+    detach b; move home old; kill_server; attach b; kill_worker;
     add_backup c; remove_backup c; damage primary old/1.txt flip; repair; prune a; restart; replace_disk b; lose_catalog;
     promote w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; restore files settled;
     restore_whole settled; lose_in_outage a all
 """
+
+# Short lives that have failed before.
+REGRESSIONS = {
+    "a change keeps its time through a crash": "begin ab plain; pause a; pause b; write 1.txt 10; mark_at_once; kill_server",
+    "a lost catalog hides no version that a backup has missed": """
+        begin ab plain; write 1.txt 10; mark; remove_backup a; write 1.txt 20; mark_at_once; lose_catalog; write 1.txt 30;
+        add_backup a; replace_disk b""",
+}
 
 
 def parse(text):
@@ -49,6 +61,7 @@ def draw_values(chance, backups, files):
         "parent": os.path.dirname(file) or file,
         "directory": chance.choice(DIRECTORIES + NEW_DIRECTORIES),
         "size": chance.choice(SIZES),
+        "mode": chance.choice(MODES),
         "backup": chance.choice(backups),
         "backups": "".join(chance.sample(backups, chance.randint(1, 2))),
         "place": chance.choice(["primary", chance.choice(backups)]),
@@ -70,7 +83,7 @@ def predict(files, name, *words):
         files.remove_tree(words[0])
 
 
-def script_of(seed, themes=None):
+def script_of(seed, themes=None, has_buckets=False):
     def add(line):
         script.append(line.strip())
         predict(files, *line.split())
@@ -85,7 +98,7 @@ def script_of(seed, themes=None):
 
     chance = random.Random(seed)
     themes = themes or draw_themes(chance, seed)
-    backups = chance.choice(["ab", "aw", "abw"])  # a letter for each backup
+    backups = chance.choice(BACKUPS_WITH_BUCKETS if has_buckets else BACKUPS)
     script, later, files = [], [], Files()
     add("begin %s %s" % (backups, "encrypted" if chance.random() < 0.2 else "plain"))
     for _ in range(FIRST_WRITES):

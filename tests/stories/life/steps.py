@@ -11,8 +11,10 @@ import json
 import os
 import random
 import shutil
+import stat
 
 import checks
+import past
 import recovery
 from installation import CACHE, poll
 from life import Abandoned
@@ -22,7 +24,7 @@ from recovery import recover, recover_and_apply_plan, restart
 import knarr
 
 LOST_DIRECTORIES = {"all": "data", "files": "data/viking", "catalog": "data/.knarr"}
-CHECKED_MARKS = 3
+CHECKED_MARKS = 5
 
 
 class Skipped(Exception):
@@ -53,8 +55,12 @@ def end(life):
         checks.backups_restore_the_model(life)
     checks.verify_finds_nothing(life)
     checks.copies_follow_the_rules(life)
-    for past in life.marks[-CHECKED_MARKS:]:
-        checks.past_is_readable(life, past)
+    for earlier in life.marks[-CHECKED_MARKS:]:
+        past.download(life, earlier)
+    if life.marks:
+        write(life, "note", "8")  # without a server, only a later change shows that a backup has reached a time
+        life.real.site.in_sync()
+        past.restore_without_primary(life, life.marks[len(life.marks) // 2])
 
 
 # ---- clients ---------------------------------------------------------------------------------
@@ -124,8 +130,23 @@ def copy(life, source, target):
         remove(life, target)
 
 
+def mkdir(life, path):
+    require(path not in life.model.files)
+    require_target(life, path)
+    is_accepted(life, lambda client: client.mkdir(path))
+
+
+def chmod(life, path, mode):
+    require(path in life.real.modes())
+    code, text = life.real.run("chmod", mode, path)
+    if code != 0:
+        check_refusal(life, text)
+    elif stat.S_IMODE(life.real.modes()[path]) != int(mode, 8):
+        life.fail("present differs", "%s has another mode" % path, path=path)
+
+
 def remove(life, path):
-    require(life.model.files.within(path))
+    require(life.model.files.within(path) or life.real.is_directory(path))
     with life.real.client() as client:
         client.rm(path, recursive=True)
     life.model.files.remove_tree(path)
@@ -171,13 +192,14 @@ def add_backup(life, name):
     require(name not in life.model.backups)
     if name in real.detached:
         recovery.attach(life, name)
-    if os.path.exists(real.disk(name)):  # with files that clients have removed since
+    if name in real.buckets or os.path.exists(real.disk(name)):  # with files that clients have removed since
         life.remedies.add("prune " + name)
-    if real.is_remote(name):
-        real.knarr("config", "set", "storage.agfs.backups.items[]", json.dumps(real.item(name)))
-        kill_worker(life)
-    else:
+    if real.is_local(name):
         real.knarr("backup", "add", "disk", name, real.disk(name))
+    else:
+        real.knarr("config", "set", "storage.agfs.backups.items[]", json.dumps(real.item(name)))
+    if real.is_remote(name):
+        kill_worker(life)
     life.model.backups.add(name)
 
 
@@ -227,8 +249,15 @@ def prune(life, name):
     life.real.run("prune", name, "--yes")
 
 
+def mark_at_once(life, witnesses=()):
+    """Notes the time and the files, for --at. The backups may never see this state."""
+    modes = life.real.modes()
+    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    life.marks.append(Mark(now, len(life.done), life.model.snapshot(), modes, set(witnesses)))
+
+
 def mark(life):
-    """Notes the time and the files, for --at. An outage continues, unless the other backups may depend on its end."""
+    """Lets the backups catch up first. An outage continues, unless the other backups may depend on its end."""
     def have_caught_up():
         states = life.real.states()
         return all(states[name] == "idle" for name in life.available())
@@ -237,20 +266,16 @@ def mark(life):
     if may_be_blocked or not life.available():
         recover(life)
     poll(have_caught_up, "the available backups catch up")
-    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-    life.marks.append(Mark(now, life.model.snapshot(), life.available()))
+    mark_at_once(life, life.available())
 
 
 def undo(life, number):
-    """Restores the files of a mark. Newer files stay."""
+    """Restores the files of a mark, unless a file has replaced a directory, or a directory a file."""
     require(life.marks)
-    past = life.marks[int(number) % len(life.marks)]
-    require(not any(life.model.files.has_file_above(path) or life.real.is_directory(path) for path in past.model.files))
+    earlier = life.marks[int(number) % len(life.marks)]
+    require(all(stat.S_IFMT(mode) == stat.S_IFMT(earlier.modes.get(path, mode)) for path, mode in life.real.modes().items()))
     recover(life)
-    result = life.real.run("restore", "--at", past.time, "--overwrite")
-    expected = Files({**life.model.files, **past.model.files})
-    life.model.files = life.real.files()
-    checks.past_is_right_or_refused(life, past, result, expected, life.model.files)
+    past.restore_in_place(life, earlier)
 
 
 # ---- faults ----------------------------------------------------------------------------------
@@ -283,7 +308,7 @@ def places_of(model, path):
 
 def replace_disk(life, name):
     model, real = life.model, life.real
-    require(name in model.backups and all(places_of(model, path) != {name} for path in model.files))
+    require(name in model.backups - real.buckets.keys() and all(places_of(model, path) != {name} for path in model.files))
     recover_and_apply_plan(life)
     real.detach(name)
     with real.frozen():  # the server still writes through its open directory
@@ -313,10 +338,17 @@ def flip_last_bit(path):
 def damage(life, place, path, how):
     """Damages one of at least two copies."""
     require(life.model.files.get(path) and places_of(life.model, path) > {place})
+    require(place not in life.real.buckets or (how == "delete" and not life.model.is_redirected(path)))
     recover_and_apply_plan(life)
-    {"flip": flip_last_bit, "delete": os.unlink}[how](life.real.stored_path(place, path))
+    if how == "flip":
+        flip_last_bit(life.real.stored_path(place, path))
+    else:
+        life.real.remove_copy(place, path)
     life.has_damage = True
     life.remedies.add("verify --repair")
+    if life.model.holders(path) == {place}:  # after the next change, this version has no other copy
+        life.remedies.add("prune " + place)
+        life.endangered.append(life.model.files[path])
 
 
 def lose(life, part, timing, command):
@@ -325,6 +357,8 @@ def lose(life, part, timing, command):
     require(not life.model.excluded_everywhere())
     if timing == "settled" or life.has_damage or life.is_rearranged or life.has_done("exclude"):
         recover(life)
+    else:  # changes may vanish without a trace
+        life.marks = [earlier for earlier in life.marks if earlier.witnesses]
     is_lagging = any(files != life.model.files for files in life.recent)
     real.kill()
     for name in sorted(real.detached):
@@ -411,8 +445,12 @@ STEPS = [
     Row("clients", 1, copy, "{parent} {directory}"),
     Row("clients", 1, remove, "{file}"),
     Row("clients", 1, remove, "{parent}"),
-    Row("checks", 1, mark),
-    Row("checks", 1, check),
+    Row("clients", 1, mkdir, "{directory}/empty", later="remove {directory}/empty"),
+    Row("clients", 1, chmod, "{file} {mode}"),
+    Row("clients", 1, chmod, "{parent} {mode}"),
+    Row("checks", 3, mark),
+    Row("checks", 2, mark_at_once),
+    Row("checks", 3, check),
     Row("crashes", 2, kill_server),
     Row("crashes", 2, kill_worker),
     Row("crashes", 1, restart),

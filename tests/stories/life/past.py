@@ -1,0 +1,84 @@
+"""past - a command with --at is right, or says that it may be wrong.
+
+    a path differs     the command ends with 1, and names the path, or says that no backup reaches the time
+    with a witness     a backup had caught up at that time. Then only the files that no witness has got may differ,
+                       and a doubt needs a reason: the witness may have missed the next change of that path
+"""
+
+import re
+import shutil
+
+from installation import files_below, modes_below
+from model import ROOT, Files, is_within
+
+UNCOVERED = re.compile("no backup reaches|no backup's history goes back|nothing can be restored")
+
+
+def is_announced(path, text):
+    return UNCOVERED.search(text) or re.search(r"/resources/%s(?![\w/.])" % re.escape(path), text)
+
+
+def doubted_paths(text):
+    """A client prints a sentence for each path, and a restore without a server prints a list."""
+    return re.findall(r"/resources/(\S+) may have had", text) + re.findall(r"/resources/(\S+)", text.partition("uncertain (")[2])
+
+
+def may_change(step, path):
+    name, *words = step
+    if name in ("write", "append", "move", "copy", "remove", "mkdir", "chmod"):
+        return any(is_within(path, word) or is_within(word, path) for word in words)
+    return name == "undo" or "lagging" in words or (path == "note" and name in ("replace_disk", "lose_in_outage", "end"))
+
+
+def has_only_fair_doubts(life, mark, text):
+    """A backup can miss a change only if a second change follows."""
+    doubted = doubted_paths(text)
+    return doubted and not UNCOVERED.search(text) and all(
+        sum(may_change(step, path) for step in life.done[mark.steps:]) > 1 for path in doubted)
+
+
+def is_right_or_says_so(life, mark, result, differences):
+    code, text = result
+    has_witness = mark.witnesses & life.model.backups
+    unrecoverable = mark.unrecoverable(life.model.backups) | {
+        path for path, content in mark.model.files.items() if content and any(lost.startswith(content) for lost in life.endangered)}
+    for path, difference in differences.items():
+        if code == 0 or not is_announced(path, text):
+            life.fail("past differs", "%s is %s" % (path, difference), path=path, mark=mark)
+        elif has_witness and path not in unrecoverable:
+            life.fail("past is lost", "%s is %s" % (path, difference), path=path, mark=mark)
+    if code != 0 and has_witness and not unrecoverable and not has_only_fair_doubts(life, mark, text):
+        life.fail("past is refused", text, mark=mark)
+
+
+def differences_from(mark, files, modes):
+    return {**mark.modes.differences(modes), **mark.model.files.differences(files)}
+
+
+def download(life, mark):
+    target = life.real.site.path("past")
+    result = life.real.run("get", "-r", ROOT, target, "--at", mark.time)
+    is_right_or_says_so(life, mark, result, differences_from(mark, files_below(target), modes_below(target)))
+    shutil.rmtree(target, ignore_errors=True)
+
+
+def restore_in_place(life, mark):
+    """Newer files and directories stay."""
+    real = life.real
+    files, modes = Files({**life.model.files, **mark.model.files}), Files({**real.modes(), **mark.modes})
+    result = real.run("restore", "--at", mark.time, "--overwrite")
+    life.model.files = real.files()
+    is_right_or_says_so(life, mark, result, {**modes.differences(real.modes()), **files.differences(life.model.files)})
+
+
+def restore_without_primary(life, mark):
+    """The model does not follow, so the life must end afterwards."""
+    real = life.real
+    real.stop()
+    shutil.rmtree(real.site.path("data"))
+    result = real.run("restore", "--at", mark.time)
+    files = modes = {}
+    if "nothing can be restored" not in result[1]:
+        real.start()
+        files, modes = real.files(), real.modes()
+    is_right_or_says_so(life, mark, result, differences_from(mark, files, modes))
