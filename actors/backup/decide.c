@@ -277,8 +277,9 @@ decide_explains_old_content(const struct row_facts *f, bool is_applied)
 
     if (new->kind == NO_ROW || f->offer->lost)
         return false;
-    return is_same_file ? is_applied
-                        : new->seq > old->seq && (is_next_change || !row_is_comparison(f));
+    if (is_same_file)
+        return is_applied;
+    return new->seq > old->seq && !f->offer->salvaged && (is_next_change || !row_is_comparison(f));
 }
 
 /* ---- priors -------------------------------------------------------------------------------- */

@@ -9,7 +9,7 @@
 
 #include <sys/param.h>
 
-enum { TURN_IDS = 64 };
+enum { TURN_IDS = 64, NO_SERIES = 0 };
 
 void
 target_note_id(struct backup *self, uint64_t content_id)
@@ -17,6 +17,23 @@ target_note_id(struct backup *self, uint64_t content_id)
     if (content_id != 0)
         bytes_add(&self->jobs.target.changed_ids,
             (struct view){ (const char *) &content_id, sizeof content_id });
+}
+
+/* After the loss of the catalog, another target's row may replace a file that was only renamed. */
+static void
+mark_unexplained(struct backup *self, uint64_t content_id)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item file = { .path = NULL };
+
+    if (content_id != 0)
+        target_items(self, content_id, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &file);)
+        if (file.row.kind == NO_ROW) {
+            file.row.series = NO_SERIES;
+            manifest_put(&self->manifest, &file, 0);
+        }
+    bytes_free(&found);
 }
 
 void
@@ -29,6 +46,8 @@ target_note_result(struct job *job, enum outcome outcome)
 
     target_note_id(self, old_id);
     target_note_id(self, item_content_id(&job->item));
+    if (job->offer.salvaged && old_id != job->item.row.content_id)
+        mark_unexplained(self, old_id);
     if (old_id != 0 && decide_explains_old_content(&job->facts, outcome == DONE))
         target_items(self, old_id, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &file);)

@@ -12,6 +12,7 @@
 
 #include "actors/encryption/form.h"
 #include "actors/journal/core/decide.h"
+#include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
@@ -154,6 +155,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     m.moved = catalog_was_moved(self->catalog, row->path,
         feed->failed > 0 ? 0 : feed->record.complete_seq);
     m.released = catalog_redirected_get(self->catalog, row->path, &file) && file.is_released;
+    m.salvaged = m.released && row->seq < catalog_number(self->catalog, CATALOG_LOST);
     m.lost = row_is_file(row) && row->position <= self->lost_position;
     m.evicts = may_evict(self, b, row);
     feed_post(self, b, (struct message){ .tag = OFFER, .offer = m }, take);

@@ -185,6 +185,7 @@ a_comparison_explains_only_the_same_file_or_its_next_change(void)
         { "a version of a fork", "new", PUT, 9, { .previous_seq = 4 }, true, false },
         { "the next change", "", REMOVE, 9, { .previous_seq = 5 }, true, true },
         { "a rename", "", REMOVE, 9, { .previous_seq = 5, .moved = true }, true, false },
+        { "a lost catalog", "new", PUT, 9, { .previous_seq = 5, .salvaged = true }, true, false },
         { "no row", "", NO_ROW, 0, { .previous_seq = 5 }, true, false },
     };
     const struct item old = { .row = { .seq = 5, .hash = view_of("old") } };

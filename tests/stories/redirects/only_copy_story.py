@@ -1,16 +1,17 @@
 #!/usr/bin/python3
 """Two mishaps together do not cost a redirected file its only copy."""
 
+import glob
 import os
 import shutil
 
 import paths  # noqa: F401
 from encryption_story import configure
 from redirect_once_story import KEPT, begin, in_bucket, kept, redirect_as_openviking, write
-from redirect_story import ROOT, clients_see, extensions, files, rule
+from redirect_story import MIB, ROOT, clients_see, content_count, extensions, files, has_only, over_size, put, rule
 from s3_story import objects, store
 from start_story import fails
-from support import backup, main, same, until
+from support import backup, content_of, main, same, until
 
 
 def refuse_copies(bucket, directory, code):
@@ -27,21 +28,41 @@ def refuse_copies(bucket, directory, code):
     return refused, lambda: setattr(bucket, "choose_fault", working)
 
 
+def lose_catalog(site):
+    """The target "late" answers first."""
+    until(lambda: site.status("disk")["state"] == "idle", "the disk has all")
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    os.rename(site.path("disk"), site.path("away"))
+    site.start()
+    until(lambda: files(site) and site.status("late")["state"] == "idle", "the late target has answered")
+    os.rename(site.path("away"), site.path("disk"))
+    site.in_sync()
+
+
 def missed_swap(site):
     begin(site, backup("late", site.path("late")), backup("disk", site.path("disk")), targets=("late", "disk"))
     write(site, {"a.zip": "first", "b.zip": "second"})
     site.knarr("sync", "pause", "late")
     for old, new in ("a.zip", "t.zip"), ("b.zip", "a.zip"), ("t.zip", "b.zip"):
         site.knarr("mv", ROOT + old, ROOT + new)
-    until(lambda: site.status("disk")["state"] == "idle", "the disk has all")
-    same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
-    os.rename(site.path("disk"), site.path("away"))
-    site.start()
-    until(lambda: len(files(site)) == 2 and site.status("late")["state"] == "idle", "the late target has answered")
-    os.rename(site.path("away"), site.path("disk"))
-    site.in_sync()
+    lose_catalog(site)
     clients_see(site, **{"a.zip": "second", "b.zip": "first"})
+
+
+def missed_rename(site):
+    """The next file with the name is large, and so has another target."""
+    site.configure([backup(name, site.path(name)) for name in ("late", "disk")],
+                   agfs={"redirects": [rule(over_size(1), "disk"), rule(extensions("zip"), "late")]})
+    site.start()
+    write(site, {"a.zip": "only"})
+    site.knarr("sync", "pause", "late")
+    site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
+    put(site, "a.zip", 2 * MIB)
+    has_only(site, "primary")
+    lose_catalog(site)
+    until(lambda: content_count(site, "late") == 0, "the content has moved")
+    assert b"only" in map(content_of, glob.glob(site.path("late/.knarr-aside/*/default/resources/a.zip")))
 
 
 def refused_set_aside(site, bucket, _):
@@ -110,6 +131,7 @@ def without_syncs(site):
 
 stories = [
     ("the catalog is lost, and the first target has missed a swap", missed_swap),
+    ("the catalog is lost, and the only target has missed a rename", missed_rename),
     ("content that cannot be set aside stays, also after a restart", in_bucket(refused_set_aside)),
     ("a former target keeps a renamed object from OpenViking after a failed copy", in_bucket(failed_move)),
     ("a former target keeps an object from OpenViking whose row has a new hash", in_bucket(other_hash)),
