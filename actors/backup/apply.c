@@ -275,6 +275,11 @@ give_up_file(struct job *job, struct inspection *here, struct report *report)
     const enum disposal disposal = decide_disposal(&job->facts, &here->occupant);
     enum outcome outcome = DONE;
 
+    /* An earlier attempt has replaced the recorded copy, so this file must not become its prior. */
+    if (here->occupant.is_right && copy_has(&here->occupant.copy, job->item.row.hash) &&
+        !copy_has(&job->old.copy, job->item.row.hash) &&
+        !copy_has_same_bytes(&here->occupant.copy, &job->old.copy))
+        job->item.copy.exists = false;
     if (disposal != DISPOSAL_DESTROY)
         outcome = content_set_aside(job, &here->verification, disposal == DISPOSAL_SET_ASIDE_NEWER,
             report);
@@ -607,8 +612,10 @@ is_unrecorded(const struct job *job, const struct occupant *occupant)
     const bool may_be_renamed = job->offer.moved || job->old.row.state == ITEM_ANNOUNCED;
     const bool may_be_late_upload =
         backup_is_bucket(job->backup) && job->old.row.state == ITEM_FAILED;
+    const bool may_be_version = /* an attempt may have failed before this look */
+        backup_keeps_versions(job->backup) && job->old.row.state == ITEM_FAILED;
 
-    return is_replaced_by_client && (may_be_renamed || may_be_late_upload) &&
+    return is_replaced_by_client && (may_be_renamed || may_be_late_upload || may_be_version) &&
         !occupant_looks_like(occupant, copy);
 }
 
@@ -654,11 +661,21 @@ inspect_and_apply(struct job *job, struct report *report)
     struct inspection here = { .verification.path = job->item.path };
     enum outcome outcome = inspect(job, &here, report);
 
+    if (job->old.copy.exists && !job->item.copy.exists)
+        expiry_note_vanished(job->backup);
     job->assumes_no_file = here.occupant.kind == NOT_LOOKED_UP && !job->old.copy.exists;
     if (outcome == DONE)
         outcome = apply_by_kind(job, &here, report);
     verification_fini(&here.verification);
     return outcome;
+}
+
+/* A renamed file may have the only content of a version. So the manifest must know its new path. */
+static bool
+must_await_segment(const struct job *job)
+{
+    return job->backup->rounds.is_full && backup_keeps_versions(job->backup) &&
+        job->item.row.kind == PUT && !job->item.row.excluded;
 }
 
 enum outcome
@@ -671,6 +688,9 @@ apply_row(struct job *job, struct report *report)
         return DONE;
     if (path_is_internal(job->item.row.path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a row has an internal name");
+    if (must_await_segment(job))
+        return report_set(report, RETRY, CAUSE_NO_SPACE, "%s: no space is left for the manifest",
+            job->backup->args.backend.name);
     outcome = prior_recover_version(job, report);
     if (outcome == DONE)
         outcome = target_secure_old(job, report);

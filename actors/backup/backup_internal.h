@@ -158,6 +158,7 @@ struct expiry {
     uint64_t next_ms;       /* the earliest time for the next reviews; UINT64_MAX: reviews run */
     uint64_t freed_bytes;   /* since the last line in the log */
     bool had_secrets;       /* a removed prior is from before the encryption */
+    bool has_adopted;       /* in this session */
     bool may_have_unlisted; /* a crash may have come between a prior and its item */
 };
 
@@ -460,6 +461,7 @@ bool expiry_await_item(struct job *, const char *path);
 bool expiry_free_content(struct job *, const struct item *prior);
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
 void expiry_begin(struct backup *);
+void expiry_note_vanished(struct backup *); /* a recorded copy may be a prior without an item */
 void expiry_note_prior(struct backup *, uint64_t until);
 uint64_t expiry_work(struct backup *); /* returns the next due time */
 

@@ -17,7 +17,7 @@
  * also has the old rows and the old content.
  *
  * If the place has no space for a segment, the rows go on without the segment. Otherwise no removal
- * could free space.
+ * could free space. With keep_days, files wait for their segment.
  */
 #include "actors/backup/backup_internal.h"
 

@@ -23,6 +23,12 @@ enum { PAUSE_MS = 1000, TURN_ITEMS = 64 };
 #define NEVER_NS ((uint64_t) INT64_MAX)
 
 void
+expiry_note_vanished(struct backup *self)
+{
+    self->expiry.may_have_unlisted |= backup_keeps_versions(self) && !self->expiry.has_adopted;
+}
+
+void
 expiry_note_prior(struct backup *self, uint64_t until)
 {
     self->expiry.is_due |= self->whole.lacks_room || whole_has_passed(self, until);
@@ -404,8 +410,10 @@ expiry_job(struct job *job, struct report *report)
             self->manifest.head.series_arrival = 0;
     }
     target_review(job);
-    if (expiry->may_have_unlisted && priors_adopt_unlisted(job, report) == DONE)
+    if (expiry->may_have_unlisted && priors_adopt_unlisted(job, report) == DONE) {
         expiry->may_have_unlisted = false;
+        expiry->has_adopted = true;
+    }
     if (self->prune.running)
         prune_run(job);
     if (can_judge(self) || self->whole.lacks_room)

@@ -168,6 +168,20 @@ create_prior(struct job *job, const struct keeping *keeping, struct report *repo
         report);
 }
 
+/* Return a chain of the old rows with the copy's hash; or 0. A lost item may have had that chain. */
+static uint64_t
+chain_of_rows(struct manifest *manifest, const struct copy *copy)
+{
+    struct item old = { .path = NULL };
+    uint64_t chain;
+
+    while (history_row_with(manifest, copy->hash, old.row.arrival, &old) && old.row.chain == 0)
+        ;
+    chain = old.row.chain;
+    item_fini(&old);
+    return chain;
+}
+
 /* Record the prior. An earlier item of that name keeps its claims. */
 static void
 put_prior(struct job *job, const struct item *old, char *name, bool is_new, bool is_moved)
@@ -182,6 +196,8 @@ put_prior(struct job *job, const struct item *old, char *name, bool is_new, bool
 
     prior.copy = is_listed && !is_new ? kept.copy : prior.copy;
     prior.copy.chain = MAX(prior.copy.chain, kept.copy.chain);
+    if (!is_listed && prior.copy.chain == 0 && self->expiry.may_have_unlisted)
+        prior.copy.chain = chain_of_rows(&self->manifest, &prior.copy);
     prior.copy.version_id.text[0] = '\0';
     prior.row.origin = old->row.path;
     prior.row.moved = is_moved || kept.row.moved;
@@ -497,7 +513,11 @@ adopt(struct job *job, char *path, const struct name *file, struct report *repor
         prior.copy.label = LABEL_UNKNOWN;
         if (parse_name(file->name, prior.copy.hash) &&
             history_row_with(&self->manifest, prior.copy.hash, 0, &job->old)) {
-            prior.copy.chain = job->old.row.chain;
+            const char *suffix = strchr(file->name, '-');
+
+            prior.copy.chain = suffix ? strtoull(suffix + 1, NULL, 16) ^
+                    manifest_key(content_hash_view(prior.copy.stored.hash))
+                                      : chain_of_rows(&self->manifest, &prior.copy);
             prior.row.origin = job->old.row.origin;
         }
         prior.row.end_ns = 0;
