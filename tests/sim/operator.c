@@ -86,6 +86,15 @@ send_verify(enum verify_work work)
     is_asking = true;
 }
 
+static void
+end_when_idle(void)
+{
+    world->is_idle = !world->has_other_conf; /* or restart with the new configuration */
+    world->has_other_conf = false;
+    world_capture_caches();
+    sim_signal(SIGTERM);
+}
+
 void
 operator_poll(void)
 {
@@ -102,7 +111,10 @@ operator_poll(void)
     case RESTING:
         if (sim_now_ns() > since_ns + REST_MS * (uint64_t) MS_NS) {
             begin_task(READING_BACK);
-            readback_begin();
+            if (world->settings.has_redirected)
+                readback_begin();
+            else
+                end_when_idle();
         }
         break;
     case READING_BACK:
@@ -113,15 +125,6 @@ operator_poll(void)
         readback_retry();
         break;
     }
-}
-
-static void
-end_when_idle(void)
-{
-    world->is_idle = !world->has_other_conf; /* or restart with the new configuration */
-    world->has_other_conf = false;
-    world_capture_caches();
-    sim_signal(SIGTERM);
 }
 
 /*

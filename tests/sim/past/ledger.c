@@ -58,18 +58,10 @@ version_of(struct ledger *self, struct view path, uint64_t seq, uint64_t arrival
     return version;
 }
 
-/* A full place goes on without segments, so a crash may lose the rows of that time. */
-static bool
-is_full(unsigned backup)
-{
-    return world->filled >> backup & 1 && !world->is_calm;
-}
-
 void
 ledger_note_acknowledged(unsigned backup, const char *path, uint64_t seq)
 {
-    if (!is_full(backup))
-        version_of(&ledgers[backup], view_of(path), seq, 0)->is_stored = true;
+    version_of(&ledgers[backup], view_of(path), seq, 0)->is_stored = true;
 }
 
 static void
@@ -90,7 +82,7 @@ note_item(struct ledger *self, const struct item *item)
     if (item_is_prior(item))
         version->end_ns = row->end_use_ns;
     else if (row->state == ITEM_APPLIED && row->kind == PUT && !row->excluded)
-        version->is_stored |= !is_full((unsigned) (self - ledgers));
+        version->is_stored = true;
 }
 
 /* A head counts as durable when the next segment follows. */
@@ -105,11 +97,13 @@ note_head(struct ledger *self, const struct message_segment *next)
         self - ledgers, next->number + 1, next->series, next->point_arrival, next->point_seq,
         next->point_ns, next->point_end_ns);
     if (next->number == head->number + 1 && head->point_arrival > (last ? last->arrival : 0)) {
-        if (last)
-            last->end_ns = head->use_ns;
         self->points = arena_new(sizeof *last);
         *self->points = (struct noted_point){ last, head->point_arrival, .begin_ns = head->use_ns };
     }
+    if (self->points && self->points->arrival == next->point_arrival)
+        self->points->end_ns = 0;
+    else if (self->points && self->points->end_ns == 0)
+        self->points->end_ns = next->use_ns;
     self->attempt = *next;
 }
 

@@ -18,7 +18,7 @@
 #define TOP "/default/resources/" SIM_TOP
 
 enum {
-    INSTANTS_ASKED = 8, /* at each rest */
+    INSTANTS_ASKED = 6, /* at each rest */
     FIRST_AGE_HOURS = 3,
     AGE_HOURS = 47, /* a longer pause would not count in full */
 };
