@@ -29,7 +29,8 @@ enum { SOURCES_MAX = 4 };
 enum outcome
 moved_identify(struct job *job, const struct entry *entry, struct report *report)
 {
-    struct verification verification = { .path = job->item.path };
+    struct verification verification = { .path = job->item.path,
+        .shows_damage = backup_keeps_versions(job->backup) };
     const enum outcome outcome = verify_copy(job_place(job), &verification,
         &(struct fingerprint){ .size = entry->size }, report);
 

@@ -135,10 +135,12 @@ read_content(struct backend *self, int fd, const struct stat *found, struct read
     const struct sums_source source = { fd, disk_read_all, reading->is_bounded };
     const uint64_t size = reading->entry.size;
     uint64_t length = reading->length;
+    /* After a torn append, a prior has wrong checksums but right heads. Its readers know a hash. */
+    const bool is_prior = view_begins(view_of(reading->path), "/" INTERNAL_PREFIX "-prior/");
     struct sums sums = { .shift = 0 };
     ssize_t got;
 
-    if (self->checks_sums && !reading->shows_damage && sums_load(&sums, fd, found))
+    if (self->checks_sums && !is_prior && !reading->shows_damage && sums_load(&sums, fd, found))
         reading->entry.size = sums.size;
     reading->is_unchecked = sums.shift == 0 && !reading->shows_damage && length > 0;
     if (reading->entry.size != size && length > 0) /* a comparison asks for no bytes */

@@ -77,6 +77,7 @@ read_piece(struct blocking place, struct verification *self, size_t length, uint
         .into = memory_resize(NULL, length),
         .length = length,
         .if_version = self->entry.version,
+        .shows_damage = self->shows_damage,
         .ahead_key = ahead_key };
     const enum outcome outcome = blocking_read(place, &reading, report);
 

@@ -16,6 +16,7 @@
 struct verification {
     const char *path;
     const char *owner; /* as in a reading; or NULL */
+    bool shows_damage; /* as in a reading */
 
     struct entry entry; /* of the copy; valid from the first byte on */
     uint64_t hashed;    /* bytes */
