@@ -100,7 +100,9 @@ note_head(struct ledger *self, const struct message_segment *next)
         self->points = arena_new(sizeof *last);
         *self->points = (struct noted_point){ last, head->point_arrival, .begin_ns = head->use_ns };
     }
-    if (self->points && self->points->arrival == next->point_arrival)
+    if (self->points && next->point_arrival == 0 && world->filled >> (self - ledgers) & 1)
+        self->points->end_ns = self->points->begin_ns; /* a row of the point has passed the term */
+    else if (self->points && self->points->arrival == next->point_arrival)
         self->points->end_ns = 0;
     else if (self->points && self->points->end_ns == 0)
         self->points->end_ns = next->use_ns;
