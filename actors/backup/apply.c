@@ -619,6 +619,40 @@ is_unrecorded(const struct job *job, const struct occupant *occupant)
         !occupant_looks_like(occupant, copy);
 }
 
+/* Return true if an interrupted row may have given the copy a new key. Size and time then stay. */
+static bool
+may_have_new_key(const struct job *job)
+{
+    const struct backup *self = job->backup;
+
+    return job->old.row.state == ITEM_ANNOUNCED && job->old.copy.exists &&
+        !backup_is_bucket(self) && backup_keeps_versions(self) &&
+        is_encrypting(&self->args.backend.encrypted);
+}
+
+/* Hash the copy again. With the old hash, a scan would report its prior as damaged. */
+static enum outcome
+renew_stored_hash(struct job *job, struct report *report)
+{
+    struct copy *copy = &job->old.copy;
+    struct verification verification = { .path = job->item.path };
+    const enum outcome outcome = verify_copy(job_place(job), &verification,
+        &(struct fingerprint){ .size = copy->stored.size }, report);
+
+    if (outcome == DONE)
+        job->item.copy.stored = copy->stored = content_found(&verification, copy->mtime_ns).stored;
+    verification_fini(&verification);
+    return outcome == RETRY && report->cause != CAUSE_PERMISSION_DENIED ? RETRY : DONE;
+}
+
+/* Return true if the row removes or replaces the content of a file that looks like the recorded copy. */
+static bool
+ends_recorded_copy(const struct job *job, const struct occupant *here)
+{
+    return here->kind == A_FILE && !row_is_comparison(&job->facts) &&
+        !copy_has(&job->old.copy, job->item.row.hash) && occupant_looks_like(here, &job->old.copy);
+}
+
 /* Learn as much about the path as the row's decisions need. */
 static enum outcome
 inspect(struct job *job, struct inspection *here, struct report *report)
@@ -636,6 +670,8 @@ inspect(struct job *job, struct inspection *here, struct report *report)
     }
     if (outcome == DONE && is_unrecorded(job, &here->occupant))
         outcome = moved_identify(job, &here->occupant.entry, report);
+    else if (outcome == DONE && may_have_new_key(job) && ends_recorded_copy(job, &here->occupant))
+        outcome = renew_stored_hash(job, report);
     return outcome;
 }
 

@@ -20,6 +20,7 @@ from installation import CACHE, poll
 from life import Abandoned
 from model import RULES, Files, Mark, is_within
 from recovery import recover, recover_and_apply_plan, restart
+from support import content_of, until
 
 import knarr
 
@@ -286,6 +287,19 @@ def kill_server(life):
     life.real.start()
 
 
+def interrupt_plan(life, name, path):
+    """Kills the server as soon as a copy has its new key, and detaches that disk. The manifest then lags behind the file."""
+    real = life.real
+    real.site.in_sync()
+    file = real.stored_path(name, path)
+    before = content_of(file)
+    real.site.start_client("plan", "--apply")
+    until(lambda: content_of(file) != before, "the copy has the new key")
+    real.kill()
+    real.detach(name)
+    real.start()
+
+
 def kill_worker(life):
     require(life.real.worker)
     life.real.kill_worker()
@@ -466,6 +480,7 @@ STEPS = [
     Row("redirects", 1, redirect, "{rule} {backups}", later="apply_plan"),
     Row("keys", 1, new_key, later="apply_plan"),
     Row("keys", 0, apply_plan),
+    Row("keys", 0, interrupt_plan),
     Row("damage", 2, damage, "{place} {file} flip", later="repair"),
     Row("damage", 1, damage, "{place} {file} delete", later="repair"),
     Row("maintenance", 1, repair),
