@@ -11,7 +11,7 @@ from installation import WORKER, poll
 from life import Abandoned
 from model import Files
 
-RESTARTS_MAX = 3
+RESTARTS_MAX = REPAIRS_MAX = 3
 
 
 def restart(life):
@@ -50,11 +50,15 @@ def follow_advice(life, advice, tries):
         run_remedy(life, remedy)
 
 
-def clear_costly_alarm(life, advice):
+def clear_costly_alarm(life, advice, tries):
     """No fault justifies these remedies. The life continues only if known.py lists the failure."""
     for name in sorted(life.model.backups):
         if "prune %s --versions-before" % name in advice:
             life.fail("remedy costs versions", advice, backup=name)
+        elif "these versions: knarr prune " + name in advice and tries["verify --repair"] >= REPAIRS_MAX:
+            life.fail("version is not repaired", advice, backup=name)
+            life.real.knarr("prune", name, "--yes")
+            life.forget_past_of(name)
         elif "--unlisted" in advice and "accept " + name in advice and not life.remedies & {"restore", "accept " + name}:
             life.fail("files are reported as lost", advice, backup=name)
         elif "never had (knarr prune %s)" % name in advice and not life.remedies:
@@ -74,7 +78,7 @@ def await_ok(life):
             if code == 0 and states == {"idle"}:
                 return True
             if code != 0 and "down" not in states:  # a backup comes back by itself
-                clear_costly_alarm(life, advice)
+                clear_costly_alarm(life, advice, tries)
                 follow_advice(life, advice, tries)
         return False
 
