@@ -155,6 +155,8 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
         facts.is_first = is_outermost(manifest, path, &old->row, history_row_before);
         facts.is_last =
             !facts.is_first && is_outermost(manifest, path, &old->row, history_row_after);
+    } else if (!facts.is_passed && job_of_path(self, path)) {
+        return r->now_ns + 1; /* the content may still arrive */
     }
     until_ns = thinning_of_version(r, &facts);
     return until_ns > r->now_ns ? until_ns : review_points_of(self, r, &old->row);
