@@ -28,12 +28,27 @@ has_items_below(const struct job *job, enum item_query query)
     return manifest_has_below(&job->backup->manifest, query, job->item.path);
 }
 
+/*
+ * Return true if an unfinished attempt may have changed the path. The tombstone of a renamed file
+ * often just waits for the new name.
+ */
+static bool
+may_be_changed(const struct job *job)
+{
+    const struct message_item *old = &job->old.row;
+    const bool has_waited =
+        old->state == ITEM_FAILED && view_is(old->cause, cause_name(CAUSE_NONE));
+    const bool is_same_removal =
+        old->kind == REMOVE && job->item.row.kind == REMOVE && job->old.copy.exists;
+
+    return old->state != ITEM_APPLIED && !(has_waited && is_same_removal);
+}
+
 /* Return true if the index knows a directory at the path, or cannot tell. */
 static bool
 may_have_directory(const struct job *job)
 {
-    return job->old.row.kind == MKDIR || job->old.row.state != ITEM_APPLIED ||
-        has_items_below(job, ITEMS_BELOW);
+    return job->old.row.kind == MKDIR || may_be_changed(job) || has_items_below(job, ITEMS_BELOW);
 }
 
 /* ---- the path and its parents -------------------------------------------------------------- */
@@ -73,7 +88,7 @@ needs_lookup(const struct job *job)
     const struct message_item *row = &job->item.row;
 
     if (backup_has(job->backup, HAS_NO_NETWORK) || row_is_comparison(&job->facts) ||
-        job->old.row.state != ITEM_APPLIED)
+        may_be_changed(job))
         return true;
     if (row->holds && row_holds_in_place(&job->old.row))
         return true;
@@ -135,7 +150,8 @@ is_no_directory(const struct job *job, const struct occupant *occupant)
 {
     if (occupant->kind != NOT_LOOKED_UP)
         return occupant->kind == A_FILE;
-    return (job->old.row.kind == PUT || !job->facts.head->compares) && !may_have_directory(job);
+    return (job->old.row.kind == PUT || job->old.copy.exists || !job->facts.head->compares) &&
+        !may_have_directory(job);
 }
 
 /* Remove the file or the empty directory. A directory with files that no row explains stays. */
@@ -381,17 +397,6 @@ ask_primary(struct job *job, const struct inspection *here, enum pull_kind kind,
 
     job->result.orphaned = here->occupant.kind == A_FILE && is_absent(outcome, report);
     return outcome;
-}
-
-/*
- * Return true if a bucket cannot copy the object onto itself: the object is archived, or the service
- * or the keys allow no COPY. An upload then sets the metadata.
- */
-static bool
-is_refused_copy(const struct job *job, enum outcome outcome, const struct report *report)
-{
-    return backup_is_bucket(job->backup) &&
-        (outcome == REFUSED || (outcome == RETRY && report->cause == CAUSE_PERMISSION_DENIED));
 }
 
 /*

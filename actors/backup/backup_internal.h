@@ -267,6 +267,14 @@ backup_is_bucket(const struct backup *self)
     return !backup_has(self, HAS_NO_NETWORK);
 }
 
+/* True if a bucket makes no COPY: the object is archived, or the service or the keys allow none. */
+static inline bool
+is_refused_copy(const struct job *job, enum outcome outcome, const struct report *report)
+{
+    return backup_is_bucket(job->backup) &&
+        (outcome == REFUSED || (outcome == RETRY && report->cause == CAUSE_PERMISSION_DENIED));
+}
+
 static inline bool
 backup_is_volatile(const struct backup *self)
 {

@@ -467,7 +467,7 @@ keep_for_whole_point(struct job *job, struct report *report)
         outcome = keep_content(job, &job->old, report);
         if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
             whole_note_full(self);
-        else if (outcome != REFUSED)
+        else if (outcome != REFUSED && !is_refused_copy(job, outcome, report))
             return outcome;
     }
     whole_give_up(self);
