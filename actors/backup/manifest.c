@@ -386,6 +386,21 @@ segment_has_right_checksum(struct view file)
     return memcmp(checksum, file.at + file.length, sizeof checksum) == 0;
 }
 
+/*
+ * Return the format of a segment, whatever fields follow: the byte after the array's header and the
+ * tag. Bytes that are no segment count as damage in this format.
+ */
+static int
+format_of(struct view segment)
+{
+    static const char tag[] = "\xa7SEGMENT";
+    const size_t start_bytes = 3 + strlen(tag);
+    const char *found =
+        segment.length > start_bytes ? memmem(segment.at, start_bytes, tag, strlen(tag)) : NULL;
+
+    return found ? (uint8_t) found[strlen(tag)] : FORMAT;
+}
+
 static enum outcome
 read_segment(struct blocking place, uint64_t number, struct segment *segment, struct report *report)
 {
@@ -399,12 +414,11 @@ read_segment(struct blocking place, uint64_t number, struct segment *segment, st
     if (outcome != DONE || !segment_has_right_checksum(items))
         return outcome;
     items.length -= CONTENT_HASH_BYTES;
+    if (format_of(items) != FORMAT)
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+            "the manifest has format %d, and this knarr reads format %d", format_of(items), FORMAT);
     if (!message_next(&items, &head) || head.tag != SEGMENT)
         return DONE;
-    if (head.segment.format != FORMAT)
-        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-            "the manifest has format %" PRIu64 ", and this knarr reads format %d",
-            head.segment.format, FORMAT);
     segment->is_valid = head.segment.number == number && head.segment.first <= number;
     segment->head = head.segment;
     segment->items = items;
