@@ -53,7 +53,7 @@ def items_of(place):
 
 def rows_of(place):
     """{path: row} for the files and directories."""
-    return {path: row for path, row in items_of(place).items() if row["kind"] in (FILE, DIRECTORY) and "origin" not in row}
+    return {path: row for path, row in items_of(place).items() if row["kind"] in (FILE, DIRECTORY) and not row.get("origin")}
 
 
 def whole_of(place):
@@ -66,5 +66,5 @@ def whole_of(place):
         heads = (file[:row["size"]] for file in files)
         return next((found for found in heads if hashlib.sha256(found).digest() == row["hash"]), None)
 
-    return {row.get("origin", path): content(row) for path, row in items_of(place).items()
-            if row["kind"] == FILE and row["seq"] <= head["whole_seq"] < row.get("until", 2 ** 64)}
+    return {row.get("origin") or path: content(row) for path, row in items_of(place).items()
+            if row["kind"] == FILE and row["seq"] <= head["whole_seq"] < (row["until"] if row.get("origin") else 2 ** 64)}

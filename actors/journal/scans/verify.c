@@ -80,8 +80,10 @@ is_busy(struct journal *self, unsigned place)
 static struct unaudited_disks
 unaudited_disks(struct journal *self, unsigned place)
 {
-    if (place == 0 || self->scans->verifying.depth != SCAN_KEYS || !self->conf->keys ||
-        !self->conf->backups[place - 1].is_encrypted || !root_keys_have_retired(self->conf->keys))
+    const bool is_audit = self->scans->verifying.depth == SCAN_KEYS && self->conf->keys;
+    const bool is_encrypted_backup = place > 0 && self->conf->backups[place - 1].is_encrypted;
+
+    if (!is_audit || !is_encrypted_backup || !root_keys_have_retired(self->conf->keys))
         return (struct unaudited_disks){ 0, 0 };
     return feed_unaudited_disks(self, place - 1, root_keys_set_id(self->conf->keys));
 }

@@ -267,7 +267,8 @@ def replaced_at_once(site):
             put(site, name, b"song")
             service.ask("PUT", "/%s/openviking/default/resources/%s" % (service.bucket, name), body=foreign)
         found = {("other", "store"): "different", ("equal", "store"): "different"}
-        same(verify(site), found)
+        same(verify(site), {("other", "store"): "different"})  # a listing shows the ETag, but no metadata
+        same(verify(site, "--content"), found)
         same(repair(site), found)
         same(verify(site, "--content"), {})
 
