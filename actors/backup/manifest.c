@@ -469,6 +469,9 @@ replay_items(struct manifest *self, struct view items)
             merged.row = old.row;
         if (is_announced_later(self, &old.row, &merged.row))
             merged.row = old.row;
+        /* A saved index may still say that this removed row needs its content. */
+        if (item_is_prior(&old) && old.row.kind == PUT && item.row.kind == NO_ROW)
+            catalog_priors_make_due(self->index, manifest_key(old.row.hash), old.row.chain);
         self->had_plain |= copy_is_plain(&old.copy) && !copy_is_plain(&merged.copy);
         packed.length = 0;
         item_pack(&merged, &packed);

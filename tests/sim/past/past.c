@@ -115,6 +115,17 @@ claim_version(unsigned backup, const struct message_item *row)
     claims_add(&claim);
 }
 
+/* New rules may exclude a file before its content arrives, as in inspect_whole_point(). */
+static bool
+is_ended_by_rules(const struct message_item *old)
+{
+    char *path = view_dup(old->origin);
+    const bool is_ruled = *path && settings_is_ruled(&world->settings, path);
+
+    free(path);
+    return world->needs_migration && is_ruled && old->until == old->seq;
+}
+
 /* Claim the rows of a point, as docs/reference/manifest.md defines these rows. */
 static void
 claim_point(unsigned backup, uint64_t arrival, uint64_t seq)
@@ -130,6 +141,7 @@ claim_point(unsigned backup, uint64_t arrival, uint64_t seq)
             struct message_item row = pages.item.row;
 
             row.path = item_origin(&pages.item);
+            row.excluded |= is_ended_by_rules(&pages.item.row);
             if (history_point_has(arrival, &row) &&
                 !(history_is_left_behind(&row, head) && arrival > head->series_arrival))
                 add_with_content(&claim, backup, &row);
