@@ -274,12 +274,13 @@ decide_explains_old_content(const struct row_facts *f, bool is_applied)
     const bool is_same_file = new->kind == PUT &&
         (view_equal(old->hash, new->hash) ||
             (old->seq > 0 && old->seq == new->seq && old->mtime_ns == new->mtime_ns));
+    const bool client_knew_file = old->series == f->head->series && !row_is_comparison(f);
 
     if (new->kind == NO_ROW || f->offer->lost)
         return false;
     if (is_same_file)
         return is_applied;
-    return new->seq > old->seq && !f->offer->salvaged && (is_next_change || !row_is_comparison(f));
+    return new->seq > old->seq && !f->offer->salvaged && (is_next_change || client_knew_file);
 }
 
 /* ---- priors -------------------------------------------------------------------------------- */

@@ -65,6 +65,24 @@ def missed_rename(site):
     assert b"only" in map(content_of, glob.glob(site.path("late/.knarr-aside/*/default/resources/a.zip")))
 
 
+def unseen_files(site):
+    """The target is away, so the clients cannot know that these names have files."""
+    begin(site, backup("store", site.path("store")))
+    write(site, {"a.zip": "replaced", "b.zip": "removed"})
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    for redirect_map in glob.glob(site.path("data/viking/default/resources/.redirect*")):
+        os.remove(redirect_map)
+    os.rename(site.path("store"), site.path("away"))
+    site.start()
+    for name in "a.zip", "b.zip":
+        site.write(ROOT + name, "new")
+    site.knarr("rm", ROOT + "b.zip")
+    os.rename(site.path("away"), site.path("store"))
+    until(lambda: site.status("store")["state"] == "idle" and content_count(site, "store") == 1, "the old content has moved")
+    same(set(map(content_of, glob.glob(site.path("store/.knarr-aside/*/default/resources/*")))), {b"replaced", b"removed"})
+
+
 def refused_set_aside(site, bucket, _):
     """The target misses the rename, and the catalog is lost. So no row explains the content."""
     begin(site, store(bucket))
@@ -132,6 +150,7 @@ def without_syncs(site):
 stories = [
     ("the catalog is lost, and the first target has missed a swap", missed_swap),
     ("the catalog is lost, and the only target has missed a rename", missed_rename),
+    ("the catalog is lost, and clients reuse the names of unseen files", unseen_files),
     ("content that cannot be set aside stays, also after a restart", in_bucket(refused_set_aside)),
     ("a former target keeps a renamed object from OpenViking after a failed copy", in_bucket(failed_move)),
     ("a former target keeps an object from OpenViking whose row has a new hash", in_bucket(other_hash)),
