@@ -95,8 +95,9 @@ trusts_manifest(const struct row_facts *f, const struct occupant *here)
     const bool record_is_reliable = row_has_applied_predecessor(f) && !is_repair(f);
     const bool record_fits_row = copy_has(copy, f->row->hash) && copy->mtime_ns == f->row->mtime_ns;
     const bool is_new_write = copy->seq != f->row->seq && f->old->row.mode == f->row->mode;
+    const bool becomes_only_copy = f->row->holds && !f->old->row.holds;
 
-    return record_is_reliable && record_fits_row && !is_new_write &&
+    return record_is_reliable && record_fits_row && !is_new_write && !becomes_only_copy &&
         occupant_looks_like(here, copy);
 }
 
