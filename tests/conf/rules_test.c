@@ -155,7 +155,8 @@ static void
 excludes_without_writes_cause_a_warning(void)
 {
     struct parsed parsed = parse_text(
-        "{\"storage\":{\"agfs\":{\"backups\":{\"items\":[{\"name\":\"b\",\"backend\":\"memory\","
+        "{\"storage\":{\"agfs\":{\"backups\":{\"items\":[{\"name\":\"b\",\"backend\":\"local\","
+        "\"local\":{\"local_dir\":\"/mnt/b\"},"
         "\"operations\":[{\"operation\":\"read\",\"priority\":1}],\n\"excludes\":[" SIZE(
             1) "]}]}}}}");
 

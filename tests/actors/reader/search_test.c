@@ -2,6 +2,7 @@
 
 #include "actors/reader/search.h"
 #include "base/memory.h"
+#include "conf/conf.h"
 #include "tests/actors/support/scanned.h"
 #include "tests/check.h"
 
@@ -11,6 +12,7 @@ static char place[64];
 static const struct backend_kind *kind;
 static struct backend *backend;
 static struct catalog *catalog;
+static struct sources sources;
 static struct report report;
 static char gathered[1 << 16];
 
@@ -27,6 +29,8 @@ static void
 begin(void)
 {
     struct backend_args args = { .name = "primary", .place = place };
+    struct conf_problems problems = { 0 };
+    struct conf *conf;
 
     strcpy(place, "/tmp/knarr-search-XXXXXX");
     check(mkdtemp(place));
@@ -36,11 +40,17 @@ begin(void)
     scan_into(&catalog, "local", place);
     kind = backend_kind_find("local");
     check(kind->open(&backend, &args, &report) == DONE);
+    check(conf_parse(&conf, "{}", 2, "ov.conf", &problems) == DONE);
+    sources = (struct sources){ .catalog = catalog, .kind = kind, .primary = backend };
+    sources_init(&sources, conf);
+    conf_problems_free(&problems);
+    conf_free(&conf);
 }
 
 static void
 end(void)
 {
+    sources_fini(&sources);
     kind->close(&backend);
     catalog_close(&catalog);
     run("rm -r %s");
@@ -74,8 +84,7 @@ one_page(struct search_args args, int steps, struct page *page)
 {
     args.has_time = has_steps;
     args.context = &steps;
-    return search_run(&(struct sources){ .catalog = catalog, .kind = kind, .primary = backend },
-        NULL, &args, page, &report);
+    return search_run(&sources, NULL, &args, page, &report);
 }
 
 /* Read all pages, and cut each page after `steps` steps. Returns the number of pages. */

@@ -21,7 +21,8 @@ a_path_names_the_object_and_its_version(void)
 static void
 other_paths_name_no_version(void)
 {
-    static const char *const paths[] = { "/", "/default/a", OBJECT_VERSIONS, OBJECT_VERSIONS "/id", OBJECT_VERSIONS "x/id/a" };
+    static const char *const paths[] = { "/", "/default/a", OBJECT_VERSIONS, OBJECT_VERSIONS "/id",
+        OBJECT_VERSIONS "x/id/a" };
     struct version_id id;
 
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
@@ -32,7 +33,8 @@ static void
 an_unusable_id_is_no_id(void)
 {
     char too_long[VERSION_ID_BYTES + 1] = "";
-    const char *const headers[] = { NULL, "", "null", ".", "..", memset(too_long, 'a', VERSION_ID_BYTES) };
+    const char *const headers[] = { NULL, "", "null", ".", "..",
+        memset(too_long, 'a', VERSION_ID_BYTES) };
 
     for (size_t i = 0; i < sizeof headers / sizeof *headers; i++) {
         const struct version_id id = version_id_encode(headers[i]);

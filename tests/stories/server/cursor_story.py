@@ -255,7 +255,7 @@ def of_a_later_format(site):
 
 
 def start_lists_nothing(site):
-    """A listing, or a lookup of an old file, would never end."""
+    """A listing, or a lookup of an old file, would never end. Only partial and redirected content may be listed."""
     site.configure([steered(site)])
     site.start()
     import_files(site, "old", 50)
@@ -264,10 +264,12 @@ def start_lists_nothing(site):
     site.start()
     site.write(ROOT + "first", "1", "--wait")
     site.in_sync()
-    below = "/default" if AT_WORKERS else "/"  # a worker keeps the index of a flaky place in memory
+    # A worker keeps the index of a flaky place in memory, and so reads the manifest.
+    directories = ["/default"] + ([] if AT_WORKERS else ["/.knarr-manifest", "/.knarr-prior", "/.knarr-aside"])
+    listings = "".join("list slow 9000000 path=%s\n" % directory for directory in directories)
     for how in signal.SIGTERM, signal.SIGKILL:
         site.stop(how)
-        site.steer("control", "list slow 9000000 path=%s\nall slow 9000000 path=/old/" % below)
+        site.steer("control", listings + "all slow 9000000 path=/old/")
         site.start()
         site.write(ROOT + "new", str(how), "--wait")
         equal(site)

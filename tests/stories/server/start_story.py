@@ -279,6 +279,7 @@ def clean_start(site):
     for how, redone in ((signal.SIGKILL, "0"), (signal.SIGTERM, "21"), (None, "0")):
         site.start()
         same(starts()[-1]["redone"], redone, how)
+        site.in_sync()  # the first contact with a backup causes a checkpoint
         for i in range(20):
             site.write("viking://resources/f%d" % i, "content", "--wait")
         site.write("viking://resources/large", "x" * 100000)
