@@ -252,6 +252,14 @@ def old_files_of_a_new_backup(site):
     same(tree(site.path("b1/default/resources")), {b"a": b"ours", b"gone": b"old"})
 
 
+def save_cursor(site):
+    """Restart with a complete backup. If a fault came before the manifest had the cursor, no copy would have a known age."""
+    site.in_sync()
+    same(site.stop(), 0)
+    site.start()
+    site.in_sync()
+
+
 def any_version(site):
     """"any" is OpenViking's behaviour. "max_staleness_ms" limits the age."""
     control = site.steer("control", "")
@@ -269,8 +277,7 @@ def any_version(site):
     site.steer("control", "")
     site.start()
     site.knarr("sync", "retry")
-    site.in_sync()
-    site.write(ROOT + "other", "the age of a copy counts from a report of this run", "--wait")
+    save_cursor(site)
     site.steer("control", "change fail retry io")
     site.write(ROOT + "a", "six")
     same(read(site, "a"), "two")
@@ -292,6 +299,7 @@ def consistency_option(site):
     site.start()
     site.in_sync()
     first = json.loads(site.write(ROOT + "a", "old", "--wait", "--json"))["seq"]
+    save_cursor(site)
     site.steer("control", "change fail retry io")
     second = json.loads(site.write(ROOT + "a", "new", "--json"))["seq"]
     for asked, text, source, seq in (
