@@ -151,6 +151,10 @@ visit(struct snapshot *self, int dir, const char *parent, const char *name)
     struct stat status;
     bool is_ok = true;
 
+    if (fd < 0 && errno == ENOENT && snapshot_is_prior(found.path)) {
+        free(found.path); /* an idle backup still frees priors */
+        return true;
+    }
     if (fd < 0 || fstat(fd, &status) < 0) {
         print_error(found.path);
         free(found.path);
