@@ -624,6 +624,19 @@ is_unrecorded(const struct job *job, const struct occupant *occupant)
         !occupant_looks_like(occupant, copy);
 }
 
+/*
+ * Return true if a crash may have lost the item of an earlier version. After a new key or new rules,
+ * the unfinished row comes again as a comparison, which would set that version aside.
+ */
+static bool
+is_unrecorded_version(const struct job *job, const struct occupant *here)
+{
+    const bool lacks_item = job->old.row.state != ITEM_APPLIED && !job->old.copy.exists;
+
+    return backup_keeps_versions(job->backup) && here->kind == A_FILE && !here->is_right &&
+        lacks_item && record_resembles_old_row(job, &here->entry);
+}
+
 /* Return true if an interrupted row may have given the copy a new key. Size and time then stay. */
 static bool
 may_have_new_key(const struct job *job)
@@ -673,7 +686,8 @@ inspect(struct job *job, struct inspection *here, struct report *report)
     case IDENTIFY_BY_ETAG: outcome = identify_by_etag(job, here, report); break;
     case IDENTIFY_BY_HASH: outcome = identify_by_hash(job, here, report); break;
     }
-    if (outcome == DONE && is_unrecorded(job, &here->occupant))
+    if (outcome == DONE &&
+        (is_unrecorded(job, &here->occupant) || is_unrecorded_version(job, &here->occupant)))
         outcome = moved_identify(job, &here->occupant.entry, report);
     else if (outcome == DONE && may_have_new_key(job) && ends_recorded_copy(job, &here->occupant))
         outcome = renew_stored_hash(job, report);

@@ -376,6 +376,8 @@ enum outcome content_set_aside(struct job *, const struct verification *, bool i
 struct change content_change(struct job *, uint64_t stored_size); /* the PUT for the row */
 /* Record the file of the job's last change as the row's copy. */
 void content_record(struct job *, struct fingerprint stored);
+/* Give a file a second, internal name, whatever its bytes are. A refused COPY becomes an upload. */
+enum outcome content_link(struct job *, const char *from, char *to, struct report *);
 /* Each of these sets job->item.copy. */
 enum outcome content_write_inlined(struct job *, struct report *);
 enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);
@@ -386,6 +388,8 @@ bool content_can_extend(const struct backup *);
 bool content_may_be_here(const struct job *); /* under any name */
 bool content_extend(struct job *, const struct entry *head, enum outcome *, struct report *);
 enum outcome content_fetch(struct job *, struct report *);
+/* Fetch an old row from another backup. The job's row gives the file its mode. */
+enum outcome content_fetch_old(struct job *, const struct item *old, struct report *);
 enum outcome content_fetch_to(struct job *, const char *target, struct copy *, struct report *);
 
 /* moved.c */
@@ -427,6 +431,8 @@ void record_succession(struct job *, const struct item *old);
 void record_left_behind(struct backup *, const struct item *); /* end a row of an earlier series */
 /* After a successful job: let the new encryption of a file stand for the old form, too. */
 void record_new_form(struct job *);
+/* True if the file has the time of an earlier change of the job's path. */
+bool record_resembles_old_row(const struct job *, const struct entry *);
 /* Give a file whose item is lost the hash and the chain of the old row that fits. */
 void record_recognize(struct job *, const struct entry *, struct copy *found);
 void record_point(struct backup *); /* put the whole point in force; all rows must be announced */

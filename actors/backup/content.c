@@ -260,6 +260,35 @@ content_rewrite(struct job *job, const char *path, const struct copy *copy, stru
     return outcome;
 }
 
+/* Download an object, and upload its bytes under a second name. */
+static enum outcome
+upload_again(struct job *job, const char *from, char *to, struct report *report)
+{
+    struct lookup found = { .path = from, .only_files = true };
+    const enum outcome outcome = blocking_lookup(job_place(job), &found, report);
+    struct job writer = { .backup = job->backup,
+        .fiber = job->fiber,
+        .item = { .row = { .mode = 0600, .mtime_ns = found.entry.mtime_ns }, .path = to },
+        .content_path = to };
+
+    if (outcome != DONE)
+        return outcome;
+    return content_rewrite(&writer, from, &(struct copy){ .stored.size = found.entry.size },
+        report);
+}
+
+enum outcome
+content_link(struct job *job, const char *from, char *to, struct report *report)
+{
+    const enum outcome outcome = job_change(job,
+        (struct change){ .kind = LINK, .path = from, .to = to, .mode = 0600 }, report);
+    const bool is_readable = !is_absent(outcome, report) && report->cause != CAUSE_ARCHIVED;
+
+    return is_refused_copy(job, outcome, report) && is_readable
+        ? upload_again(job, from, to, report)
+        : outcome;
+}
+
 /* ---- content from the server --------------------------------------------------------------- */
 
 /* Describe the transfer of the row from `offset` on. Only a worker has a link that may break. */
@@ -305,6 +334,19 @@ content_fetch(struct job *job, struct report *report)
     struct transfer transfer = transfer_of(job, 0, content_hash_new());
     const enum outcome outcome = fetch_rest(job, &transfer, destination(job), report);
 
+    content_hash_free(&transfer.hash);
+    return outcome;
+}
+
+enum outcome
+content_fetch_old(struct job *job, const struct item *old, struct report *report)
+{
+    struct transfer transfer = transfer_of(job, 0, content_hash_new());
+    enum outcome outcome;
+
+    transfer.item = old;
+    transfer.is_old = true;
+    outcome = fetch_rest(job, &transfer, destination(job), report);
     content_hash_free(&transfer.hash);
     return outcome;
 }

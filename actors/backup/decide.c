@@ -87,7 +87,10 @@ occupant_looks_like(const struct occupant *here, const struct copy *copy)
         (copy->etag == 0 || copy_matches_object(copy, &here->entry));
 }
 
-/* Return true if the recorded copy looks untouched, and only stays or gets another mode. */
+/*
+ * Return true if the recorded copy looks untouched, and only stays or gets another mode. A copy that
+ * becomes redirected content may soon be the only copy, and so needs a hash.
+ */
 static bool
 trusts_manifest(const struct row_facts *f, const struct occupant *here)
 {

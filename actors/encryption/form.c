@@ -127,8 +127,9 @@ form_hash(const struct form *self, const char *path, struct fingerprint *version
             path, version->hash);
 }
 
-bool
-form_recognizes(struct keys *keys, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
+/* Return the root key with which the plain hash has this keyed hash; or ROOTS_MAX. */
+static unsigned
+find_root(struct keys *keys, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
     struct view recorded)
 {
     uint8_t keyed[CONTENT_HASH_BYTES];
@@ -136,9 +137,26 @@ form_recognizes(struct keys *keys, const char *path, const uint8_t plain[CONTENT
     for (unsigned i = 0; keys && i < 2 * keys_count(keys); i++) {
         key_hash(keys, i / 2, i % 2, path, memcpy(keyed, plain, sizeof keyed));
         if (view_equal(content_hash_view(keyed), recorded))
-            return true;
+            return i / 2;
     }
-    return view_equal(content_hash_view(plain), recorded);
+    return ROOTS_MAX;
+}
+
+bool
+form_recognizes(struct keys *keys, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
+    struct view recorded)
+{
+    return view_equal(content_hash_view(plain), recorded) ||
+        find_root(keys, path, plain, recorded) < ROOTS_MAX;
+}
+
+struct keys *
+form_keys_of_hash(struct keys *keys, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
+    struct view keyed)
+{
+    const unsigned root = find_root(keys, path, plain, keyed);
+
+    return root < ROOTS_MAX ? keys_new_of_root(keys, root) : NULL;
 }
 
 void

@@ -52,6 +52,9 @@ void form_hash(const struct form *, const char *path, struct fingerprint *);
 /* Return true if `recorded` stands for this SHA-256 in any form. The keys may be NULL. */
 bool form_recognizes(struct keys *, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
     struct view recorded);
+/* Return new keys with only the root key that gives this SHA-256 the keyed hash; or NULL. */
+struct keys *form_keys_of_hash(struct keys *, const char *path,
+    const uint8_t plain[CONTENT_HASH_BYTES], struct view keyed);
 /* Convert attributes of either form. */
 void form_attributes(const struct form *, const char *path, struct view, struct attributes *stored);
 /* Return the label of plain attributes for an ITEM. Equal attributes have equal labels. */

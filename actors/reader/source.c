@@ -10,6 +10,7 @@
  */
 #include "actors/reader/source_internal.h"
 
+#include "actors/backup/item.h"
 #include "actors/policy/rules.h"
 #include "actors/reader/block_cache.h"
 #include "actors/reader/content.h"
@@ -303,6 +304,22 @@ result_of(const struct message_backup_response *m)
     return m->cause == CAUSE_CONFLICT ? TURN_CONFLICT : TURN_FAILED;
 }
 
+/* Fill the reading from a BACKUP_RESPONSE. */
+static void
+take_bytes(struct reading *reading, struct envelope *answer)
+{
+    const struct message_backup_response *m = &envelope_message(answer)->backup_response;
+    const struct view bytes = body_view(envelope_body(answer));
+
+    reading->got = MIN(bytes.length, reading->length);
+    if (reading->got > 0)
+        memcpy(reading->into, bytes.at, reading->got);
+    reading->entry = (struct entry){ .size = m->size,
+        .mode = (uint32_t) m->mode,
+        .mtime_ns = m->mtime_ns,
+        .version = read_version(m->size, m->mtime_ns) };
+}
+
 /* Read through the verifier. `wanted` is as in READ_BACKUP. The job's report gets the cause. */
 static enum turn_result
 read_copy(struct job *job, struct read_source *source, struct reading *reading, struct view wanted)
@@ -311,7 +328,6 @@ read_copy(struct job *job, struct read_source *source, struct reading *reading, 
     const struct message_backup_response *m;
     struct envelope *answer;
     enum turn_result result;
-    struct view bytes;
 
     host_post(job->all->host, "verifier",
         &(struct message){ .tag = READ_BACKUP,
@@ -330,16 +346,9 @@ read_copy(struct job *job, struct read_source *source, struct reading *reading, 
         return TURN_FAILED;
     }
     m = &envelope_message(answer)->backup_response;
-    bytes = body_view(envelope_body(answer));
     result = result_of(m);
     report_set(job->report, RETRY, m->cause, "%.*s", VIEW(m->reason));
-    reading->got = MIN(bytes.length, reading->length);
-    if (reading->got > 0)
-        memcpy(reading->into, bytes.at, reading->got);
-    reading->entry = (struct entry){ .size = m->size,
-        .mode = (uint32_t) m->mode,
-        .mtime_ns = m->mtime_ns,
-        .version = read_version(m->size, m->mtime_ns) };
+    take_bytes(reading, answer);
     envelope_close(&answer);
     return result;
 }
@@ -616,6 +625,32 @@ source_read(struct sources *self, struct fiber *fiber, const struct source_optio
     forget_route(&job);
     if (receipt)
         *receipt = job.receipt;
+    return outcome;
+}
+
+enum outcome
+source_read_version(struct sources *self, struct fiber *fiber, const struct message_item *row,
+    struct reading *reading, struct report *report)
+{
+    struct bytes packed = { NULL, 0, 0 };
+    const struct message_backup_response *m;
+    struct envelope *answer;
+    enum outcome outcome;
+
+    item_pack(&(struct item){ .row = *row }, &packed);
+    host_post(self->host, "verifier",
+        &(struct message){ .tag = READ_VERSION,
+            .read_version = { ++self->next_ticket, row->path, bytes_view(&packed), reading->offset,
+                reading->length } },
+        NULL);
+    bytes_free(&packed);
+    answer = job_await(&(struct job){ .all = self, .fiber = fiber }, 0, UINT64_MAX);
+    if (!answer)
+        return report_set(report, RETRY, CAUSE_BUSY, "the server stops");
+    m = &envelope_message(answer)->backup_response;
+    outcome = report_set(report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
+    take_bytes(reading, answer);
+    envelope_close(&answer);
     return outcome;
 }
 

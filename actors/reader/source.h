@@ -73,6 +73,10 @@ struct source_receipt {
 enum outcome source_read(struct sources *, struct fiber *, const struct source_options *,
     struct reading *, struct source_receipt *, struct report *);
 
+/* Read verified plain bytes of an old row, from the history of any backup. */
+enum outcome source_read_version(struct sources *, struct fiber *, const struct message_item *row,
+    struct reading *, struct report *);
+
 static inline struct blocking
 source_primary(const struct sources *self, struct fiber *fiber)
 {

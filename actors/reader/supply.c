@@ -8,6 +8,7 @@
 #include "actors/reader/source.h"
 #include "backends/backend.h"
 #include "backends/request.h"
+#include "base/crypto/keys.h"
 #include "transport/link.h"
 
 #include <sys/param.h>
@@ -26,6 +27,7 @@ struct supply {
     struct conf *conf; /* held */
     unsigned backup;
     struct form form;
+    struct keys *old_keys; /* owns the keys of the form of an old row; or NULL */
     struct item wanted;
     enum pull_kind kind;
     struct fiber *fiber;
@@ -36,7 +38,7 @@ struct supply {
     struct entry entry;
     bool passes_stored;    /* the primary's encrypted bytes pass unchanged */
     struct stream *stream; /* NULL: plain bytes pass, and the backup checks them */
-    bool is_resumable;
+    bool is_resumable, is_old;
     struct { /* the stored bytes that the backup has already */
         uint64_t left;
         uint8_t claimed[CONTENT_HASH_BYTES];
@@ -167,6 +169,28 @@ read_wanted(struct supply *self, struct reading *reading, struct report *report)
     return outcome;
 }
 
+/*
+ * Read the content of an old row. A worker knows the hashes of excluded files, too. So its hash does
+ * not select the content: another backup must have the same change of the same path.
+ */
+static enum outcome
+read_old(struct supply *self, struct reading *reading, struct report *report)
+{
+    const struct message_item *row = &self->wanted.row;
+    const bool is_trusted = !backup_has_worker(&self->conf->backups[self->backup]);
+
+    return source_read_version(self->all->sources, self->fiber,
+        &(struct message_item){ .path = row->path,
+            .seq = row->seq,
+            .changed_ns = row->changed_ns,
+            .kind = PUT,
+            .size = row->size,
+            .mode = row->mode,
+            .mtime_ns = row->mtime_ns,
+            .hash = is_trusted ? row->hash : view_of("") },
+        reading, report);
+}
+
 /* Read the next piece. Fail if the file is gone, or was replaced since the last piece. */
 static enum outcome
 read_next(struct supply *self, struct reading *reading, struct bytes *into, struct report *report)
@@ -179,7 +203,7 @@ read_next(struct supply *self, struct reading *reading, struct bytes *into, stru
     reading->length = left < CHUNK_BYTES ? (size_t) left : CHUNK_BYTES;
     into->length = 0;
     reading->into = bytes_more(into, reading->length + 1);
-    outcome = read_wanted(self, reading, report);
+    outcome = (self->is_old ? read_old : read_wanted)(self, reading, report);
     into->length = outcome == DONE ? reading->got : 0;
     if (is_absent(outcome, report) || (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
@@ -203,8 +227,8 @@ read_first(struct supply *self, struct reading *reading, struct bytes *read, str
     const uint64_t size = self->wanted.row.size;
     enum outcome outcome;
 
-    reading->wants_stored =
-        self->form.encrypts && self->kind == PULL_CONTENT && self->conf->primary.is_encrypted;
+    reading->wants_stored = self->form.encrypts && self->kind == PULL_CONTENT &&
+        self->conf->primary.is_encrypted && !self->is_old;
     self->end = reading->wants_stored ? form_size_max(size)
         : self->kind == PULL_PRESENCE ? 0
                                       : size;
@@ -256,6 +280,9 @@ has_wanted_hash(const struct supply *self)
     stream_plain_hash(self->stream, found.hash);
     if (self->kind == PULL_SAME_CONTENT && !is_content_of_copy(self, found.hash))
         return false;
+    if (self->is_old)
+        return form_recognizes(self->form.keys, self->wanted.path, found.hash,
+            self->wanted.row.hash);
     form_hash(&self->form, self->wanted.path, &found);
     return view_equal(content_hash_view(found.hash), self->wanted.row.hash);
 }
@@ -281,6 +308,40 @@ preview(struct supply *self, struct reading *reading, struct bytes *read, struct
     if (self->offset == 0 || !has_wanted_hash(self))
         return refuse(self, report);
     stream_rewind(self->stream, self->wanted.path);
+    self->offset = 0;
+    return read_next(self, reading, read, report);
+}
+
+/*
+ * Choose the root key of an old row for an encrypted place: hash the whole content, and then read its
+ * first piece again. A version from before the encryption gets the newest key. As in
+ * is_content_of_copy(), a plain hash counts only where plain copies may exist.
+ */
+static enum outcome
+choose_old_key(struct supply *self, struct reading *reading, struct bytes *read,
+    struct report *report)
+{
+    const struct view recorded = self->wanted.row.hash;
+    struct content_hash *hash = content_hash_new();
+    uint8_t plain[CONTENT_HASH_BYTES];
+    enum outcome outcome = DONE;
+
+    while (outcome == DONE && read->length > 0 && !self->is_cancelled) {
+        content_hash_add(hash, read->at, read->length);
+        self->offset += read->length;
+        read->length = 0;
+        if (self->offset < self->end)
+            outcome = read_next(self, reading, read, report);
+    }
+    content_hash_result(hash, plain);
+    content_hash_free(&hash);
+    if (outcome != DONE)
+        return outcome;
+    self->old_keys = form_keys_of_hash(self->form.keys, self->wanted.path, plain, recorded);
+    if (self->old_keys)
+        self->form.keys = self->old_keys;
+    else if (!self->conf->allows_plain || !view_equal(content_hash_view(plain), recorded))
+        return refuse(self, report);
     self->offset = 0;
     return read_next(self, reading, read, report);
 }
@@ -361,6 +422,10 @@ supply_file(struct supply *self, struct bytes *read, struct report *report)
             path_excerpt(reading.path).text);
     if (!may_supply(self))
         return refuse(self, report);
+    if (self->is_old && self->form.encrypts)
+        outcome = choose_old_key(self, &reading, read, report);
+    if (outcome != DONE)
+        return outcome;
     if (self->form.encrypts || !is_content)
         open_stream(self);
     self->size = self->stream ? stream_output_size(self->stream, self->end) : self->end;
@@ -405,6 +470,7 @@ supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     bytes_free(&read);
     content_hash_free(&self->head.hash);
     stream_free(&self->stream);
+    keys_free(&self->old_keys);
     item_fini(&self->wanted);
     conf_free(&self->conf);
     free(self);
@@ -432,7 +498,8 @@ begin(struct supplies *all, const struct message_pull *m)
         .kind = (enum pull_kind) m->kind,
         .offset = m->offset,
         .credit = m->credit,
-        .is_resumable = m->resumable && m->kind == PULL_CONTENT };
+        .is_resumable = m->resumable && m->kind == PULL_CONTENT && !m->is_old,
+        .is_old = m->is_old && m->kind == PULL_CONTENT };
     if (self->is_resumable && m->head.length > 0) {
         self->offset = 0;
         self->head.left = m->offset;

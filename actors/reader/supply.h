@@ -13,6 +13,9 @@
  * its head, and a replaced version may be pinned (actors/journal/feed/pins.c). A worker may be
  * hostile, so the configuration decides the form, and a backup gets no bytes of an excluded file.
  *
+ * The content of an old row comes from the history of any backup, for a repair. That content gets
+ * the root key of the row's hash, because a reader of the version needs that key in any case.
+ *
  * A transfer that resumes is read from its first byte, too. The supply compares the stored bytes
  * before the offset with the backup's hash, and sends only the rest. So the server keeps no state.
  */

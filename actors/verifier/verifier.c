@@ -487,7 +487,7 @@ static const struct handler handlers[] = {
     { BROWSE, on_browse },
     { LIST_PAST, on_past },
     { READ_PAST, on_past },
-    { PULL_PRIOR, on_past },
+    { READ_VERSION, on_past },
     { VERIFY_COPY, on_verify_copy },
     { RECONFIGURE, on_reconfigure },
 };

@@ -92,6 +92,12 @@ keys_new(const uint8_t root[KEY_BYTES], enum key_provider provider)
 }
 
 struct keys *
+keys_new_of_root(const struct keys *keys, unsigned root)
+{
+    return keys_new(keys->roots[root], keys->provider);
+}
+
+struct keys *
 keys_hold(struct keys *keys)
 {
     if (keys)

@@ -36,6 +36,7 @@ void keys_free(struct keys **);
 enum { ROOTS_MAX = 64 };
 void keys_add_retired(struct keys *, const uint8_t root[KEY_BYTES]);
 unsigned keys_count(const struct keys *);
+struct keys *keys_new_of_root(const struct keys *, unsigned root); /* with only that root key */
 
 /* Identify a root key, without revealing a bit of the key. */
 uint64_t keys_id(const struct keys *, unsigned root);

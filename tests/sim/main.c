@@ -213,7 +213,8 @@ main(int argc, char **argv)
         fprintf(stderr,
             "usage: knarr-sim --seed N | --seeds N | --seconds N | --file FILE "
             "[--scenario any|calm|crashes|devices|reloads|disks|bucket|"
-            "large|keys|openviking|workers|logs|paths] [--trace]\n");
+            "large|keys|openviking|workers|logs|paths|history|history-keys|history-logs] "
+            "[--trace]\n");
         return 2;
     }
     if (options.seconds > 0 && !options.has_first)

@@ -152,7 +152,7 @@ find_prior(struct job *job, struct keeping *keeping, struct report *report)
 }
 
 static enum outcome
-create_prior(struct job *job, const struct keeping *keeping, struct report *report)
+create_prior(struct job *job, struct keeping *keeping, struct report *report)
 {
     const struct change directory = { .kind = MKDIR, .path = PRIOR_DIRECTORY, .mode = ASIDE_MODE };
     const enum outcome outcome =
@@ -160,8 +160,10 @@ create_prior(struct job *job, const struct keeping *keeping, struct report *repo
 
     if (outcome != DONE)
         return outcome;
+    if (keeping->way == LINK)
+        return content_link(job, keeping->old->path, keeping->name, report);
     return job_change(job,
-        (struct change){ .kind = keeping->way,
+        (struct change){ .kind = RENAME,
             .path = keeping->old->path,
             .to = keeping->name,
             .mode = 0600 },

@@ -13,6 +13,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+enum { RECENT_ROWS = 64 }; /* of one path, which may explain a file without an item */
+
 /* ---- the backup's own clocks ---------------------------------------------------------------- */
 
 uint64_t
@@ -278,6 +280,27 @@ record_new_form(struct job *job)
     item_fini(&old);
 }
 
+static bool
+has_time_of(const struct entry *entry, const struct message_item *row)
+{
+    return occupant_resembles(&(struct occupant){ .entry = *entry }, entry->size, row->mtime_ns);
+}
+
+bool
+record_resembles_old_row(const struct job *job, const struct entry *entry)
+{
+    struct item old = { .row.arrival = job->item.row.arrival };
+    bool resembles = false;
+
+    for (int i = 0; i < RECENT_ROWS && !resembles &&
+         history_row_before(&job->backup->manifest, job->item.path, old.row.arrival, &old);
+         i++)
+        resembles =
+            old.row.kind == PUT && old.row.seq < job->item.row.seq && has_time_of(entry, &old.row);
+    item_fini(&old);
+    return resembles;
+}
+
 /*
  * The manifest does not explain an encrypted file by its bytes, but the time shows its row. A file
  * with a torn tail still has the heads of its chain.
@@ -285,18 +308,15 @@ record_new_form(struct job *job)
 void
 record_recognize(struct job *job, const struct entry *entry, struct copy *found)
 {
-    enum { ROWS_MAX = 64 };
     const bool is_encrypted = is_encrypting(&job->backup->args.backend.encrypted);
     struct item old = { .row.arrival = backup_keeps_versions(job->backup) ? job->item.row.arrival
                                                                           : ARRIVAL_MAX };
 
-    for (int i = 0; i < ROWS_MAX &&
+    for (int i = 0; i < RECENT_ROWS &&
          history_row_before(&job->backup->manifest, job->item.path, old.row.arrival, &old);
          i++) {
-        const bool has_time = occupant_resembles(&(struct occupant){ .entry = *entry }, entry->size,
-            old.row.mtime_ns);
-
-        if (is_encrypted && has_time && old.row.hash.length > 0 && old.row.size < entry->size)
+        if (is_encrypted && has_time_of(entry, &old.row) && old.row.hash.length > 0 &&
+            old.row.size < entry->size)
             content_hash_from(found->hash, old.row.hash);
         if (found->chain == 0 || copy_has(found, old.row.hash))
             found->chain = old.row.chain;

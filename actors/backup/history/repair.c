@@ -6,10 +6,15 @@
  */
 #include "actors/backup/backup_internal.h"
 
-#include "backends/request.h"
-#include <sys/param.h>
+enum { CANDIDATES_MAX = 8 };
 
-enum { CANDIDATES_MAX = 8, PIECE_BYTES = 256 << 10 };
+static void
+record_written(struct item *prior, const struct copy *written)
+{
+    prior->copy.stored = written->stored;
+    prior->copy.etag = written->etag;
+    prior->copy.version_id = written->version_id;
+}
 
 /* Write the prior from the other item's copy; or else from the server, with that item's row. */
 static bool
@@ -27,71 +32,43 @@ write_from(struct job *job, const struct item *other, struct item *prior)
     if (content_rewrite(&writer, other->path, &other->copy, &ignored) != DONE &&
         (!has_row || content_fetch(&writer, &ignored) != DONE))
         return false;
-    prior->copy.stored = writer.item.copy.stored;
-    prior->copy.etag = writer.item.copy.etag;
-    prior->copy.version_id = writer.item.copy.version_id;
+    record_written(prior, &writer.item.copy);
     prior->copy.label = other->copy.label;
     return true;
 }
 
-/* Copy the prior of another backup. Wrong plain content does not get its last piece. */
-static enum outcome
-copy_prior(struct job *writer, uint64_t source, const struct copy *wanted, struct report *report)
+/* Write the prior from any other backup that has this old row. */
+static bool
+write_from_history(struct job *job, const struct item *old, struct item *prior)
 {
-    struct message_pull_prior request = { .source = source,
-        .hash = content_hash_view(wanted->hash) };
-    struct upload upload = { .change = content_change(writer, wanted->stored.size) };
-    struct content_hash *hash = content_hash_new();
-    enum outcome outcome;
-    struct piece piece;
-    bool goes_on;
+    struct job writer = { .backup = job->backup, .fiber = job->fiber, .content_path = prior->path };
+    struct item wanted = { .row = old->row, .path = view_dup(old->row.origin) };
+    struct report ignored;
+    bool is_written;
 
-    do {
-        request.length = MIN(wanted->stored.size - request.offset, PIECE_BYTES);
-        outcome = pull_prior(&writer->backup->pulls, writer->fiber, request, &piece, report);
-        content_hash_add(hash, body_view(&piece.body).at, body_view(&piece.body).length);
-        if (outcome == DONE && request.offset + request.length == wanted->stored.size &&
-            copy_is_plain(wanted) && !content_hash_is(hash, wanted->hash))
-            outcome = report_wrong_content(report, "another backup", writer->content_path);
-        if (outcome == DONE && request.offset == 0)
-            upload_start(&upload, job_place(writer));
-        goes_on = outcome == DONE && upload_write(&upload, body_view(&piece.body));
-        request.offset += request.length;
-        body_clear(&piece.body);
-    } while (goes_on);
-    content_hash_free(&hash);
-    return upload_end(&upload, outcome, report);
+    wanted.row.path = old->row.origin;
+    writer.item = wanted;
+    writer.item.row.mode = 0600;
+    is_written = content_fetch_old(&writer, &wanted, &ignored) == DONE;
+    if (is_written)
+        record_written(prior, &writer.item.copy);
+    free(wanted.path);
+    return is_written;
 }
 
-/* Try each other backup. Its encrypted bytes differ, so the server verifies the copy with its key. */
+/* Try several old rows with the prior's hash, because another backup may have skipped a row. */
 static bool
 write_from_backups(struct job *job, struct item *prior)
 {
-    struct job writer = { .backup = job->backup, .fiber = job->fiber, .content_path = prior->path };
-    struct copy found = { .exists = false };
-    struct report ignored;
-    bool is_right = false;
+    struct item old = { .path = NULL };
+    bool is_written = false;
 
-    if (job->backup->args.relay ||
-        !history_row_with(&job->backup->manifest, prior->copy.hash, 0, &writer.item))
-        return false;
-    writer.item.row.path = writer.item.row.origin;
-    writer.item.row.mode = 0600;
-    for (uint64_t source = 0; source < BACKUPS_MAX && !is_right && !fiber_is_cancelled(job->fiber);
-         source++) {
-        struct verification verification = { .path = prior->path };
-
-        is_right = copy_prior(&writer, source, &prior->copy, &ignored) == DONE &&
-            content_verify(&writer, &verification, &prior->copy, &found, &ignored) == DONE;
-        verification_fini(&verification);
-    }
-    item_fini(&writer.item);
-    if (is_right) {
-        prior->copy.stored = found.stored;
-        prior->copy.etag = writer.etag;
-        prior->copy.version_id = writer.version_id;
-    }
-    return is_right;
+    for (int i = 0; i < CANDIDATES_MAX && !is_written &&
+         history_row_with(&job->backup->manifest, prior->copy.hash, old.row.arrival, &old);
+         i++)
+        is_written = write_from_history(job, &old, prior);
+    item_fini(&old);
+    return is_written;
 }
 
 static bool

@@ -1,7 +1,7 @@
 /* files - the content files of a target: in its index, and in its place. */
 #include "actors/backup/backup_internal.h"
 
-enum { PAGE_NAMES = 1000, NAMES_OF_ID = 16 };
+enum { PAGE_NAMES = 1000, NAMES_OF_ID = 16, NO_SERIES = 0 };
 
 size_t
 target_items(struct backup *self, uint64_t content_id, struct bytes *found)
@@ -12,13 +12,14 @@ target_items(struct backup *self, uint64_t content_id, struct bytes *found)
 }
 
 void
-target_record(struct backup *self, const char *path, struct view owner, const struct copy *copy)
+target_record(struct backup *self, const char *path, struct view owner, const struct copy *copy,
+    bool is_explained)
 {
     struct item file = { .path = view_dup(view_of(path)),
         .row = { .path = view_of(path),
             .kind = NO_ROW,
             .state = ITEM_APPLIED,
-            .series = self->manifest.head.series,
+            .series = is_explained ? self->manifest.head.series : NO_SERIES,
             .origin = owner },
         .copy = copy ? *copy : (struct copy){ .exists = true } };
 
@@ -58,7 +59,7 @@ target_open(struct backup *self, struct fiber *fiber, struct report *report)
 
             if (redirected_id(view_of(path)) != 0 && !path_flaw(view_of(path)) &&
                 !names.at[i].entry.is_directory && !manifest_get(&self->manifest, path, &known))
-                target_record(self, path, view_of(""), NULL);
+                target_record(self, path, view_of(""), NULL, true);
             free(path);
         }
     }

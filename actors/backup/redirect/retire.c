@@ -4,12 +4,15 @@
  * The item of a content file has the series in which a row has last explained the file. A restore
  * begins a new series. So content that the restore leaves without a row has an old series, and is
  * set aside instead of removed.
+ *
+ * A row from before the loss of the catalog explains no content. Another target's row may take its
+ * path, although a client has only renamed the file.
  */
 #include "actors/backup/backup_internal.h"
 
 #include <sys/param.h>
 
-enum { TURN_IDS = 64, NO_SERIES = 0 };
+enum { TURN_IDS = 64 };
 
 void
 target_note_id(struct backup *self, uint64_t content_id)
@@ -19,21 +22,10 @@ target_note_id(struct backup *self, uint64_t content_id)
             (struct view){ (const char *) &content_id, sizeof content_id });
 }
 
-/* After the loss of the catalog, another target's row may replace a file that was only renamed. */
-static void
-mark_unexplained(struct backup *self, uint64_t content_id)
+static bool
+is_salvaged_content(const struct job *job, const struct item *file)
 {
-    struct bytes found = { NULL, 0, 0 };
-    struct item file = { .path = NULL };
-
-    if (content_id != 0)
-        target_items(self, content_id, &found);
-    for (struct view rest = bytes_view(&found); item_next(&rest, &file);)
-        if (file.row.kind == NO_ROW) {
-            file.row.series = NO_SERIES;
-            manifest_put(&self->manifest, &file, 0);
-        }
-    bytes_free(&found);
+    return job->offer.salvaged && view_equal(job->item.row.content_path, file->row.path);
 }
 
 void
@@ -46,14 +38,12 @@ target_note_result(struct job *job, enum outcome outcome)
 
     target_note_id(self, old_id);
     target_note_id(self, item_content_id(&job->item));
-    if (job->offer.salvaged && old_id != job->item.row.content_id)
-        mark_unexplained(self, old_id);
     if (old_id != 0 && decide_explains_old_content(&job->facts, outcome == DONE))
         target_items(self, old_id, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &file);)
         if (file.row.kind == NO_ROW && file.row.series != self->manifest.head.series &&
-            copy_has(&file.copy, job->old.row.hash))
-            target_record(self, file.path, file.row.origin, &file.copy);
+            copy_has(&file.copy, job->old.row.hash) && !is_salvaged_content(job, &file))
+            target_record(self, file.path, file.row.origin, &file.copy, true);
     bytes_free(&found);
 }
 

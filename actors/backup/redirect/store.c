@@ -115,7 +115,7 @@ static void
 record(struct job *job, const char *path, const struct copy *copy)
 {
     if (job_await_index(job))
-        target_record(job->backup, path, job->item.row.path, copy);
+        target_record(job->backup, path, job->item.row.path, copy, !job->offer.salvaged);
     job->backup->rounds.placed = job->backup->rounds.sealed + 1;
 }
 
@@ -332,8 +332,7 @@ static enum outcome
 link_as_it_is(struct job *job, uint64_t content_id, struct report *report)
 {
     char *path = new_path(job, content_id);
-    const enum outcome outcome = job_change(job,
-        (struct change){ .kind = LINK, .path = job->item.path, .to = path, .mode = 0600 }, report);
+    const enum outcome outcome = content_link(job, job->item.path, path, report);
 
     record(job, path, NULL);
     free(path);
@@ -468,5 +467,5 @@ target_secure_old(struct job *job, struct report *report)
         item_content_id(&job->item) == old->content_id || target_has_old_copy(job))
         return DONE;
     outcome = link_as_it_is(job, old->content_id, report);
-    return outcome == RETRY ? RETRY : DONE; /* without a COPY, moved.c keeps the object */
+    return is_absent(outcome, report) ? DONE : outcome; /* the object may be the only copy */
 }

@@ -50,8 +50,9 @@ bool target_has_old_copy(struct job *); /* the file at the path is only a second
 /* files.c */
 /* Append the present rows and the content files with this id, the newest file first. */
 size_t target_items(struct backup *, uint64_t content_id, struct bytes *found);
-/* Record a content file. Without a copy, its bytes are unknown. */
-void target_record(struct backup *, const char *path, struct view owner, const struct copy *);
+/* Record a content file. Without a copy, its bytes are unknown. retire.c uses `is_explained`. */
+void target_record(struct backup *, const char *path, struct view owner, const struct copy *,
+    bool is_explained);
 enum outcome target_open(struct backup *, struct fiber *, struct report *); /* after the manifest */
 void target_close(struct backup *);
 void target_report_rows(struct backup *); /* for a server that has lost its catalog */

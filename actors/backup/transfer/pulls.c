@@ -59,7 +59,10 @@ pack_version(const struct item *item, bool with_copy, struct bytes *packed)
     const struct message_item *row = &item->row;
     struct item version = { .row = { .path = row->path,
                                 .position = row->position,
+                                .seq = row->seq,
+                                .changed_ns = row->changed_ns,
                                 .size = row->size,
+                                .mode = row->mode,
                                 .mtime_ns = row->mtime_ns,
                                 .hash = row->hash } };
 
@@ -78,6 +81,7 @@ send_pull(struct pull *pull, enum pull_kind kind, uint64_t credit)
         pack_version(pull->request.item, kind == PULL_SAME_CONTENT, &item);
         m.item = bytes_view(&item);
         m.offset = pull->request.offset;
+        m.is_old = pull->request.is_old;
         m.resumable = pull->request.is_resumable;
         m.head = content_hash_view(pull->request.head);
     }
@@ -188,22 +192,6 @@ pull_verification(struct pulls *all, struct fiber *fiber, struct message_verify_
     question.ticket = pull->ticket;
     all->post(all->owner, (struct message){ .tag = VERIFY_COPY, .verify_copy = question });
     return await_answer(pull, is_outdated, report);
-}
-
-enum outcome
-pull_prior(struct pulls *all, struct fiber *fiber, struct message_pull_prior request,
-    struct piece *piece, struct report *report)
-{
-    struct pull *pull = pull_new(all, fiber, &(struct pull_request){ .item = NULL });
-    enum outcome outcome;
-
-    request.ticket = pull->ticket;
-    pull->granted = request.length;
-    all->under_way += request.length;
-    all->post(all->owner, (struct message){ .tag = PULL_PRIOR, .pull_prior = request });
-    outcome = pull_next(pull, piece, report);
-    pull_end(&pull);
-    return outcome;
 }
 
 static void

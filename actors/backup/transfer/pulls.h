@@ -39,7 +39,7 @@ struct pull_request {
     const struct item *item;
     uint64_t offset;                  /* in the stored bytes; at most the row's size */
     uint8_t head[CONTENT_HASH_BYTES]; /* as in PULL; or zeros */
-    bool is_resumable;                /* as in PULL */
+    bool is_resumable, is_old;        /* as in PULL */
     bool is_awaited;                  /* by a client: gets the next turn */
     bool may_start_late;              /* the reader reads much before the first piece */
 };
@@ -54,9 +54,6 @@ struct pull *pull_begin(struct pulls *, struct fiber *, const struct pull_reques
 /* Wait for the next piece. The caller clears the body. */
 enum outcome pull_next(struct pull *, struct piece *, struct report *);
 void pull_end(struct pull **);
-/* Get one piece from another backup. The caller clears the body. */
-enum outcome pull_prior(struct pulls *, struct fiber *, struct message_pull_prior, struct piece *,
-    struct report *);
 
 /* Questions without content. */
 enum outcome pull_ask(struct pulls *, struct fiber *, const struct item *, enum pull_kind,

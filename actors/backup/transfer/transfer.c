@@ -36,6 +36,7 @@ attempt_begin(struct transfer *self, bool is_resumable, uint64_t kept)
     struct pull_request request = { .item = self->item,
         .offset = self->offset + kept,
         .is_resumable = is_resumable,
+        .is_old = self->is_old,
         .is_awaited = self->is_awaited };
     const uint64_t compared = kept > 0 ? request.offset : 0;
     const uint64_t previewed = is_resumable && self->is_encrypted ? row->size : 0;
@@ -217,7 +218,8 @@ write_resumable(struct transfer *self, struct change change, struct report *repo
 enum outcome
 transfer_to_file(struct transfer *self, struct change change, struct report *report)
 {
-    const bool can_resume = self->partials && self->hash && (self->place.kind->traits & RESUMES);
+    const bool can_resume =
+        self->partials && self->hash && !self->is_old && (self->place.kind->traits & RESUMES);
 
     if (can_resume && self->item->row.size - self->offset > RESUMABLE_MIN_BYTES)
         return write_resumable(self, change, report);

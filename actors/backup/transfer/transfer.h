@@ -31,6 +31,7 @@ struct transfer {
     struct content_hash *hash;
     bool is_encrypted; /* the bytes on the way */
     bool is_awaited;   /* by a client */
+    bool is_old;       /* as in PULL; such a transfer never resumes */
     /* Gets the time at which the place has got its last piece, or 0 during a pull; or NULL. */
     uint64_t *busy_since_ms;
 

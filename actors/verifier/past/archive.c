@@ -93,46 +93,6 @@ archive_fits(const struct archive *self, const struct conf *conf)
     return fits;
 }
 
-/* Answer a PULL_PRIOR. An encrypted place must get no plain bytes, so only equal forms serve. */
-static enum outcome
-prior_job(struct fiber *fiber, void *owner, void *take_envelope, struct report *report)
-{
-    struct archive *self = owner;
-    struct envelope *envelope = take_envelope;
-    const struct message_pull_prior *m = &envelope_message(envelope)->pull_prior;
-    const struct archive_backup *asker = NULL,
-                                *source =
-                                    m->source < self->count ? &self->backups[m->source] : NULL;
-    char path[PRIOR_PATH_BYTES];
-    struct reading reading = { .path = prior_path((const uint8_t *) m->hash.at, path),
-        .offset = m->offset,
-        .into = memory_new((size_t) m->length + 1),
-        .length = (size_t) m->length };
-    bool is_read = false;
-    struct body body;
-
-    for (size_t i = 0; i < self->count; i++)
-        if (self->backups[i].route.backup == m->backup)
-            asker = &self->backups[i];
-    if (asker && source && source != asker && source->is_encrypted == asker->is_encrypted)
-        is_read = blocking_read((struct blocking){ &proxy_kind, source->route.handle, fiber },
-                      &reading, report) == DONE &&
-            reading.got == m->length;
-    body_take(&body, &(struct bytes){ reading.into, is_read ? reading.got : 0, 0 });
-    if (asker)
-        host_post(self->host, asker->route.mailbox,
-            &(struct message){ .tag = PIECE,
-                .piece = { .backup = m->backup,
-                    .ticket = m->ticket,
-                    .outcome = is_read ? DONE : REFUSED,
-                    .cause = is_read ? CAUSE_NONE : CAUSE_NOT_FOUND } },
-            &body);
-    else
-        body_clear(&body);
-    envelope_close(&envelope);
-    return DONE;
-}
-
 void
 archive_receive(struct archive *self, struct envelope *envelope)
 {
@@ -141,11 +101,9 @@ archive_receive(struct archive *self, struct envelope *envelope)
     if (message->tag == LIST_PAST)
         fiber_start(&self->listings, listing_job, NULL,
             envelope_make(message, envelope_body(envelope)));
-    else if (message->tag == READ_PAST)
+    else if (message->tag == READ_PAST || message->tag == READ_VERSION)
         fiber_start(&self->reads, download_job, NULL,
             envelope_make(message, envelope_body(envelope)));
-    else if (message->tag == PULL_PRIOR)
-        fiber_start(&self->reads, prior_job, NULL, envelope_make(message, envelope_body(envelope)));
     for (size_t i = 0; message->tag == ACCESSED && i < self->count; i++)
         if (self->backups[i].route.backup == message->accessed.backup)
             proxy_receive(self->backups[i].route.handle, envelope);

@@ -5,7 +5,7 @@
  *
  *     archive.c    the backups, and a job for each request
  *     listing.c    LIST_PAST: asks all backups, and merges their rows (actors/past/past.h)
- *     download.c   READ_PAST: finds a file with the row's hash on any backup
+ *     download.c   READ_PAST, READ_VERSION: finds a file with the row's hash on any backup
  */
 #include "actors/encryption/form.h"
 #include "actors/past/past.h"

@@ -1,5 +1,5 @@
 /*
- * download - answers a READ_PAST with one piece of a version.
+ * download - answers a READ_PAST or a READ_VERSION with one piece of a version.
  *
  * Each backup names the files that may begin with the content. The first file with the row's hash
  * becomes the source, and stays the source for the later pieces. If that file moves, the
@@ -7,7 +7,7 @@
  *
  * A source is verified before its first byte leaves, unless a second transfer is costly. The pieces
  * are also hashed on the way, so a wrong source loses its last piece. The next download of that
- * version then verifies each source first. So does a read that skips bytes.
+ * version then verifies each source first. So do a repair, and a read that skips bytes.
  */
 #include "actors/verifier/past/archive.h"
 
@@ -41,16 +41,17 @@ struct download {
     struct content_hash *hash; /* of the first `hashed` bytes that have left */
     uint64_t hashed;
     bool has_unverified; /* pieces have left before the verification of their source */
-    bool was_wrong;
+    bool verifies_first; /* even a costly source */
 };
 
-/* One READ_PAST. */
+/* One request. */
 struct piece_read {
     struct download *download;
     struct fiber *fiber;
     uint64_t offset;
     size_t length;
     char *buffer;
+    bool is_for_repair;
     struct report failure; /* the most telling so far */
 };
 
@@ -192,7 +193,7 @@ try_source(struct piece_read *read, bool decrypts)
     const struct copy *copy = &source->item.copy;
     const uint64_t size = self->wanted.row.size;
     const bool is_likely = copy_has(copy, source->item.row.hash) &&
-        decrypts != copy_is_plain(copy) && !self->was_wrong;
+        decrypts != copy_is_plain(copy) && !self->verifies_first;
     const bool is_costly = size > verified_first_bytes[archive_distance(source->backup->conf)];
 
     source->decrypts = decrypts;
@@ -275,7 +276,8 @@ check_piece(struct download *self, const struct piece_read *read)
     if (read->length == size || read->length == 0)
         return true;
     if (read->offset != self->hashed) /* a second download may have restarted the hash */
-        return read->failure.cause != CAUSE_DAMAGED || !self->has_unverified || self->was_wrong;
+        return read->failure.cause != CAUSE_DAMAGED || !self->has_unverified ||
+            self->verifies_first;
     self->has_unverified |= !self->source.is_verified;
     content_hash_add(self->hash, read->buffer, read->length);
     self->hashed += read->length;
@@ -297,7 +299,7 @@ read_piece(struct archive *archive, struct piece_read *read, const struct messag
             read->failure.text[0] ? ": " : "", read->failure.text);
     if (check_piece(self, read))
         return DONE;
-    self->was_wrong = true;
+    self->verifies_first = true;
     return report_set(report, RETRY, CAUSE_DAMAGED,
         "a copy of this version of %s is damaged. The next attempt looks for another copy",
         path_excerpt(self->wanted.path).text);
@@ -312,7 +314,7 @@ send_piece(struct archive *archive, struct piece_read *read, const struct messag
     struct body body;
 
     body_copy(&body, (struct view){ read->buffer, outcome == DONE ? read->length : 0 });
-    host_post(archive->host, "router",
+    host_post(archive->host, read->is_for_repair ? "reader" : "router",
         &(struct message){ .tag = BACKUP_RESPONSE,
             .backup_response = { .request = m->id,
                 .backup = self->source.backup ? self->source.backup->route.backup : 0,
@@ -326,20 +328,33 @@ send_piece(struct archive *archive, struct piece_read *read, const struct messag
         &body);
 }
 
+static struct message_read_past
+request_of(const struct message *message)
+{
+    const struct message_read_version *m = &message->read_version;
+
+    if (message->tag == READ_PAST)
+        return message->read_past;
+    return (
+        struct message_read_past){ m->request, m->path, view_of(""), m->row, m->offset, m->length };
+}
+
 enum outcome
 download_job(struct fiber *fiber, void *owner, void *take_envelope, struct report *report)
 {
     struct archive *archive = owner;
     struct envelope *envelope = take_envelope;
-    const struct message_read_past *m = &envelope_message(envelope)->read_past;
+    const struct message_read_past request = request_of(envelope_message(envelope)), *m = &request;
     struct download *self = download_of(archive, m);
     const struct message_item *row = &self->wanted.row;
     struct waiter waiter = { .pool = host_pool(archive->host), .fiber = fiber };
     struct piece_read read = { self, fiber, MIN(m->offset, row->size),
-        .buffer = memory_resize(NULL, 1 + (size_t) MIN(row->size, CHUNK_BYTES)) };
+        .buffer = memory_resize(NULL, 1 + (size_t) MIN(row->size, CHUNK_BYTES)),
+        .is_for_repair = envelope_message(envelope)->tag == READ_VERSION };
     enum outcome outcome;
 
     *report = (struct report){ .cause = CAUSE_NONE };
+    self->verifies_first |= read.is_for_repair;
     read.length = (size_t) MIN(MIN(m->length, CHUNK_BYTES), row->size - read.offset);
     if (!pool_lock(&self->lock, &waiter))
         outcome = report_cancelled(report);

@@ -231,6 +231,18 @@ a_file_is_hashed_if_the_hash_matters(void)
 }
 
 static void
+a_copy_is_hashed_when_it_becomes_redirected_content(void)
+{
+    const struct occupant occupant = occupant_of(SAME_CONTENT | SAME_SEQ);
+    struct row_facts facts = *facts_of(SAME_CONTENT | SAME_SEQ);
+    struct message_item row = *facts.row;
+
+    row.holds = true;
+    facts.row = &row;
+    check(decide_identification(&facts, &occupant) == IDENTIFY_BY_HASH);
+}
+
+static void
 a_comparison_destroys_only_files_that_the_backup_can_explain(void)
 {
     enum { NEVER_COPIED = TOMBSTONE | NO_LOOKUP | WAS_EXCLUDED | NO_COPY };
@@ -433,6 +445,8 @@ a_prior_goes_after_the_whole_point_or_in_a_full_place(void)
 }
 
 static const struct test tests[] = {
+    { "a copy is hashed when it becomes redirected content",
+        a_copy_is_hashed_when_it_becomes_redirected_content },
     { "only a new change of a client is no comparison",
         only_a_new_change_of_a_client_is_no_comparison },
     { "only a repeated row is done at once", only_a_repeated_row_is_done_at_once },

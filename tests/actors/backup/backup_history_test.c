@@ -316,7 +316,31 @@ a_path_below_a_file_destroys_no_version(void)
     end_backup();
 }
 
+/* The file of the first row has arrived, but a crash has lost its item. */
+static void
+a_migration_keeps_an_unrecorded_version(void)
+{
+    struct message_item next;
+
+    begin();
+    check(offer_pulls(++position, "/b", "first"));
+    next = row_at(++position, "/b", PUT);
+    next.mtime_ns *= 9;
+    offer_row(next, "second", plain);
+    tick();
+    stop_backup();
+    check(in_place("printf first > b && touch -d @1 b"));
+    start_backup();
+    next.position = ++position;
+    reported.pull = 0;
+    offer_row(next, "second", (struct message_offer){ .inlined = true, .evicts = true });
+    check(result_of(position) == DONE && keeps("first") && in_place("test ! -e .knarr-aside"));
+    end_backup();
+}
+
 static const struct test tests[] = {
+    { "a migration keeps a version whose item a crash has lost",
+        a_migration_keeps_an_unrecorded_version },
     { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },
     { "redirected content stays for the term, whatever its row says",
         redirected_content_stays_for_the_term },

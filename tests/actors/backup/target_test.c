@@ -124,6 +124,30 @@ content_without_a_row_after_a_restore_is_set_aside(void)
     end_backup();
 }
 
+/* After the loss of the catalog, another target's file takes the name. The backup stops meanwhile. */
+static void
+content_under_a_salvaged_row_is_set_aside_after_a_crash(void)
+{
+    struct message_item row;
+
+    begin(0);
+    stop_backup();
+    offered_series++;
+    start_backup();
+    row = redirected_row("/x", ID);
+    row.seq = ID;
+    apply(row, "only", (struct message_offer){ .released = true, .salvaged = true });
+    row = redirected_row("/x", SPARE_ID);
+    offer_row(row, "other", (struct message_offer){ .released = true, .salvaged = true });
+    while (reported.pull == 0)
+        receive_report();
+    stop_backup();
+    start_backup();
+    apply(row, "other", (struct message_offer){ .inlined = true, .salvaged = true });
+    await("grep -qsx only .knarr-aside/*/x");
+    end_backup();
+}
+
 static void
 a_hostile_server_destroys_no_content(void)
 {
@@ -238,6 +262,8 @@ static const struct test tests[] = {
     { "the name of a content file is never used again", a_name_is_never_used_again },
     { "content without a row after a restore is set aside",
         content_without_a_row_after_a_restore_is_set_aside },
+    { "content under a salvaged row is set aside, also after a crash",
+        content_under_a_salvaged_row_is_set_aside_after_a_crash },
     { "a hostile server destroys no content at a worker with keep_days",
         a_hostile_server_destroys_no_content },
 };

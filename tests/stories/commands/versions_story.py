@@ -662,7 +662,6 @@ def repaired(site):
 def repaired_from_backups(site):
     """The first other backup of each form has a damaged version, too."""
     encrypt(site, *(backup(name, site.path(name), keep_days=7, encryption={"enabled": name < "d"}) for name in "abcdef"))
-    needs_no_worker("a worker may not read other backups")
     site.start()
     site.knarr("put", "-", "file", stdin=LARGE)
     before = moment(site)
@@ -673,6 +672,31 @@ def repaired_from_backups(site):
     site.knarr("verify", "--repair")
     site.knarr("verify", "--content")
     assert all(site.run("cat", "file", "--at", before, "--from", name).stdout == LARGE for name in "abde")
+
+
+def repaired_across_forms(site):
+    """Only one backup has the right version. The others are plain, encrypted, or at a worker, and the key is retired."""
+    encrypt(site, FAR, *(backup(name, site.path(name), keep_days=7, encryption={"enabled": name == "sealed"})
+                         for name in ("plain", "sealed")))
+    needs_no_worker("the story has its own worker")
+    site.start()
+    Worker(site, backup=backup("far", site.path("far"), keep_days=7))
+    site.knarr("put", "-", "file", "--wait", stdin=LARGE)
+    before = moment(site)
+    site.knarr("rm", "file", "--wait")
+    site.stop()
+    site.knarr("key", "rotate")
+    site.start()
+    site.in_sync()
+    audit = site.run("key", "audit").stdout
+    for damaged in ("sealed", "far"), ("plain", "far"), ("plain", "sealed"):
+        for name in damaged:
+            rot(without_checksums(*glob.glob(site.path(name, ".knarr-prior/*"))), -1)
+        site.knarr("verify", "--content", code=1)
+        site.knarr("verify", "--repair")
+        site.knarr("verify", "--content")
+        assert all(site.run("cat", "file", "--at", before, "--from", name).stdout == LARGE for name in damaged)
+    same(site.run("key", "audit").stdout, audit, "a repaired version keeps its key")
 
 
 def full_worker(site):
@@ -810,6 +834,7 @@ stories = [
     ("a returning disk makes versions of the files that clients have removed", dropped_tombstone),
     ("the key audit waits for the disk that is away", audit_of_two_disks),
     ("a damaged version is repaired from another backup", repaired_from_backups),
+    ("a version is repaired at a worker, between forms, and with a retired key", repaired_across_forms),
     ("a full worker frees versions for its operator", full_worker),
     ("a pruned time is refused, and a prune can end the versions", pruned_past),
     ("a full disk gives up no version", full_disk),

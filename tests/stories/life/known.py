@@ -14,10 +14,6 @@ def lost_catalog_after_new_key(life, failure):
     return life.has_done("new_key") and has_lost_catalog and "may have had a version" in failure.text
 
 
-def had_damage_and_new_key(life, failure):
-    return life.has_done("damage", failure.backup) and life.has_done("new_key")
-
-
 def had_crash(life, _):
     return life.has_done("kill_server")
 
@@ -26,7 +22,6 @@ KNOWN = [
     ("a crash during the checkpoint that saves the id of a new backup forgets the id", "mount point is used", had_crash),
     ("after an outage and a new exclude, a renamed file's old copy may count as unknown", "own copy is held", had_outage_and_new_rule),
     ("after a new key and a lost catalog, --at doubts files that have not changed", "past is refused", lost_catalog_after_new_key),
-    ("a repair misses the copies of a version that have another key", "version is not repaired", had_damage_and_new_key),
 ]
 
 

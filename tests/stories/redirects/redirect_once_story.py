@@ -161,6 +161,24 @@ def from_openviking(site, bucket, _):
     is_well(site)
 
 
+def from_openviking_without_copy(site, bucket, _):
+    """The hash of a renamed object has changed with the key, so only its content id leads to the object."""
+    redirect_as_openviking(site, bucket, "a.zip")
+    working = bucket.choose_fault
+    bucket.choose_fault = lambda method, path: lambda ask: DENIED if "x-amz-copy-source" in ask.headers else working(method, path)(ask)
+    begin(site, store(bucket))
+    site.in_sync()
+    site.knarr("sync", "pause", "store")
+    site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
+    site.write(ROOT + "a.zip", "new")
+    same(site.stop(), 0)
+    configure(site, store(bucket), agfs={"redirects": [rule(extensions("zip"), "store")]}, knarr={"legacy_plaintext": "allow"})
+    site.start()
+    site.knarr("sync", "resume", "store")
+    site.in_sync()
+    clients_see(site, **{"a.zip": "new", "b.zip": "a.zip"})
+
+
 def versions(site, bucket, is_encrypted):
     begin(site, store(bucket, keep_days=30), is_encrypted=is_encrypted)
     write(site, {"a.zip": "first", "b.zip": "renamed"})
@@ -252,6 +270,7 @@ stories = [
     ("a target that was away during a restore brings its files back", in_bucket(away_during_a_restore)),
     ("a new key changes no content id", in_bucket(new_key)),
     ("objects from OpenViking move at their next change", in_bucket(from_openviking)),
+    ("a renamed object from OpenViking survives a new key without COPY", in_bucket(from_openviking_without_copy)),
     ("after the loss of the catalog, the newest row of any target counts", lagging_targets),
     ("a disk without hard links has each file once", without_hard_links),
 ]
