@@ -181,13 +181,10 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
     describe_plain_versions(self, place, &advice);
     if (!skipped && unaudited_disks(self, place).old > 0)
         skipped = "a disk that left over 90 days ago; that disk may need a retired key";
-    if (asked->is_bucket && !skipped && self->scans->verifying.depth >= SCAN_KEYS) {
-        if (self->conf->keys)
-            skipped = "any versions that the bucket keeps; they may be unencrypted, or need a "
-                      "retired key";
-        else if (place > 0 && self->conf->backups[place - 1].keep_days > 0)
-            skipped = "the versions that the bucket keeps";
-    }
+    if (asked->is_bucket && !skipped && self->scans->verifying.depth >= SCAN_KEYS &&
+        self->conf->keys)
+        skipped = "noncurrent objects that the manifest lacks; they may be unencrypted, or need a "
+                  "retired key";
     message_append(&(struct message){ .tag = VERIFIED,
                        .verified = { view_of(place_name(self, place)), !is_over, asked->files,
                            asked->bytes, view_of(skipped ? skipped : ""), view_of(unseen.text),

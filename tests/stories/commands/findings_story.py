@@ -256,7 +256,7 @@ def versions_in_a_bucket(site):
     with bucket(site) as service:
         encryption_story.begin(site, store(service))
         put(site, "a", b"song")
-        has(site.knarr("key", "audit"), "store: not scanned: any versions that the bucket keeps; they may be unencrypted")
+        has(site.knarr("key", "audit"), "store: not scanned: noncurrent objects that the manifest lacks; they may be unencrypted")
 
 
 def replaced_at_once(site):
