@@ -122,10 +122,11 @@ verify_piece(const struct verified_copies *self, struct verified_copy *copy, str
         verifies_first = copy->result == WRONG || is_cheap;
     copy->used_ms = clock_ms();
     outcome = hash_piece(place, &copy->verification, reading, report);
-    if (outcome == DONE && !verifies_first && copy->verification.hashed < wanted->size)
-        return DONE;
-    if (outcome == DONE)
-        outcome = verify_copy(place, &copy->verification, wanted, report);
+    if (is_wrong_copy(outcome, report)) /* block checksums have kept the damaged piece back */
+        copy->result = WRONG;
+    if (outcome != DONE || (!verifies_first && copy->verification.hashed < wanted->size))
+        return outcome;
+    outcome = verify_copy(place, &copy->verification, wanted, report);
     copy->used_ms = clock_ms();
     if (outcome != DONE && !is_wrong_copy(outcome, report))
         return outcome;
