@@ -9,6 +9,7 @@
  */
 #include "backends/local/local_internal.h"
 
+#include "backends/place/place.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -145,9 +146,11 @@ static bool
 needs_sums(const struct backend *self, const struct change *change)
 {
     const struct view path = view_of(change->path);
+    const bool is_content = !path_is_internal(path) ||
+        path_is_under(path, view_of(STAGE_DIRECTORY)) ||
+        path_is_under(path, view_of(REDIRECTED_DIRECTORY));
 
-    return self->makes_sums && change->whole == 0 &&
-        (!path_is_internal(path) || path_is_under(path, view_of(STAGE_DIRECTORY)));
+    return self->makes_sums && change->whole == 0 && is_content;
 }
 
 /* Return true if the file of a PUT needs no temporary name. */

@@ -13,6 +13,7 @@
  */
 #include "backends/s3/s3_upload.h"
 
+#include "backends/place/place.h"
 #include "base/clock.h"
 #include "base/names/path.h"
 
@@ -125,18 +126,20 @@ put(struct backend *self, const char *key, const char *tag, const char *hashes)
     free(name);
 }
 
+/* Return true for knarr's own objects. Clients read redirected content in parts, too. */
 static bool
-is_stage(const struct backend *self, const char *key)
+is_own_object(const struct backend *self, const char *key)
 {
     const size_t above = strlen(self->bucket->prefix);
     char *path = memory_print("/%s", key + above + (above > 0));
-    const bool is_internal = path_is_internal(view_of(path));
+    const bool is_own = path_is_internal(view_of(path)) &&
+        !path_is_under(view_of(path), view_of(REDIRECTED_DIRECTORY));
 
     free(path);
-    return is_internal;
+    return is_own;
 }
 
-/* Cache the hashes. Also upload the hashes, unless the object is a stage. */
+/* Cache the hashes. Also upload the hashes, unless the object is knarr's own, such as a stage. */
 static void
 store(struct backend *self, const char *key, const char *tag, struct view hashes)
 {
@@ -150,7 +153,7 @@ store(struct backend *self, const char *key, const char *tag, struct view hashes
         forget(self, sidecar);
     sidecar = add(self, key, tag, hashes.length);
     sidecar->hashes = copy;
-    if (!is_stage(self, key))
+    if (!is_own_object(self, key))
         put(self, key, tag, copy);
 }
 

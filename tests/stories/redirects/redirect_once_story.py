@@ -12,6 +12,7 @@ from costs import DENIED, Meter
 from encryption_story import configure
 from redirect_story import ROOT, await_released, clients_see, extensions, files, has_only, rule
 from remote_story import FAR, Worker
+from repair_story import rot
 from s3_endpoint import Endpoint
 from s3_story import objects, store
 from support import Site, backup, files_in, has, main, needs_root, replace, same, until
@@ -231,6 +232,21 @@ def lagging_targets(site):
     is_well(site)
 
 
+def damaged_part(site):
+    """The file is too large for a verification before each read, so only block checksums protect a part."""
+    begin(site, FAR, targets=("far",))
+    Worker(site)
+    write(site, {"a.zip": LARGE * 9})
+    rot(*glob.glob(site.path("far/.knarr-kept/*")), 5 << 20)
+    has(site.refused("read", ROOT + "a.zip", "--offset", str((5 << 20) - 10), "--limit", "20"), "is damaged")
+
+
+def block_hashes(site, bucket, _):
+    begin(site, store(bucket))
+    write(site, {"a.zip": LARGE * 20})
+    until(lambda: any(name.endswith("-blocks") for name in objects(bucket.target, "openviking/.knarr-uploads/")), "the hashes are stored")
+
+
 def without_hard_links(site):
     needs_root()
     site.disk("exfat", site.path("stick"))
@@ -272,6 +288,8 @@ stories = [
     ("objects from OpenViking move at their next change", in_bucket(from_openviking)),
     ("a renamed object from OpenViking survives a new key without COPY", in_bucket(from_openviking_without_copy)),
     ("after the loss of the catalog, the newest row of any target counts", lagging_targets),
+    ("damage in a part of a large redirected file reaches no client", damaged_part),
+    ("a bucket has the block hashes of a large redirected file", in_bucket(block_hashes)),
     ("a disk without hard links has each file once", without_hard_links),
 ]
 
