@@ -799,7 +799,7 @@ def full_region(site, net):
         disk.fill()
         for i in range(10):
             site.knarr("put", "-", ROOT + "b%d" % i, stdin=os.urandom(MIB))
-        until(lambda: "No space left" in site.status("far")["reason"], "the status shows the failure")
+        until(lambda: "no space" in site.status("far")["reason"].lower(), "the status shows the failure")
         disk.remount("size=%d" % (32 * MIB))
         disk.empty()
         site.knarr("sync", "retry", "--wait")

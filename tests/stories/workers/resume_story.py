@@ -61,8 +61,8 @@ class Region:
         site.start()
         self.put(content)
 
-    def start_worker(self):
-        self.worker = Worker(self.site, "ipc://" + self.site.path("link.sock"))
+    def start_worker(self, **more):
+        self.worker = Worker(self.site, "ipc://" + self.site.path("link.sock"), **more)
 
     def put(self, content, name="large"):
         self.site.knarr("put", "-", ROOT + name, stdin=content)
@@ -159,9 +159,9 @@ def redirected(site, content):
     return region
 
 
-def connected(site):
+def connected(site, **more):
     region = plain(site, b"")
-    region.start_worker()
+    region.start_worker(**more)
     site.in_sync()
     return region
 
@@ -184,7 +184,9 @@ def tail(site):
 
 
 def changed_meanwhile(site):
-    region, content, other = connected(site), os.urandom(SIZE), os.urandom(SIZE)
+    """The worker keeps no versions, because a kept version would save the next transfer."""
+    region = connected(site, backup=backup("far", site.path("far"), keep_days=0))
+    content, other = os.urandom(SIZE), os.urandom(SIZE)
     for change, expected, needed in (
             (lambda: append(site, b"more"), content + b"more", SIZE - 2 * MIB),
             (lambda: os.truncate(*region.partials(), MIB + 1), content, SIZE - MIB),
