@@ -102,7 +102,10 @@ def files_with_server(site):
             same(done.returncode, 1, words)
             has((done.stdout + done.stderr).decode(), "far", "does not answer")
         has(site.knarr("prune", "far"), "no file to prune")
+        site.servers[-1].kill()
+        far.answer()  # a call that the file system has already taken outlives kill -9
         site.stop(signal.SIGKILL)
+        far.hang()
         os.rename(site.path("data"), site.path("dead"))
         has(site.knarr("restore", code=1), "restored 1 file", "'far' was not seen")
 
