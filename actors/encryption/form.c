@@ -160,6 +160,12 @@ form_keys_of_hash(struct keys *keys, const char *path, const uint8_t plain[CONTE
 }
 
 void
+form_free_keys(struct keys **keys)
+{
+    keys_free(keys);
+}
+
+void
 form_attributes(const struct form *self, const char *path, struct view given,
     struct attributes *stored)
 {

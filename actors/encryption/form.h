@@ -55,6 +55,7 @@ bool form_recognizes(struct keys *, const char *path, const uint8_t plain[CONTEN
 /* Return new keys with only the root key that gives this SHA-256 the keyed hash; or NULL. */
 struct keys *form_keys_of_hash(struct keys *, const char *path,
     const uint8_t plain[CONTENT_HASH_BYTES], struct view keyed);
+void form_free_keys(struct keys **); /* from form_keys_of_hash() */
 /* Convert attributes of either form. */
 void form_attributes(const struct form *, const char *path, struct view, struct attributes *stored);
 /* Return the label of plain attributes for an ITEM. Equal attributes have equal labels. */

@@ -8,7 +8,6 @@
 #include "actors/reader/source.h"
 #include "backends/backend.h"
 #include "backends/request.h"
-#include "base/crypto/keys.h"
 #include "transport/link.h"
 
 #include <sys/param.h>
@@ -470,7 +469,7 @@ supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     bytes_free(&read);
     content_hash_free(&self->head.hash);
     stream_free(&self->stream);
-    keys_free(&self->old_keys);
+    form_free_keys(&self->old_keys);
     item_fini(&self->wanted);
     conf_free(&self->conf);
     free(self);
