@@ -127,7 +127,7 @@ copy_file(struct task *task, const struct s3_request *source, const char *to)
             .size = entry.size,
             .change = relabels ? change : NULL,
             .source = relabels ? source : NULL,
-            .etag = change->etag });
+            .etag = task_reports_etag(task) ? change->etag : NULL });
     if (outcome == DONE && change->version_id)
         *change->version_id = version_of_copy(&task->job, source, to);
     free(tag);

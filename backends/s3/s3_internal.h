@@ -257,6 +257,8 @@ void task_fini(struct task *);
 enum outcome task_prepare_parent(struct task *, const char *key);
 bool task_may_meet_directory(const struct task *, const char *key); /* at this key of a file */
 enum outcome task_refuse_existing(struct task *);                   /* for change.only_creates */
+/* Does the caller get the ETag? A service that loses metadata also forgets the ETags of its answers. */
+bool task_reports_etag(const struct task *);
 
 enum outcome s3_change(struct backend *, struct fiber *, const struct change *, struct report *);
 enum outcome s3_begin(struct backend *, struct upload *, struct report *);

@@ -68,6 +68,12 @@ task_may_meet_directory(const struct task *task, const char *key)
     return !task->change->is_path_clear && dircache_may_be_directory(task->job.place, key);
 }
 
+bool
+task_reports_etag(const struct task *task)
+{
+    return task->change->etag && !task->job.place->bucket->loses_metadata;
+}
+
 enum outcome
 task_refuse_existing(struct task *task)
 {

@@ -155,7 +155,7 @@ object_write(struct task *task)
     task->is_stored = true;
     tag = upload ? upload->tag : s3_response_etag(&job->request);
     version = version_of(tag);
-    if (task->change->etag)
+    if (task_reports_etag(task))
         *task->change->etag =
             (upload ? multipart_is_verified(upload) : task->is_verified) ? version : 0;
     if (task->change->version_id)

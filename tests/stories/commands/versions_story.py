@@ -163,7 +163,7 @@ def encrypted(site):
     encrypt(site, keeping(site))
     site.start()
     round_trip(site)
-    browse_the_past(site, envelope=100)
+    browse_the_past(site, envelope=100, shares_content=not AT_WORKERS)  # a worker cannot verify the hashes
     kept = glob.glob(site.path("b/.knarr-prior/*"))
     assert kept and not any(b"precious" in content_of(path) for path in kept)
 

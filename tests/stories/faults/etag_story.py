@@ -31,8 +31,9 @@ def put_foreign(service, name, data):
 
 
 def set_aside(service):
-    """Return the contents of all objects that are set aside, sorted."""
-    keys = [key for key, size in objects(service, "openviking/").items() if ".knarr-aside" in key and size > 0]
+    """Return the contents of all objects that are set aside, sorted. A newer object stays in its directory."""
+    keys = [key for key, size in objects(service, "openviking/").items()
+            if (".knarr-aside" in key or ".aside-" in key) and size > 0]
     return sorted(content(service, key, "openviking/") for key in keys)
 
 
