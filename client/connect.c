@@ -160,6 +160,7 @@ greet(struct knarr *self, struct report *report)
             .client = view_of(self->client),
             .account = view_of(self->account),
             .user = view_of(self->user),
+            .is_watcher = self->is_watcher,
         },
     };
     struct envelope *envelope = NULL;

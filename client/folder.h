@@ -1,24 +1,41 @@
 #ifndef CLIENT_FOLDER_H
 #define CLIENT_FOLDER_H
 /*
- * folder - a program that keeps a URI up to date reports to the server.
+ * folder - the watched folders of a server, for operators and for watchers. Not part of the installed
+ * library.
  */
 #include "base/health/health.h"
 #include "client/knarr.h"
 #include "transport/folder.h"
 #include "transport/message.h"
 
-/* A problem for the verdict. */
-struct folder_trouble {
-    enum health_code code;
-    char text[FOLDER_TROUBLE_BYTES]; /* "": the folder is well */
+/* A FOLDER with its own texts. */
+struct folder {
+    struct message_folder state; /* only numbers and flags */
+    char *uri, *directory, *trouble, *held_paths, *lost_in;
+    char **excludes;       /* ends with NULL */
+    enum health_code code; /* of the trouble */
 };
 
-/* Formats the text of a trouble. */
-struct folder_trouble folder_trouble_of(enum health_code, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+/* A zeroed struct is an empty list. */
+struct folders {
+    struct folder *at;
+    size_t count;
+};
 
-enum knarr_outcome folder_send_report(struct knarr *, const char *uri, enum folder_action,
-    struct folder_trouble, struct message_known_folder *, struct knarr_result *);
+void folders_fini(struct folders *);
+
+/* Give the order to the folders that overlap the URI, and replace the list. NULL: all folders. */
+enum knarr_outcome folders_ask(struct knarr *, const char *uri, enum folder_order, struct folders *,
+    struct knarr_result *);
+
+/* One word: "watching", "comparing", "held", "failing", "starting" or "stopped". */
+const char *folder_state_name(const struct folder *);
+
+/* From now on, the connection may change the copies of watched folders. */
+void folder_become_watcher(struct knarr *);
+/* Replace the list by the one folder of the report. */
+enum knarr_outcome folder_send_report(struct knarr *, struct message_folder_report,
+    struct folders *, struct knarr_result *);
 
 #endif

@@ -54,6 +54,7 @@ endfunction()
 install_filled(packaging/knarr.pc.in ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 install_filled(packaging/knarr.service.in ${unit_directory})
 install_filled(packaging/knarr-worker@.service.in ${unit_directory})
+install_filled(packaging/knarr-folder@.service.in ${unit_directory})
 install_filled(packaging/knarr.conf.in ${sysusers_directory})
 
 # Only a package installs the configuration, because only dpkg protects an edited file.

@@ -177,6 +177,12 @@ conf_receivers(const struct conf *conf)
     return set;
 }
 
+bool
+backup_has_worker(const struct conf_backend *backup)
+{
+    return strcmp(backup->kind, "remote") == 0;
+}
+
 uint64_t
 conf_durable_receivers(const struct conf *conf)
 {

@@ -121,13 +121,15 @@ struct conf_worker {
     uint64_t bandwidth_mbit; /* limit for each direction; 0: unlimited */
 };
 
+enum { FOLDERS_MAX = 64 };
+
 /* An entry of storage.agfs.knarr.folders. */
 struct conf_folder {
     char *path;         /* absolute */
     char *uri, *target; /* `target` is the URI's path in the places */
-    bool deletes;
-    char **excludes; /* ends with NULL; or NULL */
-    char *text;      /* all settings, for comparisons */
+    bool is_external;   /* a user runs the watcher, not the server */
+    char **excludes;    /* ends with NULL; or NULL */
+    char *text;         /* all settings, for comparisons */
 };
 
 struct conf {
@@ -225,6 +227,7 @@ uint64_t conf_generation(const struct conf_backend *); /* as in struct backend_a
 uint64_t conf_receivers(const struct conf *); /* the backups that receive changes; no standby */
 /* Return the receivers that survive a restart. Only these backups acknowledge a change. */
 uint64_t conf_durable_receivers(const struct conf *);
+bool backup_has_worker(const struct conf_backend *);
 /*
  * Return true if "sync" reaches its count only with volatile backups.  Writes then wait for fewer
  * copies.

@@ -2,13 +2,14 @@
 #define TRANSPORT_FOLDER_H
 
 /*
- * folder - the values in the message FOLDER.
+ * folder - the values in the messages FOLDERS, FOLDER and FOLDER_REPORT.
  */
 
-enum folder_action { FOLDER_BEGINS, FOLDER_RUNS, FOLDER_HOLDS, FOLDER_ENDS, FOLDER_CONFIRM };
-enum { FOLDER_REPORT_MS = 3000, FOLDER_SILENCE_MS = 15000, FOLDER_TROUBLE_BYTES = 768 };
+enum folder_order { FOLDER_LIST, FOLDER_FLUSH, FOLDER_ACCEPT, FOLDER_ORDERS };
+enum watcher_state { WATCHER_SILENT, WATCHER_STARTING, WATCHER_ALIVE };
 
-/* The process that saves OpenViking's state reports like the watcher of this bucket. */
-#define FOLDER_OF_SNAPSHOTS "openviking-state"
+enum { FOLDER_REPORT_MS = 1000, FOLDER_SILENCE_MS = 15000 };
+enum { FOLDER_TROUBLE_BYTES = 768, FOLDER_LIST_BYTES = 4096 }; /* a sentence; a list of paths */
+enum { FOLDER_FREE_PERCENT = 5 }; /* of the primary's disk; a watcher leaves this part free */
 
 #endif

@@ -32,12 +32,6 @@ enum {
     RETRY_MIN_MS = 20
 };
 
-bool
-backup_has_worker(const struct conf_backend *backup)
-{
-    return strcmp(backup->kind, "remote") == 0;
-}
-
 const char *
 backup_mailbox(const struct conf_backend *backup, char name[MAILBOX_NAME_BYTES])
 {

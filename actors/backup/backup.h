@@ -53,7 +53,6 @@ extern const struct actor_kind backup_actor;
 
 /* The mailbox for the messages to a backup: "backup/2", or the hub for a worker. */
 const char *backup_mailbox(const struct conf_backend *, char name[MAILBOX_NAME_BYTES]);
-bool backup_has_worker(const struct conf_backend *);
 
 /* The path of content that was replaced or removed; see prior.c. */
 #define PRIOR_DIRECTORY "/" INTERNAL_PREFIX "-prior"

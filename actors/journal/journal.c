@@ -162,6 +162,7 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     journal_health_open(self, a->primary_directory);
     reload_open(self, a->describe, a->context);
     checkpoint_open(self);
+    folders_follow_conf(self);
     host_wake_at(host, 0); /* for the steps of the recovery */
     if (recovery_open(self, a, report) == DONE)
         return DONE;
@@ -199,7 +200,9 @@ static const struct handler handlers[] = {
     { RECALL, on_recall },
     { BAD_COPY, on_bad_copy },
     { LIMIT, on_set_limit },
-    { FOLDER, on_folder_report },
+    { FOLDERS, on_folders_request },
+    { FOLDER_REPORT, on_folder_report },
+    { SNAPSHOT_REPORT, on_snapshot_report },
     { LIST_CATALOG, on_list_rows },
     { FINDINGS, on_list_findings },
     { VERIFY, on_verify_places },

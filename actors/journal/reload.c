@@ -5,6 +5,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/waits.h"
+#include "actors/journal/health/health.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/scans/scans.h"
 #include "actors/journal/sessions.h"
@@ -191,6 +192,7 @@ change(struct journal *self, const struct journal_backup *backups, unsigned acto
     self->backup_count = (unsigned) next->backup_count;
     memcpy(self->backups, backups, sizeof self->backups);
     scans_renumber(self, old_index);
+    folders_follow_conf(self);
     changes_replan(self, old_index);
     waits_renumber(self, old_index);
     if (open_backups(self, actors, &report) != DONE)

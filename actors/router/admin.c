@@ -11,6 +11,8 @@
 #include "transport/folder.h"
 #include "transport/limit.h"
 
+#include <sys/param.h>
+
 /* ---- for the journal or a backup ------------------------------------------------------------ */
 
 /* Return true if a backup has this name. Otherwise refuse and answer the request. */
@@ -200,20 +202,67 @@ on_limit(void *arg, struct envelope *envelope)
         NULL);
 }
 
+/* Only the server's owner may accept a loss: that ends the protection of the lost files. */
 void
-on_folder(void *arg, struct envelope *envelope)
+on_folders(void *arg, struct envelope *envelope)
 {
-    struct message_folder m = envelope_message(envelope)->folder;
+    const struct message_folders *m = &envelope_message(envelope)->folders;
+    struct request *r = request_new(arg, envelope, m->id);
+    struct report report;
+
+    if (!r || !request_optional_path(r, m->uri))
+        return;
+    if (m->order >= FOLDER_ORDERS)
+        request_answer(r,
+            report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "FOLDERS: order is 0 to 2"),
+            &report);
+    else if (m->order == FOLDER_ACCEPT && !sender_is_owner(envelope))
+        request_answer(r,
+            report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+                "only root and the server's user may accept a loss. Run the command with sudo on "
+                "the "
+                "server's machine"),
+            &report);
+    else
+        send_journal(r->router,
+            &(struct message){ .tag = FOLDERS,
+                .folders = { r->number, view_of(r->path ? r->path : ""), m->order } },
+            NULL);
+}
+
+static struct view
+head_of(struct view text, size_t most_bytes)
+{
+    return (struct view){ text.at, MIN(text.length, most_bytes) };
+}
+
+void
+on_watcher_report(void *arg, struct envelope *envelope)
+{
+    struct message_folder_report m = envelope_message(envelope)->folder_report;
     struct request *r = request_new(arg, envelope, m.id);
 
-    if (m.trouble.length > FOLDER_TROUBLE_BYTES)
-        m.trouble.length = FOLDER_TROUBLE_BYTES;
-    if (health_code_find(m.code) == HEALTH_CODES)
-        m.code = view_of("");
-    if (r && request_paths(r, m.uri, view_of("")))
+    if (!r || !request_paths(r, m.uri, view_of("")))
+        return;
+    m.id = r->number;
+    m.uri = view_of(r->path);
+    m.code = health_code_find(m.code) < HEALTH_CODES ? m.code : view_of("");
+    m.trouble = head_of(m.trouble, FOLDER_TROUBLE_BYTES);
+    m.held_paths = head_of(m.held_paths, FOLDER_LIST_BYTES);
+    m.lost_in = head_of(m.lost_in, FOLDER_LIST_BYTES);
+    send_journal(r->router, &(struct message){ .tag = FOLDER_REPORT, .folder_report = m }, NULL);
+}
+
+void
+on_snapshot_state(void *arg, struct envelope *envelope)
+{
+    const struct message_snapshot_report *m = &envelope_message(envelope)->snapshot_report;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r)
         send_journal(r->router,
-            &(struct message){ .tag = FOLDER,
-                .folder = { r->number, view_of(r->path), m.action, m.trouble, m.code } },
+            &(struct message){ .tag = SNAPSHOT_REPORT,
+                .snapshot_report = { r->number, head_of(m->trouble, REPORT_TEXT_BYTES) } },
             NULL);
 }
 

@@ -35,6 +35,30 @@ set_ack_options(struct request *r, uint64_t acks, bool waits, uint64_t timeout_m
     return false;
 }
 
+/*
+ * Return true if the change leaves the copies of watched folders alone, or comes from a watcher. The
+ * watcher would undo the change. `takes_tree`: all paths below go, too. False: refused and answered.
+ */
+static bool
+spares_folders(struct request *r, const char *path, bool takes_tree)
+{
+    const struct conf *conf = r->router->conf;
+    struct report report;
+
+    for (size_t i = 0; i < conf->folder_count && !r->session->is_watcher; i++) {
+        const struct conf_folder *folder = &conf->folders[i];
+        const bool is_above = path_is_under(view_of(folder->target), view_of(path));
+
+        if (!path_overlaps(view_of(folder->target), view_of(path)) || (is_above && !takes_tree))
+            continue;
+        report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "%.300s is the copy of a watched folder. Make the change in that folder", folder->uri);
+        request_answer(r, REFUSED, &report);
+        return false;
+    }
+    return true;
+}
+
 /* Return true if the URI allows this use. False: refused and answered. */
 static bool
 is_permitted(struct request *r, enum uri_use use, struct view uri, const char *path)
@@ -42,7 +66,7 @@ is_permitted(struct request *r, enum uri_use use, struct view uri, const char *p
     struct report report;
 
     if (uri_permits(use, uri, view_of(path), &report) == DONE)
-        return true;
+        return spares_folders(r, path, use != URI_DIRECTORY || path == r->to);
     request_answer(r, REFUSED, &report);
     return false;
 }
@@ -271,7 +295,8 @@ on_mode(void *arg, struct envelope *envelope)
     const struct message_mode *m = &envelope_message(envelope)->mode;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (!r || !has_only_mode_bits(r, m->mode) || !request_paths(r, m->uri, view_of("")))
+    if (!r || !has_only_mode_bits(r, m->mode) || !request_paths(r, m->uri, view_of("")) ||
+        !spares_folders(r, r->path, false))
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;

@@ -45,6 +45,7 @@ struct session {
     struct session *prev, *next; /* least recently active first */
     struct request *requests;    /* by the client's id */
     char *account, *user;
+    bool is_watcher; /* as in GREET */
     uint64_t active_ms;
     uint64_t credit_bytes; /* as sent to the client */
     uint64_t last_id;      /* the highest request id */
@@ -215,7 +216,9 @@ void on_set_aside(void *, struct envelope *);
 void on_prune(void *, struct envelope *);
 void on_prune_versions(void *, struct envelope *);
 void on_limit(void *, struct envelope *);
-void on_folder(void *, struct envelope *);
+void on_folders(void *, struct envelope *);
+void on_watcher_report(void *, struct envelope *);
+void on_snapshot_state(void *, struct envelope *);
 void on_verify(void *, struct envelope *);
 void on_arrange(void *, struct envelope *);
 void on_wait_sync(void *, struct envelope *);

@@ -193,7 +193,9 @@ on_greet(void *arg, struct envelope *envelope)
         session_end(self, session);
     evict_if_full(self);
     host_welcome(self->host, envelope);
-    session_send(self, session_new(self, peer, account, user),
+    session = session_new(self, peer, account, user);
+    session->is_watcher = m->is_watcher;
+    session_send(self, session,
         &(struct message){
             .tag = WELCOME,
             .welcome = { .protocol = PROTOCOL,

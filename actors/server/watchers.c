@@ -1,5 +1,5 @@
 /*
- * watchers - runs `knarr import --watch` for each folder of the configuration, and `knarrd notify
+ * watchers - runs `knarr folder watch` for each folder that is not external, and `knarrd notify
  * run`, which watches the verdict.
  *
  * A reload leaves the watchers of unchanged folders alone. The supervisor never waits for a
@@ -47,21 +47,11 @@ static void
 start(struct watcher_child *child, const struct conf *conf, const struct conf_folder *folder)
 {
     char server[32];
-    char *const first[] = { "knarr", "--config", conf->file, "import", "--watch", server,
-        folder->path, folder->uri };
-    char *const last[] = { folder->deletes ? NULL : "--no-delete", NULL };
-    struct bytes words = { NULL, 0, 0 };
 
     snprintf(server, sizeof server, "--parent=%d", (int) getpid());
-    bytes_add(&words, (struct view){ (const char *) first, sizeof first });
-    for (char **pattern = folder->excludes; pattern && *pattern; pattern++) {
-        char *const pair[] = { "--exclude", *pattern };
-
-        bytes_add(&words, (struct view){ (const char *) pair, sizeof pair });
-    }
-    bytes_add(&words, (struct view){ (const char *) last, sizeof last });
-    spawn(child, (void *) words.at);
-    bytes_free(&words);
+    spawn(child,
+        (char *[]){ "knarr", "--config", conf->file, "folder", "watch", server, folder->uri,
+            NULL });
 }
 
 /* End the watchers that watchers_supervise() has not just marked. */
@@ -126,7 +116,7 @@ watchers_supervise(struct server *s, int wait_ms)
     struct watcher_child *child;
 
     for (size_t i = 0; i < s->conf->folder_count; i++) {
-        child = mark_wanted(s, s->conf->folders[i].text);
+        child = s->conf->folders[i].is_external ? NULL : mark_wanted(s, s->conf->folders[i].text);
         if (child)
             start(child, s->conf, &s->conf->folders[i]);
     }

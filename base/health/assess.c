@@ -340,15 +340,29 @@ assess_folder(const struct folder_facts *folder, struct health *health)
 {
     const char *uri = folder->uri;
 
-    if (folder->is_silent && folder->owner == FOLDER_OF_OPENVIKING)
-        add(health, HEALTH_SNAPSHOTS_STOPPED, uri, NULL,
-            "the process that saves OpenViking's index has ended");
-    else if (folder->is_silent)
-        add(health,
-            folder->owner == FOLDER_OF_SERVER ? HEALTH_WATCHER_FAILED : HEALTH_WATCHER_MISSING, uri,
-            NULL, "folder %.400s: the watcher has ended or hangs", uri);
+    if (folder->is_silent)
+        add(health, folder->is_external ? HEALTH_WATCHER_MISSING : HEALTH_WATCHER_FAILED, uri, NULL,
+            "folder %.400s: the watcher has ended or hangs", uri);
     else if (*folder->trouble)
         add(health, folder->code, uri, NULL, "folder %.400s: %s", uri, folder->trouble);
+    if (folder->lost > 0)
+        add(health, HEALTH_FOLDER_LOST_FILES, uri, NULL,
+            "folder %.400s: %" PRIu64 " files were removed or replaced, in %.300s", uri,
+            folder->lost, folder->lost_in);
+    if (folder->lacks_versions)
+        add(health, HEALTH_FOLDER_WITHOUT_VERSIONS, uri, NULL,
+            "folder %.400s: no backup keeps versions of its files", uri);
+}
+
+static void
+assess_snapshots(const struct health_facts *facts, struct health *health)
+{
+    if (facts->are_snapshots_silent)
+        add(health, HEALTH_SNAPSHOTS_STOPPED, "", NULL,
+            "the process that saves OpenViking's index has ended");
+    else if (facts->snapshot_failure && *facts->snapshot_failure)
+        add(health, HEALTH_SNAPSHOTS_FAILING, "", NULL, "OpenViking's index is not saved: %s",
+            facts->snapshot_failure);
 }
 
 struct health
@@ -363,5 +377,6 @@ health_assess(const struct health_facts *facts)
         assess_place(&facts->places[i], &health);
     for (size_t i = 0; i < facts->folder_count; i++)
         assess_folder(&facts->folders[i], &health);
+    assess_snapshots(facts, &health);
     return health;
 }

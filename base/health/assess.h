@@ -72,10 +72,13 @@ struct place_facts {
 
 struct folder_facts {
     const char *uri;
-    enum { FOLDER_OF_SERVER, FOLDER_OF_USER, FOLDER_OF_OPENVIKING } owner;
+    bool is_external;
     bool is_silent;        /* the watcher does not report */
     const char *trouble;   /* the last report; "": the folder is well */
     enum health_code code; /* of that report */
+    uint64_t lost;         /* files of a large loss that nobody has accepted */
+    const char *lost_in;   /* their directories, with commas */
+    bool lacks_versions;
 };
 
 struct health_facts {
@@ -104,6 +107,8 @@ struct health_facts {
     size_t place_count;
     const struct folder_facts *folders;
     size_t folder_count;
+    bool are_snapshots_silent;    /* of OpenViking's index */
+    const char *snapshot_failure; /* or "" */
 
     bool is_leader_alone;
     const char *const *silent_etcd; /* URLs */

@@ -46,7 +46,7 @@ struct call {
 };
 
 /* The last row of a table has no name. */
-extern const struct command copy_commands[], share_commands[], access_commands[];
+extern const struct command copy_commands[], share_commands[], access_commands[], watch_commands[];
 extern const struct command file_commands[], transfer_commands[], list_commands[], name_commands[],
     search_commands[], sync_commands[], prune_commands[], policy_commands[], server_commands[];
 

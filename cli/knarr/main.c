@@ -23,6 +23,7 @@
 const struct section sections[] = {
     { "Files", file_commands },
     { "Transfers", transfer_commands },
+    { "Watched folders", watch_commands },
     { "Listings", list_commands },
     { "Names", name_commands },
     { "Copies", copy_commands },

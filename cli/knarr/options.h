@@ -24,7 +24,7 @@ struct options {
     int append, recursive, all, is_long, parents, ignore_case, whole;
     char *uri, *on;
     const char *at, *from, *versions_before;
-    int check, watch, no_delete, parent;
+    int check, parent;
     char *max_lag;
 };
 

@@ -3,7 +3,6 @@
  */
 
 #include "client/backups/operate.h"
-#include "client/folder.h"
 #include "client/pages.h"
 
 #include <stdarg.h>
@@ -376,44 +375,5 @@ knarr_drill(struct knarr *session, const char *backup, bool all,
     };
 
     pages.after = &pages.request.drill.after;
-    return pages_read(&pages, result);
-}
-
-/* ---- folders --------------------------------------------------------------------------------- */
-
-static enum page_step
-take_known(void *known, const struct message *message, struct texts *texts)
-{
-    (void) texts;
-    if (message->tag != KNOWN_FOLDER)
-        return READ_MALFORMED;
-    *(struct message_known_folder *) known = message->known_folder;
-    return READ_ON;
-}
-
-struct folder_trouble
-folder_trouble_of(enum health_code code, const char *format, ...)
-{
-    struct folder_trouble trouble = { .code = code };
-    va_list arguments;
-
-    va_start(arguments, format);
-    vsnprintf(trouble.text, sizeof trouble.text, format, arguments);
-    va_end(arguments);
-    return trouble;
-}
-
-enum knarr_outcome
-folder_send_report(struct knarr *knarr, const char *uri, enum folder_action action,
-    struct folder_trouble trouble, struct message_known_folder *known, struct knarr_result *result)
-{
-    struct pages pages = { .session = knarr,
-        .request = { .tag = FOLDER,
-            .folder = { 0, view_of(uri), action, view_of(trouble.text),
-                view_of(*trouble.text ? health_kinds[trouble.code].code : "") } },
-        .each = take_known,
-        .context = known };
-
-    *known = (struct message_known_folder){ .is_alive = false };
     return pages_read(&pages, result);
 }

@@ -99,9 +99,10 @@ check_places(struct conf_reader *self, const struct json_path *where)
         complain(self, where, "each node needs its own disk: set storage.agfs.backend to 'local'");
     if (conf->redirect_count > 0)
         complain(self, where, "a cluster cannot have redirects; remove storage.agfs.redirects");
-    if (conf->folder_count > 0)
-        complain(self, where,
-            "each node has other folders; run knarr import --watch instead of `folders`");
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (!conf->folders[i].is_external)
+            complain(self, where,
+                "each node has other directories: give folders[%zu] \"external\": true", i);
     if (conf->openviking_workspace)
         complain(self, where, "only one node can reach openviking_workspace; remove that setting");
     if (conf->durability != DURABILITY_POWER)

@@ -17,7 +17,7 @@ read_excludes(struct conf_reader *self, json_t *json, const struct json_path *wh
 static const struct key folder_keys[] = {
     { ROW_TEXT("path", conf_folder, path, "") },
     { ROW_TEXT("uri", conf_folder, uri, "") },
-    { ROW_FLAG("delete", conf_folder, deletes, true) },
+    { ROW_FLAG("external", conf_folder, is_external, false) },
     { ROW_READ("exclude", read_excludes) },
 };
 static const struct object folder_object = OBJECT("a folder", folder_keys);
@@ -68,7 +68,11 @@ read_folder(struct conf_reader *self, json_t *json, const struct json_path *wher
 void
 read_folders(struct conf_reader *self, json_t *json, const struct json_path *where, void *conf)
 {
-    read_list(self, json, where, read_folder, conf);
+    if (json_array_size(json) > FOLDERS_MAX)
+        complain(self, where, "at most %d folders are possible; watch a common parent",
+            FOLDERS_MAX);
+    else
+        read_list(self, json, where, read_folder, conf);
 }
 
 void

@@ -4,6 +4,7 @@
 #include "base/health/assess.h"
 #include "base/memory.h"
 #include "client/backups/health.h"
+#include "client/folder.h"
 #include "gateway/monitor/page_scan.h"
 
 #include <inttypes.h>
@@ -21,6 +22,7 @@ struct monitor {
     pthread_mutex_t mutex; /* protects the members below */
     struct monitor_view view;
     char server[64];
+    struct folders folders;
     struct health ready_health; /* the verdict with ready_max_lag_s */
     struct monitored_backup *backups[BACKUPS_MAX];
     struct space primary, spaces[BACKUPS_MAX]; /* in the order of the configuration */
@@ -32,6 +34,7 @@ struct server_state { /* to one request */
     struct knarr_primary_status primary_status;
     struct health health, ready_health;
     struct counters counters;
+    struct folders folders;
     struct knarr_backup_status statuses[BACKUPS_MAX];
     size_t count;
 };
@@ -174,6 +177,8 @@ ask_server(const struct monitor *self, struct knarr *knarr, struct server_state 
     if (knarr_status(knarr, NULL, on_primary_status, on_backup_status, NULL, answer, result) !=
         KNARR_DONE)
         return;
+    if (folders_ask(knarr, NULL, FOLDER_LIST, &answer->folders, result) != KNARR_DONE)
+        return;
     if (ready_lag_ms > 0 &&
         health_fetch(knarr, ready_lag_ms, &answer->ready_health, result) != KNARR_DONE)
         return;
@@ -195,10 +200,12 @@ refresh(struct monitor *self, struct knarr **knarr)
         answer.health = health_of_failure(self->conf->endpoint, &result);
     pthread_mutex_lock(&self->mutex);
     counters_fini(&self->view.counters);
+    folders_fini(&self->folders);
     health_fini(&self->view.health);
     health_fini(&self->view.redacted);
     health_fini(&self->ready_health);
     self->view.counters = answer.counters;
+    self->folders = answer.folders;
     self->view.health = answer.health;
     self->view.redacted = health_redact(&answer.health);
     self->ready_health = answer.ready_health;
@@ -281,6 +288,7 @@ monitor_start(const struct conf *conf, const struct knarr_identity *identity, st
         .primary = &self->primary,
         .backups = self->backups };
     self->view.redacted = health_redact(&self->view.health);
+    self->view.folders = &self->folders;
     space_init(&self->primary, &conf->primary);
     for (size_t i = 0; i < conf->backup_count; i++)
         space_init(&self->spaces[i], &conf->backups[i]);

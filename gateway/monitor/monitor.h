@@ -16,6 +16,7 @@
 #include "gateway/monitor/samples.h"
 #include "gateway/monitor/space.h"
 
+struct folders;
 struct monitor;
 
 struct monitored_backup { /* one backup */
@@ -35,7 +36,8 @@ struct monitor_view {
     struct health health;   /* the verdict, also if the server is not up */
     struct health redacted; /* the same, without the names of files */
     struct knarr_primary_status primary_status;
-    struct counters counters; /* empty if the server has sent none */
+    struct counters counters;      /* empty if the server has sent none */
+    const struct folders *folders; /* empty if the server is not up */
     const struct space *primary;
     struct monitored_backup *const *backups; /* from the last answer, if the server is not up */
     size_t count;

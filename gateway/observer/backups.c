@@ -3,6 +3,7 @@
  * programs and for the web page.
  */
 
+#include "client/folder.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/monitor/page_scan.h"
@@ -136,13 +137,26 @@ largest_json(const struct monitor_view *view)
     return json;
 }
 
+static json_t *
+folders_json(const struct folders *folders)
+{
+    json_t *json = json_array();
+
+    for (const struct folder *folder = folders->at; folder < folders->at + folders->count; folder++)
+        json_array_append_new(json,
+            json_pack("{s:o, s:o, s:s, s:I}", "path", text_json(folder->directory), "uri",
+                text_json(folder->uri), "state", folder_state_name(folder), "complete_s",
+                (json_int_t) (folder->state.current_ns / 1000000000)));
+    return json;
+}
+
 /* Return facts about the machine and about all accounts. */
 static json_t *
 admin_json(const struct conf *conf, const struct monitor_view *view)
 {
     json_t *addresses = json_pack("{s:o}", "primary", address_json(&conf->primary));
-    json_t *json = json_pack("{s:o, s:o, s:o}", "addresses", addresses, "largest_versions",
-        largest_json(view), "scan", page_scan_json());
+    json_t *json = json_pack("{s:o, s:o, s:o, s:o}", "addresses", addresses, "largest_versions",
+        largest_json(view), "scan", page_scan_json(), "folders", folders_json(view->folders));
 
     for (size_t i = 0; i < conf->backup_count; i++)
         json_object_set_new(addresses, conf->backups[i].name, address_json(&conf->backups[i]));

@@ -108,6 +108,15 @@ function row(backup, admin) {
         make("td", { role: "cell" }, admin && backup.kind !== "standby" ? pauseButton(backup) : null));
 }
 
+function folderRow({ path, uri, state, complete_s }) {
+    const tone = state === "watching" ? "well" : state === "starting" || state === "comparing" ? "busy" : "bad";
+
+    return make("tr", { role: "row", class: tone },
+        make("td", { role: "rowheader" }, make("strong", {}, path), make("small", {}, uri)),
+        cell("State", make("span", { class: "state" }, icon(tone), state)),
+        cell("Last complete", complete_s > 0 ? ago(complete_s) : "not yet"));
+}
+
 function facts({ admin, primary: space, primary_scanned_s }) {
     const fact = (label, ...value) => make("div", {}, make("dt", {}, label), make("dd", {}, ...value));
 
@@ -170,9 +179,11 @@ export function show(state, faults) {
     setText("backups-title", state.is_up ? "Backups" : "Backups, when the server last answered");
     fill(byId("facts"), facts(state));
     fill(byId("backup-rows"), shown.map((backup) => row(backup, admin)));
+    fill(byId("watched-rows"), (admin?.folders ?? []).map(folderRow));
     fill(byId("problems-list"), list);
     byId("primary").hidden = !state.is_up;
     byId("backups").hidden = shown.length === 0;
+    byId("watched").hidden = !admin?.folders?.length;
     byId("problems").hidden = list.length === 0;
     byId("scan").hidden = !admin;
     byId("retry").hidden = !admin || !shown.some((backup) => backup.state === "down" || refused(backup) > 0);

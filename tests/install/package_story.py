@@ -56,7 +56,8 @@ sudo config set knarr.notify_url https://ntfy.sh/YOUR-TOPIC; notify test; sudo c
 sudo backup add disk second /mnt/second; sudo backup remove second
 sudo backup add s3 cloud my-bucket/knarr --s3-endpoint https://s3.example.com --access-key KEY-ID <<<SECRET-KEY
 sudo backup remove cloud; sudo backup add region eu; sudo worker invite eu; sudo worker allow eu laptop; sudo worker list
-sudo worker revoke eu; sudo backup remove eu; sync wait
+sudo worker revoke eu; sudo backup remove eu; backup list; sudo folder add photos watched; folder list; sync wait
+accept watched; sudo folder remove photos; sync wait
 """
 WITHOUT_SERVER = """
 sudo export; sudo doctor; sudo drill; sudo restore; sudo promote disk; sudo accept disk; sudo backup accept disk
@@ -64,7 +65,8 @@ sudo config set backup.disk.name usb; sudo backup rename disk usb
 sudo config set encryption.enabled true knarr.legacy_plaintext allow; sudo key init; sudo key rotate
 """
 WITH_KEY = "write e --content secret --wait; cat e; key audit; doctor; drill"
-REFUSED = {"init --dir own": "the service has the configuration", "cluster": "cluster", "sync confirm a": "folder"}
+REFUSED = {"init --dir own": "the service has the configuration", "cluster": "cluster",
+           "folder watch photos": "is no watched folder"}
 
 
 def lines_of(commands):
@@ -137,6 +139,24 @@ def journal_has_priorities(machine, shell):
     logs("knarr", "err", "knarrd: ")
 
 
+def private_folder(machine, shell):
+    """The home has mode 0700, and the folder's name needs escapes in the name of a unit."""
+    def on_backup():
+        return run_ok(shell, "knarr sync wait && sudo ls /mnt/usb/knarr/default/resources/mine").split()
+
+    shell.compare(beginning)
+    run_ok(shell, "mkdir -m 700 'My holiday-2' && cd My* && (umask 077; echo a >a; echo b >b)")
+    has(run_ok(shell, "sudo knarr folder add ~/My* mine"), "second copy: 2 files", "every client of knarr can read")
+    until(lambda: "watching" in run_ok(shell, "knarr folder list"), "the unit watches")
+    same(on_backup(), ["a", "b"])
+    same(machine.shell("ps -o user= -C knarr").split(), ["ann"])
+    run_ok(shell, "echo c >c; rm a; sudo systemctl restart knarr")
+    until(lambda: "watching" in run_ok(shell, "knarr folder list"), "the unit watches again")
+    same(on_backup(), ["b", "c"])
+    run_ok(shell, "knarr status --check && sudo knarr folder remove mine")
+    same(machine.shell("find /etc/systemd/system -name 'knarr-folder@*'; pgrep -x knarr || true"), "")
+
+
 def disk_is_ejected(_, shell):
     shell.compare(beginning)
     run_ok(shell, "knarr sync pause disk && sudo umount /mnt/usb && plug usb && knarr sync resume disk")
@@ -159,6 +179,7 @@ SENTENCES = [  # with the text that names the services of the sentence
     ("init does not hide the service's configuration", init_hides_nothing, ""),
     ("the unit lets the gateways confine themselves", gateways_are_confined, ""),
     ("the journal's lines have their priority", journal_has_priorities, ""),
+    ("one command protects a folder in a private home", private_folder, ""),
     ("a paused disk can be ejected", disk_is_ejected, ""),
     ("a first day", *transcript_story("docs/users/first-day.md", document("docs/users/first-day.md"))),
     *(("recipe: " + recipe.split("\n")[0], *transcript_story("docs/users/recipes.md", recipe, beginning)) for recipe in recipes),

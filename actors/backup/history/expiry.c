@@ -39,7 +39,8 @@ retention_of(struct backup *self)
 {
     return (struct retention){ .term_ns = self->manifest.head.keep_days * DAY_NS,
         .now_ns = record_use_ns(self),
-        .is_full = self->whole.lacks_room };
+        .is_full = self->whole.lacks_room,
+        .is_suspended = self->tune.suspends_expiry && backup_keeps_versions(self) };
 }
 
 /* Return the latest time of review that is due. An item's first time is an hour after its end. */
@@ -190,7 +191,7 @@ remove_row(struct backup *self, const struct retention *r, const struct item *ol
         whole_give_up(self);
     if (is_in_force(head, &old->row))
         head->point_arrival = 0;
-    if (old->row.end_use_ns + r->term_ns <= r->now_ns)
+    if (thinning_term_end_ns(r, old->row.end_use_ns) <= r->now_ns)
         head->complete_ns = MAX(head->complete_ns, MIN(old->row.end_ns, head->clock_ns));
     manifest_forget(&self->manifest, old->path);
     catalog_priors_make_due(self->manifest.index, manifest_key(old->row.hash), old->row.chain);
@@ -289,11 +290,12 @@ review_content(struct job *job, const struct retention *r, const struct item *pr
 {
     struct backup *self = job->backup;
     const bool may_have_lost_row = prior->row.end_ns <= self->manifest.head.complete_ns;
+    const uint64_t term_end_ns = thinning_term_end_ns(r, prior->row.end_use_ns);
 
     if (backup_keeps_versions(self) && expiry_is_needed_by_row(&self->manifest, prior))
         return NEVER_NS;
-    if (r->term_ns > 0 && may_have_lost_row && r->now_ns < prior->row.end_use_ns + r->term_ns)
-        return prior->row.end_use_ns + r->term_ns;
+    if (r->term_ns > 0 && may_have_lost_row && r->now_ns < term_end_ns)
+        return term_end_ns;
     if (disposal_of(self, prior) == DISPOSAL_NONE)
         return r->now_ns + HOUR_NS;
     if (!expiry_free_content(job, prior))

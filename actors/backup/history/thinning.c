@@ -29,6 +29,12 @@ thinning_period_ns(uint64_t begin_ns, uint64_t end_ns)
     return 0;
 }
 
+uint64_t
+thinning_term_end_ns(const struct retention *r, uint64_t end_ns)
+{
+    return MAX(end_ns + r->term_ns, r->is_suspended ? r->now_ns + HOUR_NS : 0);
+}
+
 /* Return the end of the hour that every item gets, if there is space. */
 static uint64_t
 first_hour(const struct retention *r, uint64_t end_ns)
@@ -40,7 +46,7 @@ uint64_t
 thinning_of_point(const struct retention *r, uint64_t period_ns, uint64_t end_ns)
 {
     if (period_ns >= DAY_NS)
-        return end_ns + r->term_ns;
+        return thinning_term_end_ns(r, end_ns);
     return period_ns >= HOUR_NS ? end_ns + MIN(2 * DAY_NS, r->term_ns) : first_hour(r, end_ns);
 }
 
@@ -51,7 +57,7 @@ thinning_of_point(const struct retention *r, uint64_t period_ns, uint64_t end_ns
 uint64_t
 thinning_of_version(const struct retention *r, const struct version_facts *f)
 {
-    const uint64_t term_end_ns = f->end_ns + r->term_ns, soon_ns = r->now_ns + HOUR_NS;
+    const uint64_t term_end_ns = thinning_term_end_ns(r, f->end_ns), soon_ns = r->now_ns + HOUR_NS;
     const bool is_day_over = r->now_ns / DAY_NS > f->end_ns / DAY_NS;
     uint64_t until_ns = first_hour(r, f->end_ns);
 
@@ -65,7 +71,7 @@ thinning_of_version(const struct retention *r, const struct version_facts *f)
 uint64_t
 thinning_of_tombstone(const struct retention *r, const struct tombstone_facts *f)
 {
-    const uint64_t term_end_ns = f->end_ns + r->term_ns;
+    const uint64_t term_end_ns = thinning_term_end_ns(r, f->end_ns);
 
     if (f->ends_kept_row || !f->is_passed)
         return r->now_ns + DAY_NS;

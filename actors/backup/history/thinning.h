@@ -39,7 +39,11 @@ struct retention {
     uint64_t term_ns; /* keep_days */
     uint64_t now_ns;
     bool is_full;
+    bool is_suspended; /* a loss is not accepted yet: the term does not end */
 };
+
+/* Return the end of the term of an item. A suspended term ends in an hour at the earliest. */
+uint64_t thinning_term_end_ns(const struct retention *, uint64_t end_ns);
 
 /* Return the longest of day, hour and second that has ended between these times; or 0. */
 uint64_t thinning_period_ns(uint64_t begin_ns, uint64_t end_ns);

@@ -19,6 +19,28 @@ journal_note_restore(struct catalog *catalog)
     catalog_note_number(catalog, RESTORES, catalog_number(catalog, RESTORES) + 1);
 }
 
+uint64_t
+journal_count_restores(struct catalog *catalog)
+{
+    return catalog_number(catalog, RESTORES);
+}
+
+static void
+note_found(void *is_found, const char *name)
+{
+    (void) name;
+    *(bool *) is_found = true;
+}
+
+bool
+journal_has_folder_loss(struct catalog *catalog)
+{
+    bool is_found = false;
+
+    catalog_numbers(catalog, FOLDER_LOSSES, note_found, &is_found);
+    return is_found;
+}
+
 void
 journal_note_left_out(struct catalog *catalog, const char *place_id)
 {

@@ -18,6 +18,8 @@
 #define LOST "lost"                 /* the last position before the last scan that replaces rows */
 #define IMPORTED "adopted"          /* 1: the last import was complete */
 #define CATALOG_LOST "catalog_lost" /* the first seq after the loss; or 0 */
+#define FOLDER_LOSSES \
+    "folder:lost:" /* and a folder's path: the files of a loss that is not accepted */
 
 /* In a cluster; see cluster/node.h, and the message NODE. */
 #define CLUSTER_ID "cluster"
@@ -26,6 +28,9 @@
 #define NODE_VERSION "node/version"
 #define NODE_WAS_MEMBER "node/was_member"
 
+uint64_t journal_count_restores(struct catalog *);
+/* Return true if a watched folder has a large loss that nobody has accepted. */
+bool journal_has_folder_loss(struct catalog *);
 /* Return true if no restore has happened since this backup, or this place id, was accepted. */
 bool journal_is_accepted(struct journal *, const char *backup_or_place);
 /* Return true if the catalog was lost, and the backup has not yet listed its redirected rows. */

@@ -8,6 +8,7 @@
 
 #include "actors/journal/feed/feed_internal.h"
 
+#include "actors/journal/core/numbers.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -130,7 +131,8 @@ limits_send(struct journal *self, unsigned b)
                 .tries = conf->retry_max_retries_per_round,
                 .rounds = conf->retry_quarantine_after_failures,
                 .quarantine_ms = conf->settings.quarantine_ms,
-                .probe_max_ms = conf->settings.breaker_max_ms } },
+                .probe_max_ms = conf->settings.breaker_max_ms,
+                .suspends_expiry = journal_has_folder_loss(self->catalog) } },
         NULL);
 }
 

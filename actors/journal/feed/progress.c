@@ -213,6 +213,7 @@ note_versions(struct version_usage *usage, const struct message_progress *m)
     struct view rest = m->largest;
     struct message sum;
 
+    usage->is_known = true;
     usage->keep_days = m->keep_days;
     usage->set_keep_days = m->set_keep_days;
     usage->bytes = m->versions_bytes;

@@ -69,6 +69,7 @@ struct feed_session {
 enum { LIMIT_IS_PAUSED, LIMIT_BYTES, LIMIT_TIMED_BYTES, LIMIT_FROM, LIMIT_TO, LIMIT_NUMBERS };
 
 struct version_usage {
+    bool is_known; /* the backup has reported since the start */
     uint64_t keep_days, set_keep_days, bytes;
     struct {
         char path[PATH_BYTES_MAX + 1];

@@ -38,7 +38,7 @@ struct collection {
     struct backup_facts backups[BACKUPS_MAX];
     struct report reasons[BACKUPS_MAX], absences[BACKUPS_MAX];
     struct place_facts places[1 + BACKUPS_MAX];
-    struct folder_facts *folders;
+    struct folder_facts folders[FOLDERS_MAX];
     struct unreachable unreachable;
     const char *silent_etcd[ETCD_WATCHED_MAX];
     char excluded[URI_BYTES_MAX + 1], left_out[URI_BYTES_MAX + 1];
@@ -103,7 +103,9 @@ collect_files(struct journal *self, struct collection *all)
     facts->place_count = 1 + self->backup_count;
     for (unsigned place = 0; place < facts->place_count; place++)
         all->places[place] = collect_place(self, place);
-    facts->folders = all->folders = folders_facts(self, &facts->folder_count);
+    facts->folders = all->folders;
+    facts->folder_count = folders_facts(self, all->folders);
+    snapshots_add_facts(self, facts);
 }
 
 static void
@@ -134,7 +136,6 @@ assess(struct journal *self, uint64_t max_lag_ms)
     if (self->leader)
         collect_cluster(self, all);
     health = health_assess(&all->facts);
-    free(all->folders);
     free(all);
     return health;
 }

@@ -10,7 +10,8 @@
  *     backup_state.c   the state and the lag of a backup
  *     coverage.c       files that no backup gets
  *     writable.c       does the primary take writes?
- *     folders.c        the problems of watched folders
+ *     folders.c        watched folders: reports, orders and problems
+ *     snapshots.c      the snapshots of OpenViking's index
  *
  * All work follows a client's request. So an idle server writes nothing for its verdict.
  */
@@ -19,6 +20,7 @@
 
 void journal_health_open(struct journal *, const int *primary_directory);
 void journal_health_close(struct journal *);
+void folders_follow_conf(struct journal *); /* at a start, and with each new configuration */
 void metrics_note_recovered(struct journal *);
 void metrics_note_checkpoint(struct journal *, uint64_t duration_ns);
 uint64_t assessments_answer(struct journal *); /* returns the next due time */
@@ -28,5 +30,7 @@ void on_measure_journal(void *, struct envelope *);
 void on_assess(void *, struct envelope *);
 void on_etcd_state(void *, struct envelope *);
 void on_folder_report(void *, struct envelope *);
+void on_folders_request(void *, struct envelope *);
+void on_snapshot_report(void *, struct envelope *);
 
 #endif

@@ -20,6 +20,10 @@ struct journal_health {
     struct assessment *waiting; /* for the end of a test write */
     struct coverage coverage;
     struct watched_folder *folders;
+    struct {
+        uint64_t alive_until_ms;
+        struct report failure;
+    } snapshots;
     const int *primary_directory; /* as in journal_args */
     uint64_t silent_etcd;         /* as in ETCD_STATE */
     uint64_t recovery_began_ns, recovery_ns;
@@ -45,8 +49,10 @@ bool coverage_find_left_out(struct journal *, char uri[URI_BYTES_MAX + 1], unsig
 void writable_add_facts(struct journal *, struct health_facts *facts);
 
 /* folders.c */
-/* Return the facts of all watched folders. The caller frees the array. */
-struct folder_facts *folders_facts(struct journal *, size_t *count);
+size_t folders_facts(struct journal *, struct folder_facts[FOLDERS_MAX]); /* returns their number */
 void folders_close(struct journal *);
+
+/* snapshots.c */
+void snapshots_add_facts(const struct journal *, struct health_facts *);
 
 #endif

@@ -34,18 +34,6 @@ const struct poptOption folder_options[] = {
     POPT_TABLEEND,
 };
 
-char *const *
-folder_excludes(void)
-{
-    return excludes;
-}
-
-bool
-folder_is_dry_run(void)
-{
-    return is_dry_run;
-}
-
 bool
 folder_has_options(void)
 {

@@ -25,8 +25,6 @@ enum exit_code folder_put(struct knarr *, const char *directory, const char *uri
 /* For a watcher.  folder_send() executes a plan, without progress and counts. */
 struct copy_plan;
 void folder_send(struct copy_plan *, const struct knarr_write_options *);
-char *const *folder_excludes(void);
-bool folder_is_dry_run(void);
 
 enum exit_code folder_get(struct knarr *, const char *uri, const char *directory,
     const struct knarr_read_options *);

@@ -10,6 +10,7 @@
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/restored.h"
+#include "cli/knarr/watch/commands.h"
 #include "client/backups/lag.h"
 
 #include <inttypes.h>
@@ -134,6 +135,7 @@ run_drill(struct call *call)
     const char *words[3] = { call->count > 0 ? call->arguments[0] : NULL };
     struct call offline = { call->command, words, .count = call->count };
     bool has_working_backup = false;
+    enum exit_code flushed;
     struct knarr_result result;
 
     if (options.all)
@@ -144,10 +146,11 @@ run_drill(struct call *call)
         return exec_server(&offline);
     if (!call_connect(call))
         return call->status;
+    flushed = watch_flush(call->knarr, NULL, 0);
     knarr_status(call->knarr, NULL, NULL, warn_if_stuck, NULL, &has_working_backup, &result);
     if (call_end(&result) != EXIT_DONE)
         return EXIT_FAILED;
-    restored.lacks_changes = !has_working_backup;
+    restored.lacks_changes = !has_working_backup || flushed != EXIT_DONE;
     knarr_drill(call->knarr, call->count > 0 ? words[0] : NULL, options.all, restored_show,
         &restored, &result);
     progress_end(&restored.progress);

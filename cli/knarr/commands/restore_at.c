@@ -13,6 +13,7 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
 #include "client/backups/rollback.h"
+#include "client/folder.h"
 #include "conf/conf.h"
 #include "conf/gateway/key_list.h"
 
@@ -24,6 +25,7 @@ struct restore {
     struct call *writer, reader;
     const char *word; /* the last argument: a URI, or the name of a backup */
     struct rollback rollback;
+    struct folders folders;       /* that overlap the restored tree */
     char top[PATH_BYTES_MAX + 1]; /* the named path; or "" */
     bool is_file;                 /* the last path */
     bool is_aborted;              /* the server does not answer any more */
@@ -77,6 +79,37 @@ count_file(struct restore *self, const char *uri, enum rollback_action action)
     progress_add_file(&self->progress);
 }
 
+/* Return true if the path belongs to a watched folder, whose watcher would undo a restore. */
+static bool
+is_watched(const struct restore *self, const char *path)
+{
+    for (size_t i = 0; i < self->folders.count; i++) {
+        char target[PATH_BYTES_MAX + 1];
+
+        if (call_path(self->folders.at[i].uri, target, &(struct report){ CAUSE_NONE, "" }) ==
+                DONE &&
+            (strcmp(path, target) == 0 || path_is_under(view_of(path), view_of(target))))
+            return true;
+    }
+    return false;
+}
+
+/* Print the `get` that puts the earlier files into the folder. `path` may lie inside the folder. */
+static void
+advise_get(const struct folder *folder, const char *uri, const char *path)
+{
+    char target[PATH_BYTES_MAX + 1];
+    const bool is_inside = uri &&
+        call_path(folder->uri, target, &(struct report){ CAUSE_NONE, "" }) == DONE &&
+        path_is_under(view_of(path), view_of(target));
+
+    call_failed(
+        "%s is not restored, because it follows a watched folder. To put the earlier files into "
+        "that folder: knarr get -r '%s' '%s%s' --at '%s'",
+        is_inside ? uri : folder->uri, is_inside ? uri : folder->uri, folder->directory,
+        is_inside ? path + strlen(target) : "", options.at);
+}
+
 static bool
 restore_path(void *context, const struct earlier_entry *earlier)
 {
@@ -84,6 +117,8 @@ restore_path(void *context, const struct earlier_entry *earlier)
     enum rollback_action action = ROLLBACK_UNCHANGED;
     struct knarr_result result;
 
+    if (is_watched(self, earlier->path))
+        return true;
     if (strcmp(self->top, earlier->path) == 0)
         rollback_parents(&self->rollback, self->top);
     if (earlier->entry.is_directory)
@@ -182,6 +217,29 @@ restore_all(struct restore *self, const char *uri)
     is_done(self, &result);
     progress_end(&self->progress);
     return print_summary(self, uri);
+}
+
+/* Restore all files outside of watched folders, and name these folders. */
+static enum exit_code
+restore_unwatched(struct restore *self, const char *uri)
+{
+    char path[PATH_BYTES_MAX + 1] = "";
+    struct knarr_result result;
+    enum exit_code code = EXIT_FAILED;
+
+    if (folders_ask(self->writer->knarr, uri, FOLDER_LIST, &self->folders, &result) != KNARR_DONE)
+        return call_end(&result);
+    if (uri)
+        call_path(uri, path, &(struct report){ CAUSE_NONE, "" });
+    if (!is_watched(self, path))
+        code = past_connect(&self->reader, uri) ? restore_all(self, uri) : self->reader.status;
+    fflush(stdout);
+    for (size_t i = 0; i < self->folders.count; i++) {
+        advise_get(&self->folders.at[i], uri, path);
+        code = EXIT_FAILED;
+    }
+    folders_fini(&self->folders);
+    return code;
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */
@@ -292,7 +350,7 @@ restore_at(struct call *call)
     if (knarr_status(call->knarr, NULL, NULL, try_name, NULL, &self, &result) != KNARR_DONE)
         return call_end(&result);
     uri = self.word ? arguments_uri(self.word) : NULL;
-    code = past_connect(&self.reader, uri) ? restore_all(&self, uri) : self.reader.status;
+    code = restore_unwatched(&self, uri);
     knarr_close(&self.reader.knarr);
     free(uri);
     return code;

@@ -14,6 +14,7 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
+#include "cli/knarr/watch/commands.h"
 #include "cli/knarr/workers/workers.h"
 
 #include <errno.h>
@@ -211,32 +212,74 @@ exec_server(struct call *call)
     return EXIT_FAILED;
 }
 
+static bool
+note_backup(void *name, const struct knarr_backup_status *status)
+{
+    const char **wanted = name;
+
+    if (*wanted && strcmp(*wanted, status->backup) == 0)
+        *wanted = NULL;
+    return true;
+}
+
+/* Find the folder with this directory or URI. A backup with the same name comes first. */
+static const struct folder *
+find_folder(struct knarr *knarr, const char *name, struct folders *folders)
+{
+    struct knarr_result result;
+
+    if (folders_ask(knarr, NULL, FOLDER_LIST, folders, &result) == KNARR_DONE && folders->count > 0)
+        knarr_status(knarr, NULL, NULL, note_backup, NULL, &name, &result);
+    knarr_result_clear(&result);
+    for (size_t i = 0; name && i < folders->count; i++)
+        if (watch_is_named(name, folders->at[i].directory, folders->at[i].uri))
+            return &folders->at[i];
+    return NULL;
+}
+
+static enum exit_code
+accept_backup(struct knarr *knarr, const char *name, bool is_forced)
+{
+    struct knarr_result result;
+
+    if (knarr_accept(knarr, name, is_forced, &result) == KNARR_DONE)
+        text_line(stdout,
+            "Accepted '%s'. The backup now gets the files that it lacks; see knarr status.", name);
+    return call_end(&result);
+}
+
 /*
- * Accept a new disk or bucket.  A running server accepts a backup itself.  The server's program
- * handles the primary, and all places without a server.
+ * Accept a new disk or bucket, or the losses of a folder.  A running server accepts a backup itself.
+ * The server's program handles the primary, and all places without a server.
  */
 static enum exit_code
 run_accept(struct call *call)
 {
-    struct knarr_result result;
+    struct folders folders = { NULL, 0 };
+    const struct folder *folder;
     const char *name = NULL;
-    bool is_forced = false;
+    bool is_forced = false, is_confirmed = false;
+    enum exit_code code;
 
     for (int i = 0; i < call->count; i++)
         if (strcmp(call->arguments[i], "--force") == 0)
             is_forced = true;
+        else if (strcmp(call->arguments[i], "--yes") == 0)
+            is_confirmed = true;
         else
             name = call->arguments[i];
-    if (!name || call->count != 1 + is_forced)
-        return call_usage(call, "accept takes the name of a backup, or 'primary'");
-    if (strcmp(name, "primary") == 0 || !call_has_server())
+    if (!name || call->count != 1 + is_forced + is_confirmed)
+        return call_usage(call,
+            "accept takes the name of a backup, 'primary', or a watched folder");
+    if (!is_confirmed && !strchr(name, '/') && (strcmp(name, "primary") == 0 || !call_has_server()))
         return exec_server(call);
     if (!call_connect(call))
         return call->status;
-    if (knarr_accept(call->knarr, name, is_forced, &result) == KNARR_DONE)
-        text_line(stdout,
-            "Accepted '%s'. The backup now gets the files that it lacks; see knarr status.", name);
-    return call_end(&result);
+    folder = find_folder(call->knarr, name, &folders);
+    code = folder ? watch_accept(call->knarr, folder, is_confirmed)
+                  : accept_backup(call->knarr, name, is_forced);
+    folders_fini(&folders);
+    return code;
 }
 
 static void
@@ -326,8 +369,8 @@ const struct command server_commands[] = {
     { "notify test", "", "Send a test message to notify_url.", no_options, 0, -1, exec_server },
     { "export", "", "Prepare the workspace for OpenViking of any version; stop the server first.",
         no_options, 0, 0, exec_server },
-    { "accept", "NAME|primary [--force]",
-        "Use a new or changed disk or bucket for a backup or the primary; deletes nothing.",
+    { "accept", "NAME|primary [--force] | DIR [--yes]",
+        "Use a new or changed disk or bucket; or list and accept the losses of a watched folder.",
         no_options, 0, -1, run_accept },
     { "backup add disk", "NEW DIR", "Add a backup in a new or empty directory on another disk.",
         add_disk_options, 2, 2, run_add_disk },
@@ -335,6 +378,8 @@ const struct command server_commands[] = {
         run_add_s3 },
     { "backup add region", "NEW", "Add a backup on another machine, and print its invitation.",
         add_region_options, 1, 1, run_add_region },
+    { "backup list", "", "Print the backups of ov.conf: place, days of versions, encryption.",
+        json_option, 0, 0, run_list_backups },
     { "backup remove", "NAME", "Stop using a backup; deletes no file there.", remove_backup_options,
         1, 1, run_remove_backup },
     { "backup rename", "OLD NEW", "Record the new name of a backup; stop the server first.",

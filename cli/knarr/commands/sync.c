@@ -1,5 +1,6 @@
 /* sync - the state of the backups, their limits, and waiting for them. */
 
+#include "base/clock.h"
 #include "base/health/assess.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
@@ -11,7 +12,7 @@
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/status.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarr/watch/watcher.h"
+#include "cli/knarr/watch/commands.h"
 #include "client/backups/health.h"
 #include "client/pages.h"
 #include "transport/limit.h"
@@ -20,6 +21,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { POLL_MS = 500 };
 
@@ -222,7 +224,10 @@ print_status(struct call *call)
         return call->status;
     if (health_fetch(call->knarr, 0, &status.health, &result) != KNARR_DONE)
         return call_end(&result);
-    knarr_result_clear(&result);
+    if (folders_ask(call->knarr, NULL, FOLDER_LIST, &status.folders, &result) != KNARR_DONE) {
+        health_fini(&status.health);
+        return call_end(&result);
+    }
     find_path(uri, path);
     knarr_status(call->knarr, uri, options.json ? status_primary_json : NULL,
         options.json ? status_backup_json : status_backup,
@@ -232,6 +237,7 @@ print_status(struct call *call)
     else
         status_end(&status, result.outcome == KNARR_DONE);
     health_fini(&status.health);
+    folders_fini(&status.folders);
     return call_end(&result);
 }
 
@@ -310,7 +316,9 @@ run_wait(struct call *call)
 {
     const char *what = first_argument(call);
     bool is_seq = what && *what && strspn(what, "0123456789") == strlen(what);
+    const uint64_t began_ms = clock_ms();
     uint64_t seq = 0, timeout_ms;
+    enum exit_code flushed, code;
     struct knarr_result result;
 
     if ((is_seq && !option_number(call, "SEQ", what, 0, &seq)) ||
@@ -324,9 +332,13 @@ run_wait(struct call *call)
     call->delay = (struct delay){ seq, is_seq ? NULL : what, options.on, true };
     if (!call_connect(call))
         return call->status;
+    flushed = is_seq ? EXIT_DONE : watch_flush(call->knarr, what, timeout_ms);
+    if (timeout_ms > 0)
+        timeout_ms -= MIN(clock_ms() - began_ms, timeout_ms - 1);
     knarr_sync_wait(call->knarr, seq, is_seq ? NULL : what, options.on, timeout_ms, &result);
     delay_end();
-    return receipt_end(what ? what : "", &result);
+    code = receipt_end(what ? what : "", &result);
+    return code == EXIT_DONE ? flushed : code;
 }
 
 static const struct poptOption status_options[] = {
@@ -367,8 +379,6 @@ const struct command sync_commands[] = {
     { "sync resume", "NAME", "End the pause of a backup.", pause_options, 1, 1, run_resume },
     { "sync limit", "NAME [RATE|off]", "Set or print the rate of a backup, in bytes a second: 10M.",
         limit_options, 1, 2, run_limit },
-    { "sync confirm", "URI", "Confirm that a watched folder has lost files on purpose.",
-        pause_options, 1, 1, watch_confirm },
     { "system backend sync-status", "URI", "The same as sync status.", json_option, 1, 1,
         run_status },
     { "system backend sync-retry", "URI", "The same as sync retry.", retry_options, 1, 1,

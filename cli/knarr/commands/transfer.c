@@ -15,7 +15,6 @@
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/copy/symlink.h"
 #include "cli/knarr/line/several.h"
-#include "cli/knarr/watch/watcher.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -91,25 +90,11 @@ run_put(struct call *call)
 }
 
 static enum exit_code
-run_watch(struct call *call)
-{
-    char *uri = uri_for(call->arguments[1], call->arguments[0]);
-    const enum exit_code code = watch_run(call, uri);
-
-    free(uri);
-    return code;
-}
-
-static enum exit_code
 run_import(struct call *call)
 {
     const char *directory = call->arguments[0];
     struct stat about;
 
-    if (options.watch)
-        return run_watch(call);
-    if (options.no_delete)
-        return call_usage(call, "--no-delete needs --watch");
     if (stat(directory, &about) != 0)
         return call_failed("%s cannot be read: %s", directory, strerror(errno));
     if (!S_ISDIR(about.st_mode))
@@ -219,11 +204,6 @@ static const struct poptOption put_options[] = {
 };
 
 static const struct poptOption import_options[] = {
-    { "watch", 0, POPT_ARG_NONE, &options.watch, 0, "keep running, and send each change", NULL },
-    { "no-delete", 0, POPT_ARG_NONE, &options.no_delete, 0,
-        "with --watch: keep the files that the directory lacks", NULL },
-    /* The process number of the server that runs this watcher. */
-    { "parent", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.parent, 0, NULL, NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) folder_options, 0, NULL, NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) change_options, 0, NULL, NULL },
     POPT_TABLEEND,

@@ -5,6 +5,7 @@
 #include "base/system/program.h"
 #include "cli/knarr/config/revision.h"
 #include "cli/knarr/options.h"
+#include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarr/workers/workers.h"
 #include "conf/changes.h"
@@ -219,6 +220,61 @@ run_add_region(struct call *call)
     if (revision_apply(&revision))
         revision.code = run_worker_invite(call);
     return revision_end(&revision);
+}
+
+static void
+print_backup_json(const struct conf *conf, const struct conf_backend *backup, struct json *json)
+{
+    json_open(json, NULL, '{');
+    json_text(json, "name", backup->name);
+    json_text(json, "backend", backup->kind);
+    json_text(json, "place", backup_has_worker(backup) ? "" : backup->place);
+    if (backup_has_worker(backup))
+        json_nothing(json, "keep_days");
+    else
+        json_number(json, "keep_days", backup->keep_days);
+    json_flag(json, "encrypted", conf->encrypts && backup->is_encrypted);
+    json_close(json, '}');
+}
+
+/* Only a worker knows its directory and its term. */
+static void
+print_backup(const struct conf *conf, const struct conf_backend *backup)
+{
+    char days[TEXT_FIELD_BYTES];
+
+    text_line(stdout, "%-12s %-8s %9s  %-10s %s", backup->name, backup->kind,
+        backup_has_worker(backup) ? "-" : text_count(backup->keep_days, days),
+        conf->encrypts && backup->is_encrypted ? "yes" : "no",
+        backup_has_worker(backup) ? "at a worker; see knarr worker list" : backup->place);
+}
+
+enum exit_code
+run_list_backups(struct call *call)
+{
+    struct conf *conf = call_conf(true);
+    struct json json = { stdout, false };
+
+    (void) call;
+    if (!conf)
+        return EXIT_USAGE;
+    if (options.json)
+        json_open(&json, NULL, '[');
+    else if (conf->backup_count == 0)
+        puts("There is no backup. To add a backup: knarr backup add disk NAME DIRECTORY");
+    else
+        puts("BACKUP       BACKEND  KEEP DAYS  ENCRYPTED  PLACE");
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (options.json && !conf->backups[b].is_standby)
+            print_backup_json(conf, &conf->backups[b], &json);
+        else if (!conf->backups[b].is_standby)
+            print_backup(conf, &conf->backups[b]);
+    if (options.json) {
+        json_close(&json, ']');
+        json_end(&json);
+    }
+    conf_free(&conf);
+    return EXIT_DONE;
 }
 
 static bool

@@ -1,5 +1,5 @@
 /*
- * config - the commands that edit ov.conf: backup add, backup remove, config set and config unset.
+ * config - the commands for ov.conf: backup add, backup list, backup remove, config set and config unset.
  */
 
 #ifndef KNARR_CLI_KNARR_CONFIG_CONFIG_H
@@ -13,6 +13,7 @@ extern const struct poptOption add_disk_options[], add_s3_options[], add_region_
 enum exit_code run_add_disk(struct call *);
 enum exit_code run_add_s3(struct call *);
 enum exit_code run_add_region(struct call *);
+enum exit_code run_list_backups(struct call *);
 enum exit_code run_remove_backup(struct call *);
 enum exit_code run_config_set(struct call *);
 enum exit_code run_config_unset(struct call *);

@@ -10,6 +10,7 @@
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/overwrite.h"
+#include "transport/folder.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -395,9 +396,14 @@ compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *
     /* For the server, mode 0 means the default. */
     const bool can_set_mode = !item->is_link && (item->mode != 0 || !self->is_upload);
     enum copy_action action = overwrite_for_copy(facts);
+    const bool may_be_equal = facts.source == facts.target && facts.has_same_size &&
+        (action == COPY_REPLACE_IF_DIFFERENT || (action == COPY_REPLACE && self->is_guarded));
+    const bool is_equal = may_be_equal && is_same_content(self, item, there);
 
     if (action == COPY_REPLACE_IF_DIFFERENT)
-        action = is_same_content(self, item, there) ? COPY_KEEP : COPY_REPLACE;
+        action = is_equal ? COPY_KEEP : COPY_REPLACE;
+    item->destroys = action == COPY_BLOCKED || (action == COPY_REPLACE && !is_equal);
+    item->target_mtime_ns = there ? there->mtime_ns : 0;
     item->needs_copy = action != COPY_KEEP;
     item->is_blocked = action == COPY_BLOCKED;
     item->has_other_time = !facts.has_same_time;
@@ -631,13 +637,32 @@ copy_ignores(struct copy_plan *self, const struct copy_item *item)
         leaves_out(self, item);
 }
 
+static bool
+reserve_space(struct copy_plan *self, const struct copy_item *item)
+{
+    const uint64_t size = item->needs_copy && !item->is_directory ? item->size : 0;
+
+    if (size > self->free_bytes) {
+        self->code = call_failed("%s/%s: the primary's disk has no space beyond the last %d %%",
+            self->directory, item->path, FOLDER_FREE_PERCENT);
+        return false;
+    }
+    self->free_bytes -= size;
+    return true;
+}
+
 void
 copy_plan_item(struct copy_plan *self, struct copy_item *item)
 {
     struct copy_item there = { .path = item->path }, work;
 
+    item->is_new = true;
     compare(self, item, copy_stat_remote(self, &there) ? &there : NULL);
     free(there.hash);
+    if (item->is_blocked || (item->destroys && self->is_guarded))
+        return;
+    if (self->code != EXIT_DONE || !reserve_space(self, item))
+        return;
     work = *item;
     work.path = memory_print("%s", item->path);
     work.has_other_time = false; /* would cost a change for each directory */
@@ -645,20 +670,21 @@ copy_plan_item(struct copy_plan *self, struct copy_item *item)
     items_add(&self->items, work);
 }
 
-bool
+void
 copy_list_differences(struct copy_plan *self, const struct copy_item *directory,
     copy_differs *differs, void *context)
 {
     struct copy_items source = { NULL, 0, 0 }, target = { NULL, 0, 0 };
     const bool is_complete =
         list_sorted(self, true, directory, &source) && list_sorted(self, false, directory, &target);
-    const bool is_emptied = is_complete && source.count == 0 && target.count > 0;
 
     self->reads_no_files = true;
     for (size_t i = 0; i < source.count && is_complete; i++) {
         struct copy_item *item = &source.at[i];
 
+        item->is_new = true;
         compare(self, item, items_find(&target, item));
+        self->files += !item->is_directory && !is_excluded(self, item);
         if (item->is_directory || item->needs_copy || item->has_other_mode)
             differs(context, item, false);
     }
@@ -668,5 +694,4 @@ copy_list_differences(struct copy_plan *self, const struct copy_item *directory,
             differs(context, &target.at[i], true);
     items_fini(&source);
     items_fini(&target);
-    return is_emptied;
 }

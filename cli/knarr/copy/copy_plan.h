@@ -24,9 +24,10 @@ struct copy_item {
     char *path;    /* below the top; "" for the top */
     size_t parent; /* index of the directory */
     uint64_t size, mtime_ns;
-    uint64_t stamp; /* of a local file */
-    char *hash;     /* of a file on the server, during the comparison */
-    uint32_t mode;  /* permission bits */
+    uint64_t target_mtime_ns; /* of an existing target */
+    uint64_t stamp;           /* of a local file */
+    char *hash;               /* of a file on the server, during the comparison */
+    uint32_t mode;            /* permission bits */
     bool is_directory;
     bool is_link;       /* symbolic; counts as a file */
     bool replaces_link; /* the target has a link */
@@ -34,6 +35,7 @@ struct copy_item {
     bool needs_copy;    /* create the directory, or copy the file */
     bool is_new;        /* the listing of the target lacks the name */
     bool is_blocked;    /* the target has a file instead of the directory, or the reverse */
+    bool destroys;      /* the copy would replace other content, or is blocked. See `is_guarded` */
     bool has_grown;     /* the target has a shorter file */
     bool has_other_mode;
     bool has_other_time;   /* a directory: now, or after the work on its entries */
@@ -62,6 +64,8 @@ struct copy_plan {
     struct progress progress;
     enum exit_code code;
     bool reads_no_files; /* a file that the cache lacks is not read, and counts as different */
+    bool is_guarded;     /* for a watcher: skip a copy that would destroy other content */
+    uint64_t free_bytes; /* for a watcher: the server takes no more content than this */
     bool is_aborted;     /* the server is gone, or a top cannot be used */
 };
 
@@ -80,15 +84,14 @@ void copy_plan_tops(struct copy_plan *);
 bool copy_stat_local(struct copy_plan *, struct copy_item *);
 bool copy_stat_remote(struct copy_plan *, struct copy_item *); /* the caller frees `hash` */
 bool copy_ignores(struct copy_plan *, const struct copy_item *);
-/* Compare a local item without its entries, and add the work. */
+/* Compare a local item without its entries, and add the work. A blocked item gets no work. */
 void copy_plan_item(struct copy_plan *, struct copy_item *);
 /*
  * Names the entries of a directory that need a full comparison, and all subdirectories. `is_extra`:
- * only the server has the entry. Reads no file. True: the directory is empty here, but not on the
- * server.
+ * only the server has the entry. Reads no file, and adds the local files to `files`.
  */
 typedef void copy_differs(void *context, const struct copy_item *, bool is_extra);
-bool copy_list_differences(struct copy_plan *, const struct copy_item *directory, copy_differs *,
+void copy_list_differences(struct copy_plan *, const struct copy_item *directory, copy_differs *,
     void *context);
 
 /* Return the local path and the URI of an item.  The caller frees the result. */

@@ -1,6 +1,7 @@
 #include "cli/knarr/output/status.h"
 
 #include "base/memory.h"
+#include "cli/knarr/output/folders.h"
 #include "cli/knarr/output/health.h"
 #include "cli/knarr/output/text.h"
 
@@ -137,6 +138,10 @@ status_end(struct status *self, bool is_done)
 {
     if (is_done && self->has_begun)
         putchar('\n');
+    if (is_done && self->folders.count > 0) {
+        folders_print(&self->folders);
+        putchar('\n');
+    }
     if (is_done)
         health_print_list(&self->health);
     free(self->current);

@@ -10,6 +10,7 @@
 
 #include "base/health/health.h"
 #include "cli/knarr/output/json.h"
+#include "client/folder.h"
 #include "client/knarr.h"
 
 /* A backup that does not get the path; kept until the end of the path's JSON. */
@@ -29,6 +30,7 @@ struct status {
     size_t excluded_count;
     uint64_t paths, pending;
     struct health health;
+    struct folders folders;
 };
 
 bool status_backup(void *status, const struct knarr_backup_status *);

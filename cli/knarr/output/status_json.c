@@ -12,6 +12,7 @@
 #include "cli/knarr/output/status.h"
 
 #include "base/memory.h"
+#include "cli/knarr/output/folders.h"
 #include "cli/knarr/output/health.h"
 #include "client/backups/lag.h"
 
@@ -237,6 +238,7 @@ status_end_json(struct status *self, bool is_done)
     json_close(&self->json, ']');
     json_number(&self->json, "entry_count", self->paths);
     json_number(&self->json, "pending_target_count", self->pending);
+    folders_print_json(&self->folders, &self->json, "folders");
     health_print_json(&self->health, &self->json, "health");
     json_close(&self->json, '}');
     json_end(&self->json);

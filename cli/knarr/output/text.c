@@ -118,11 +118,13 @@ enum colour { NONE = 0, RED = 31, GREEN = 32, YELLOW = 33 }; /* SGR codes of ECM
 
 static const struct {
     enum colour colour;
-    const char *states[8];
+    const char *states[12];
 } meanings[] = {
-    { GREEN, { "idle", "in sync", "acked", "OK", "PASS" } },
-    { YELLOW, { "filling", "syncing", "behind", "paused", "away", "pending", "WARN" } },
-    { RED, { "stalled", "down", "failing", "failed", "NOT WELL", "FAIL" } },
+    { GREEN, { "idle", "watching", "in sync", "acked", "OK", "PASS" } },
+    { YELLOW,
+        { "filling", "syncing", "behind", "paused", "away", "pending", "starting", "comparing",
+            "WARN" } },
+    { RED, { "stalled", "down", "failing", "failed", "held", "stopped", "NOT WELL", "FAIL" } },
 };
 
 static enum colour

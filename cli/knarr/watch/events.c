@@ -5,7 +5,6 @@
  * however fast a tree grows.
  */
 
-#include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/path.h"
@@ -18,8 +17,6 @@
 #include <sys/inotify.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
-
-enum { OPEN_MS = 3000, OPEN_BYTES_PER_MS = 10000 }; /* the delay for a file that stays open */
 
 struct watched_directory {
     UT_hash_handle hh;
@@ -130,21 +127,28 @@ next_event(const struct inotify_event *event)
 
 /* Return true if the server may repeat the local rename of a file. */
 static bool
-may_move_file(struct copy_plan *plan, char *from, char *to)
+may_move_file(struct watcher *self, char *from, char *to)
 {
+    struct copy_plan *plan = &self->plan;
     struct copy_item here = { .path = to }, source = { .path = from }, target = { .path = to };
     struct rename_facts facts;
     enum rename_action action;
-    bool may_move;
+    bool is_free, may_move;
 
+    if (guard_covers(self, from) || guard_covers(self, to))
+        return false;
     facts.has_moved_locally = !copy_stat_local(plan, &source) && copy_stat_local(plan, &here);
     facts.is_stored =
         facts.has_moved_locally && copy_stat_remote(plan, &source) && !source.is_directory;
     facts.is_stored_complete =
         source.size == here.size && mtime_is_near(source.mtime_ns, here.mtime_ns);
     action = overwrite_for_rename(facts);
-    may_move = action == RENAME_AND_REPLACE ||
-        (action == RENAME_IF_TARGET_IS_FREE && !copy_stat_remote(plan, &target));
+    is_free = action != RENAME_SKIP && !copy_stat_remote(plan, &target);
+    may_move = action == RENAME_AND_REPLACE || is_free;
+    if (may_move && !is_free) {
+        here.target_mtime_ns = target.mtime_ns;
+        losses_note_replaced(self, &here);
+    }
     free(source.hash);
     free(target.hash);
     return may_move;
@@ -169,8 +173,10 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
     work_cancel(self, from);
     if (source.is_directory)
         move_watches(self, from, stays ? target.path : NULL);
+    if (stays && source.is_directory)
+        guard_suspect(self, target.path);
     if (stays && !self->plan.is_aborted &&
-        (source.is_directory || may_move_file(&self->plan, from, target.path))) {
+        (source.is_directory || may_move_file(self, from, target.path))) {
         char *old = copy_uri(&self->plan, &source), *new = copy_uri(&self->plan, &target);
         struct knarr_result result;
 
@@ -183,43 +189,25 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
     free(target.path);
 }
 
-/*
- * Schedule a file that is being written.  The end of the writes is a better moment, but a log or a
- * database is never closed.
- */
-static void
-note_write(struct watcher *self, char *path)
+static enum file_event
+file_event_of(uint32_t mask)
 {
-    struct watch_job *job = job_find(self->paths[URGENT], path);
-    struct copy_item item = { .path = path };
-
-    if (job && job->is_open)
-        job_drop(&self->paths[URGENT], job);
-    job = job_add(&self->later, path);
-    if (job->due_ms > 0)
-        return;
-    copy_stat_local(&self->plan, &item);
-    job->due_ms = clock_ms() + OPEN_MS + item.size / OPEN_BYTES_PER_MS;
+    if (mask & IN_MODIFY)
+        return FILE_WRITTEN;
+    return mask & IN_CREATE ? FILE_CREATED : FILE_SETTLED;
 }
 
 static void
 take_named(struct watcher *self, char *path, const struct inotify_event *event, const void *end)
 {
-    struct watch_job *job = job_find(self->later, path);
-
     if (strcmp(event->name, INTERNAL_PREFIX "-place") == 0)
         self->identity = 0; /* a watched directory has become a backup */
-    if (event->mask & IN_MODIFY) {
-        note_write(self, path);
-        return;
-    }
-    if (job && !job->reason)
-        job_drop(&self->later, job);
     if (event->mask & IN_MOVED_FROM)
         follow_rename(self, path, event, end);
-    job = job_add(&self->paths[URGENT], path);
-    job->is_open = (event->mask & (IN_CREATE | IN_ISDIR)) == IN_CREATE;
-    job->is_deep |= !(event->mask & IN_ATTRIB);
+    if (event->mask & IN_ISDIR)
+        job_add(&self->paths[URGENT], path)->is_deep |= !(event->mask & IN_ATTRIB);
+    else
+        pace_note_event(self, path, file_event_of(event->mask));
 }
 
 static void

@@ -8,22 +8,24 @@
 #include "cli/knarr/commands/folder.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
-#include "client/folder.h"
-#include "transport/folder.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <linux/magic.h>
 #include <mntent.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 enum {
-    DEBOUNCE_MS = 50,      /* after an event, so that the steps of one save arrive together */
-    COMPARE_MS = 86400000, /* for changes without events, such as writes through mmap() */
+    DEBOUNCE_MS = 50,    /* after an event, so that the steps of one save arrive together */
+    COMPARE_MS = DAY_MS, /* for changes without events, such as writes through mmap() */
     POLL_COMPARE_MS = 60000,
     RECONNECT_MS = 500,
     STOP_S = 3,
@@ -33,18 +35,28 @@ static volatile sig_atomic_t is_stopping;
 
 /* ---- the top --------------------------------------------------------------------------------- */
 
-/* Count the mounts above and below the top. */
-static void
-count_mounts(struct watcher *self)
+static uint64_t
+hash_of(const char *path)
 {
-    self->mounts = 0;
+    return XXH3_64bits(path, strlen(path));
+}
+
+/*
+ * Hash the top's path with the mount points above and below the top. Device and inode numbers change
+ * with a reboot, and so are left out. The result is never 0, and fits into the catalog.
+ */
+static void
+read_mounts(struct watcher *self)
+{
+    uint64_t sum = 3 * hash_of(self->top);
+
     rewind(self->mount_table);
     for (const struct mntent *mount = getmntent(self->mount_table); mount;
          mount = getmntent(self->mount_table))
-        self->mounts += watch_is_within(mount->mnt_dir, self->top) ||
-            watch_is_within(self->top, mount->mnt_dir);
-    if (self->mounts > self->most_mounts)
-        self->most_mounts = self->mounts;
+        if (watch_is_within(mount->mnt_dir, self->top) ||
+            watch_is_within(self->top, mount->mnt_dir))
+            sum += hash_of(mount->mnt_dir);
+    self->source = sum >> 2 | UINT64_C(1) << 62;
 }
 
 static uint64_t
@@ -53,8 +65,18 @@ identity_of(const struct watcher *self)
     struct stat found;
 
     return fstat(self->plan.top_fd, &found) == 0
-        ? (found.st_ino * 1000003 + found.st_dev) * 1009 + self->mounts
+        ? (found.st_ino * 1000003 + found.st_dev) * 1009 + self->source
         : 0;
+}
+
+bool
+watch_has_same_mounts(struct watcher *self)
+{
+    if (poll(&(struct pollfd){ fileno(self->mount_table), POLLPRI, 0 }, 1, 0) > 0)
+        read_mounts(self);
+    if (self->identity != identity_of(self))
+        self->identity = 0;
+    return self->identity != 0;
 }
 
 /*
@@ -69,21 +91,19 @@ follow_top(struct watcher *self)
 
     plan->top_fd = nofollow_open_top(self->named);
     error = plan->top_fd < 0 ? errno : 0;
-    if (poll(&(struct pollfd){ fileno(self->mount_table), POLLPRI, 0 }, 1, 0) > 0)
-        count_mounts(self);
-    if (self->identity != 0 && self->identity == identity_of(self))
+    if (watch_has_same_mounts(self))
         return true;
     work_close(self);
     events_close(self);
     self->identity = self->compare_ms = 0;
-    self->is_comparing = self->has_compared = false;
+    self->is_comparing = self->has_compared = self->is_accepting = false;
     errno = error;
     if (error == ELOOP) {
         plan->code = call_failed("%s leads through a symbolic link of another user (remove the "
                                  "link, or name the real directory)",
             self->named);
     } else if (!error && realpath(self->named, self->top)) {
-        count_mounts(self);
+        read_mounts(self);
         copy_plan_tops(plan);
         folder_send(plan, &watch_write_options);
     } else {
@@ -109,21 +129,13 @@ is_on_network(const char *path)
     return type == NFS_SUPER_MAGIC || type == CIFS_SUPER_MAGIC || type == SMB2_SUPER_MAGIC;
 }
 
-static bool
-has_background_work(const struct watcher *self)
-{
-    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
-        if (lane->path && lane->priority == BACKGROUND)
-            return true;
-    return self->paths[BACKGROUND] || self->listings[BACKGROUND] || self->large[BACKGROUND];
-}
-
 static void
 schedule_comparison(struct watcher *self)
 {
     const uint64_t now_ms = clock_ms();
 
-    if (self->is_comparing && !has_background_work(self)) {
+    if (self->is_comparing && work_is_done(self, BACKGROUND)) {
+        losses_note_comparison(self, self->plan.files);
         hash_cache_save(&self->plan.hashes);
         bytes_free(&self->plan.hashes.earlier);
         hash_cache_merge(&self->plan.hashes);
@@ -141,6 +153,7 @@ schedule_comparison(struct watcher *self)
     self->compare_ms = now_ms + (is_on_network(self->top) ? POLL_COMPARE_MS : COMPARE_MS);
     self->is_comparing = true;
     self->has_dropped = false;
+    self->plan.files = 0;
     hash_cache_merge(&self->plan.hashes);
     events_open(self);
     job_add(&self->listings[BACKGROUND], "");
@@ -148,69 +161,70 @@ schedule_comparison(struct watcher *self)
 
 /* ---- reports --------------------------------------------------------------------------------- */
 
-static const struct folder_trouble no_trouble;
-
+/* Return true if only waiting, failed and held paths are unsent. */
 static bool
-send_report(struct knarr *knarr, const char *uri, enum folder_action action,
-    struct folder_trouble trouble, struct message_known_folder *known)
+is_idle(const struct watcher *self)
 {
-    struct knarr_result result;
-
-    folder_send_report(knarr, uri, action, trouble, known, &result);
-    return call_end(&result) == EXIT_DONE;
+    return self->has_compared && !self->is_comparing && self->compare_ms > 0 &&
+        work_is_done(self, URGENT) && work_is_done(self, BACKGROUND);
 }
 
-/* Describe the unconfirmed loss; or return NULL. */
-static const char *
-describe_loss(const struct watcher *self)
+/* Count the failed paths that a retry has confirmed, and find the first. */
+static size_t
+count_failed(const struct watcher *self, const struct watch_job **first)
 {
-    if (self->mounts < self->most_mounts)
-        return "has lost a mounted disk";
-    if (self->is_emptied)
-        return "is empty";
-    if (self->is_held && self->is_first)
-        return "lacks files that the server has";
-    return self->is_held ? "has lost many files, or all files of a directory" : NULL;
+    size_t count = 0;
+
+    for (const struct watch_job *job = self->failed; job; job = job->hh.next)
+        if (job->failures > (job->gets_silent_retry ? 1 : 0) && count++ == 0)
+            *first = job;
+    return count;
 }
 
-/* Return the worst problem of the folder. */
-static struct folder_trouble
-describe(const struct watcher *self)
+/* Write the worst problem of the folder, and return its code; HEALTH_CODES: the folder is well. */
+static enum health_code
+describe(const struct watcher *self, const struct message_folder_report *m,
+    char text[FOLDER_TROUBLE_BYTES])
 {
-    const char *loss = describe_loss(self);
     const struct watch_job *first = NULL;
-    size_t failed = 0;
+    const size_t failed = count_failed(self, &first);
 
-    for (const struct watch_job *job = self->later; job; job = job->hh.next)
-        if (job->failures > (job->gets_silent_retry ? 1 : 0) && failed++ == 0)
-            first = job;
-    if (*self->unusable.text)
-        return folder_trouble_of(HEALTH_FOLDER_UNREADABLE, "%s", self->unusable.text);
-    if (loss)
-        return folder_trouble_of(HEALTH_FOLDER_LOST_FILES, "%s %s%s%.100s; nothing is removed",
-            self->named, loss, self->lost ? ", such as " : "", self->lost ? self->lost->path : "");
-    if (first)
-        return folder_trouble_of(HEALTH_FOLDER_FAILING, "%zu %s not sent: %s", failed,
+    if (*self->unusable.text) {
+        snprintf(text, FOLDER_TROUBLE_BYTES, "%s", self->unusable.text);
+        return HEALTH_FOLDER_UNREADABLE;
+    }
+    if (m->held > 0) {
+        snprintf(text, FOLDER_TROUBLE_BYTES,
+            "%.300s is new, restored, empty or without its disk. The server keeps %" PRIu64
+            " %s that the folder lacks or has with other content, such as %.*s",
+            self->named, m->held, m->held == 1 ? "path" : "paths",
+            (int) MIN(strcspn(m->held_paths.at, "\n"), 200), m->held_paths.at);
+        return HEALTH_FOLDER_DIFFERS;
+    }
+    if (first) {
+        snprintf(text, FOLDER_TROUBLE_BYTES, "%zu %s not sent: %s", failed,
             failed == 1 ? "path is" : "paths are", first->reason);
-    if (self->lacks_watches)
-        return folder_trouble_of(HEALTH_FOLDER_POLLED, "%s is compared only once a minute",
-            self->named);
-    if (!self->has_compared)
-        return folder_trouble_of(HEALTH_FOLDER_COMPARING, "the comparison is under way");
-    return no_trouble;
+        return HEALTH_FOLDER_FAILING;
+    }
+    if (self->lacks_watches) {
+        snprintf(text, FOLDER_TROUBLE_BYTES, "%.600s is compared only once a minute", self->named);
+        return HEALTH_FOLDER_POLLED;
+    }
+    strcpy(text, self->has_compared ? "" : "the comparison is under way");
+    return self->has_compared ? HEALTH_CODES : HEALTH_FOLDER_COMPARING;
 }
 
 /* Print the state of the watcher, if the state has changed. */
 static void
-log_state(struct watcher *self, const struct folder_trouble *trouble)
+log_state(struct watcher *self, enum health_code code, const char *trouble)
 {
-    const bool is_well = !self->plan.is_aborted && !*trouble->text;
-    char *remedy = health_remedy(trouble->code, self->plan.uri), *state;
+    const bool is_well = !self->plan.is_aborted && !*trouble;
+    char *remedy = *trouble ? health_remedy(code, self->plan.uri) : NULL, *state;
 
     if (self->plan.is_aborted)
         state = memory_print("%s", self->error.text);
     else
-        state = is_well ? memory_print("watching") : memory_print("%s (%s)", trouble->text, remedy);
+        state = is_well ? memory_print("watching") : memory_print("%s (%s)", trouble, remedy);
     if (!self->last_logged || strcmp(state, self->last_logged) != 0)
         text_line(stderr, "%sknarr: %s: %s", log_priority(is_well ? LEVEL_INFO : LEVEL_WARN),
             self->plan.uri, state);
@@ -219,91 +233,143 @@ log_state(struct watcher *self, const struct folder_trouble *trouble)
     free(remedy);
 }
 
-static void
-report(struct watcher *self)
+static bool
+has_same_settings(const struct folder *one, const struct folder *other)
 {
-    const struct folder_trouble trouble = describe(self);
-    struct message_known_folder known;
+    size_t i = 0;
 
-    self->plan.is_aborted = !send_report(self->plan.knarr, self->plan.uri,
-        self->is_held ? FOLDER_HOLDS : FOLDER_RUNS, trouble, &known);
-    self->report_ms = clock_ms() + (self->plan.is_aborted ? RECONNECT_MS : FOLDER_REPORT_MS);
-    log_state(self, &trouble);
-    if (known.is_new) { /* the server may come from a restore */
-        self->compare_ms = 0;
-        self->is_first |= known.is_first && !options.no_delete;
-    }
-    if (known.is_confirmed && self->identity != 0) {
-        if (self->is_held)
-            guard_release(self);
-        self->is_emptied = false;
-        self->most_mounts = self->mounts;
-        self->report_ms = 0;
-    }
+    while (
+        one->excludes[i] && other->excludes[i] && strcmp(one->excludes[i], other->excludes[i]) == 0)
+        i++;
+    return !one->excludes[i] && !other->excludes[i] &&
+        strcmp(one->directory, other->directory) == 0 &&
+        one->state.is_external == other->state.is_external;
 }
 
-enum exit_code
-watch_confirm(struct call *call)
+/* Send all waiting and failed files now. Without events, only a comparison finds the changes. */
+static void
+begin_flush(struct watcher *self)
 {
-    struct message_known_folder known;
+    if (self->lacks_watches || self->has_dropped || is_on_network(self->top))
+        self->compare_ms = 0;
+    self->is_flush_due = true;
+}
 
-    if (!call_connect(call))
-        return call->status;
-    if (!send_report(call->knarr, call->arguments[0], FOLDER_CONFIRM, no_trouble, &known))
-        return EXIT_FAILED;
-    puts(!known.is_alive    ? "No watcher runs. The folder is forgotten, unless ov.conf names the "
-                              "folder. The files stay."
-            : known.is_held ? "Confirmed. The watcher now removes the lost files, "
-                              "unless it has --no-delete."
-                            : "Confirmed. No removal was held back.");
-    return EXIT_DONE;
+static void
+take_answer(struct watcher *self, const struct folder *folder)
+{
+    const struct message_folder *m = &folder->state;
+
+    if (!has_same_settings(folder, self->started.at))
+        self->course = WATCH_IS_RECONFIGURED;
+    self->plan.free_bytes = m->free_bytes;
+    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->path ? lane->size : 0);
+    if (m->is_new) { /* the server may come from a restore */
+        self->identity = self->flushes = self->flushed = self->report_ms = 0;
+        self->has_compared = false;
+        self->baseline = m->baseline;
+        self->accepts = m->accepts;
+    }
+    if (m->accepts != self->accepts) {
+        losses_begin(self, self->losses.files);
+        guard_accept(self, m->accepted_hash);
+        self->report_ms = 0;
+    }
+    if (m->flushes != self->flushes)
+        begin_flush(self);
+    self->has_new_baseline &= self->baseline != m->baseline;
+    self->accepts = m->accepts;
+    self->flushes = m->flushes;
+}
+
+static void
+report(struct watcher *self, bool ends)
+{
+    char trouble[FOLDER_TROUBLE_BYTES], held[FOLDER_LIST_BYTES] = "", lost[FOLDER_LIST_BYTES];
+    struct message_folder_report m = { .uri = view_of(self->plan.uri),
+        .watcher = self->number,
+        .ends = ends,
+        .held = self->has_compared ? guard_list_held(self, held) : 0,
+        .held_hash = guard_hash_held(self),
+        .lost = losses_list(self, lost),
+        .is_current = is_idle(self) && !self->failed && !self->guarded,
+        .flushed = self->flushed,
+        .accepted = self->accepts,
+        .sets_baseline = self->has_new_baseline,
+        .baseline = self->baseline };
+    struct folders answer = { NULL, 0 };
+    struct knarr_result result;
+    enum health_code code;
+
+    m.held_paths = view_of(held);
+    m.lost_in = view_of(lost);
+    code = describe(self, &m, trouble);
+    m.code = view_of(*trouble ? health_kinds[code].code : "");
+    m.trouble = view_of(trouble);
+    if (folder_send_report(self->plan.knarr, m, &answer, &result) == KNARR_REFUSED)
+        self->course = strcmp(result.cause, "not_found") == 0 ? WATCH_IS_REMOVED : WATCH_IS_REFUSED;
+    self->plan.is_aborted = call_end(&result) != EXIT_DONE || answer.count != 1;
+    self->report_ms = clock_ms() + (self->plan.is_aborted ? RECONNECT_MS : FOLDER_REPORT_MS);
+    if (!ends)
+        log_state(self, code, trouble);
+    if (!self->plan.is_aborted && !ends)
+        take_answer(self, answer.at);
+    folders_fini(&answer);
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
 static void
-take_due_jobs(struct watcher *self)
-{
-    for (struct watch_job *job = self->later, *next; job; job = next) {
-        next = job->hh.next;
-        if (job->due_ms > clock_ms())
-            continue;
-        job_add(&self->paths[job->reason ? BACKGROUND : URGENT], job->path)->is_deep |=
-            job->reason != NULL;
-        if (!job->reason)
-            job_drop(&self->later, job);
-    }
-    if (self->is_emptied)
-        job_add(&self->listings[BACKGROUND], "");
-}
-
-static void
-await_events(struct watcher *self)
+await_events(struct watcher *self, uint64_t due_ms)
 {
     struct pollfd waits[] = { { self->inotify, POLLIN, 0 },
         { wakeup_fd(self->wakeup), POLLIN, 0 } };
     const nfds_t count = self->plan.is_aborted || self->identity == 0 ? 0 : 2;
     const uint64_t now_ms = clock_ms();
 
-    if (now_ms < self->report_ms && !is_stopping &&
-        poll(waits, count, (int) (self->report_ms - now_ms)) > 0 && waits[0].revents)
+    due_ms = MIN(due_ms, self->report_ms);
+    if (now_ms < due_ms && !is_stopping && poll(waits, count, (int) (due_ms - now_ms)) > 0 &&
+        waits[0].revents)
         poll(NULL, 0, DEBOUNCE_MS);
 }
 
-/* Do a slice of all work.  False: nothing is left to do now. */
-static bool
+/* End a flush. The report then tells whether the folder is well. */
+static void
+end_flush(struct watcher *self)
+{
+    if (self->flushed != self->flushes)
+        self->report_ms = 0;
+    self->flushed = self->flushes;
+}
+
+/* Do a slice of all work. Returns the time for the next step. */
+static uint64_t
 step(struct watcher *self)
 {
-    if (!follow_top(self))
-        return false;
+    const struct watch_job *first;
+    uint64_t due_ms;
+
+    if (!follow_top(self)) {
+        end_flush(self);
+        return UINT64_MAX;
+    }
     events_read(self);
     if (self->identity == 0)
-        return true;
+        return 0;
+    due_ms = pace_release(self, self->is_flush_due);
+    if (self->is_flush_due)
+        work_retry(self, true);
+    self->is_flush_due = false;
     work_step(self);
+    if (self->identity == 0)
+        return 0;
     schedule_comparison(self);
-    guard_decide(self);
-    guard_step(self);
-    return self->approved || work_is_ready(self);
+    if (is_idle(self))
+        guard_review(self);
+    if (is_idle(self) && count_failed(self, &first) == HASH_COUNT(self->failed))
+        end_flush(self);
+    return work_is_ready(self) ? 0 : due_ms;
 }
 
 /* Ask the loop to stop.  The alarm ends a wait for a dead server. */
@@ -318,73 +384,93 @@ on_stop(int number)
 static void
 run(struct watcher *self)
 {
-    signal(SIGINT, on_stop);
-    signal(SIGTERM, on_stop);
     call_capture_errors(&self->error);
-    while (!is_stopping) {
-        bool has_work;
+    while (!is_stopping && self->course == WATCH_RUNS) {
+        uint64_t due_ms = UINT64_MAX;
 
         if (clock_ms() >= self->report_ms) {
-            report(self);
-            take_due_jobs(self);
+            report(self, false);
+            work_retry(self, false);
         }
-        has_work = !self->plan.is_aborted && step(self);
+        if (!self->plan.is_aborted && self->course == WATCH_RUNS)
+            due_ms = step(self);
         copy_plan_close_top(&self->plan); /* an open directory would prevent an unmount */
-        if (!has_work)
-            await_events(self);
+        await_events(self, due_ms);
     }
+    if (self->course != WATCH_IS_REFUSED)
+        report(self, true);
     call_capture_errors(NULL);
 }
 
 static void
-finish(struct watcher *self)
+watcher_fini(struct watcher *self)
 {
     struct hash_cache *hashes = &self->plan.hashes;
-    struct message_known_folder known;
 
-    send_report(self->plan.knarr, self->plan.uri, FOLDER_ENDS, no_trouble, &known);
     work_close(self);
     if (hashes->present.length > 0) {
         bytes_add(&hashes->present, bytes_view(&hashes->earlier));
         hash_cache_save(hashes);
     }
     events_close(self);
-    jobs_clear(&self->lost);
+    jobs_clear(&self->losses.directories);
     copy_plan_fini(&self->plan);
     wakeup_free(&self->wakeup);
-    fclose(self->mount_table);
+    if (self->mount_table)
+        fclose(self->mount_table);
+    folders_fini(&self->started);
     free(self->last_logged);
+}
+
+/* Ask the server for the settings of the folder. */
+static enum exit_code
+watcher_init(struct watcher *self, struct call *call, const char *uri)
+{
+    struct knarr_result result;
+    const struct folder *folder;
+
+    *self = (struct watcher){ .plan.top_fd = -1, .inotify = -1 };
+    folders_ask(call->knarr, uri, FOLDER_LIST, &self->started, &result);
+    if (call_end(&result) != EXIT_DONE)
+        return EXIT_FAILED;
+    folder = self->started.at;
+    if (self->started.count != 1)
+        return call_failed("%s is no watched folder; see knarr folder list", uri);
+    if (!folder->state.is_external && !options.parent)
+        return call_failed("the server itself watches %s", folder->directory);
+    self->named = folder->directory;
+    self->plan = (struct copy_plan){ .knarr = call->knarr,
+        .directory = self->top,
+        .top_fd = -1,
+        .uri = folder->uri,
+        .is_upload = true,
+        .excludes = folder->excludes };
+    losses_begin(self, UINT64_MAX);
+    self->mount_table = fopen("/proc/self/mounts", "re");
+    self->wakeup = self->mount_table ? wakeup_new() : NULL;
+    if (!self->wakeup || getrandom(&self->number, sizeof self->number, 0) < 0)
+        return call_failed("the watcher cannot start: %s", strerror(errno));
+    return EXIT_DONE;
 }
 
 enum exit_code
 watch_run(struct call *call, const char *uri)
 {
-    struct watcher self = { .named = call->arguments[0], .inotify = -1 };
-    struct message_known_folder known;
-    const bool has_change_option = options.wait || options.acks || options.json || options.receipt;
+    struct watcher self;
+    enum exit_code code;
 
-    if (has_change_option || folder_is_dry_run())
-        return call_usage(call, "--watch takes only --no-delete and --exclude");
     if (options.parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != options.parent))
         return EXIT_FAILED;
     if (!call_connect(call))
         return call->status;
-    if (!send_report(call->knarr, uri, FOLDER_BEGINS,
-            folder_trouble_of(HEALTH_FOLDER_COMPARING, "the watcher starts"), &known))
-        return EXIT_FAILED;
-    self.is_held = known.is_held;
-    self.is_first = known.is_first && !options.no_delete;
-    self.plan = (struct copy_plan){ .knarr = call->knarr,
-        .directory = self.top,
-        .top_fd = -1,
-        .uri = uri,
-        .is_upload = true,
-        .excludes = folder_excludes() };
-    self.mount_table = fopen("/proc/self/mounts", "re");
-    self.wakeup = self.mount_table ? wakeup_new() : NULL;
-    if (!self.wakeup)
-        return call_failed("/proc/self/mounts cannot be watched: %s", strerror(errno));
-    run(&self);
-    finish(&self);
-    return EXIT_DONE;
+    folder_become_watcher(call->knarr);
+    signal(SIGINT, on_stop);
+    signal(SIGTERM, on_stop);
+    do {
+        code = watcher_init(&self, call, uri);
+        if (code == EXIT_DONE)
+            run(&self);
+        watcher_fini(&self);
+    } while (self.course == WATCH_IS_RECONFIGURED && !options.parent && !is_stopping);
+    return self.course == WATCH_IS_REFUSED ? EXIT_FAILED : code;
 }

@@ -7,11 +7,11 @@
 #include "base/system/nofollow.h"
 #include "base/system/thread.h"
 #include "cli/knarr/commands/folder.h"
-#include "cli/knarr/options.h"
 #include "cli/knarr/watch/watcher.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
 
 enum { SMALL_BYTES = 1 << 20, SLICE_BYTES = 4 << 20, URGENT_BYTES = 64 << 20 };
 enum { RETRY_MS = 1000, DOUBLINGS_MAX = 8 };
@@ -58,6 +58,18 @@ jobs_clear(struct watch_job **queue)
         job_drop(queue, *queue);
 }
 
+void
+job_append_line(const struct watch_job *job, char list[FOLDER_LIST_BYTES])
+{
+    const size_t used = strlen(list), length = strlen(job->path);
+
+    if (used + length + 1 >= FOLDER_LIST_BYTES)
+        return;
+    for (size_t i = 0; i < length; i++)
+        list[used + i] = job->path[i] == '\n' ? '?' : job->path[i];
+    strcpy(list + used + length, "\n");
+}
+
 bool
 watch_is_within(const char *path, const char *outer)
 {
@@ -67,7 +79,8 @@ watch_is_within(const char *path, const char *outer)
         (strncmp(path, outer, length) == 0 && (!path[length] || path[length] == '/'));
 }
 
-bool
+/* Return true if the parents of the path are real directories. */
+static bool
 watch_reaches(const struct watcher *self, const char *path)
 {
     const char *slash = strrchr(path, '/');
@@ -90,26 +103,43 @@ watch_reaches(const struct watcher *self, const char *path)
  * Record the result for a path, and schedule a retry after an error.  After an event, the first
  * failure is excused: often the file has just changed, or has gone.
  */
-void
-work_record_result(struct watcher *self, const char *path, const char *error)
+static void
+record_result(struct watcher *self, const char *path, const char *error)
 {
-    struct watch_job *job = job_find(self->later, path);
+    struct watch_job *job = job_find(self->failed, path);
 
-    if (!error && job && job->reason) {
-        free(job->reason); /* the job stays, because the file may be open */
-        job->reason = NULL;
-        job->failures = 0;
-        job->due_ms = 0;
-    } else if (error && !job && HASH_COUNT(self->later) >= JOBS_MAX) {
+    if (!error) {
+        job_drop(&self->failed, job);
+    } else if (!job && HASH_COUNT(self->failed) >= JOBS_MAX) {
         self->has_dropped = true;
-    } else if (error) {
-        job = job_add(&self->later, path);
+    } else {
+        job = job_add(&self->failed, path);
         free(job->reason);
         job->reason = memory_print("%s", error);
         job->due_ms = clock_ms() + ((uint64_t) RETRY_MS << job->failures);
         job->gets_silent_retry = self->has_compared;
         job->failures += job->failures < DOUBLINGS_MAX;
     }
+}
+
+void
+work_retry(struct watcher *self, bool retries_all)
+{
+    for (struct watch_job *job = self->failed; job; job = job->hh.next)
+        if (retries_all || job->due_ms <= clock_ms())
+            job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
+}
+
+/* Note the files that a plan has replaced. */
+static void
+note_sent(struct watcher *self, const struct copy_plan *plan)
+{
+    for (const struct copy_item *item = plan->items.at; item < plan->items.at + plan->items.count;
+         item++)
+        if (item->destroys && !item->is_directory) {
+            pace_note_replaced(self, item->path, item->size);
+            losses_note_replaced(self, item);
+        }
 }
 
 static const char *
@@ -132,8 +162,10 @@ lane_run(void *context)
     if (!call_connect(&call)) {
         lane->plan.code = EXIT_FAILED;
     } else if (copy_stat_local(&lane->plan, &item) && !item.is_special) {
+        folder_become_watcher(call.knarr);
         lane->plan.knarr = call.knarr;
         copy_plan_item(&lane->plan, &item);
+        lane->destroys = item.destroys;
         folder_send(&lane->plan, &watch_write_options);
     }
     knarr_close(&call.knarr);
@@ -159,14 +191,21 @@ waits_for_lane(struct watcher *self, const char *path)
 static void
 lane_begin(struct watcher *self, struct lane *lane, const char *path, enum priority priority)
 {
+    struct stat found = { .st_size = 0 };
+
+    nofollow_stat(self->plan.top_fd, path, &found);
     *lane = (struct lane){ .priority = priority,
         .wakeup = self->wakeup,
         .path = memory_print("%s", path),
+        .size = (uint64_t) found.st_size,
         .plan = { .directory = self->top,
             .top_fd = fcntl(self->plan.top_fd, F_DUPFD_CLOEXEC, 0),
             .uri = self->plan.uri,
             .is_upload = true,
+            .is_guarded = guard_covers(self, path),
+            .free_bytes = self->plan.free_bytes,
             .is_cancelled = &lane->is_cancelled } };
+    self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->size);
     lane->thread = thread_start(lane_run, lane);
     if (!lane->thread) {
         lane_run(lane);
@@ -180,8 +219,11 @@ lane_end(struct watcher *self, struct lane *lane)
     if (lane->thread)
         thread_join(&lane->thread);
     if (!lane->is_cancelled)
-        work_record_result(self, lane->path,
-            lane->plan.code != EXIT_DONE ? lane->error.text : NULL);
+        record_result(self, lane->path, lane->plan.code != EXIT_DONE ? lane->error.text : NULL);
+    if (!lane->is_cancelled && lane->plan.code == EXIT_DONE) {
+        guard_note(self, lane->path, lane->destroys);
+        note_sent(self, &lane->plan);
+    }
     if (lane->is_stale || lane->is_cancelled)
         job_add(&self->paths[URGENT], lane->path)->is_deep = true;
     bytes_add(&self->plan.hashes.present, bytes_view(&lane->plan.hashes.present));
@@ -205,7 +247,9 @@ run_lanes(struct watcher *self)
              priority < (lane == self->lanes ? BACKGROUND : PRIORITIES); priority++)
             for (struct watch_job **queue = &self->large[priority]; *queue && !lane->path;
                  job_drop(queue, *queue))
-                if (watch_reaches(self, (*queue)->path) && !waits_for_lane(self, (*queue)->path))
+                if (!watch_reaches(self, (*queue)->path))
+                    guard_note(self, (*queue)->path, false);
+                else if (!waits_for_lane(self, (*queue)->path))
                     lane_begin(self, lane, (*queue)->path, priority);
     }
 }
@@ -220,48 +264,90 @@ work_cancel(struct watcher *self, const char *path)
 
 /* ---- paths ----------------------------------------------------------------------------------- */
 
+/* Remove the server's entry, unless the guard holds that entry. False: the entry stays. */
+static bool
+remove_stored(struct watcher *self, const struct copy_item *stored)
+{
+    struct knarr_result result;
+    char *uri;
+
+    if (!guard_allows_removal(self, stored))
+        return false;
+    losses_note_removal(self, stored);
+    if (error_of(self))
+        return false;
+    uri = copy_uri(&self->plan, stored);
+    knarr_remove(self->plan.knarr, uri, stored->is_directory, &watch_write_options, &result);
+    free(uri);
+    return copy_check_result(&self->plan, &result);
+}
+
 /*
- * Compare a path, and pass its work to the plan, a queue or the guard.  False: a listing or a lane
- * continues the job.
+ * Remove the server's entry if the folder has no entry of that kind. `local` may be NULL. False: the
+ * entry is still in the way.
  */
 static bool
-examine(struct watcher *self, struct watch_job *job, enum priority priority)
+clear_path(struct watcher *self, char *path, const struct copy_item *local)
+{
+    struct copy_item stored = { .path = path };
+    const bool exists = copy_stat_remote(&self->plan, &stored);
+
+    free(stored.hash);
+    if (error_of(self))
+        return false;
+    if (!exists ||
+        (local ? local->is_directory == stored.is_directory : copy_ignores(&self->plan, &stored)))
+        return true;
+    return remove_stored(self, &stored);
+}
+
+/* Pass a local entry to the plan or to a queue. False: a listing or a lane continues the job. */
+static bool
+examine_local(struct watcher *self, struct watch_job *job, struct copy_item *item,
+    enum priority priority)
 {
     struct copy_plan *plan = &self->plan;
-    struct copy_item item = { .path = job->path }, there = item;
-    bool is_large;
+    const bool is_large = !item->is_directory && item->size > SMALL_BYTES;
 
-    if (waits_for_lane(self, job->path))
-        return false;
-    if (!watch_reaches(self, job->path)) /* the parent has its own job */
+    if ((is_large || item->is_directory) && *job->path && !clear_path(self, job->path, item))
         return true;
-    if (!copy_stat_local(plan, &item)) {
-        if (!error_of(self) && copy_stat_remote(plan, &there) && !copy_ignores(plan, &there))
-            guard_add_loss(self, job->path, there.is_directory);
-        free(there.hash);
-        return true;
-    }
-    if (*job->path && copy_ignores(plan, &item))
-        return true;
-    is_large = !item.is_directory && item.size > SMALL_BYTES;
     if (is_large) {
-        item.is_new = !copy_stat_remote(plan, &there);
-        item.is_blocked = there.is_directory;
-        free(there.hash);
-        job_add(&self->large[item.size > URGENT_BYTES ? BACKGROUND : priority], job->path);
-    } else if (*job->path) {
-        item.is_new = true;
-        copy_plan_item(plan, &item);
+        job_add(&self->large[item->size > URGENT_BYTES ? BACKGROUND : priority], job->path);
+        return false;
     }
-    self->recent_removals -= self->recent_removals > 0 && item.is_new && !item.is_directory;
-    if (item.is_blocked && !item.replaces_link) {
-        guard_add_loss(self, job->path, !item.is_directory);
-        self->is_held |= self->is_first && priority == BACKGROUND;
-    } else if (item.is_directory && (job->is_deep || job_find(self->later, job->path))) {
+    plan->is_guarded = guard_covers(self, job->path);
+    if (*job->path)
+        copy_plan_item(plan, item);
+    if (item->is_blocked && clear_path(self, job->path, item))
+        copy_plan_item(plan, item);
+    plan->is_guarded = false;
+    if (item->is_directory && (job->is_deep || job_find(self->failed, job->path))) {
         job_add(&self->listings[priority], job->path);
         return false;
     }
-    return !is_large;
+    if (!error_of(self) && !item->is_directory && !item->is_blocked)
+        guard_note(self, job->path, item->destroys);
+    return true;
+}
+
+/* Compare a path, and do or queue its work. False: a listing or a lane continues the job. */
+static bool
+examine(struct watcher *self, struct watch_job *job, enum priority priority)
+{
+    struct copy_item item = { .path = job->path };
+    bool needs_no_guard = true; /* also for an ignored entry */
+
+    if (waits_for_lane(self, job->path))
+        return false;
+    if (!watch_reaches(self, job->path))
+        needs_no_guard = true; /* a parent has its own job, and its removal meets the guard */
+    else if (!copy_stat_local(&self->plan, &item))
+        needs_no_guard = !error_of(self) && clear_path(self, job->path, NULL);
+    else if (!*job->path || !copy_ignores(&self->plan, &item))
+        return examine_local(self, job, &item, priority);
+    if (needs_no_guard)
+        guard_note(self, job->path, false);
+    return true;
 }
 
 /* Send at most `most` paths together. After an error, each path goes alone, to find the culprit. */
@@ -274,19 +360,21 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
     size_t count = 0;
 
     copy_plan_clear(&self->plan);
-    for (; job && count < most && !error_of(self) && self->plan.bytes_missing < SLICE_BYTES &&
-         clock_ms() < until_ms;
+    for (; job && count < most && !error_of(self) && self->identity != 0 &&
+         self->plan.bytes_missing < SLICE_BYTES && clock_ms() < until_ms;
          job = job->hh.next)
         is_complete[count++] = examine(self, job, priority);
     folder_send(&self->plan, &watch_write_options);
     has_failed = error_of(self);
+    if (!has_failed)
+        note_sent(self, &self->plan);
     for (size_t i = 0; i < count && *queue && !self->plan.is_aborted; i++) {
         if (has_failed && count > 1) {
             send_paths(self, priority, 1);
             continue;
         }
         if (has_failed || is_complete[i])
-            work_record_result(self, (*queue)->path, error_of(self));
+            record_result(self, (*queue)->path, error_of(self));
         job_drop(queue, *queue);
     }
 }
@@ -296,53 +384,43 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
 struct listing {
     struct watcher *watcher;
     enum priority priority;
-    bool has_new_loss; /* of a loss */
 };
 
-/*
- * Queue an entry that differs, or report a lost entry to the guard.  With --no-delete, extra files
- * on the server are normal.
- */
+/* Queue an entry that differs. A directory on both sides differs only in its entries. */
 static void
 take_difference(void *context, const struct copy_item *item, bool is_extra)
 {
-    struct listing *listing = context;
-    struct watcher *self = listing->watcher;
+    const struct listing *listing = context;
+    const bool may_destroy = item->is_blocked || (!item->is_directory && !item->is_new);
 
-    if (!is_extra) {
-        job_add(&self->paths[listing->priority], item->path)->is_deep = true;
-    } else if (!options.no_delete || self->is_held) {
-        listing->has_new_loss |=
-            !job_find(self->lost, item->path) && !job_find(self->approved, item->path);
-        guard_add_loss(self, item->path, item->is_directory);
-    }
+    if (is_extra || may_destroy)
+        guard_suspect(listing->watcher, item->path);
+    job_add(&listing->watcher->paths[listing->priority], item->path)->is_deep = true;
 }
 
-/*
- * Watch and compare the next queued directory.  A directory that has become empty without events
- * may be the mount point of an absent disk.
- */
+/* Watch and compare the next queued directory. A failed listing may hide any difference. */
 static void
 list_directory(struct watcher *self, enum priority priority)
 {
     struct copy_item item = { .path = self->listings[priority]->path };
-    struct listing listing = { self, priority, false };
+    const uint64_t files = self->plan.files;
 
     copy_plan_clear(&self->plan);
     if (watch_reaches(self, item.path) && copy_stat_local(&self->plan, &item) &&
         item.is_directory) {
-        bool is_emptied;
-
         events_watch(self, &item);
-        is_emptied = copy_list_differences(&self->plan, &item, take_difference, &listing);
-        if (listing.has_new_loss && priority == BACKGROUND && self->is_comparing)
-            self->is_held |= is_emptied || self->is_first;
-        if (!*item.path)
-            self->is_emptied = is_emptied && options.no_delete;
+        copy_list_differences(&self->plan, &item, take_difference,
+            &(struct listing){ self, priority });
+        if (!error_of(self))
+            guard_note(self, item.path, false);
     }
+    if (priority == URGENT) /* only a comparison counts the files */
+        self->plan.files = files;
+    if (error_of(self))
+        guard_suspect(self, item.path);
     if (self->plan.is_aborted)
         return;
-    work_record_result(self, item.path, error_of(self));
+    record_result(self, item.path, error_of(self));
     job_drop(&self->listings[priority], self->listings[priority]);
 }
 
@@ -362,6 +440,15 @@ work_is_ready(const struct watcher *self)
 {
     return self->paths[URGENT] || self->paths[BACKGROUND] || may_list(self, URGENT) ||
         may_list(self, BACKGROUND);
+}
+
+bool
+work_is_done(const struct watcher *self, enum priority priority)
+{
+    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        if (lane->path && lane->priority == priority)
+            return false;
+    return !self->paths[priority] && !self->listings[priority] && !self->large[priority];
 }
 
 void
@@ -390,6 +477,7 @@ work_close(struct watcher *self)
         jobs_clear(&self->listings[priority]);
         jobs_clear(&self->large[priority]);
     }
-    jobs_clear(&self->later);
-    jobs_clear(&self->approved);
+    jobs_clear(&self->failed);
+    jobs_clear(&self->guarded);
+    pace_close(self);
 }

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/names/path.h"
 #include "base/system/nofollow.h"
-#include "client/folder.h"
+#include "client/pages.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,14 +21,21 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define BUCKET "s3://" FOLDER_OF_SNAPSHOTS
+#define BUCKET "s3://openviking-state"
 #define LIST BUCKET "/list"
 #define PIECES BUCKET "/pieces/"
 #define MARK ".knarr-state"
 #define DATABASE_COPY ".knarr-database"
 
 enum { PIECE_BYTES = 256 << 10, NAME_BYTES = 2 * CONTENT_HASH_BYTES + 1 };
-enum { PAUSE_S = 5, PAUSE_FACTOR = 20, BACKUPS_MS = 60000, BUSY_MS = 5000, ATTEMPTS = 20 };
+enum {
+    REPORT_S = 3,
+    PAUSE_S = 5,
+    PAUSE_FACTOR = 20,
+    BACKUPS_MS = 60000,
+    BUSY_MS = 5000,
+    ATTEMPTS = 20
+};
 enum { INODE, SIZE }; /* the first numbers of a stamp */
 
 /* The functions below run in the workspace. */
@@ -440,9 +447,10 @@ beat(struct heartbeat *self, const struct report *latest)
     if (latest)
         self->last = *latest;
     if (knarr)
-        folder_send_report(knarr, BUCKET, FOLDER_RUNS,
-            folder_trouble_of(HEALTH_SNAPSHOTS_FAILING, "%s", self->last.text),
-            &(struct message_known_folder){ 0 }, &result);
+        pages_ask(knarr,
+            &(struct message){ .tag = SNAPSHOT_REPORT,
+                .snapshot_report.trouble = view_of(self->last.text) },
+            &result);
     pthread_mutex_unlock(&self->mutex);
     knarr_close(&knarr);
 }
@@ -450,7 +458,7 @@ beat(struct heartbeat *self, const struct report *latest)
 static void *
 keep_beating(void *heartbeat)
 {
-    for (;; sleep(FOLDER_REPORT_MS / 1000))
+    for (;; sleep(REPORT_S))
         beat(heartbeat, NULL);
     return NULL;
 }

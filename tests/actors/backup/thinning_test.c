@@ -20,7 +20,7 @@ expect(bool found, bool wanted, const char *reason)
 static struct retention
 after(unsigned hours, bool is_full)
 {
-    return (struct retention){ 30 * DAY_NS, NOON + hours * HOUR_NS, is_full };
+    return (struct retention){ 30 * DAY_NS, NOON + hours * HOUR_NS, .is_full = is_full };
 }
 
 static void
@@ -120,6 +120,21 @@ a_tombstone_stays_with_the_version_before(void)
 }
 
 static void
+no_term_ends_during_a_loss(void)
+{
+    const struct version_facts last = { NOON, true, .is_last = true };
+    const struct tombstone_facts newest = { NOON, true, .is_newest = true };
+    struct retention r = after(900, false);
+
+    for (int round = 0; round < 2; round++, r.is_suspended = true) {
+        check((thinning_of_version(&r, &last) > r.now_ns) == r.is_suspended);
+        check((thinning_of_tombstone(&r, &newest) > r.now_ns) == r.is_suspended);
+        check((thinning_of_point(&r, DAY_NS, NOON) > r.now_ns) == r.is_suspended);
+    }
+    check(thinning_of_version(&r, &(struct version_facts){ NOON, .is_passed = true }) <= r.now_ns);
+}
+
+static void
 a_copy_stays_if_an_old_row_may_need_it(void)
 {
     static const struct {
@@ -177,6 +192,7 @@ static const struct test tests[] = {
     { "the first and last versions of a day stay for the term",
         the_first_and_last_versions_of_a_day_stay_for_the_term },
     { "a tombstone stays with the version before", a_tombstone_stays_with_the_version_before },
+    { "no term ends during a loss", no_term_ends_during_a_loss },
     { "a copy stays if an old row may need it", a_copy_stays_if_an_old_row_may_need_it },
     { "a prune covers only its tree and its time", a_prune_covers_only_its_tree_and_its_time },
 };

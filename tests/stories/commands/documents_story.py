@@ -155,11 +155,6 @@ def commands_in(text):
 
 def mistake_in(site, name, *words):
     """A sentence may name a command without its arguments."""
-    if "--watch" in words:  # never ends, but names its state
-        watcher = site.start_client(*words)
-        output = watcher.stderr.readline().decode()
-        watcher.terminate()
-        return None if watcher.wait() == 0 or "missing argument" in output else output
     done = site.run(*words, name=name)
     output = done.stderr.decode()
     if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|not a command|unexpected", output)):

@@ -1,17 +1,24 @@
 #!/usr/bin/python3
-"""import --watch, and the folders of ov.conf: other programs write to a directory, and the backups follow."""
+"""Watched folders: other programs write to a directory, and the backups follow."""
 
 import contextlib
+import json
 import os
 import random
 import shutil
 import signal
+import sqlite3
 import subprocess
 import time
 
 import paths  # noqa: F401
+import clock_story
+from disk_story import Mounted
+from encryption_story import configure as encrypt
 from import_story import MIB, URI, make, on, serve
-from support import LeftOut, backup, content_if_there, content_of, has, main, needs_root, same, tree, until
+from redirect_story import extensions, rule
+from support import AT_WORKERS, LeftOut, backup, content_if_there, content_of, has, main, needs_root, same, tree, until
+from versions_story import moment
 
 MANY = {"d%d/f%d" % (number % 4, number): b"%d" % number for number in range(40)}
 
@@ -43,21 +50,23 @@ def mirrored(site):
     until(is_equal, "the backup equals the folder")
 
 
-def watch(site, *more):
-    return site.start_client("import", "source", URI, "--watch", *more)
-
-
-def watching(site, files, *more):
-    make(site, files)
-    serve(site)
-    watcher = watch(site, *more)
-    mirrored(site)
-    await_ok(site)
-    return watcher
+def keeping(site, name="b1"):
+    return backup(name, site.path(name), keep_days=30)
 
 
 def folder(site, **more):
     return {"folders": [{"path": site.path("source"), "uri": URI, **more}]}
+
+
+def watching(site, files, **more):
+    make(site, files)
+    serve(site, keeping(site), knarr=folder(site, **more))
+    site.in_sync()
+    await_ok(site)
+
+
+def start_watcher(site):
+    return site.start_client("folder", "watch", "source")
 
 
 def rename(site, old, new):
@@ -70,7 +79,7 @@ def children(site):
 
 
 def changes(site):
-    watcher = watching(site, {"a": b"a", "d/e/large": os.urandom(2 * MIB), "gone": b"g", "text": b"1"}, "--exclude", "*.tmp", "--no-delete")
+    watching(site, {"a": b"a", "d/e/large": os.urandom(2 * MIB), "gone": b"g", "text": b"1"}, exclude=["*.tmp"])
     inode = os.stat(on(site, "primary", "d/e/large")).st_ino
     make(site, {"a": b"b", "C#?%41": b"c", "text.tmp": b"2", **{"n/%d/x/y/z" % n: b"z" for n in range(10)}})
     rename(site, "text.tmp", "text")
@@ -88,22 +97,79 @@ def changes(site):
     os.mkfifo(site.path("source/pipe"))
     os.symlink("/etc", site.path("source/link"))
     rename(site, "moved", "moved.tmp")
-    make(site, {"moved.tmp/secret": b"s", "last": b"l"})
-    arrives(site, "link", b"/etc")
-    arrives(site, "last", b"l")
-    assert os.path.exists(on(site, "b1", "gone")) and not os.path.exists(on(site, "b1", "moved.tmp"))
-    watcher.terminate()
-    same(watcher.wait(), 0)
+    make(site, {"moved.tmp/secret": b"s"})
+    site.in_sync()
+    same(content_of(on(site, "b1", "link")), b"/etc")
+    same([name for name in ("gone", "moved", "moved.tmp", "pipe") if os.path.exists(on(site, "b1", name))], [])
     await_ok(site)
-    has(site.knarr("import", "source", URI, "--dry-run", code=1), ", 1 skipped")
-    has(site.refused("import", "source", URI, "--no-delete", code=2), "--no-delete needs --watch")
-    has(site.refused("sync", "confirm", URI), "no watched folder")
+
+
+def commands(site):
+    make(site, {**MANY, "cache/x": b"x"})
+    serve(site, keeping(site))
+    has(site.knarr("folder", "list"), "No folder is watched")
+    has(site.refused("folder", "add", "missing"), "missing cannot be read")
+    has(site.refused("folder", "add", "source/d0/f0"), "is not a directory")
+    has(site.knarr("folder", "add", "source", URI, "--exclude", "cache/"), "second copy: 40 files")
+    has(site.refused("folder", "add", "source"), "is watched already")
+    has(site.refused("folder", "watch", "source"), "the server itself watches")
+    site.in_sync()
+    same({name: content_of(on(site, "b1", name)) for name in MANY}, MANY)
+    for words in ("status",), ("folder", "list"):
+        has(site.knarr(*words), "watching", site.path("source") + " -> " + URI)
+    listed = json.loads(site.knarr("status", "--json"))["folders"]
+    same([(one["path"], one["state"], one["complete_ns"] > 0) for one in listed], [(site.path("source"), "watching", True)])
+    if not AT_WORKERS:
+        same(json.loads(site.knarr("backup", "list", "--json")),
+             [{"name": "b1", "backend": "local", "place": site.path("b1"), "keep_days": 30, "encrypted": False}])
+        has(site.knarr("backup", "list"), "b1", site.path("b1"))
+    has(site.knarr("folder", "remove", "source"), "Its copy stays")
+    until(lambda: not children(site), "the watcher ends")
+    has(site.refused("folder", "remove", "source"), "is no watched folder")
+    site.write(URI + "/later", "the only copy")
+    site.knarr("folder", "add", "source", URI, "--exclude", "cache/")
+    await_finding(site, "such as later")
+
+
+def wait_covers_the_folder(site):
+    watching(site, {"a": b"a"})
+    files = {"holiday/%d" % number: b"%d" % number for number in range(300)} | {"holiday/film": os.urandom(8 * MIB)}
+    make(site, files, "outside")
+    with open(site.path("source/log"), "wb", buffering=0) as log:
+        log.write(b"is never closed")
+        os.rename(site.path("outside/holiday"), site.path("source/holiday"))
+        site.in_sync()
+        assert tree(on(site, "b1")) == tree(site.path("source"))
+        log.write(b", and grows")
+        has(site.knarr("drill", "--all"), "303 files")
+        same(content_of(on(site, "primary", "log")), b"is never closed, and grows")
+    make(site, {".knarr-x": b"a reserved name"})
+    has(site.refused("sync", "wait"), "is not complete on the primary", ".knarr-x")
+    site.knarr("sync", "wait", "viking://resources/elsewhere")
+
+
+def only_the_watcher(site):
+    watching(site, {"d/doc": b"good"})
+    site.write("viking://resources/beside", "good")
+    before = moment(site)
+    make(site, {"d/doc": b"scrambled"})
+    site.write("viking://resources/beside", "scrambled")
+    site.in_sync()
+    for words in (("write", URI + "/new", "--content", "x"), ("rm", URI + "/d/doc"), ("mkdir", URI + "/e"), ("rm", "-r", URI),
+                  ("chmod", "600", URI + "/d/doc"), ("mv", URI, "elsewhere"), ("mv", "beside", URI + "/beside")):
+        has(site.refused(*words), "is the copy of a watched folder")
+    has(site.refused("restore", URI + "/d", "--at", before, "--overwrite"),
+        "knarr get -r '%s/d' '%s' --at '%s'" % (URI, site.path("source/d"), before))
+    has(site.refused("restore", "--at", before, "--overwrite"), "knarr get -r '%s' '%s'" % (URI, site.path("source")))
+    same([site.knarr("cat", uri) for uri in ("beside", URI + "/d/doc")], ["good", "scrambled"])
+    site.knarr("get", "-r", URI + "/d", site.path("source/d"), "--at", before)
+    arrives(site, "d/doc", b"good")
 
 
 def large_file(site):
     watching(site, {"d/a": b"a"})
     with open(site.path("source/d/huge"), "wb") as file:
-        file.truncate(1 << 34)
+        file.truncate(1 << 32)
     for name, content in (("d/small", b"s"), ("d/medium", os.urandom(2 * MIB))):
         make(site, {name: content})
         arrives(site, name, content)
@@ -114,9 +180,9 @@ def large_file(site):
 
 def paused_backup(site):
     make(site, {"a": b"a"})
-    serve(site, backup("b1", site.path("b1")), backup("b2", site.path("b2")), sync_type="sync")
+    serve(site, keeping(site), keeping(site, "b2"), sync_type="sync")
     site.knarr("sync", "pause", "b2")
-    watch(site)
+    site.knarr("folder", "add", "source", URI)
     mirrored(site)
     until(lambda: "folder" not in check(site), "the folder is well")
 
@@ -124,8 +190,7 @@ def paused_backup(site):
 def refused_names(site):
     names = ("a/.redirect.json", "a/\udcff", "a/.knarr-x")
     make(site, dict.fromkeys((*names, "a/fine"), b"x"))
-    serve(site)
-    watch(site)
+    serve(site, keeping(site), knarr=folder(site))
     await_finding(site, "not sent")
     arrives(site, "a/fine", b"x")
     for name in names:
@@ -137,11 +202,11 @@ def own_places(site):
     make(site, {"a": b"a"})
     os.mkdir(site.path("later"))
     settings = {"folders": [{"path": site.directory, "uri": URI, "exclude": ["/log"]}]}
-    serve(site, knarr=settings)
+    serve(site, keeping(site), knarr=settings)
     arrives(site, "source/a", b"a")
     await_ok(site)
     before = children(site)
-    site.configure([backup("b1", site.path("b1")), backup("b2", site.path("later"))], knarr=settings)
+    site.configure([keeping(site), backup("b2", site.path("later"))], knarr=settings)
     site.knarr("reload")
     for content in (b"b", b"c"):
         make(site, {"a": content})
@@ -153,162 +218,339 @@ def own_places(site):
 
 
 def configured(site):
-    make(site, {"a": b"a"})
-    serve(site)
-    site.configure(knarr={"folders": [{"uri": URI}, {"path": "x", "uri": URI + "/x"}, {"path": "y", "uri": "y"}, 7]})
+    make(site, {"a": b"a", "b": b"b"})
+    serve(site, keeping(site))
+    site.configure([keeping(site)], knarr={"folders": [{"uri": URI}, {"path": "x", "uri": URI + "/x"}, {"path": "y", "uri": "y"}, 7]})
     has(site.refused("reload", code=2), "folders[0].path", "overlaps with folders[0]", "folders[2].uri", "folders[3]")
-    site.configure(knarr=folder(site))
+    site.configure([keeping(site)], knarr=folder(site))
     has(site.knarr("reload"), "storage.agfs.knarr.folders")
-    mirrored(site)
-    site.stop(signal.SIGKILL)
-    make(site, {"b": b"b"})
+    site.in_sync()
+    await_ok(site)
+    same(site.stop(), 0)
+    make(site, {"b": b"edited", "c": b"c"})
+    os.remove(site.path("source/a"))
     site.start()
     mirrored(site)
-    site.configure()
+    site.configure([keeping(site)])
     site.knarr("reload")
     until(lambda: not children(site), "the watcher ends")
     await_ok(site)
 
 
-def empty_at_start(site):
-    make(site, MANY)
-    serve(site)
-    site.knarr("import", "source", URI, "--wait")
-    os.rename(site.path("source"), site.path("away"))
-    os.mkdir(site.path("source"))
-    for more, words in ((("--no-delete",), "is empty"), ((), "lacks files that the server has")):
-        watcher = watch(site, *more)
-        await_finding(site, words, "knarr sync confirm " + URI)
-        watcher.terminate()
-        watcher.wait()
-    site.stop()
-    site.start()
-    await_finding(site, "the watcher has ended")
-    has(site.knarr("sync", "confirm", URI), "forgotten")
-    await_ok(site)
-    same(tree(on(site, "b1")), tree(site.path("away")))
-
-
-def first_comparison(site):
-    make(site, MANY)
-    serve(site)
-    site.write(URI + "/earlier", "the only copy")
-    site.configure(knarr=folder(site))
-    site.knarr("reload")
-    await_finding(site, "lacks files that the server has, such as earlier")
-    same(site.knarr("read", URI + "/earlier"), "the only copy")
-    site.knarr("sync", "confirm", URI)
+def external(site):
+    make(site, {"a": b"a", "b.tmp": b"b"})
+    serve(site, keeping(site))
+    has(site.knarr("folder", "add", "source", URI, "--external"), "knarr folder watch " + URI)
+    watcher = start_watcher(site)
     mirrored(site)
-    await_ok(site)
-
-    site.stop()
-    os.remove(site.path("source/d0/f0"))
-    site.start()
-    mirrored(site)
+    same(children(site), [])
+    has(site.refused("folder", "watch", URI), "another watcher")
+    site.knarr("config", "set", "knarr.folders[0].exclude", '["*.tmp"]')
     site.in_sync()
-
-    site.stop()
-    shutil.rmtree(site.path("data"))
-    os.remove(site.path("source/d1/f1"))
-    site.knarr("restore")
-    site.start()
-    await_finding(site, "lacks files that the server has, such as d1/f1")
-
-
-def removals(site):
-    watching(site, {**MANY, "file": b"f", "directory/x": b"x", "tree/a/b": b"b"})
-    for name in ("d0/f0", "file"):
-        os.remove(site.path("source", name))
-    for name in ("directory", "tree"):
-        shutil.rmtree(site.path("source", name))
-    make(site, {"file/x": b"x", "directory": b"d"})
-    mirrored(site)
-    await_ok(site)
-
-
-def slow_removal(site):
-    make(site, MANY)
-    serve(site, knarr=folder(site))
-    mirrored(site)
-    await_ok(site)
-    for name in list(MANY)[:16]:
-        os.remove(site.path("source", name))
-        time.sleep(0.6)
-    await_finding(site, "has lost many files")
-    make(site, {"new/%d" % number: b"n" for number in range(100)})  # the loss is small now, but stays held
     site.stop()
     site.start()
-    arrives(site, "new/99", b"n")
-    time.sleep(9)
-    await_finding(site, "has lost many files")
-    same({name: content_of(on(site, "b1", name)) for name in MANY}, MANY)
-    site.knarr("sync", "confirm", URI)
-    mirrored(site)
+    make(site, {"c": b"c", "d.tmp": b"d"})
+    arrives(site, "c", b"c")
+    site.in_sync()
+    assert not os.path.exists(on(site, "primary", "d.tmp"))
+    watcher.terminate()
+    same(watcher.wait(), 0)
+    await_finding(site, "the watcher has ended", "knarr folder watch " + URI)
+    has(site.refused("sync", "wait"), "its watcher does not run")
+    watcher = start_watcher(site)
     await_ok(site)
-
-
-def piece_by_piece(site):
-    watching(site, MANY)
-    shutil.rmtree(site.path("source/d0"))
-    mirrored(site)
-    os.remove(site.path("source/d1/f1"))
-    await_finding(site, "such as d1/f1")
-    make(site, {"d1/f1": b"back"})
-    await_ok(site)
-
-
-def without_delete(site):
-    make(site, MANY)
-    serve(site, knarr=folder(site, delete=False))
-    mirrored(site)
-    await_ok(site)
-    for name in ("d0", "d1"):
-        shutil.rmtree(site.path("source", name))
-    await_finding(site, "has lost many files")
-    site.knarr("sync", "confirm", URI)
-    await_ok(site)
-    same({name: content_of(on(site, "primary", name)) for name in MANY}, MANY)
+    site.knarr("folder", "remove", URI)
+    same(watcher.wait(), 0)
 
 
 def emptied(site):
-    make(site, MANY, "other")
-    watching(site, {"a": b"a"})
-    site.knarr("import", "other", URI)
-    os.remove(site.path("source/a"))
-    await_finding(site, "such as a")
+    watching(site, MANY)
+    site.stop()
+    os.rename(site.path("source"), site.path("away"))
+    os.mkdir(site.path("source"))
+    site.start()
+    await_finding(site, "4 paths that the folder lacks", "knarr get -r " + URI)
+    site.stop()
+    make(site, {"lock": b"the folder is not empty any more"})
+    site.start()
+    arrives(site, "lock", b"the folder is not empty any more")
+    await_finding(site, "4 paths that the folder lacks")
+    has(site.refused("sync", "wait"), "is not complete")
+    site.knarr("get", "-r", URI, "source")
+    await_ok(site)
+    same({name: content_of(on(site, "b1", name)) for name in MANY}, MANY)
+
+
+def first_comparison(site):
+    """The directory has an old small file, an old large file, a file of another kind, and a copy with a new time."""
+    stored = {**MANY, "data": b"ten years", "large": os.urandom(2 * MIB), "kind/x": b"x", "only": b"o", "touched": b"t"}
+    make(site, stored, "old")
+    serve(site, keeping(site))
+    site.knarr("import", "old", URI)
+    make(site, {**MANY, "data": b"empty", "large": os.urandom(2 * MIB), "kind": b"k", "touched": b"t", "new": b"n"})
+    site.knarr("folder", "add", "source", URI)
+    await_finding(site, "4 paths that the folder lacks or has with other content")
+    make(site, {"data": b"still empty", "d0/f0": b"a new edit"})
+    rename(site, "new", "only")
+    arrives(site, "d0/f0", b"a new edit")
+    site.run("sync", "wait")
+    assert all(content_of(on(site, "primary", name)) == stored[name] for name in ("data", "large", "kind/x", "only"))
+    listed = site.knarr("accept", "source", code=1)
+    same(sorted(line.strip() for line in listed.splitlines()[1:]), ["data", "kind", "large", "only"])
+    has(site.knarr("accept", URI, "--yes"), listed, "Accepted")
+    mirrored(site)
+    await_ok(site)
+    has(site.knarr("accept", URI), "no loss to accept")
+
+
+def after_a_restore(site):
+    """The catalog is lost, or survives."""
+    watching(site, MANY)
+    for lost, name in ("data", "d1/f1"), ("data/viking", "d2/f2"):
+        site.in_sync()
+        await_ok(site)
+        same(site.stop(), 0)
+        shutil.rmtree(site.path(lost))
+        os.remove(site.path("source", name))
+        site.knarr("restore")
+        site.start()
+        await_finding(site, "such as " + name)
+        same(content_of(on(site, "primary", name)), MANY[name])
+        site.knarr("accept", "source", "--yes")
+        mirrored(site)
+
+
+def large_loss(site):
+    files = {"%s/%d" % (name, number): b"%d" % number for name in ("build", "photos", "letters") for number in range(30)}
+    watching(site, files)
+    make(site, {"new/%d" % number: b"n" for number in range(50)})
+    site.in_sync()
+    shutil.rmtree(site.path("source/new"))
+    for _ in range(25):
+        make(site, {"letters/0": os.urandom(8)})
+        time.sleep(0.06)
+    site.in_sync()
+    has(site.knarr("status", "--check"), "OK")  # new files do not count, and a busy file counts once
+    before = moment(site)
+    shutil.rmtree(site.path("source/build"))
+    await_finding(site, "were removed or replaced, in build")
+    site.in_sync()
+    site.stop()
+    site.start()
+    site.in_sync()
+    for number in range(30):
+        make(site, {"photos/%d" % number: b"scrambled"})
+        rename(site, "photos/%d" % number, "photos/%d.locked" % number)
+    await_finding(site, "photos", "build")
+    mirrored(site)
+    has(site.knarr("accept", URI, code=1), "build", "photos")
+    site.knarr("get", "-r", URI + "/photos", "source/photos", "--at", before)
+    same(content_of(site.path("source/photos/7")), b"7")
+    site.in_sync()
+    site.knarr("accept", URI, "--yes")
+    site.in_sync()
+    await_ok(site)
+
+
+def loss_without_a_watcher(site):
+    watching(site, MANY)
+    site.stop()
+    make(site, dict.fromkeys(MANY, b"scrambled"))
+    site.start()
+    await_finding(site, "40 files were removed or replaced")
+    mirrored(site)
+
+
+def loss_outlives_the_term(site):
+    def start_on_day(day):
+        same(site.stop(), 0)
+        clock_story.start(site, "+%dd" % day)
+        make(site, {"day": b"%d" % day})
+        site.in_sync()
+
+    if not clock_story.LIBRARIES or AT_WORKERS:
+        raise LeftOut("needs libfaketime, and a backup in the server")
+    make(site, MANY)
+    serve(site, backup("b1", site.path("b1"), keep_days=1), knarr=folder(site))
+    site.in_sync()
+    before = moment(site)
+    make(site, dict.fromkeys(MANY, b"scrambled"))
+    await_finding(site, "were removed or replaced")
+    for day in 1, 2, 3, 4:
+        start_on_day(day)
+    same(site.run("cat", URI + "/d0/f0", "--at", before).stdout, b"0")
+    site.knarr("accept", URI, "--yes")
+    start_on_day(5)
+    until(lambda: site.run("cat", URI + "/d0/f0", "--at", before).stdout != b"0", "the version expires")
+
+
+def other_user(site):
+    needs_root()
+    make(site, {**MANY, "private/secret": b"s"})
+    os.chmod(site.path("source/private"), 0o700)
+    site.run_as_nobody()
+    serve(site, keeping(site))
+    has(site.refused("folder", "add", "source", URI), "nobody cannot read " + site.path("source/private"), "--external")
+    site.knarr("folder", "add", "source", URI, "--exclude", "private")
+    site.in_sync()
+    shutil.rmtree(site.path("source/d0"))
+    shutil.rmtree(site.path("source/d1"))
+    await_finding(site, "20 files were removed")
+    for name in "data", "data/.knarr", "data/.knarr/knarr.sock":
+        os.chmod(site.path(name), 0o777)
+    done = site.run("accept", URI, "--yes", user=4711)
+    same(done.returncode, 1)
+    has(done.stderr.decode(), "only root and the server's user")
+
+
+def removals(site):
+    watching(site, {**MANY, "file": b"f", "directory/x": b"x", "tree/a/b": b"b", "to large/x": b"x"})
+    for name in ("d0/f0", "file"):
+        os.remove(site.path("source", name))
+    for name in ("directory", "tree", "to large"):
+        shutil.rmtree(site.path("source", name))
+    make(site, {"file/x": b"x", "directory": b"d", "to large": os.urandom(2 * MIB)})
+    mirrored(site)
+    await_ok(site)
+
+
+def versions_of(site, name):
+    return len(json.loads(site.knarr("versions", URI + "/" + name, "--json")))
+
+
+def busy_file(site):
+    """With waits of 2, 4 and 8 s, ten seconds have room for three copies. A busy machine makes fewer."""
+    watching(site, {"busy": os.urandom(2 * MIB)})
+    end = time.monotonic() + 10
+    while time.monotonic() < end:
+        with open(site.path("source/busy"), "r+b") as file:
+            file.write(os.urandom(8))
+        time.sleep(0.2)
+    has(site.knarr("status", "--check"), "OK")  # waiting is no lag
+    mirrored(site)
+    assert 2 <= versions_of(site, "busy") <= 6, site.knarr("versions", URI + "/busy")
+
+
+def database(site):
+    """Each copy of the closed database has all rows, with a journal and with a write-ahead file."""
+    def rows_in(directory):
+        with contextlib.closing(sqlite3.connect(site.path(directory, "app.db"))) as copy:
+            same(copy.execute("pragma integrity_check").fetchone(), ("ok",))
+            return copy.execute("select count(*) from t").fetchone()[0]
+
+    watching(site, {"other": b"o"})
+    for count, mode in enumerate(("delete", "wal"), 1):
+        with contextlib.closing(sqlite3.connect(site.path("source/app.db"), isolation_level=None)) as db:
+            db.executescript("pragma journal_mode=%s; pragma cache_size=10; create table if not exists t(x)" % mode)
+            for _ in range(20):
+                db.execute("begin")
+                db.executemany("insert into t values(?)", [("x" * 500,)] * 100)
+                time.sleep(0.2)
+                db.execute("commit")
+        site.in_sync()
+        site.knarr("get", "-r", URI, mode)
+        same((sorted(os.listdir(site.path(mode))), rows_in(mode)), (["app.db", "other"], 2000 * count))
+
+
+def companions(site):
+    """The journal's removal waits for the database, which has just been copied."""
+    watching(site, {"app.db": os.urandom(6 * MIB), "app.db-wal": b"old frames"})
+    make(site, {"app.db": os.urandom(6 * MIB)})
+    mirrored(site)
+    time.sleep(0.5)
+    last = os.urandom(6 * MIB)
+    make(site, {"app.db": last})
+    os.remove(site.path("source/app.db-wal"))
+    make(site, {"other": b"goes at once"})
+    arrives(site, "other", b"goes at once")
+    has_journal = os.path.exists(on(site, "primary", "app.db-wal"))
+    time.sleep(0.5)
+    assert has_journal or content_of(on(site, "primary", "app.db")) == last
+    mirrored(site)
+
+
+def small_disk(site):
+    with Mounted(site, "data", 100 * MIB):
+        make(site, {"big/%d" % number: os.urandom(10 * MIB) for number in range(10)})
+        serve(site, keeping(site))
+        has(site.refused("folder", "add", "source", URI), "second copy", "100.0 MiB")
+        os.rename(site.path("source/big"), site.path("big"))
+        site.knarr("folder", "add", "source", URI)
+        site.in_sync()
+        os.rename(site.path("big"), site.path("source/big"))
+        has(site.refused("sync", "wait"), "no space beyond the last 5 %")
+        space = os.statvfs(site.path("data"))
+        assert 0.04 < space.f_bavail / space.f_blocks < 0.3, space
+        site.write("viking://resources/other", "clients still have space")
+        shutil.rmtree(site.path("source/big"))
+        make(site, {"small": b"s"})
+        site.run("sync", "wait")
+        site.knarr("accept", "source", "--yes")
+        mirrored(site)
+        site.stop()
+
+
+def features_meet(site):
+    """The primary is encrypted, and has released some content."""
+    encrypt(site, keeping(site), agfs={"redirects": [rule(extensions("zip"), "b1")]}, knarr=folder(site))
+    files = {"a.zip": os.urandom(2 * MIB), "b.zip": b"b", "c": b"c"}
+    make(site, files)
+    site.start()
+    site.in_sync()
+    until(lambda: not os.path.exists(on(site, "primary", "a.zip")), "the release")
+    rename(site, "a.zip", "moved.zip")
+    site.in_sync()
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data"))
+    site.knarr("restore")
+    site.start()
+    site.in_sync()
+    await_ok(site)
+    os.remove(site.path("source/b.zip"))
+    site.in_sync()
+    site.knarr("get", "-r", URI, "out")
+    assert tree(site.path("out")) == tree(site.path("source"))
 
 
 def mounts(site):
-    needs_root()
-    serve(site, knarr=folder(site))
-    await_finding(site, "source cannot be read")
-    make(site, {**MANY, "disk/stray": b"s"})
-    make(site, {"stray": b"s", "only": b"o"}, "disk")
-    mirrored(site)
-    for is_last in (False, True):
+    def mount():
         if subprocess.run(["mount", "--bind", site.path("disk"), site.path("source/disk")]).returncode:
             raise LeftOut("needs mount")
+
+    needs_root()
+    serve(site, keeping(site), knarr=folder(site))
+    await_finding(site, "source cannot be read")
+    make(site, MANY)
+    make(site, {"stray": b"on the disk", "only": b"o"}, "disk")
+    os.mkdir(site.path("source/disk"))
+    for restarts in (False, True):
+        mount()
         try:
             arrives(site, "disk/only", b"o")
+            site.in_sync()
             await_ok(site)
+            if restarts:
+                same(site.stop(), 0)
         finally:
             subprocess.run(["umount", "-l", site.path("source/disk")], check=True)
-        await_finding(site, "has lost a mounted disk")
-        time.sleep(9 * is_last)
-    same(content_of(on(site, "primary", "disk/only")), b"o")
+        if restarts:
+            make(site, {"disk/stray": b"s"})
+            site.start()
+        await_finding(site, "without its disk", "2 paths")
+    same([content_of(on(site, "primary", "disk/" + name)) for name in ("only", "stray")], [b"o", b"on the disk"])
 
 
 def lost_events(site):
-    watcher = watching(site, {"a": b"a", "b": b"b", "d/c": b"c"})
-    watcher.send_signal(signal.SIGSTOP)
+    watching(site, {"a": b"a", "b": b"b", "d/c": b"c"})
+    watcher = int(children(site)[0])
+    os.kill(watcher, signal.SIGSTOP)
     for number in range(int(content_of("/proc/sys/fs/inotify/max_queued_events")) + 1):
         os.utime(site.path("source", "ab"[number % 2]))
     make(site, {"d/c": b"x", "new/n": b"n"})
-    watcher.send_signal(signal.SIGCONT)
+    os.kill(watcher, signal.SIGCONT)
     mirrored(site)
     site.stop(signal.SIGKILL)
-    make(site, {"new/n": b"m", "large": os.urandom(2 * MIB)})
-    time.sleep(7)
+    make(site, {"new/m": b"m", "large": os.urandom(2 * MIB)})
     site.start()
     mirrored(site)
     with open(site.path("source/log"), "wb", buffering=0) as log:
@@ -316,16 +558,12 @@ def lost_events(site):
             log.write(b"line")
             arrives(site, "log", b"line" * count)
     await_ok(site)
-    watcher.kill()
-    await_finding(site, "the watcher has ended or hangs")
 
 
 def unreadable(site):
     needs_root()
-    make(site, MANY)
     site.run_as_nobody()
-    serve(site, knarr=folder(site))
-    mirrored(site)
+    watching(site, MANY)
     os.kill(int(children(site)[0]), signal.SIGKILL)
     os.chmod(site.path("source/d0"), 0o700)
     os.chmod(site.path("source/d1/f1"), 0o600)
@@ -343,7 +581,7 @@ def random_work(site):
     dice = random.Random(1)
 
     def name():
-        return site.path("source", *dice.choices("abcd", k=dice.randint(1, 3)))
+        return site.path("source", *dice.choices(("a", "a-b", "c", "d"), k=dice.randint(1, 3)))
 
     def write():
         make(site, {name(): dice.randbytes(dice.choice((1, 9, 9, 100_000, MIB + 1)))})
@@ -354,7 +592,8 @@ def random_work(site):
                 dice.choice([write, lambda: os.rename(name(), name())] * 3 +
                             [lambda: os.remove(name()), lambda: shutil.rmtree(name())])()
                 time.sleep(dice.choice((0, 0, 0.04)))
-        mirrored(site)
+        site.in_sync()
+        assert tree(on(site, "b1")) == tree(site.path("source"))
         await_ok(site)
 
 
@@ -363,9 +602,11 @@ def few_watches(site):
     if subprocess.run([*site.wrapper, "true"]).returncode:
         raise LeftOut("needs a user namespace")
     make(site, MANY)
-    serve(site, knarr=folder(site))
+    serve(site, keeping(site), knarr=folder(site))
     await_finding(site, "max_user_watches")
-    mirrored(site)
+    make(site, {"d0/waited for": b"w"})
+    site.in_sync()
+    assert tree(on(site, "b1")) == tree(site.path("source"))
     make(site, {"d0/new": b"n"})
     until(lambda: os.path.exists(on(site, "b1", "d0/new")), "the next comparison", 120)
 
@@ -374,7 +615,7 @@ def swapped_top(site):
     needs_root()
     make(site, {"home/docs/a": b"a", "private/docs/secret": b"s"}, ".")
     os.symlink("home/docs", site.path("source"))
-    serve(site, knarr=folder(site))
+    serve(site, keeping(site), knarr=folder(site))
     arrives(site, "a", b"a")
     for name, target in ("home/docs", "private/docs"), ("home", "private"):
         os.symlink(site.path(target), site.path("link"))
@@ -389,25 +630,35 @@ def swapped_top(site):
 
 
 stories = [
-    ("new, changed and renamed files arrive", changes),
+    ("new, changed, renamed and removed files arrive", changes),
+    ("a folder is added, listed and removed with one command each", commands),
+    ("sync wait and drill cover the folder, and name unsent files", wait_covers_the_folder),
+    ("only the watcher changes the copy, and a restore names the get", only_the_watcher),
     ("a large file delays no other file, and no rename", large_file),
     ("in sync mode, a paused backup does not stop the watcher", paused_backup),
-    ("a name that the server refuses is a finding until the file goes", refused_names),
     ("knarr's own places in the folder are left out, also a new place", own_places),
     ("the folders of ov.conf follow reloads and restarts", configured),
-    ("an empty source removes nothing, and the finding outlives the watcher", empty_at_start),
+    ("an empty folder removes nothing, also after a restart", emptied),
+    ("a first comparison removes and replaces nothing until accept", first_comparison),
+    ("after a restore, the folder removes nothing until accept", after_a_restore),
+    ("a large loss stops no copying, and is a problem until accept", large_loss),
+    ("removals and changes of kind follow", removals),
     ("the watcher follows no other user's link in the folder's own path", swapped_top),
-    ("removals follow by default, but not in a new folder or after a restore", first_comparison),
 ]
 
 slow_stories = [
-    ("removals and changes of kind follow", removals),
-    ("a slow removal of many files is held, across a restart, until it is confirmed", slow_removal),
-    ("small removals add up, and the finding ends when the files return", piece_by_piece),
-    ("with delete off, a loss is a finding, and a confirmation removes nothing", without_delete),
-    ("a folder that becomes empty is a finding, also beside many other files", emptied),
+    ("a name that the server refuses is a finding until the file goes", refused_names),
+    ("a user runs the only watcher of an external folder", external),
+    ("a loss while no watcher runs is a problem, too", loss_without_a_watcher),
+    ("no version expires until a large loss is accepted", loss_outlives_the_term),
+    ("folder add checks the rights of the server's user, and only the owner accepts", other_user),
+    ("a busy file waits longer and longer", busy_file),
+    ("a closed database comes back whole", database),
+    ("a database and its journal wait together", companions),
+    ("a folder leaves a part of the primary's disk free", small_disk),
+    ("a folder works with encryption, a redirect and a restore", features_meet),
     ("a folder and a mount may come later, and an unmount removes nothing", mounts),
-    ("an overflow, a killed server and an open file lose nothing; a killed watcher is a finding", lost_events),
+    ("an overflow, a killed server and an open file lose nothing", lost_events),
     ("a killed watcher starts again, and unreadable paths are a finding", unreadable),
     ("after random writes, renames and removals, the backup equals the folder", random_work),
     ("too few inotify watches are a finding, and the watcher polls instead", few_watches),

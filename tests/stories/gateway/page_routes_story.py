@@ -55,6 +55,14 @@ def totals(site):
         are(3 + number, 9 + number)
 
 
+def folders(site):
+    os.mkdir(site.path("photos"))
+    ann, boss, _ = with_keys(site, knarr={"folders": [{"path": site.path("photos"), "uri": R + "photos"}]})
+    until(lambda: [(one["path"], one["uri"], one["state"], one["complete_s"] > 0) for one in state(site, boss)["admin"]["folders"]] ==
+          [(site.path("photos"), R + "photos", "watching", True)], "the folder is complete")
+    assert site.path("photos") not in str(state(site, ann))
+
+
 def operating(site):
     ann, boss, other = with_keys(site)
     for route in ACTIONS:
@@ -162,6 +170,7 @@ def links(site):
 
 stories = [
     ("the totals follow every change, also across a crash", totals),
+    ("only an administrator sees the watched folders", folders),
     ("an administrator pauses and scans, and users see only their findings", operating),
     ("without keys, neither foreign pages nor links work", without_keys),
     ("a user brings back only own versions, and loses no content", versions),

@@ -8,19 +8,20 @@ import subprocess
 
 import paths  # noqa: F401
 import move_story
-from folders_story import MANY, URI, folder, make, mirrored
+from folders_story import MANY, URI, folder, keeping, make, mirrored, start_watcher
 from health_story import begin
 from health_support import ends_ok, expect, follow, restart
 from notify_story import children
 from support import LeftOut, has, main
 
-SNAPSHOTS = "s3://openviking-state"
 WATCHES = "/proc/sys/user/max_inotify_watches"  # of the user namespace
 
 
 def troubles(site):
     make(site, MANY)
     begin(site, knarr=folder(site))
+    has(expect(site, "folder_without_versions", URI), "knarr config set backup.NAME.keep_days 30")
+    site.knarr("config", "set", "backup.b1.keep_days", "30")
     ends_ok(site)
     make(site, {".sync_log.json": b"a reserved name"})
     has(expect(site, "folder_failing", URI, ".sync_log.json"), "fix the cause")
@@ -32,32 +33,40 @@ def troubles(site):
     ends_ok(site)
     for name in "d0", "d1", "d2":
         shutil.rmtree(site.path("source", name))
-    follow(site, expect(site, "folder_lost_files", URI), "knarr sync confirm " + URI)
+    follow(site, expect(site, "folder_lost_files", URI, "d0"), "knarr accept " + URI, "--yes")
+    ends_ok(site)
+    os.rename(site.path("source/d3"), site.path("d3"))  # the watcher may get the order to accept only now
+    has(expect(site, "folder_differs", URI, "d3"), "knarr get -r " + URI, "knarr accept " + URI)
+    site.knarr("get", "-r", URI, "source")
     ends_ok(site)
 
 
 def silent_watchers(site):
     make(site, MANY)
-    begin(site, knarr=folder(site))
-    users = site.start_client("import", "source", URI + "-2", "--watch")
-    next(line for line in users.stderr if b"watching" in line)
+    make(site, MANY, "other")
+    site.configure([keeping(site)], knarr={"folders": [{"path": site.path("other"), "uri": URI + "-2"},
+                                                       *folder(site, external=True)["folders"]]})
+    site.start()
+    users = start_watcher(site)
     ends_ok(site)
     users.kill()
     os.kill(int(children(site.servers[-1])[0]), signal.SIGSTOP)
-    follow(site, expect(site, "watcher_missing", URI + "-2"), "knarr sync confirm %s-2" % URI)
-    restart(site, expect(site, "watcher_failed", URI))
+    has(expect(site, "watcher_missing", URI), "knarr folder watch " + URI)
+    start_watcher(site)
+    restart(site, expect(site, "watcher_failed", URI + "-2"))
     ends_ok(site)
 
 
 def comparing(site):
     """strace slows the watcher's listings down, and lets go of the watcher at its own end."""
     make(site, {"d%d/f" % number: b"x" for number in range(300)})
-    begin(site)
+    site.configure([keeping(site)], knarr=folder(site, external=True))
+    site.start()
     watcher = subprocess.Popen(["strace", "-D", "-I1", "-fo/dev/null", "-etrace=getdents64", "-einject=getdents64:delay_enter=200000",
-                                "knarr", "import", "source", URI, "--watch"],
+                                "knarr", "folder", "watch", "source"],
                                cwd=site.directory, env=site.environment(), stdout=site.log, stderr=site.log)
     site.clients.append(watcher)
-    has(expect(site, "folder_comparing", URI), "wait")
+    has(expect(site, "folder_comparing", URI, "the comparison is under way"), "wait")
     with open("/proc/%d/status" % watcher.pid) as status:
         tracer = next(int(line.split()[1]) for line in status if line.startswith("TracerPid"))
     assert tracer > 0
@@ -71,7 +80,7 @@ def few_watches(site):
     if subprocess.run([*site.wrapper, "true"], capture_output=True).returncode != 0:
         raise LeftOut("needs a user namespace")
     make(site, MANY)
-    begin(site, knarr=folder(site))
+    begin(site, keeping(site), knarr=folder(site))
     has(expect(site, "folder_polled", URI), "max_user_watches")
     subprocess.run(["nsenter", "-U", "--preserve-credentials", "-t", str(site.servers[-1].pid), "sh", "-c", "echo 1000 >" + WATCHES], check=True)
     ends_ok(site)
@@ -85,11 +94,11 @@ def snapshots(site):
         move_story.put(it.data + move_story.INDEX, b"of an OpenViking that started too early", 0o644)
         site.conf = it.own
         server = site.start()
-        has(expect(site, "snapshots_failing", SNAPSHOTS, "knarr init --openviking"), "remove the cause")
+        has(expect(site, "snapshots_failing", "", "knarr init --openviking"), "remove the cause")
         it.init()
         ends_ok(site)
         os.kill(int(subprocess.check_output(["pgrep", "-oxP", str(server.pid), "knarrd"])), signal.SIGKILL)
-        restart(site, expect(site, "snapshots_stopped", SNAPSHOTS))
+        restart(site, expect(site, "snapshots_stopped"))
         ends_ok(site)
 
 

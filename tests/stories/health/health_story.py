@@ -147,10 +147,9 @@ def private_names(site):
     os.mkdir(site.path("merger"))
     for name in "plan", ".sync_log.json":
         site.steer("merger/" + name, "x")
-    site.start_client("--account", "acme", "import", "merger", "merger", "--watch")
+    site.knarr("folder", "add", "merger")
     expect(site, "copies_failing", "b1")
-    expect(site, "folder_failing", ROOT + "merger --account acme")
-    site.knarr("sync", "confirm", ROOT + "merger", "--account", "acme")
+    expect(site, "folder_failing", ROOT + "merger")
     until(lambda: b"folder_failing" in ask(site, "GET", "/metrics", headers=key).body, "the gateway has the list")
     for route in "/metrics", "/api/v1/observer/backups", "/api/v1/observer/system":
         has(ask(site, "GET", route, headers={"X-API-Key": "of the operator"}).body, b"merger")

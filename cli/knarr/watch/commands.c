@@ -1,0 +1,234 @@
+#include "cli/knarr/watch/commands.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "cli/knarr/line/arguments.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/folders.h"
+#include "cli/knarr/output/text.h"
+#include "cli/knarr/watch/watcher.h"
+#include "conf/places.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { POLL_MS = 50 };
+
+bool
+watch_is_named(const char *word, const char *directory, const char *uri)
+{
+    char *as_uri = arguments_uri(word);
+    char *as_path = *word && !arguments_has_scheme(word) ? places_absolute(word) : NULL;
+    const bool is_named = strcmp(as_uri, uri) == 0 || (as_path && strcmp(as_path, directory) == 0);
+
+    free(as_uri);
+    free(as_path);
+    return is_named;
+}
+
+/* ---- folder list ----------------------------------------------------------------------------- */
+
+static enum exit_code
+run_list(struct call *call)
+{
+    struct folders folders = { NULL, 0 };
+    struct json json = { stdout, false };
+    struct knarr_result result;
+
+    if (!call_connect(call))
+        return call->status;
+    if (folders_ask(call->knarr, NULL, FOLDER_LIST, &folders, &result) != KNARR_DONE)
+        return call_end(&result);
+    if (options.json) {
+        folders_print_json(&folders, &json, NULL);
+        json_end(&json);
+    } else if (folders.count == 0) {
+        puts("No folder is watched. To add a folder: knarr folder add DIRECTORY");
+    } else {
+        folders_print(&folders);
+    }
+    folders_fini(&folders);
+    return call_end(&result);
+}
+
+/* ---- folder watch ---------------------------------------------------------------------------- */
+
+static enum exit_code
+run_watch(struct call *call)
+{
+    const char *word = call->arguments[0];
+    struct folders folders = { NULL, 0 };
+    struct knarr_result result;
+    enum exit_code code;
+    size_t i = 0;
+
+    if (!call_connect(call))
+        return call->status;
+    folders_ask(call->knarr, NULL, FOLDER_LIST, &folders, &result);
+    code = call_end(&result);
+    while (i < folders.count && !watch_is_named(word, folders.at[i].directory, folders.at[i].uri))
+        i++;
+    if (code == EXIT_DONE && i == folders.count)
+        code = call_failed(
+            "%s is no watched folder. To add it: knarr folder add --external DIRECTORY", word);
+    else if (code == EXIT_DONE)
+        code = watch_run(call, folders.at[i].uri);
+    folders_fini(&folders);
+    return code;
+}
+
+/* ---- the wait for the watchers --------------------------------------------------------------- */
+
+/* Return the order of the first answer for this folder. A folder that is new since then has none. */
+static uint64_t
+order_of(const struct folders *first, const struct folder *folder)
+{
+    for (size_t i = 0; i < first->count; i++)
+        if (strcmp(first->at[i].uri, folder->uri) == 0)
+            return first->at[i].state.flushes;
+    return 0;
+}
+
+enum flush_progress { FLUSH_ENDED, FLUSH_RUNS, FLUSH_FORGOTTEN /* by a restart of the server */ };
+
+static enum flush_progress
+progress_of(const struct folders *first, const struct folders *now)
+{
+    enum flush_progress progress = FLUSH_ENDED;
+
+    for (const struct folder *folder = now->at; folder < now->at + now->count; folder++)
+        if (folder->state.flushes < order_of(first, folder))
+            return FLUSH_FORGOTTEN;
+        else if (folder->state.watcher != WATCHER_SILENT &&
+            folder->state.flushed < order_of(first, folder))
+            progress = FLUSH_RUNS;
+    return progress;
+}
+
+static enum exit_code
+judge_flush(const struct folders *first, const struct folder *folder)
+{
+    const bool is_well = !*folder->trouble || folder->code == HEALTH_FOLDER_POLLED;
+
+    if (folder->state.watcher == WATCHER_SILENT)
+        return call_failed("%s may have unsent changes: its watcher does not run",
+            folder->directory);
+    if (folder->state.flushed < order_of(first, folder))
+        return call_failed("%s still has unsent changes", folder->directory);
+    if (!is_well && folder->code != HEALTH_FOLDER_COMPARING)
+        return call_failed("%s is not complete on the primary: %s", folder->directory,
+            folder->trouble);
+    return EXIT_DONE;
+}
+
+enum exit_code
+watch_flush(struct knarr *knarr, const char *uri, uint64_t timeout_ms)
+{
+    const uint64_t until_ms = timeout_ms > 0 ? clock_ms() + timeout_ms : UINT64_MAX;
+    struct folders first = { NULL, 0 }, now = { NULL, 0 };
+    enum flush_progress progress = FLUSH_FORGOTTEN;
+    struct knarr_result result;
+    enum exit_code code;
+
+    do {
+        if (progress == FLUSH_RUNS)
+            usleep(POLL_MS * 1000);
+        else if (folders_ask(knarr, uri, FOLDER_FLUSH, &first, &result) != KNARR_DONE ||
+            first.count == 0)
+            break;
+        folders_ask(knarr, uri, FOLDER_LIST, &now, &result);
+        progress = progress_of(&first, &now);
+    } while (result.outcome == KNARR_DONE && progress != FLUSH_ENDED && clock_ms() < until_ms);
+    code = call_end(&result);
+    for (size_t i = 0; i < now.count; i++)
+        if (judge_flush(&first, &now.at[i]) != EXIT_DONE)
+            code = EXIT_FAILED;
+    folders_fini(&first);
+    folders_fini(&now);
+    return code;
+}
+
+/* ---- accept ---------------------------------------------------------------------------------- */
+
+/* Print the lines with an indent. Returns their number. */
+static uint64_t
+print_lines(const char *lines)
+{
+    uint64_t count = 0;
+
+    for (const char *end; (end = strchr(lines, '\n')); lines = end + 1, count++)
+        text_line(stdout, "    %.*s", (int) (end - lines), lines);
+    return count;
+}
+
+static void
+print_losses(const struct folder *folder)
+{
+    const struct message_folder *state = &folder->state;
+
+    if (state->held > 0) {
+        uint64_t named;
+
+        text_line(stdout,
+            "%s lacks these paths of %s, or has other content. The watcher would remove or "
+            "replace:",
+            folder->directory, folder->uri);
+        named = print_lines(folder->held_paths);
+        if (named < state->held)
+            printf("    and %" PRIu64 " more\n", state->held - named);
+    }
+    if (state->lost > 0) {
+        text_line(stdout,
+            "%" PRIu64
+            " files of %s were removed or replaced. Their versions would expire. The directories:",
+            state->lost, folder->directory);
+        print_lines(folder->lost_in);
+    }
+}
+
+enum exit_code
+watch_accept(struct knarr *knarr, const struct folder *folder, bool is_confirmed)
+{
+    struct folders accepted = { NULL, 0 };
+    struct knarr_result result;
+
+    if (folder->state.held == 0 && folder->state.lost == 0) {
+        text_line(stdout, "%s has no loss to accept%s.", folder->directory,
+            folder->code == HEALTH_FOLDER_COMPARING ? " so far; the comparison is under way" : "");
+        return EXIT_DONE;
+    }
+    if (!is_confirmed) {
+        print_losses(folder);
+        fflush(stdout);
+        return call_failed("nothing was accepted. To give these files up: knarr accept %s --yes",
+            folder->uri);
+    }
+    if (folders_ask(knarr, folder->uri, FOLDER_ACCEPT, &accepted, &result) == KNARR_DONE &&
+        accepted.count > 0) {
+        print_losses(accepted.at);
+        puts("Accepted. Backups with keep_days keep the earlier versions for their term.");
+    }
+    folders_fini(&accepted);
+    return call_end(&result);
+}
+
+static const struct poptOption watch_options[] = {
+    /* The process number of the server that runs this watcher. */
+    { "parent", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.parent, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
+
+static const struct poptOption no_options[] = { POPT_TABLEEND };
+
+const struct command watch_commands[] = {
+    { "folder add", "DIR [URI]", "Keep a copy of a local directory, and follow each change.",
+        add_folder_options, 1, 2, run_add_folder },
+    { "folder list", "", "Print the watched folders and their state.", json_option, 0, 0,
+        run_list },
+    { "folder remove", "DIR", "Stop watching a folder; deletes no file.", no_options, 1, 1,
+        run_remove_folder },
+    { "folder watch", "DIR", "Run the watcher of an external folder.", watch_options, 1, 1,
+        run_watch },
+    { NULL, NULL, NULL, NULL, 0, 0, NULL },
+};

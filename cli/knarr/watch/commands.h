@@ -1,0 +1,40 @@
+#ifndef KNARR_CLI_KNARR_WATCH_COMMANDS_H
+#define KNARR_CLI_KNARR_WATCH_COMMANDS_H
+
+/*
+ * commands - the commands for watched folders, and the parts of other commands that concern folders.
+ *
+ *     commands.c   folder list, folder watch; accept; the wait for the watchers
+ *     setup.c      folder add, folder remove
+ *     unit.c       the systemd unit of an external watcher
+ */
+
+#include "cli/knarr/call.h"
+#include "client/folder.h"
+
+#include <stdio.h>
+#include <sys/types.h>
+
+/* Return true if the word is the folder's directory, its URI, or a short form of that URI. */
+bool watch_is_named(const char *word, const char *directory, const char *uri);
+
+/*
+ * Make the watchers of the folders that overlap the URI send all changes, and wait. NULL: all folders.
+ * `timeout_ms` 0: no limit. Prints each folder that is not complete on the primary.
+ */
+enum exit_code watch_flush(struct knarr *, const char *uri, uint64_t timeout_ms);
+
+/* List the losses of the folder; with `is_confirmed`, also accept these losses. */
+enum exit_code watch_accept(struct knarr *, const struct folder *, bool is_confirmed);
+
+/* setup.c */
+extern const struct poptOption add_folder_options[];
+enum exit_code run_add_folder(struct call *);
+enum exit_code run_remove_folder(struct call *);
+
+/* unit.c */
+bool unit_is_available(const struct conf *); /* root, systemd, and the package's configuration */
+enum exit_code unit_enable(const char *directory, uid_t user);
+enum exit_code unit_disable(const char *directory);
+
+#endif

@@ -1,0 +1,316 @@
+/*
+ * setup - `knarr folder add` and `knarr folder remove` edit the folders in ov.conf.
+ *
+ *     the folder's watcher runs as       if
+ *     --------------------------------   --------------------------------------------------------
+ *     the directory's owner, in a unit   the server is the packaged service, and is not that owner
+ *     the user who starts the watcher    --external is given
+ *     the server's user                  otherwise; that user must be able to read all files
+ */
+
+#include "cli/knarr/watch/commands.h"
+
+#include "base/memory.h"
+#include "cli/knarr/config/revision.h"
+#include "cli/knarr/copy/copy_plan.h"
+#include "cli/knarr/line/arguments.h"
+#include "cli/knarr/local.h"
+#include "cli/knarr/output/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/statvfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define KEY_FOLDERS KEY_KNARR ".folders"
+
+static char **excludes; /* the options */
+static int is_external;
+
+const struct poptOption add_folder_options[] = {
+    { "exclude", 0, POPT_ARG_ARGV, &excludes, 0,
+        "leave out matching files and directories; may be repeated", "PATTERN" },
+    { "external", 0, POPT_ARG_NONE, &is_external, 0,
+        "the server does not read the folder; you run knarr folder watch", NULL },
+    POPT_TABLEEND,
+};
+
+/* ---- rights and space ------------------------------------------------------------------------ */
+
+struct contents {
+    uint64_t files, bytes;
+    char unreadable[PATH_MAX]; /* the first such path; or "" */
+    bool is_complete;
+};
+
+static void
+count_entry(FTS *tree, FTSENT *entry, size_t top_length, struct contents *contents)
+{
+    struct copy_plan plan = { .directory = "", .excludes = excludes };
+    const struct copy_item item = { .path = entry->fts_path + top_length + 1,
+        .is_directory = entry->fts_info == FTS_D || entry->fts_info == FTS_DNR };
+    const bool is_file = entry->fts_info == FTS_F;
+    const bool has_error =
+        entry->fts_info == FTS_DNR || entry->fts_info == FTS_NS || entry->fts_info == FTS_ERR;
+
+    if (entry->fts_level > 0 && copy_ignores(&plan, &item)) {
+        fts_set(tree, entry, FTS_SKIP);
+        return;
+    }
+    if (!*contents->unreadable && (has_error || (is_file && access(entry->fts_accpath, R_OK) != 0)))
+        snprintf(contents->unreadable, sizeof contents->unreadable, "%s", entry->fts_path);
+    contents->files += is_file;
+    contents->bytes += is_file ? (uint64_t) entry->fts_statp->st_size : 0;
+}
+
+static void
+count_tree(char *directory, struct contents *contents)
+{
+    FTS *tree =
+        fts_open((char *[]){ directory, NULL }, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
+
+    for (FTSENT *entry; tree && (entry = fts_read(tree));)
+        if (entry->fts_info != FTS_DP)
+            count_entry(tree, entry, strlen(directory), contents);
+    contents->is_complete = tree && fts_close(tree) == 0;
+}
+
+/* Become the user, with the groups of a login. Only root can; any other user stays. */
+static bool
+become(uid_t user)
+{
+    const struct passwd *entry = getpwuid(user);
+
+    if (geteuid() != 0 || user == 0)
+        return true;
+    if (entry)
+        return initgroups(entry->pw_name, entry->pw_gid) == 0 && setgid(entry->pw_gid) == 0 &&
+            setuid(user) == 0;
+    return setgroups(0, NULL) == 0 && setgid(user) == 0 && setuid(user) == 0;
+}
+
+/* Walk the directory in a child process, with the rights of the watcher's user. */
+static struct contents
+count_as(uid_t user, char *directory)
+{
+    struct contents *shared =
+        mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    struct contents contents;
+    pid_t child;
+
+    if (shared == MAP_FAILED)
+        memory_exhausted();
+    child = fork();
+    if (child == 0) {
+        if (become(user))
+            count_tree(directory, shared);
+        _exit(0);
+    }
+    if (child > 0)
+        waitpid(child, NULL, 0);
+    contents = *shared;
+    munmap(shared, sizeof *shared);
+    return contents;
+}
+
+static enum exit_code
+check_rights(const struct contents *contents, const char *directory, uid_t user)
+{
+    const struct passwd *entry = getpwuid(user);
+
+    if (!contents->is_complete)
+        return call_failed("%s cannot be examined", directory);
+    if (*contents->unreadable)
+        return call_failed(
+            "the watcher's user %s cannot read %s. Change its rights, leave it out with "
+            "--exclude, or add --external and run the watcher yourself",
+            entry ? entry->pw_name : "", contents->unreadable);
+    return EXIT_DONE;
+}
+
+static bool
+add_size(void *bytes, const struct knarr_entry *entry)
+{
+    *(uint64_t *) bytes += entry->is_directory ? 0 : entry->size;
+    return true;
+}
+
+/* Refuse a folder whose copy would take the last part of the primary's disk. */
+static enum exit_code
+check_space(struct revision *revision, const struct contents *contents, const char *uri)
+{
+    const struct conf *conf = revision->conf;
+    char needed[TEXT_FIELD_BYTES], available[TEXT_FIELD_BYTES];
+    uint64_t stored = 0, reserved, free_bytes;
+    struct knarr_result result;
+    struct statvfs space;
+
+    if (strcmp(conf->primary.kind, "local") != 0 || statvfs(conf->primary.place, &space) != 0 ||
+        space.f_blocks == 0)
+        return EXIT_DONE;
+    if (revision->server.knarr) { /* an import may have brought the files already */
+        knarr_list(revision->server.knarr, uri, 0, true, add_size, &stored, &result);
+        knarr_result_clear(&result);
+    }
+    reserved = space.f_blocks / 100 * FOLDER_FREE_PERCENT;
+    free_bytes = space.f_bavail > reserved ? (space.f_bavail - reserved) * space.f_frsize : 0;
+    if (contents->bytes <= stored + free_bytes)
+        return EXIT_DONE;
+    return call_failed(
+        "the primary holds a second copy of the folder, and needs %s of space. %s has "
+        "only %s beyond its last %d %%. Free some space, or leave files out with --exclude",
+        size_text(contents->bytes - stored, needed), conf->primary.place,
+        size_text(free_bytes, available), FOLDER_FREE_PERCENT);
+}
+
+/* ---- folder add ------------------------------------------------------------------------------ */
+
+struct new_folder {
+    char *directory, *uri;
+    uid_t user; /* of the watcher */
+    bool has_unit;
+    struct contents contents;
+};
+
+static uid_t
+server_user(const struct conf *conf)
+{
+    struct stat workspace;
+
+    return stat(conf->workspace, &workspace) == 0 ? workspace.st_uid : geteuid();
+}
+
+/* Choose the watcher's user, and check its rights and the space. */
+static enum exit_code
+examine(struct revision *revision, struct new_folder *folder)
+{
+    const struct conf *conf = revision->conf;
+    struct stat top;
+
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (strcmp(conf->folders[i].path, folder->directory) == 0)
+            return call_failed("%s is watched already, as %s", folder->directory,
+                conf->folders[i].uri);
+    if (stat(folder->directory, &top) != 0)
+        return call_failed("%s cannot be read: %s", folder->directory, strerror(errno));
+    if (!S_ISDIR(top.st_mode))
+        return call_failed("%s is not a directory", folder->directory);
+    folder->has_unit = !is_external && unit_is_available(conf) &&
+        (top.st_uid != server_user(conf) || conf->cluster.name);
+    folder->user = folder->has_unit ? top.st_uid : is_external ? geteuid() : server_user(conf);
+    folder->contents = count_as(folder->user, folder->directory);
+    if (check_rights(&folder->contents, folder->directory, folder->user) != EXIT_DONE)
+        return EXIT_FAILED;
+    return check_space(revision, &folder->contents, folder->uri);
+}
+
+static json_t *
+settings_of(const struct new_folder *folder)
+{
+    json_t *settings = json_pack("{s:s, s:s}", "path", folder->directory, "uri", folder->uri);
+    json_t *patterns = json_array();
+
+    for (char **pattern = excludes; pattern && *pattern; pattern++)
+        json_array_append_new(patterns, json_string(*pattern));
+    if (excludes)
+        json_object_set(settings, "exclude", patterns);
+    if (is_external || folder->has_unit)
+        json_object_set_new(settings, "external", json_true());
+    json_decref(patterns);
+    return settings;
+}
+
+static bool
+may_keep_versions(const struct conf *conf)
+{
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (conf->backups[b].keep_days > 0 || backup_has_worker(&conf->backups[b]))
+            return true;
+    return false;
+}
+
+static void
+print_added(const struct conf *conf, const struct new_folder *folder)
+{
+    char files[TEXT_FIELD_BYTES], size[TEXT_FIELD_BYTES];
+
+    text_line(stdout, "Added the folder %s as %s.", folder->directory, folder->uri);
+    printf("The primary holds a second copy: %s file%s, %s. To wait for the backups: knarr sync "
+           "wait\n",
+        text_count(folder->contents.files, files), folder->contents.files == 1 ? "" : "s",
+        size_text(folder->contents.bytes, size));
+    if (is_external)
+        text_line(stdout, "Now start its watcher: knarr folder watch %s", folder->uri);
+    fflush(stdout);
+    if (!may_keep_versions(conf))
+        call_notice("warning: removals follow, and no backup keeps versions. Add a backup, or set "
+                    "keep_days");
+    if (folder->has_unit)
+        call_notice(
+            "every client of knarr can read the copy. Until the first knarr access add, that "
+            "includes each local user, through the page");
+}
+
+enum exit_code
+run_add_folder(struct call *call)
+{
+    struct new_folder folder = {
+        .directory = *call->arguments[0] ? places_absolute(call->arguments[0]) : NULL
+    };
+    struct revision revision;
+    char *name;
+
+    if (!folder.directory)
+        return call_usage(call, "'%s' is not a path of a directory", call->arguments[0]);
+    name = uri_escape(view_of(local_name(folder.directory)), ESCAPE_TO_WRITE);
+    folder.uri = arguments_uri(call->count > 1 ? call->arguments[1] : name);
+    if (revision_begin(&revision))
+        revision.code = examine(&revision, &folder);
+    revision_set(&revision, KEY_FOLDERS "[]", settings_of(&folder));
+    if (revision_apply(&revision)) {
+        print_added(revision.conf, &folder);
+        if (folder.has_unit)
+            revision.code = unit_enable(folder.directory, folder.user);
+    }
+    free(name);
+    free(folder.directory);
+    free(folder.uri);
+    return revision_end(&revision);
+}
+
+/* ---- folder remove --------------------------------------------------------------------------- */
+
+enum exit_code
+run_remove_folder(struct call *call)
+{
+    const char *word = call->arguments[0];
+    struct revision revision;
+    struct conf *old = revision_begin(&revision) ? conf_hold(revision.conf) : NULL;
+    const struct conf_folder *folder = NULL;
+    char key[sizeof KEY_FOLDERS + 24];
+
+    for (size_t i = 0; old && i < old->folder_count && !folder; i++)
+        if (watch_is_named(word, old->folders[i].path, old->folders[i].uri))
+            folder = &old->folders[i];
+    if (old && !folder)
+        revision.code = call_failed("%s is no watched folder; see knarr folder list", word);
+    if (folder) {
+        snprintf(key, sizeof key, KEY_FOLDERS "[%td]", folder - old->folders);
+        revision_edit(&revision, key, NULL);
+    }
+    if (folder && revision_apply(&revision)) {
+        text_line(stdout, "Removed the folder %s. Its copy stays at %s.", folder->path,
+            folder->uri);
+        if (folder->is_external && unit_is_available(old))
+            revision.code = unit_disable(folder->path);
+    }
+    conf_free(&old);
+    return revision_end(&revision);
+}

@@ -1,0 +1,108 @@
+/*
+ * unit - the systemd unit that watches a folder with the rights of its owner.
+ *
+ * The packaged server cannot read a private home. So knarr-folder@.service runs the watcher, and a
+ * drop-in names the user.
+ */
+
+#include "cli/knarr/watch/commands.h"
+
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "conf/conf.h"
+#include "conf/places.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define UNITS "/etc/systemd/system/"
+
+bool
+unit_is_available(const struct conf *conf)
+{
+    return geteuid() == 0 && strcmp(conf->file, SERVICE_CONF) == 0 &&
+        access("/run/systemd/system", F_OK) == 0;
+}
+
+/* Return the unit's name, with the directory as `systemd-escape --path` prints it. */
+static char *
+unit_name(const char *directory)
+{
+    char *escaped = memory_new(4 * strlen(directory) + 1), *end = escaped, *name;
+
+    for (const char *at = directory + 1; *at; at++)
+        if (*at == '/')
+            *end++ = '-';
+        else if (isalnum((unsigned char) *at) || strchr(end == escaped ? ":_" : ":_.", *at))
+            *end++ = *at;
+        else
+            end += sprintf(end, "\\x%02x", (unsigned char) *at);
+    name = memory_print("knarr-folder@%s.service", *escaped ? escaped : "-");
+    free(escaped);
+    return name;
+}
+
+/* Run systemctl with up to three words. */
+static enum exit_code
+systemctl(const char *verb, const char *option, const char *unit)
+{
+    const char *words[] = { "systemctl", "--quiet", verb, option, unit, NULL };
+    int status = 0;
+    pid_t child;
+
+    if (posix_spawnp(&child, words[0], NULL, NULL, (char **) (uintptr_t) words, environ) != 0 ||
+        waitpid(child, &status, 0) < 0 || status != 0)
+        return call_failed("systemctl %s %s has failed", verb, unit ? unit : "");
+    return EXIT_DONE;
+}
+
+static enum exit_code
+write_drop_in(const char *directory, const char *file, uid_t user)
+{
+    FILE *stream = mkdir(directory, 0755) == 0 || errno == EEXIST ? fopen(file, "we") : NULL;
+
+    if (stream)
+        fprintf(stream, "[Service]\nUser=%u\n", (unsigned) user);
+    if (!stream || fclose(stream) != 0)
+        return call_failed("%s cannot be written: %s", file, strerror(errno));
+    return EXIT_DONE;
+}
+
+enum exit_code
+unit_enable(const char *directory, uid_t user)
+{
+    char *name = unit_name(directory), *drop_ins = memory_print(UNITS "%s.d", name);
+    char *file = memory_print("%s/user.conf", drop_ins);
+    enum exit_code code = write_drop_in(drop_ins, file, user);
+
+    if (code == EXIT_DONE)
+        code = systemctl("daemon-reload", NULL, NULL);
+    if (code == EXIT_DONE)
+        code = systemctl("enable", "--now", name);
+    free(file);
+    free(drop_ins);
+    free(name);
+    return code;
+}
+
+enum exit_code
+unit_disable(const char *directory)
+{
+    char *name = unit_name(directory), *drop_ins = memory_print(UNITS "%s.d", name);
+    char *file = memory_print("%s/user.conf", drop_ins);
+    const enum exit_code code =
+        access(file, F_OK) == 0 ? systemctl("disable", "--now", name) : EXIT_DONE;
+
+    if (code == EXIT_DONE && unlink(file) == 0)
+        rmdir(drop_ins);
+    free(file);
+    free(drop_ins);
+    free(name);
+    return code;
+}

@@ -1,0 +1,107 @@
+#include "client/folder.h"
+
+#include "base/memory.h"
+#include "client/pages.h"
+#include "client/session.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void
+folders_fini(struct folders *self)
+{
+    for (struct folder *folder = self->at; folder < self->at + self->count; folder++) {
+        for (char **pattern = folder->excludes; *pattern; pattern++)
+            free(*pattern);
+        free(folder->excludes);
+        free(folder->uri);
+        free(folder->directory);
+        free(folder->trouble);
+        free(folder->held_paths);
+        free(folder->lost_in);
+    }
+    free(self->at);
+    *self = (struct folders){ NULL, 0 };
+}
+
+static char **
+split_patterns(struct view packed)
+{
+    char **patterns = memory_new((packed.length + 1) * sizeof *patterns);
+
+    for (size_t count = 0; packed.length > 0; count++) {
+        const size_t length = strnlen(packed.at, packed.length);
+
+        patterns[count] = memory_copy(packed.at, length);
+        packed = view_after(packed, length + (length < packed.length));
+    }
+    return patterns;
+}
+
+static enum page_step
+take_folder(void *context, const struct message *message, struct texts *texts)
+{
+    const struct message_folder *m = &message->folder;
+    struct folders *self = context;
+
+    (void) texts;
+    if (message->tag != FOLDER)
+        return READ_MALFORMED;
+    self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
+    self->at[self->count++] = (struct folder){ *m, view_dup(m->uri), view_dup(m->directory),
+        view_dup(m->trouble), view_dup(m->held_paths), view_dup(m->lost_in),
+        split_patterns(m->excludes), health_code_find(m->code) };
+    return READ_ON;
+}
+
+static enum knarr_outcome
+ask(struct knarr *knarr, struct message request, struct folders *folders,
+    struct knarr_result *result)
+{
+    struct folders found = { NULL, 0 };
+    struct pages pages = { .session = knarr,
+        .request = request,
+        .each = take_folder,
+        .context = &found };
+
+    pages_read(&pages, result);
+    folders_fini(folders); /* only now: the request may use its texts */
+    *folders = found;
+    return result->outcome;
+}
+
+enum knarr_outcome
+folders_ask(struct knarr *knarr, const char *uri, enum folder_order order, struct folders *folders,
+    struct knarr_result *result)
+{
+    return ask(knarr,
+        (struct message){ .tag = FOLDERS, .folders = { 0, view_of(uri ? uri : ""), order } },
+        folders, result);
+}
+
+const char *
+folder_state_name(const struct folder *folder)
+{
+    if (folder->state.watcher != WATCHER_ALIVE)
+        return folder->state.watcher == WATCHER_STARTING ? "starting" : "stopped";
+    if (!*folder->trouble || folder->code == HEALTH_FOLDER_POLLED)
+        return "watching";
+    if (folder->code == HEALTH_FOLDER_COMPARING)
+        return "comparing";
+    return folder->code == HEALTH_FOLDER_DIFFERS ? "held" : "failing";
+}
+
+void
+folder_become_watcher(struct knarr *knarr)
+{
+    knarr->is_watcher = true;
+    session_close(knarr); /* the next request greets again */
+}
+
+enum knarr_outcome
+folder_send_report(struct knarr *knarr, struct message_folder_report report,
+    struct folders *folders, struct knarr_result *result)
+{
+    return ask(knarr, (struct message){ .tag = FOLDER_REPORT, .folder_report = report }, folders,
+        result);
+}
