@@ -220,8 +220,7 @@ on_folders(void *arg, struct envelope *envelope)
         request_answer(r,
             report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
                 "only root and the server's user may accept a loss. Run the command with sudo on "
-                "the "
-                "server's machine"),
+                "the server's machine. A tcp:// endpoint also needs \"curve_dir\""),
             &report);
     else
         send_journal(r->router,

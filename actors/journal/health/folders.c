@@ -30,6 +30,8 @@
 #define BASELINE "folder:baseline:"
 #define LOST_IN "folder-lost-in:"
 
+enum { RESTART_MS = 8000 }; /* a watcher ends and starts again after a change of its settings */
+
 struct watched_folder {
     struct watched_folder *next;
     const struct conf_folder *conf;
@@ -290,8 +292,7 @@ take_report(struct journal *self, struct watched_folder *folder,
 {
     folder->watcher = m->watcher;
     folder->alive_until_ms = m->ends ? 0 : clock_ms() + FOLDER_SILENCE_MS;
-    folder->expected_ms =
-        m->ends && !folder->conf->is_external ? clock_ms() + FOLDER_SILENCE_MS : 0;
+    folder->expected_ms = m->ends ? clock_ms() + RESTART_MS : 0;
     folder->code = is_new ? HEALTH_FOLDER_COMPARING : code_of(m->code);
     snprintf(folder->trouble, sizeof folder->trouble, "%.*s",
         VIEW(is_new ? view_of("the watcher starts") : m->trouble));

@@ -24,11 +24,13 @@
 enum { POLL_MS = 200 };
 
 static char **excludes;
-static int is_dry_run;
+static int is_dry_run, ignores_existing;
 
 const struct poptOption folder_options[] = {
     { "exclude", 0, POPT_ARG_ARGV, &excludes, 0,
         "leave out matching files and directories; may be repeated", "PATTERN" },
+    { "ignore-existing", 0, POPT_ARG_NONE, &ignores_existing, 0,
+        "copy only the files that the target lacks", NULL },
     { "dry-run", 'n', POPT_ARG_NONE, &is_dry_run, 0, "list the files to copy, and change nothing",
         NULL },
     POPT_TABLEEND,
@@ -37,7 +39,7 @@ const struct poptOption folder_options[] = {
 bool
 folder_has_options(void)
 {
-    return excludes || is_dry_run;
+    return excludes || is_dry_run || ignores_existing;
 }
 
 struct batch {
@@ -569,6 +571,7 @@ run(struct folder *self)
     bool has_plan;
 
     self->plan.excludes = excludes;
+    self->plan.ignores_existing = ignores_existing;
     if (!is_dry_run)
         interrupt_print("\nInterrupted: the same command goes on from here.\n");
     copy_plan_make(&self->plan);

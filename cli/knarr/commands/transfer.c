@@ -54,7 +54,8 @@ put_file(struct call *call, const char *file, const char *uri,
         return errno == EISDIR ? call_failed("%s is a directory; put it with -r", file)
                                : call_failed("%s cannot be read: %s", file, strerror(errno));
     if (folder_has_options())
-        call->status = call_usage(call, "--exclude and --dry-run need a directory");
+        call->status =
+            call_usage(call, "--ignore-existing, --exclude and --dry-run need a directory");
     if (folder_has_options() || !call_connect(call)) {
         source_close(&source);
         return call->status;
@@ -159,7 +160,7 @@ get_found(struct call *call, const struct knarr_entry *found,
     if (!found->uri)
         return call_failed("%s: the server sent no attributes", call->arguments[0]);
     if (!found->is_directory && folder_has_options())
-        return call_usage(call, "--exclude and --dry-run need a directory");
+        return call_usage(call, "--ignore-existing, --exclude and --dry-run need a directory");
     if (!found->is_directory)
         return get_file(call, found, file, read_options);
     if (!options.recursive)

@@ -396,10 +396,16 @@ compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *
     /* For the server, mode 0 means the default. */
     const bool can_set_mode = !item->is_link && (item->mode != 0 || !self->is_upload);
     enum copy_action action = overwrite_for_copy(facts);
+    const bool is_old = there && there->mtime_ns < self->old_before_ns;
     const bool may_be_equal = facts.source == facts.target && facts.has_same_size &&
-        (action == COPY_REPLACE_IF_DIFFERENT || (action == COPY_REPLACE && self->is_guarded));
+        (action == COPY_REPLACE_IF_DIFFERENT ||
+            (action == COPY_REPLACE && (self->is_guarded || is_old)));
     const bool is_equal = may_be_equal && is_same_content(self, item, there);
 
+    if (self->ignores_existing && there && !item->is_directory) {
+        item->is_new = false;
+        return;
+    }
     if (action == COPY_REPLACE_IF_DIFFERENT)
         action = is_equal ? COPY_KEEP : COPY_REPLACE;
     item->destroys = action == COPY_BLOCKED || (action == COPY_REPLACE && !is_equal);

@@ -63,10 +63,12 @@ struct copy_plan {
     uint64_t skipped;                           /* entries that cannot be copied, such as pipes */
     struct progress progress;
     enum exit_code code;
-    bool reads_no_files; /* a file that the cache lacks is not read, and counts as different */
-    bool is_guarded;     /* for a watcher: skip a copy that would destroy other content */
-    uint64_t free_bytes; /* for a watcher: the server takes no more content than this */
-    bool is_aborted;     /* the server is gone, or a top cannot be used */
+    bool reads_no_files;    /* a file that the cache lacks is not read, and counts as different */
+    bool is_guarded;        /* for a watcher: skip a copy that would destroy other content */
+    uint64_t old_before_ns; /* for a watcher: a new time alone destroys no older file */
+    bool ignores_existing;  /* a file is copied only if the target lacks its name */
+    uint64_t free_bytes;    /* for a watcher: the server takes no more content than this */
+    bool is_aborted;        /* the server is gone, or a top cannot be used */
 };
 
 /* Compare the two trees, and fill `items`.  Print every problem, and set `code`. */

@@ -201,8 +201,10 @@ watch_accept(struct knarr *knarr, const struct folder *folder, bool is_confirmed
     if (!is_confirmed) {
         print_losses(folder);
         fflush(stdout);
-        return call_failed("nothing was accepted. To give these files up: knarr accept %s --yes",
-            folder->uri);
+        return call_failed(
+            "nothing was accepted. To save the server's files first: knarr get -r %s "
+            "NEW_DIRECTORY. To give these files up: knarr accept %s --yes",
+            folder->uri, folder->uri);
     }
     if (folders_ask(knarr, folder->uri, FOLDER_ACCEPT, &accepted, &result) == KNARR_DONE &&
         accepted.count > 0) {

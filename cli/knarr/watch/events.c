@@ -173,8 +173,11 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
     work_cancel(self, from);
     if (source.is_directory)
         move_watches(self, from, stays ? target.path : NULL);
-    if (stays && source.is_directory)
+    if (stays && source.is_directory) {
+        guard_move(self, from, target.path);
+        guard_suspect(self, from);
         guard_suspect(self, target.path);
+    }
     if (stays && !self->plan.is_aborted &&
         (source.is_directory || may_move_file(self, from, target.path))) {
         char *old = copy_uri(&self->plan, &source), *new = copy_uri(&self->plan, &target);

@@ -13,6 +13,7 @@
  * arrive. The guard goes off when no path is left, or with `knarr accept`.
  */
 
+#include "base/memory.h"
 #include "base/system/nofollow.h"
 #include "cli/knarr/watch/watcher.h"
 
@@ -68,15 +69,58 @@ guard_note(struct watcher *self, const char *path, bool destroys)
         job_drop(&self->guarded, job_find(self->guarded, path));
 }
 
-/* Return true if the top has no entry. A failed listing counts as empty. */
+void
+guard_pass_to_parent(struct watcher *self, const char *path)
+{
+    struct watch_job *job = job_find(self->guarded, path);
+    char *parent;
+
+    if (!job)
+        return;
+    parent = memory_copy(path, (size_t) (strrchr(path, '/') - path));
+    job_add(&self->guarded, parent);
+    job_add(&self->paths[URGENT], parent)->is_deep = true;
+    job_drop(&self->guarded, job);
+    free(parent);
+}
+
+void
+guard_move(struct watcher *self, const char *from, const char *to)
+{
+    for (struct watch_job *job = self->guarded, *next; job; job = next) {
+        next = job->hh.next;
+        if (!watch_is_within(job->path, from))
+            continue;
+        if (to) {
+            char *path = memory_print("%s%s", to, job->path + strlen(from));
+
+            job_add(&self->guarded, path)->is_held = job->is_held;
+            job_add(&self->paths[URGENT], path)->is_deep = true;
+            free(path);
+        }
+        job_drop(&self->guarded, job);
+    }
+}
+
+/* Return true for an entry that a new disk has, or that is not copied. */
 static bool
-is_empty(const struct watcher *self)
+is_no_content(struct watcher *self, struct dirent *entry)
+{
+    return strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+        strcmp(entry->d_name, "lost+found") == 0 ||
+        copy_ignores(&self->plan,
+            &(struct copy_item){ .path = entry->d_name, .is_directory = entry->d_type == DT_DIR });
+}
+
+/* Return true if the top has no content. A failed listing counts as empty. */
+static bool
+is_empty(struct watcher *self)
 {
     DIR *stream = fdopendir(nofollow_open(self->plan.top_fd, "", O_RDONLY | O_DIRECTORY));
-    const struct dirent *entry = stream ? readdir(stream) : NULL;
+    struct dirent *entry = stream ? readdir(stream) : NULL;
     bool has_entry;
 
-    while (entry && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0))
+    while (entry && is_no_content(self, entry))
         entry = readdir(stream);
     has_entry = entry;
     if (stream)
@@ -94,8 +138,10 @@ guard_allows_removal(struct watcher *self, const struct copy_item *stored)
         set_baseline(self, 0);
         guard_suspect(self, stored->path);
     }
-    if (stored->is_directory)
+    if (stored->is_directory && !job_find(self->guarded, stored->path)) {
+        guard_move(self, stored->path, NULL);
         guard_suspect(self, stored->path);
+    }
     guard_note(self, stored->path, true);
     return !guard_covers(self, stored->path);
 }
@@ -108,13 +154,23 @@ guard_review(struct watcher *self)
         set_baseline(self, self->source);
 }
 
+/* If a path is held, the operator must also see the suspects, such as an unreadable directory. */
+static const struct watch_job *
+first_to_list(const struct watcher *self)
+{
+    for (const struct watch_job *job = self->guarded; job && self->has_compared; job = job->hh.next)
+        if (job->is_held)
+            return self->guarded;
+    return NULL;
+}
+
 uint64_t
 guard_hash_held(const struct watcher *self)
 {
     uint64_t sum = 0;
 
-    for (const struct watch_job *job = self->guarded; job && self->has_compared; job = job->hh.next)
-        sum += job->is_held ? XXH3_64bits(job->path, strlen(job->path)) : 0;
+    for (const struct watch_job *job = first_to_list(self); job; job = job->hh.next)
+        sum += XXH3_64bits(job->path, strlen(job->path));
     return sum;
 }
 
@@ -137,8 +193,8 @@ guard_list_held(const struct watcher *self, char list[FOLDER_LIST_BYTES])
     uint64_t count = 0;
 
     list[0] = '\0';
-    for (const struct watch_job *job = self->guarded; job; job = job->hh.next)
-        if (job->is_held && count++ < NAMED_MAX)
+    for (const struct watch_job *job = first_to_list(self); job; job = job->hh.next)
+        if (count++ < NAMED_MAX)
             job_append_line(job, list);
     return count;
 }

@@ -21,6 +21,7 @@ losses_begin(struct watcher *self, uint64_t files)
 {
     jobs_clear(&self->losses.directories);
     self->losses = (struct losses){ clock_wall_ns(), clock_ms(), .files = files };
+    self->plan.old_before_ns = self->losses.since_ns;
 }
 
 static void

@@ -89,9 +89,10 @@ pace_note_event(struct watcher *self, const char *path, enum file_event event)
     group->is_torn |= group->has_companions && !group->is_repeated && is_being_sent(self, group);
     if (event == FILE_SETTLED)
         group->open_due_ms = 0;
-    else if (event == FILE_WRITTEN && group->open_due_ms == 0)
-        group->open_due_ms = clock_ms() + OPEN_MS +
-            (find_file(self, path, &found) ? (uint64_t) found.st_size / OPEN_BYTES_PER_MS : 0);
+    if (event != FILE_WRITTEN || group->open_due_ms > 0 || !find_file(self, path, &found))
+        return;
+    group->open_due_ms = clock_ms() + OPEN_MS + (uint64_t) found.st_size / OPEN_BYTES_PER_MS;
+    self->has_changed_link |= found.st_nlink > 1;
 }
 
 void

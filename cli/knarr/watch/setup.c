@@ -287,6 +287,25 @@ run_add_folder(struct call *call)
 
 /* ---- folder remove --------------------------------------------------------------------------- */
 
+/* The removal would end the problem of a large loss, and so let the versions expire. */
+static enum exit_code
+check_loss(struct knarr *knarr, const struct conf_folder *folder)
+{
+    struct folders found = { NULL, 0 };
+    struct knarr_result result;
+    bool has_loss;
+
+    folders_ask(knarr, folder->uri, FOLDER_LIST, &found, &result);
+    has_loss = found.count == 1 && found.at->state.lost > 0;
+    knarr_result_clear(&result);
+    folders_fini(&found);
+    return has_loss
+        ? call_failed(
+              "%s has lost many files, whose versions would expire. First see knarr accept %s",
+              folder->path, folder->uri)
+        : EXIT_DONE;
+}
+
 enum exit_code
 run_remove_folder(struct call *call)
 {
@@ -301,7 +320,9 @@ run_remove_folder(struct call *call)
             folder = &old->folders[i];
     if (old && !folder)
         revision.code = call_failed("%s is no watched folder; see knarr folder list", word);
-    if (folder) {
+    if (folder && revision.server.knarr)
+        revision.code = check_loss(revision.server.knarr, folder);
+    if (folder && revision.code == EXIT_DONE) {
         snprintf(key, sizeof key, KEY_FOLDERS "[%td]", folder - old->folders);
         revision_edit(&revision, key, NULL);
     }

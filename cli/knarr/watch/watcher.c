@@ -42,7 +42,7 @@ hash_of(const char *path)
 }
 
 /*
- * Hash the top's path with the mount points above and below the top. Device and inode numbers change
+ * Hash the top's path with the excludes and the mount points above and below the top. Device and inode numbers change
  * with a reboot, and so are left out. The result is never 0, and fits into the catalog.
  */
 static void
@@ -50,6 +50,8 @@ read_mounts(struct watcher *self)
 {
     uint64_t sum = 3 * hash_of(self->top);
 
+    for (char **pattern = self->started.at->excludes; *pattern; pattern++)
+        sum += 5 * hash_of(*pattern);
     rewind(self->mount_table);
     for (const struct mntent *mount = getmntent(self->mount_table); mount;
          mount = getmntent(self->mount_table))
@@ -129,6 +131,12 @@ is_on_network(const char *path)
     return type == NFS_SUPER_MAGIC || type == CIFS_SUPER_MAGIC || type == SMB2_SUPER_MAGIC;
 }
 
+static bool
+misses_changes(const struct watcher *self)
+{
+    return self->lacks_watches || self->has_dropped || self->has_changed_link;
+}
+
 static void
 schedule_comparison(struct watcher *self)
 {
@@ -145,14 +153,14 @@ schedule_comparison(struct watcher *self)
     }
     if (self->is_comparing)
         return;
-    if ((self->lacks_watches || self->has_dropped) && self->compare_ms > now_ms + POLL_COMPARE_MS)
+    if (misses_changes(self) && self->compare_ms > now_ms + POLL_COMPARE_MS)
         self->compare_ms = now_ms + POLL_COMPARE_MS;
     if (now_ms < self->compare_ms)
         return;
     self->has_compared &= self->compare_ms > 0 && !self->lacks_watches && !self->has_dropped;
     self->compare_ms = now_ms + (is_on_network(self->top) ? POLL_COMPARE_MS : COMPARE_MS);
     self->is_comparing = true;
-    self->has_dropped = false;
+    self->has_dropped = self->has_changed_link = false;
     self->plan.files = 0;
     hash_cache_merge(&self->plan.hashes);
     events_open(self);
@@ -246,15 +254,6 @@ has_same_settings(const struct folder *one, const struct folder *other)
         one->state.is_external == other->state.is_external;
 }
 
-/* Send all waiting and failed files now. Without events, only a comparison finds the changes. */
-static void
-begin_flush(struct watcher *self)
-{
-    if (self->lacks_watches || self->has_dropped || is_on_network(self->top))
-        self->compare_ms = 0;
-    self->is_flush_due = true;
-}
-
 static void
 take_answer(struct watcher *self, const struct folder *folder)
 {
@@ -277,7 +276,7 @@ take_answer(struct watcher *self, const struct folder *folder)
         self->report_ms = 0;
     }
     if (m->flushes != self->flushes)
-        begin_flush(self);
+        self->is_flush_due = true;
     self->has_new_baseline &= self->baseline != m->baseline;
     self->accepts = m->accepts;
     self->flushes = m->flushes;
@@ -290,7 +289,7 @@ report(struct watcher *self, bool ends)
     struct message_folder_report m = { .uri = view_of(self->plan.uri),
         .watcher = self->number,
         .ends = ends,
-        .held = self->has_compared ? guard_list_held(self, held) : 0,
+        .held = guard_list_held(self, held),
         .held_hash = guard_hash_held(self),
         .lost = losses_list(self, lost),
         .is_current = is_idle(self) && !self->failed && !self->guarded,
@@ -334,6 +333,15 @@ await_events(struct watcher *self, uint64_t due_ms)
         poll(NULL, 0, DEBOUNCE_MS);
 }
 
+/* Send all failed files now. Without events, only a comparison finds the changes. */
+static void
+begin_flush(struct watcher *self)
+{
+    if (misses_changes(self) || is_on_network(self->top))
+        self->compare_ms = 0;
+    work_retry(self, true);
+}
+
 /* End a flush. The report then tells whether the folder is well. */
 static void
 end_flush(struct watcher *self)
@@ -359,7 +367,7 @@ step(struct watcher *self)
         return 0;
     due_ms = pace_release(self, self->is_flush_due);
     if (self->is_flush_due)
-        work_retry(self, true);
+        begin_flush(self);
     self->is_flush_due = false;
     work_step(self);
     if (self->identity == 0)

@@ -54,6 +54,7 @@ struct lane {
     uint64_t size;
     atomic_bool is_cancelled, is_done;
     bool is_stale; /* the path needs a new comparison afterwards */
+    bool has_compared;
     bool destroys; /* as in the item */
 };
 
@@ -91,6 +92,7 @@ struct watcher {
 
     /* pace.c */
     struct file_group *groups;
+    bool has_changed_link; /* a file with other names, which get no event */
 
     /* work.c */
     struct watch_job *paths[PRIORITIES], *listings[PRIORITIES], *large[PRIORITIES];
@@ -148,6 +150,9 @@ bool guard_is_on(const struct watcher *);
 void guard_suspect(struct watcher *, const char *path); /* the server may have other content */
 bool guard_covers(const struct watcher *, const char *path);
 void guard_note(struct watcher *, const char *path, bool destroys); /* after a look at both sides */
+void guard_pass_to_parent(struct watcher *, const char *path);      /* the local parent has gone */
+/* Follow the rename of a directory. `to` NULL: the directory itself is held instead. */
+void guard_move(struct watcher *, const char *from, const char *to);
 bool guard_allows_removal(struct watcher *, const struct copy_item *stored);
 void guard_review(struct watcher *);              /* when no work is left */
 uint64_t guard_hash_held(const struct watcher *); /* 0 during a first comparison */

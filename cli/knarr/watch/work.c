@@ -75,7 +75,7 @@ watch_is_within(const char *path, const char *outer)
 {
     const size_t length = strlen(outer);
 
-    return length == 0 ||
+    return length == 0 || strcmp(outer, "/") == 0 ||
         (strncmp(path, outer, length) == 0 && (!path[length] || path[length] == '/'));
 }
 
@@ -130,13 +130,23 @@ work_retry(struct watcher *self, bool retries_all)
             job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
 }
 
-/* Note the files that a plan has replaced. */
+static bool
+is_on_server(struct watcher *self, const struct copy_item *item)
+{
+    struct copy_item stored = { .path = item->path };
+    const bool exists = copy_stat_remote(&self->plan, &stored);
+
+    free(stored.hash);
+    return exists && stored.size == item->size && stored.mtime_ns == item->mtime_ns;
+}
+
+/* Note the files that a plan has replaced. After a failure, only the server knows these files. */
 static void
-note_sent(struct watcher *self, const struct copy_plan *plan)
+note_sent(struct watcher *self, const struct copy_plan *plan, bool has_failed)
 {
     for (const struct copy_item *item = plan->items.at; item < plan->items.at + plan->items.count;
          item++)
-        if (item->destroys && !item->is_directory) {
+        if (item->destroys && !item->is_directory && (!has_failed || is_on_server(self, item))) {
             pace_note_replaced(self, item->path, item->size);
             losses_note_replaced(self, item);
         }
@@ -166,6 +176,7 @@ lane_run(void *context)
         lane->plan.knarr = call.knarr;
         copy_plan_item(&lane->plan, &item);
         lane->destroys = item.destroys;
+        lane->has_compared = true;
         folder_send(&lane->plan, &watch_write_options);
     }
     knarr_close(&call.knarr);
@@ -204,6 +215,7 @@ lane_begin(struct watcher *self, struct lane *lane, const char *path, enum prior
             .is_upload = true,
             .is_guarded = guard_covers(self, path),
             .free_bytes = self->plan.free_bytes,
+            .old_before_ns = self->plan.old_before_ns,
             .is_cancelled = &lane->is_cancelled } };
     self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->size);
     lane->thread = thread_start(lane_run, lane);
@@ -220,10 +232,11 @@ lane_end(struct watcher *self, struct lane *lane)
         thread_join(&lane->thread);
     if (!lane->is_cancelled)
         record_result(self, lane->path, lane->plan.code != EXIT_DONE ? lane->error.text : NULL);
-    if (!lane->is_cancelled && lane->plan.code == EXIT_DONE) {
+    if (!lane->is_cancelled && lane->plan.code == EXIT_DONE && lane->has_compared) {
         guard_note(self, lane->path, lane->destroys);
-        note_sent(self, &lane->plan);
+        note_sent(self, &lane->plan, false);
     }
+    lane->is_stale |= lane->plan.code == EXIT_DONE && !lane->has_compared; /* the file has gone */
     if (lane->is_stale || lane->is_cancelled)
         job_add(&self->paths[URGENT], lane->path)->is_deep = true;
     bytes_add(&self->plan.hashes.present, bytes_view(&lane->plan.hashes.present));
@@ -248,7 +261,7 @@ run_lanes(struct watcher *self)
             for (struct watch_job **queue = &self->large[priority]; *queue && !lane->path;
                  job_drop(queue, *queue))
                 if (!watch_reaches(self, (*queue)->path))
-                    guard_note(self, (*queue)->path, false);
+                    guard_pass_to_parent(self, (*queue)->path);
                 else if (!waits_for_lane(self, (*queue)->path))
                     lane_begin(self, lane, (*queue)->path, priority);
     }
@@ -335,17 +348,19 @@ static bool
 examine(struct watcher *self, struct watch_job *job, enum priority priority)
 {
     struct copy_item item = { .path = job->path };
-    bool needs_no_guard = true; /* also for an ignored entry */
+    bool exists;
 
     if (waits_for_lane(self, job->path))
         return false;
-    if (!watch_reaches(self, job->path))
-        needs_no_guard = true; /* a parent has its own job, and its removal meets the guard */
-    else if (!copy_stat_local(&self->plan, &item))
-        needs_no_guard = !error_of(self) && clear_path(self, job->path, NULL);
-    else if (!*job->path || !copy_ignores(&self->plan, &item))
+    if (!watch_reaches(self, job->path)) {
+        guard_pass_to_parent(self, job->path);
+        return true;
+    }
+    exists = copy_stat_local(&self->plan, &item);
+    if (exists && (!*job->path || !copy_ignores(&self->plan, &item)))
         return examine_local(self, job, &item, priority);
-    if (needs_no_guard)
+    /* An excluded entry leaves the server's entry alone. A special file counts as no entry. */
+    if ((exists && !item.is_special) || (!error_of(self) && clear_path(self, job->path, NULL)))
         guard_note(self, job->path, false);
     return true;
 }
@@ -366,8 +381,8 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
         is_complete[count++] = examine(self, job, priority);
     folder_send(&self->plan, &watch_write_options);
     has_failed = error_of(self);
-    if (!has_failed)
-        note_sent(self, &self->plan);
+    if (!has_failed || (count > 1 && !self->plan.is_aborted))
+        note_sent(self, &self->plan, has_failed);
     for (size_t i = 0; i < count && *queue && !self->plan.is_aborted; i++) {
         if (has_failed && count > 1) {
             send_paths(self, priority, 1);

@@ -276,7 +276,7 @@ def emptied(site):
     arrives(site, "lock", b"the folder is not empty any more")
     await_finding(site, "4 paths that the folder lacks")
     has(site.refused("sync", "wait"), "is not complete")
-    site.knarr("get", "-r", URI, "source")
+    site.knarr("get", "-r", URI, "source", "--ignore-existing")
     await_ok(site)
     same({name: content_of(on(site, "b1", name)) for name in MANY}, MANY)
 
@@ -301,6 +301,107 @@ def first_comparison(site):
     mirrored(site)
     await_ok(site)
     has(site.knarr("accept", URI), "no loss to accept")
+
+
+def guarded(site, stored, local, *options):
+    """Add a folder whose URI has other files."""
+    make(site, stored, "old")
+    make(site, local)
+    serve(site, keeping(site))
+    site.knarr("import", "old", URI)
+    site.knarr("folder", "add", "source", URI, *options)
+
+
+def stays(site, name):
+    """The server's file outlives a complete wait, and a new comparison."""
+    for _ in range(2):
+        has(site.refused("sync", "wait"), "that the folder lacks")
+        same(content_of(on(site, "primary", name)), b"the only copy")
+        same(site.stop(), 0)
+        site.start()
+
+
+def held_paths_move(site):
+    guarded(site, {"a": b"a", "pipe": b"the only copy", "d/e/f": b"the only copy"}, {"a": b"a", "d/e/f": b"other"})
+    await_finding(site, "2 paths that the folder lacks")
+    os.mkfifo(site.path("source/pipe"))
+    site.run("sync", "wait")
+    os.remove(site.path("source/pipe"))
+    rename(site, "d", "moved")
+    make(site, {"moved/e/f": b"an edit"})
+    site.run("sync", "wait")
+    has(site.knarr("accept", URI, code=1), "pipe", "moved/e/f")
+    shutil.rmtree(site.path("source/moved"))
+    stays(site, "moved/e/f")
+    site.knarr("get", "-r", URI, "source", "--ignore-existing")
+    await_ok(site)
+
+
+def held_large_file_goes(site):
+    """Two sparse files occupy the lanes."""
+    os.mkdir(site.path("source"))
+    for name in "a1", "a2":
+        with open(site.path("source", name), "wb") as file:
+            file.truncate(120 * MIB)
+    guarded(site, {"z": b"the only copy"}, {"m": b"m", "z": os.urandom(2 * MIB)})
+    until(lambda: os.path.exists(on(site, "primary", "m")), "the listing")
+    os.remove(site.path("source/z"))
+    stays(site, "z")
+
+
+def exclude_goes(site):
+    guarded(site, {"a": b"a", "x.raw": b"the only copy"}, {"a": b"a"}, "--exclude", "*.raw")
+    site.in_sync()
+    await_ok(site)
+    site.knarr("config", "set", "knarr.folders[0].exclude", "[]")
+    await_finding(site, "such as x.raw")
+    stays(site, "x.raw")
+
+
+def formatted_disk(site):
+    watching(site, {"a": b"the only copy"}, exclude=[".DS_Store"])
+    site.stop()
+    os.remove(site.path("source/a"))
+    make(site, {"lost+found/1": b"", ".DS_Store": b""})
+    site.start()
+    stays(site, "a")
+
+
+def accept_names_unreadable(site):
+    needs_root()
+    make(site, {"d/only": b"the only copy", "junk": b"j"}, "old")
+    make(site, {"d/a": b"a"})
+    os.chmod(site.path("source/d"), 0o700)
+    site.run_as_nobody()
+    serve(site, keeping(site))
+    site.knarr("import", "old", URI)
+    site.configure([keeping(site)], knarr=folder(site))
+    site.knarr("reload")
+    await_finding(site, "2 paths that the folder lacks")
+    same(sorted(site.knarr("accept", URI, code=1).splitlines()[1:]), ["    d", "    junk"])
+
+
+def remedy_keeps_edits(site):
+    guarded(site, {"thesis": b"monday", "only": b"o"}, {"thesis": b"friday"})
+    await_finding(site, "knarr get -r %s DIRECTORY --ignore-existing" % URI)
+    site.knarr("get", "-r", URI, "source", "--ignore-existing")
+    assert tree(site.path("source")) == {b"thesis": b"friday", b"only": b"o"}
+    await_finding(site, "1 path that the folder lacks", "such as thesis")
+
+
+def unusual_changes(site):
+    make(site, {**MANY, "a": b"old", "pipe": b"a file"})
+    os.link(site.path("source/a"), site.path("source/hard"))
+    watching(site, {})
+    for name in MANY:
+        os.utime(site.path("source", name))
+    with open(site.path("source/a"), "r+b") as file:
+        file.write(b"new")
+    os.mkfifo(site.path("new pipe"))
+    os.rename(site.path("new pipe"), site.path("source/pipe"))
+    site.in_sync()
+    same((content_of(on(site, "b1", "hard")), os.path.exists(on(site, "b1", "pipe"))), (b"new", False))
+    await_ok(site)  # a new time is no loss
 
 
 def after_a_restore(site):
@@ -355,9 +456,12 @@ def large_loss(site):
 def loss_without_a_watcher(site):
     watching(site, MANY)
     site.stop()
-    make(site, dict.fromkeys(MANY, b"scrambled"))
+    make(site, dict.fromkeys((*MANY, *("d%d/.sync_log.json" % number for number in range(4))), b"scrambled"))
     site.start()
-    await_finding(site, "40 files were removed or replaced")
+    await_finding(site, "40 files were removed or replaced")  # although each batch has a refused name
+    has(site.refused("folder", "remove", "source"), "knarr accept " + URI)
+    for number in range(4):
+        os.remove(site.path("source/d%d/.sync_log.json" % number))
     mirrored(site)
 
 
@@ -649,6 +753,13 @@ stories = [
 slow_stories = [
     ("a name that the server refuses is a finding until the file goes", refused_names),
     ("a user runs the only watcher of an external folder", external),
+    ("a held path outlives a pipe, a rename and the removal of its parent", held_paths_move),
+    ("a large file that goes during the first comparison stays on the server", held_large_file_goes),
+    ("the end of an exclude removes nothing", exclude_goes),
+    ("a formatted disk counts as empty", formatted_disk),
+    ("accept also names an unreadable directory", accept_names_unreadable),
+    ("the remedy for a difference overwrites no edit", remedy_keeps_edits),
+    ("hard links and pipes follow, and new times are no loss", unusual_changes),
     ("a loss while no watcher runs is a problem, too", loss_without_a_watcher),
     ("no version expires until a large loss is accepted", loss_outlives_the_term),
     ("folder add checks the rights of the server's user, and only the owner accepts", other_user),
