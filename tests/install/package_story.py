@@ -149,12 +149,12 @@ def private_folder(machine, shell):
     has(run_ok(shell, "sudo knarr folder add ~/My* mine"), "second copy: 2 files", "every client of knarr can read")
     until(lambda: "watching" in run_ok(shell, "knarr folder list"), "the unit watches")
     same(on_backup(), ["a", "b"])
-    same(machine.shell("ps -o user= -C knarr").split(), ["ann"])
+    same(machine.shell("stat -c %U /proc/$(pidof knarr)/status").split(), ["ann"])
     run_ok(shell, "echo c >c; rm a; sudo systemctl restart knarr")
     until(lambda: "watching" in run_ok(shell, "knarr folder list"), "the unit watches again")
     same(on_backup(), ["b", "c"])
     run_ok(shell, "knarr status --check && sudo knarr folder remove mine")
-    same(machine.shell("find /etc/systemd/system -name 'knarr-folder@*'; pgrep -x knarr || true"), "")
+    same(machine.shell("find /etc/systemd/system -name 'knarr-folder@*'; pidof knarr || true"), "")
 
 
 def disk_is_ejected(_, shell):
