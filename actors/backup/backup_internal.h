@@ -191,6 +191,7 @@ struct claim {
     struct report refusal; /* of the last read of the marker; or an empty text */
     struct lifecycle_watch lifecycle;
     bool has_legacy_versions;
+    bool is_renewing; /* claim_renew() is reading or writing the marker */
 };
 
 struct retries {

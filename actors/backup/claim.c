@@ -370,7 +370,8 @@ claim_due_ms(const struct backup *self)
     const uint64_t marking_ms = backup_has(self, HAS_NO_NETWORK) ? MARKING_LOCAL_MS : MARKING_MS;
     const uint64_t watch_ms = directory_of(self, self->backend) >= 0 ? REPORT_MS : WATCH_MS;
 
-    if (backup_is_volatile(self))
+    /* A second renewal could read the marker before the first has written, and see a snapshot. */
+    if (backup_is_volatile(self) || self->claim->is_renewing)
         return UINT64_MAX;
     return has_news(self->claim) ? self->claim->written_ms + marking_ms
                                  : self->claim->checked_ms + watch_ms;
@@ -458,10 +459,12 @@ claim_renew(struct fiber *fiber, void *owner, void *arg, struct report *report)
 
     (void) arg;
     self->claim->checked_ms = clock_ms();
+    self->claim->is_renewing = true;
     if (outcome != DONE)
         backup_fail(self, report);
     else if (has_news(self->claim) || file_watch_state(&self->marker_watch) != FILE_UNCHANGED)
         outcome = renew_marker(self, place, report);
+    self->claim->is_renewing = false;
     if (outcome == DONE && fiber)
         manifest_watch(&self->manifest, place, directory_of(self, self->backend));
     return outcome;
