@@ -196,7 +196,8 @@ def add_backup(life, name):
     if name in real.buckets or os.path.exists(real.disk(name)):  # with files that clients have removed since
         life.remedies.add("prune " + name)
     if real.is_local(name):
-        real.knarr("backup", "add", "disk", name, real.disk(name))
+        is_added = real.succeeds("backup", "add", "disk", name, real.disk(name))
+        assert is_added or (name in life.paused and "knarr sync resume " + name in real.transcript[-1]), real.transcript[-1]
     else:
         real.knarr("config", "set", "storage.agfs.backups.items[]", json.dumps(real.item(name)))
     if real.is_remote(name):
