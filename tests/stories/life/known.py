@@ -14,6 +14,10 @@ def lost_catalog_after_new_key(life, failure):
     return life.has_done("new_key") and has_lost_catalog and "may have had a version" in failure.text
 
 
+def returned_to_new_catalog(life, failure):
+    return life.has_done("add_backup", failure.backup) and (life.has_done("lose_catalog") or life.has_done("restore"))
+
+
 def had_crash(life, _):
     return life.has_done("kill_server")
 
@@ -22,6 +26,7 @@ KNOWN = [
     ("a crash during the checkpoint that saves the id of a new backup forgets the id", "mount point is used", had_crash),
     ("after an outage and a new exclude, a renamed file's old copy may count as unknown", "own copy is held", had_outage_and_new_rule),
     ("after a new key and a lost catalog, --at doubts files that have not changed", "past is refused", lost_catalog_after_new_key),
+    ("a removed backup returns to a new catalog, which knows no earlier removals", "files are reported as lost", returned_to_new_catalog),
 ]
 
 

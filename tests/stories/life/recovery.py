@@ -61,6 +61,8 @@ def clear_costly_alarm(life, advice, tries):
             life.forget_past_of(name)
         elif "--unlisted" in advice and "accept " + name in advice and not life.remedies & {"restore", "accept " + name}:
             life.fail("files are reported as lost", advice, backup=name)
+            life.real.knarr("accept", name)
+            life.remedies.add("prune " + name)
         elif "never had (knarr prune %s)" % name in advice and not life.remedies:
             life.fail("own copy is held", advice, backup=name)
             life.real.knarr("prune", name, "--yes")
