@@ -87,6 +87,7 @@ destroy(struct conf *conf)
     free(conf->worker_endpoint);
     free(conf->worker_curve_dir);
     free(conf->openviking_workspace);
+    free(conf->openviking_config);
     free(conf->worker.server);
     free(conf->worker.key);
     free(conf->worker.server_key);

@@ -147,6 +147,7 @@ struct conf {
     struct conf_http http;
     struct conf_s3 s3;
     char *openviking_workspace; /* of an OpenViking on top of this server; or NULL */
+    char *openviking_config;    /* the absolute path of that OpenViking's ov.conf; or NULL */
 
     /* encrypt files on the primary, and on backups without an `encryption` setting */
     bool encrypts;

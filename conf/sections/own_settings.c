@@ -74,6 +74,7 @@ static const struct key own_keys[] = {
     { ROW_TEXT("worker_endpoint", conf, worker_endpoint, NULL), .needs_restart = true },
     { ROW_TEXT("worker_curve_dir", conf, worker_curve_dir, NULL), .needs_restart = true },
     { ROW_TEXT("openviking_workspace", conf, openviking_workspace, NULL), .needs_restart = true },
+    { ROW_TEXT("openviking_config", conf, openviking_config, NULL) },
     { ROW_ALLOWED("cluster", KEY_OBJECT) },
     { ROW_FLAG("http", conf, http.is_on, true) },
     { ROW_READ("read_consistency", read_consistency) },
@@ -135,6 +136,9 @@ read_own_settings(struct conf_reader *self, json_t *json, const struct json_path
     set_defaults(&own, conf);
     if (json)
         read_object(self, json, where, &own, conf);
+    if (conf->openviking_config && conf->openviking_config[0] != '/')
+        complain(self, &(struct json_path){ where, "openviking_config", 0 },
+            "the value is not an absolute path");
     resolve_listener(self, where, "endpoint", &conf->endpoint, &conf->curve_dir,
         &(struct endpoint_options){ ".knarr/knarr.sock", "curve_dir", conf->curve_dir, "1934" });
     if (json_is_object(json_object_get(json, "cluster")))

@@ -178,11 +178,13 @@ static json_t *
 knarr_json(struct move *self, const char *workspace, const char *secret)
 {
     const struct conf *old = self->openviking;
-    json_t *json = json_pack("{s:{s:i, s:s}, s:{s:s, s:[{s:s, s:s, s:[s]}]}, s:{s:s, s:{s:{s:s}}}}",
-        "server", "port", free_port(self, HTTP_PORT), "root_api_key", secret, "s3_api", "listen",
-        move_text(self, "127.0.0.1:%d", free_port(self, S3_PORT)), "keys", "access_key",
-        MOVE_ACCESS_KEY, "secret_key", secret, "buckets", MOVE_BUCKET, "storage", "workspace",
-        workspace, "agfs", "knarr", "openviking_workspace", old->workspace);
+    json_t *json =
+        json_pack("{s:{s:i, s:s}, s:{s:s, s:[{s:s, s:s, s:[s]}]}, s:{s:s, s:{s:{s:s, s:s}}}}",
+            "server", "port", free_port(self, HTTP_PORT), "root_api_key", secret, "s3_api",
+            "listen", move_text(self, "127.0.0.1:%d", free_port(self, S3_PORT)), "keys",
+            "access_key", MOVE_ACCESS_KEY, "secret_key", secret, "buckets", MOVE_BUCKET, "storage",
+            "workspace", workspace, "agfs", "knarr", "openviking_workspace", old->workspace,
+            "openviking_config", self->file);
     json_t *items;
 
     copy_member(json, self->json, "encryption");

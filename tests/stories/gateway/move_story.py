@@ -72,6 +72,7 @@ def there_and_back(site):
         has(installation.init(), "verified 5 files", "no backup is on another disk", "OpenViking runs")
         same((content_of(installation.home + "/ready"), content_of(installation.conf + ".before-knarr")), (b"s3", conf))
         same(installation.settings()["vlm"], {"api_key": "${HOME}"})
+        same(json.loads(content_of(installation.own))["storage"]["agfs"]["knarr"]["openviking_config"], os.path.realpath(installation.conf))
         assert tree(installation.data + "/viking") == old
         copies = "/_knarr/default/buckets/openviking/"
         same(content_of(site.path("plain") + copies + "_system/accounts.json"), b"{}")
