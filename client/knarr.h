@@ -537,10 +537,11 @@ enum knarr_outcome knarr_prune_versions(struct knarr *, const char *backup, cons
 
 /*
  * Test a restore of a sample, or of `all` files, and write nothing. `backup` is the preferred
- * source; or NULL. `show` gets JSON: the progress several times, and then the result of
+ * source; or NULL. `key_id` is the id of the operator's copy of the root key, as `knarr key audit`
+ * prints it; or 0. `show` gets JSON: the progress several times, and then the result of
  * `knarr drill --json`, with "ok".
  */
-enum knarr_outcome knarr_drill(struct knarr *, const char *backup, bool all,
+enum knarr_outcome knarr_drill(struct knarr *, const char *backup, bool all, uint64_t key_id,
     bool (*show)(void *context, const char *json), void *context, struct knarr_result *);
 
 struct knarr_reload_item {

@@ -76,6 +76,7 @@ destroy(struct conf *conf)
     free(conf->redirect_targets);
     backend_fini(&conf->primary);
     free(conf->file);
+    free(conf->text);
     json_decref(conf->json);
     free(conf->workspace);
     free_folders(conf);
@@ -97,6 +98,7 @@ destroy(struct conf *conf)
     http_fini(&conf->http);
     conf_s3_fini(&conf->s3);
     keys_free(&conf->keys);
+    keys_free(&conf->unused_keys);
     free(conf);
 }
 
@@ -289,6 +291,7 @@ read_text(struct conf_reader *reader, struct view text)
 {
     const char *nul = text.length ? memchr(text.at, '\0', text.length) : NULL;
 
+    reader->conf->text = view_dup(text);
     if (text.length >= 3 && memcmp(text.at, "\xef\xbb\xbf", 3) == 0)
         text = (struct view){ text.at + 3, text.length - 3 };
     if (text.length > CONF_BYTES_MAX)

@@ -44,9 +44,10 @@ enum refill { REFILL_BACKGROUND, REFILL_LAZY };
 enum { KEEP_DAYS = 30 }; /* at a worker, and for the backups that commands add */
 
 struct conf_backend {
-    struct bucket *bucket; /* only for s3 */
-    char *name;            /* "primary", or the name of the backup */
-    char *kind;            /* the name in struct backend_kind: "local", "memory" */
+    struct bucket *bucket;      /* only for s3 */
+    char *name;                 /* "primary", or the name of the backup */
+    char *kind;                 /* the name in struct backend_kind: "local", "memory" */
+    const char *parameters_key; /* in the item: "s3", "params" */
     /* local: absolute directory; memory: the name; s3: "http://server/bucket/prefix" */
     char *place;
     struct resolved_path resolved; /* local: for comparisons with other directories */
@@ -66,6 +67,7 @@ struct conf_backend {
     /* files that the backup does not receive, see conf/policy.h; or NULL */
     struct policies *excludes;
     bool is_encrypted; /* files are encrypted */
+    bool is_read_only; /* no setting: `knarr restore --to` changes no byte of the place */
     /*
      * Names the backup's actor in a server: the slot, plus a multiple of BACKUPS_MAX.
      * At a start, the index. A reload keeps the number as long as this actor continues.
@@ -134,6 +136,7 @@ struct conf_folder {
 
 struct conf {
     char *file;          /* as found */
+    char *text;          /* as written, with comments and variables */
     struct json_t *json; /* the whole file, for conf/gateway/excerpt.h */
     char *workspace;     /* absolute */
     bool is_relative;    /* the workspace depends on the working directory */
@@ -156,6 +159,8 @@ struct conf {
     struct conf_vault vault;        /* for KEY_VAULT */
     uint64_t key_id;                /* of the root key, or 0 */
     struct keys *keys;              /* NULL: no encryption, or no key yet, or a key in Vault */
+    struct keys *unused_keys;       /* instead of `keys`: the root key, if no file is encrypted */
+    bool names_key_file;            /* `key_file` is not only the default */
     bool allows_plain;      /* accept unencrypted files where encrypted files are expected */
     bool encrypts_whole;    /* use OpenViking's layout also for large files */
     uint64_t segments_from; /* otherwise, files from this size on (bytes) use LAYOUT_SEGMENTS */

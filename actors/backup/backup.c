@@ -179,7 +179,7 @@ backup_redo_intake(struct backup *self)
     struct report ignored;
     struct entry log;
 
-    if (self->args.kind->directory &&
+    if (self->args.kind->directory && !self->args.is_read_only &&
         backend_lookup(self->args.kind, self->backend, "/" INTAKE_NAME, &log, &ignored) == DONE)
         open_writer(self, &backend, &ignored);
     self->args.kind->close(&backend);
@@ -241,6 +241,8 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         outcome = open_manifest(self, fiber, report);
     if (outcome == DONE)
         outcome = target_open(self, fiber, report);
+    if (outcome == DONE)
+        outcome = kit_store(fiber, self, NULL, report);
     if (outcome != DONE) {
         backup_fail(self, report);
         return outcome;
@@ -399,6 +401,7 @@ follow(struct backup *self)
     prune_watch(self);
     if (lifecycle_watch_begin(&self->claim->lifecycle, self->args.kind))
         fiber_start(&self->jobs.fibers, lifecycle_job, NULL, NULL);
+    host_wake_at(self->host, kit_work(self));
     has_more |= jobs_start(self);
     host_wake_at(self->host, rounds_work(self));
     if (self->phase != FOLLOWING)
@@ -501,6 +504,7 @@ static const struct handler handlers[] = {
     { FEED, on_feed },
     { RETRY_NOW, on_retry_now },
     { TUNE, on_tune },
+    { KIT, on_kit },
     { ASSIGN, on_assign },
 };
 

@@ -3,12 +3,12 @@
 /*
  * backup - the actor that makes one place equal to the catalog.
  *
- *     receives  ASSIGN TUNE FEED OFFER OFFERED RETRY_NOW TASK   from the journal
- *               PIECE                                           from the reader and the verifier
- *               ACCESS                                          from a proxy
- *     sends     FOLLOW PROGRESS RESEND                          to the journal
- *               PULL                                            to the reader
- *               VERIFY_COPY ACCESSED                            to the verifier
+ *     receives  ASSIGN KIT TUNE FEED OFFER OFFERED RETRY_NOW TASK   from the journal
+ *               PIECE                                               from the reader and the verifier
+ *               ACCESS                                              from a proxy
+ *     sends     FOLLOW PROGRESS RESEND                              to the journal
+ *               PULL                                                to the reader
+ *               VERIFY_COPY ACCESSED                                to the verifier
  *
  *     OFFER ──▶ announced in the manifest ──▶ applied ──▶ flushed ──▶ PROGRESS: the cursor moves
  *                                                └─ failed: the path is asked for again later
@@ -43,6 +43,7 @@ struct backup_args {
     uint64_t window_bytes; /* a lower limit than in TUNE; 0: none */
     size_t piece_bytes;    /* of content in one answer */
     size_t small_pulls;    /* a disk pulls this many small files at once; 0: no limit */
+    bool is_read_only;     /* for a restore that must not even apply the intake log */
 };
 
 enum { NEAR_PULLS = 32 }; /* small_pulls, if the content comes from the same process */

@@ -5,6 +5,7 @@
  *
  *     backup.c       the actor: a session begins and ends
  *     claim.c        the marker: is this place ours?
+ *     kit.c          stores the recovery kit
  *     jobs.c         the rows under way, and their order
  *     rounds.c       segment, flush, PROGRESS
  *     apply.c        makes one path equal to its row
@@ -137,6 +138,7 @@ struct moment {
     uint64_t seq, wall_ns;      /* as in OFFERED */
     uint64_t arrival, since_ns; /* as in a row */
     uint64_t end_ns;            /* of the next change; 0: unknown */
+    uint64_t position, mac;     /* as in OFFERED */
 };
 
 struct whole {
@@ -176,6 +178,14 @@ struct accesses {
     struct answers answers;
 };
 
+struct stored_kit {
+    struct bytes sealed; /* as in KIT; empty: the server has sent none */
+    uint64_t key;
+    uint64_t due_ms; /* of the next check of the file; UINT64_MAX: none */
+    bool is_written; /* since the KIT */
+    bool is_storing;
+};
+
 struct claim {
     struct key_holder holder; /* first: place.c hands back a pointer to it */
     struct backup *backup;
@@ -190,6 +200,7 @@ struct claim {
     bool is_absent;        /* the last checked place had no marker, and was refused */
     struct report refusal; /* of the last read of the marker; or an empty text */
     struct lifecycle_watch lifecycle;
+    struct stored_kit kit;
     bool has_legacy_versions;
     bool is_renewing; /* claim_renew() is reading or writing the marker */
 };
@@ -319,6 +330,11 @@ const char *claim_refusal(const struct backup *); /* of the marker or the manife
 uint64_t claim_due_ms(const struct backup *);
 void claim_want_read(struct backup *); /* of the marker, at once */
 fiber_job claim_renew; /* check the path and the marker, and renew the marker's numbers */
+
+/* kit.c */
+void on_kit(void *, struct envelope *);
+fiber_job kit_store;                /* a failure only causes a later attempt */
+uint64_t kit_work(struct backup *); /* returns the next due time */
 
 /* jobs.c */
 void on_offer(void *, struct envelope *);

@@ -238,7 +238,7 @@ on_scan(void *arg, struct envelope *envelope)
     self->manifest.may_be_replaced |= m->after_failover && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0) {
         claim_want_read(self);
-        self->claim->lifecycle.due_ms = 0;
+        self->claim->lifecycle.due_ms = self->claim->kit.due_ms = 0;
     }
     if (claim_check_path(self, &report) != DONE)
         backup_fail(self, &report);

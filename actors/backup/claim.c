@@ -92,6 +92,7 @@ claim_free(struct claim **self)
         return;
     bytes_free(&(*self)->accounts);
     bytes_free(&(*self)->guard);
+    bytes_free(&(*self)->kit.sealed);
     free(*self);
     *self = NULL;
 }

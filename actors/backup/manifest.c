@@ -662,6 +662,7 @@ replay_redone(struct manifest *self, struct view items)
     self->head.whole_seq = logged.segment.whole_seq;
     self->head.whole_ns = logged.segment.whole_ns;
     self->head.whole_series = logged.segment.whole_series;
+    self->head.whole_mac = logged.segment.whole_mac;
 }
 
 enum outcome
@@ -690,6 +691,21 @@ manifest_open(struct manifest *self, struct blocking place, const char *director
     }
     bytes_free(&segment.file);
     return outcome;
+}
+
+uint64_t
+manifest_read_keep_days(struct blocking place)
+{
+    struct segment segment = { .is_valid = false };
+    struct bytes numbers = { NULL, 0, 0 };
+    struct report ignored;
+
+    list_segments(place, false, &numbers, &ignored);
+    for (size_t i = numbers.length / sizeof(uint64_t); i > 0 && !segment.is_valid; i--)
+        read_segment(place, ((uint64_t *) (void *) numbers.at)[i - 1], &segment, &ignored);
+    bytes_free(&numbers);
+    bytes_free(&segment.file);
+    return segment.is_valid ? segment.head.keep_days : 0;
 }
 
 /*

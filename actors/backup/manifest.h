@@ -74,6 +74,8 @@ struct manifest {
  */
 enum outcome manifest_open(struct manifest *, struct blocking, const char *directory,
     struct report *);
+/* Return the keep_days in the last segments, without an index; 0 also after a failure. */
+uint64_t manifest_read_keep_days(struct blocking);
 void manifest_close(struct manifest *); /* the index returns to its last save */
 
 bool manifest_get(struct manifest *, const char *path, struct item *);     /* as item_next() */

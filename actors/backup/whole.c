@@ -84,7 +84,7 @@ whole_note_offered(struct backup *backup, const struct message_offered *m)
     if (!m->is_last || m->seq < self->least_seq || backup_is_volatile(backup))
         return;
     self->offered = (struct moment){ m->seq, m->wall_ns, record_arrival(backup),
-        record_since_ns(backup, m->wall_ns), .end_ns = 0 };
+        record_since_ns(backup, m->wall_ns), .position = m->position, .mac = m->mac };
     moment = self->offered;
     /* A history begins as early as possible: with the change that has led to its first point. */
     if (backup->manifest.head.point_arrival == 0 && self->newest_seq == m->seq &&
@@ -150,7 +150,8 @@ set_point(struct message_segment *head, struct moment moment)
     head->whole_seq = moment.seq;
     head->whole_ns = moment.wall_ns;
     head->whole_series = head->series;
-    head->lone_seq = head->lone_ns = 0;
+    head->whole_mac = moment.mac;
+    head->lone_seq = head->lone_ns = head->lone_mac = 0;
 }
 
 /*
@@ -223,6 +224,7 @@ whole_find_lone_overwrite(struct backup *self)
     if (decide_is_plain_overwrite(&job->facts) && first_failed_seq(self) == UINT64_MAX) {
         head->lone_seq = moments[next].seq;
         head->lone_ns = moments[next].wall_ns;
+        head->lone_mac = moments[next].mac;
     }
 }
 
@@ -264,6 +266,7 @@ whole_has_news(const struct backup *self)
     const struct message_segment *head = &self->manifest.head, *saved = &self->whole.saved;
 
     return head->whole_seq != saved->whole_seq || (head->whole_ns == 0) != (saved->whole_ns == 0) ||
+        (head->whole_mac == 0) != (saved->whole_mac == 0) ||
         self->whole.is_reached != self->whole.is_saved;
 }
 
@@ -325,6 +328,36 @@ is_same_file(const struct message_item *old, const struct message_item *new)
     return old->kind == new->kind && (is_same_change || view_equal(old->hash, new->hash));
 }
 
+/* Return true if the rows are the same member of a set of files, as in actors/encryption/mac.h. */
+static bool
+has_same_share(const struct item *old, bool was_file, const struct item *new)
+{
+    return was_file == (new->row.kind == PUT) && (!was_file || old->row.seq == new->row.seq);
+}
+
+/*
+ * Drop the MACs of the states whose files this row changes afterwards. A scan of the primary gives
+ * rows no new seq, and a lost catalog gives known files the seq 0.
+ */
+static void
+drop_macs(struct backup *self, const struct item *old, const struct item *new)
+{
+    struct message_segment *head = &self->manifest.head;
+    const struct message_item *row = &new->row;
+    const bool was_file = old->row.kind == PUT && item_is_valid_row(old, head);
+    size_t count;
+    struct moment *moments = moments_of(&self->whole, &count);
+
+    if (has_same_share(old, was_file, new))
+        return;
+    for (; count > 0 && moments[count - 1].seq >= row->seq; count--)
+        if (moments[count - 1].position < row->position)
+            moments[count - 1].mac = 0;
+    if (row->seq <= head->whole_seq &&
+        (!self->whole.is_reached || self->whole.reached.position < row->position))
+        head->whole_mac = 0;
+}
+
 /* Give the whole point up if a row from before that point does not fit the point. */
 void
 whole_note_row(struct backup *self, const struct item *old, const struct item *new)
@@ -332,6 +365,7 @@ whole_note_row(struct backup *self, const struct item *old, const struct item *n
     const struct message_segment *saved = &self->whole.saved;
     const bool was_file = old->row.kind == PUT && item_is_in_whole(old, saved);
 
+    drop_macs(self, old, new);
     if (saved->whole_ns > 0 && new->row.seq <= saved->whole_seq &&
         (was_file ? !is_same_file(&old->row, &new->row) : new->row.kind == PUT))
         whole_give_up(self);

@@ -206,6 +206,8 @@ struct catalog_totals {
     uint64_t files, bytes;
 };
 struct catalog_totals catalog_totals(const struct catalog *);
+/* With encryption: the digest of the set of all files, as in actors/encryption/mac.h. */
+uint64_t catalog_digest(const struct catalog *);
 
 /* For a standby, whose rows have the leader's positions. The next position follows the counter. */
 uint64_t catalog_counter(const struct catalog *);

@@ -245,6 +245,7 @@ struct catalog {
         counter;          /* the highest position of a row; the last position that was handed out */
     uint64_t renamed_seq; /* of the newest rename */
     struct catalog_totals totals;
+    uint64_t digest, digest_key; /* the id of its root key; 0: the digest is unknown */
     bool is_index, is_read_only;
     char reason[REPORT_TEXT_BYTES]; /* of the last failed path that was read */
     char *holders;                  /* returned by the last lookup in `redirected` */
@@ -304,6 +305,7 @@ struct view catalog_column_bytes(sqlite3_stmt *, int index); /* valid until the 
 
 /* catalog_rows.c: the SQL function step(), which moves the counter of positions. */
 void catalog_step_counter(sqlite3_context *, int count, sqlite3_value **);
+void catalog_renew_digest(struct catalog *); /* from all rows, with the current key */
 void catalog_load_positions(struct catalog *);
 void catalog_save_positions(struct catalog *);
 

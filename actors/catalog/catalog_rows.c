@@ -10,22 +10,37 @@
 #include <stdio.h>
 #include <string.h>
 
-/* ---- totals ------------------------------------------------------------------------------ */
+/* ---- totals and the digest --------------------------------------------------------------- */
+
+/* Add a file to the digest, or remove the file. Without its key, the digest becomes unknown. */
+static void
+toggle_share(struct catalog *self, struct view path, uint64_t seq)
+{
+    if (self->digest_key != secrets_key_id(self->secrets))
+        self->digest_key = 0;
+    if (self->digest_key != 0)
+        self->digest ^= secrets_share(self->secrets, path, seq);
+}
 
 static void
 count_row(struct catalog *self, int (*column)(sqlite3 *, int, sqlite3_value **), int64_t sign)
 {
-    sqlite3_value *kind, *size;
+    sqlite3_value *path, *seq, *kind, *size;
 
     if (column(self->db, 3, &kind) != SQLITE_OK || column(self->db, 4, &size) != SQLITE_OK ||
         sqlite3_value_int(kind) == MKDIR || sqlite3_value_int(kind) == REMOVE)
         return;
     self->totals.files += (uint64_t) sign;
     self->totals.bytes += (uint64_t) sign * (uint64_t) sqlite3_value_int64(size);
+    if (self->digest_key != 0 && column(self->db, 0, &path) == SQLITE_OK &&
+        column(self->db, 1, &seq) == SQLITE_OK)
+        toggle_share(self,
+            (struct view){ sqlite3_value_blob(path), (size_t) sqlite3_value_bytes(path) },
+            (uint64_t) sqlite3_value_int64(seq));
 }
 
 /*
- * Update the totals. SQLite calls this function for each changed row. A trigger would double the
+ * Update the totals and the digest. SQLite calls this function for each changed row. A trigger would double the
  * cost of a row.
  */
 static void
@@ -47,6 +62,29 @@ catalog_totals(const struct catalog *self)
     return self->totals;
 }
 
+static bool
+add_share(void *catalog, const struct catalog_row *row)
+{
+    if (row->kind != MKDIR && row->kind != REMOVE)
+        toggle_share(catalog, view_of(row->path), row->seq);
+    return true;
+}
+
+void
+catalog_renew_digest(struct catalog *self)
+{
+    self->digest = 0;
+    self->digest_key = secrets_key_id(self->secrets);
+    if (self->digest_key != 0)
+        catalog_outline_after(self, 0, add_share, self);
+}
+
+uint64_t
+catalog_digest(const struct catalog *self)
+{
+    return self->digest;
+}
+
 /* ---- positions --------------------------------------------------------------------------- */
 
 #define HEAD "head" /* numbers in the catalog */
@@ -54,6 +92,8 @@ catalog_totals(const struct catalog *self)
 #define FORGOTTEN "forgotten"
 #define FILES "files"
 #define FILE_BYTES "file_bytes"
+#define DIGEST "digest"
+#define DIGEST_KEY "digest_key"
 #define LOST_POSITIONS (UINT64_C(1) << 32) /* more than one transaction can use */
 
 /*
@@ -70,6 +110,8 @@ catalog_load_positions(struct catalog *self)
     catalog_end_or_break(self, statement);
     self->totals.files = catalog_number(self, FILES);
     self->totals.bytes = catalog_number(self, FILE_BYTES);
+    self->digest = catalog_number(self, DIGEST);
+    self->digest_key = catalog_number(self, DIGEST_KEY);
     sqlite3_preupdate_hook(self->db, count_change, self);
     self->head = catalog_number(self, HEAD);
     self->counter = catalog_number(self, COUNTER) + LOST_POSITIONS;
@@ -84,6 +126,8 @@ catalog_save_positions(struct catalog *self)
     catalog_note_number(self, COUNTER, self->counter);
     catalog_note_number(self, FILES, self->totals.files);
     catalog_note_number(self, FILE_BYTES, self->totals.bytes);
+    catalog_note_number(self, DIGEST, self->digest);
+    catalog_note_number(self, DIGEST_KEY, self->digest_key);
 }
 
 static uint64_t

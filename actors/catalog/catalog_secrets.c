@@ -53,6 +53,8 @@ catalog_use_keys(struct catalog *self, struct keys *keys, bool encrypts, struct 
 
     self->secrets = secrets_new(keys, encrypts);
     key_id = secrets_key_id(self->secrets);
+    if (self->digest_key != key_id)
+        catalog_renew_digest(self);
     if (catalog_number(self, KEY_ID) == key_id)
         return DONE;
     catalog_run_batches(self, BATCH_REKEY, &(struct catalog_tree){ .path = "/" });

@@ -1,5 +1,6 @@
 #include "actors/encryption/secrets.h"
 
+#include "actors/encryption/mac.h"
 #include "base/crypto/cipher.h"
 
 #include <assert.h>
@@ -33,6 +34,12 @@ uint64_t
 secrets_key_id(const struct secrets *self)
 {
     return self && self->encrypts ? keys_id(self->keys, 0) : 0;
+}
+
+uint64_t
+secrets_share(const struct secrets *self, struct view path, uint64_t seq)
+{
+    return mac_share(self->keys, path, seq);
 }
 
 void

@@ -23,6 +23,8 @@ void secrets_free(struct secrets **);
 
 /* Return the id of the root key for new secrets, or 0 if new secrets are plain. */
 uint64_t secrets_key_id(const struct secrets *);
+/* Return a file's share of the catalog's digest (mac.h). Only if the key id is not 0. */
+uint64_t secrets_share(const struct secrets *, struct view path, uint64_t seq);
 void secrets_encrypt(const struct secrets *, struct view plain, struct attributes *stored);
 /* Read a secret of either form. The result is empty if no key decrypts the secret. */
 void secrets_decrypt(const struct secrets *, struct view stored, struct attributes *plain);

@@ -124,6 +124,8 @@ uint64_t journal_passed_seq(struct catalog *);
  * operator accepts the backup. The caller commits.
  */
 void journal_note_restore(struct catalog *);
+/* Let the next start pause the backup. */
+void journal_note_paused(struct catalog *, const char *backup);
 /* The restore has left out the extra files of this place on purpose: they count as set aside. */
 void journal_note_left_out(struct catalog *, const char *place_id);
 enum outcome journal_note_accepted(struct catalog *, const char *backup, struct report *);

@@ -85,6 +85,7 @@ on_reconfigured(void *arg, struct envelope *envelope)
 
     (void) envelope;
     self->reload->is_router_behind = false;
+    kits_renew(self);
     for (unsigned b = 0; b < self->backup_count; b++)
         (feed_of(self, b)->assignment > 0 ? limits_send : session_restart)(self, b);
     send_supervisor(self, DONE, &(struct report){ CAUSE_NONE, "" });

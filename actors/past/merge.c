@@ -180,8 +180,31 @@ detail_of(const struct message_item *row)
     return 2 * (row->hash.length > 0) + !row->excluded;
 }
 
-struct past_version
-past_merge(const struct past_rows *all, size_t count, const struct history_query *query)
+/*
+ * Return a backup that is certain of a later version than `row`, by the server's own date; or NULL.
+ * Honest backups never disagree so.
+ */
+static const struct past_rows *
+find_objection(const struct merge *self, const struct message_item *row, uint64_t at_ns)
+{
+    const struct past_rows *found = NULL;
+
+    for (const struct past_rows *rows = self->begin; rows < self->end; rows++) {
+        const struct message_item *live = live_row(rows);
+        const bool is_later = live && live->kind == PUT &&
+            (!row || (live->seq > row->seq && !history_is_same_change(live, row)));
+
+        if (is_later && live->mac != 0 && history_since_ns(live) == live->changed_ns &&
+            live->changed_ns <= at_ns && is_certain(rows, at_ns)) {
+            found = rows;
+            row = live;
+        }
+    }
+    return found;
+}
+
+static struct past_version
+merge_views(const struct past_rows *all, size_t count, const struct history_query *query)
 {
     static const struct history_span no_span;
     static const struct past_rows no_view = { .span = &no_span };
@@ -211,4 +234,19 @@ past_merge(const struct past_rows *all, size_t count, const struct history_query
     version.is_certain &= !version.has_gap;
     version.has_gap |= !version.is_certain && has_gap(&self, chosen ? chosen : &no_view);
     return version;
+}
+
+struct past_version
+past_merge(const struct past_rows *all, size_t count, const struct history_query *query)
+{
+    const struct merge self = { all, all + count, query };
+    const struct past_version version = merge_views(all, count, query);
+    const uint64_t at_ns =
+        query->is_whole && count > 0 ? newest_point(&self)->span->point.since_ns : query->at_ns;
+    const struct past_rows *objection = find_objection(&self, version.row, at_ns);
+
+    if (!objection)
+        return version;
+    return (
+        struct past_version){ live_row(objection), (size_t) (objection - all), .has_gap = true };
 }

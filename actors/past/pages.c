@@ -1,6 +1,8 @@
 /* pages - walks the pages of several backups side by side. A page may come from a hostile worker. */
 #include "actors/past/past.h"
 
+#include "actors/encryption/mac.h"
+
 struct cursor {
     struct view rest;
     struct item last, next; /* of one path; no path: the page has ended */
@@ -25,6 +27,27 @@ past_is_covered(const struct history_page *pages, size_t count, const struct his
             (query->is_whole || pages[i].span.reached_ns >= query->at_ns))
             return true;
     return false;
+}
+
+/* A list has single rows. Other pages have pairs, whose second row only ends the first row. */
+bool
+past_is_authentic(const struct history_page *page, const struct history_query *query, bool is_list,
+    struct keys *keys, uint64_t plain_ns)
+{
+    const bool has_one_time = !is_list && query->scope != SCOPE_REMOVED;
+    struct view rest = bytes_view(&page->rows);
+    struct item item = { .path = NULL };
+    bool is_authentic = true;
+
+    for (size_t i = 0; is_authentic && item_next(&rest, &item); i++) {
+        const uint64_t at_ns = has_one_time ? query->at_ns : history_since_ns(&item.row);
+
+        item.row.origin = view_of(""); /* the merge uses the path */
+        if (item.row.kind == PUT && (is_list || i % 2 == 0) && at_ns >= plain_ns)
+            is_authentic = mac_fits_row(keys, &item.row);
+    }
+    item_fini(&item);
+    return is_authentic;
 }
 
 /* Move to the next path of the query after `after`. */

@@ -8,12 +8,15 @@
  *
  * The newest point of any backup is the base, and all later rows up to the time follow. So for each
  * path, the backup with the latest knowledge wins. If backups date a change differently, the later
- * time counts: an intruder gains only from an early date.
+ * time counts: an intruder gains only from an early date. But no backup's view hides a version
+ * that another backup is certain of.
  *
  * An answer is right, or says that it may be wrong. A reader must report a path with `has_gap`, and
  * a path without content. Unless past_is_covered(), paths may also be missing altogether.
  */
 #include "actors/backup/history/query.h"
+
+struct keys;
 
 /* One backup's rows of a path around the time. A row is NULL if the backup has none. */
 struct past_rows {
@@ -35,6 +38,13 @@ struct past_version past_merge(const struct past_rows *, size_t count,
 size_t past_base(const struct history_page *, size_t count);
 /* True if the history of one backup begins before the time, and reaches the time. */
 bool past_is_covered(const struct history_page *, size_t count, const struct history_query *);
+
+/*
+ * Return true if each file of the page has a right MAC (actors/encryption/mac.h). A file needs no
+ * MAC for a time before `plain_ns`.
+ */
+bool past_is_authentic(const struct history_page *, const struct history_query *, bool is_list,
+    struct keys *, uint64_t plain_ns);
 
 /* Receives a path that existed or has a gap. False: stop before this path. */
 typedef bool past_visitor(void *context, const char *path, const struct past_version *);

@@ -149,7 +149,8 @@ bool
 restore_explains_extras(const uint64_t notes[NOTE_KINDS], const struct restore_source *backup)
 {
     const bool has_skipped_files = notes[NOTE_UNLISTED] > 0 || notes[NOTE_DISPLACED] > 0;
-    const bool has_all_rows = backup->answers && !backup->has_gap && !source_has_forked(backup);
+    const bool has_all_rows =
+        backup->answers && !backup->has_gap && !backup->has_forgery && !source_has_forked(backup);
 
     return restore_is_complete(notes) && !has_skipped_files && has_all_rows;
 }

@@ -468,12 +468,19 @@ handle_leftover(struct restore_run *self, struct walk *walk, struct report *repo
                            : outcome;
 }
 
-/* Record the restore in the catalog, and the backups whose extra files the restore explains. */
+/*
+ * Record the restore in the catalog, and the backups whose extra files the restore explains. A
+ * recovery may be a trial, so the other backups of the old server stay untouched.
+ */
 static void
 note_backups(struct restore_run *self)
 {
+    const struct conf *conf = self->conf;
 
     journal_note_restore(self->destination->catalog);
+    for (size_t b = 0; b < conf->backup_count && self->destination->is_recovery; b++)
+        if ((conf_durable_receivers(conf) >> b & 1) && &conf->backups[b] != self->named->backup)
+            journal_note_paused(self->destination->catalog, conf->backups[b].name);
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++)
         if (restore_explains_extras(self->summary.counts, &self->sources[i]))
             journal_note_left_out(self->destination->catalog, self->sources[i].marker.id);

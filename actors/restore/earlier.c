@@ -69,7 +69,7 @@ earlier_renew_guard(struct fiber *fiber, void *owner, void *arg, struct report *
     const struct form form = form_of(run->conf, (unsigned) (source->backup - run->conf->backups));
     struct bytes guard = { NULL, 0, 0 };
 
-    if (!source->guard_refusal.text[0] || source_has_forked(source))
+    if (!source->guard_refusal.text[0] || source_has_forked(source) || source->backup->is_read_only)
         return DONE;
     if (source->is_rewound)
         source->backup->bucket->as_of_ns = 0;
@@ -170,6 +170,8 @@ add_versions(struct earlier *self, const char *path, enum history_scope scope)
                 continue;
             history_page(&(struct history){ .manifest = &source->manifest }, &query, page);
             page->span.reached_ns = MAX(page->span.reached_ns, source->idle_until_ns);
+            if (!authenticate_page(self->run, source, page, &query))
+                history_page_fini(page);
         }
         fiber_pause(self->fiber);
     } while (self->run->outcome == DONE &&
@@ -190,6 +192,20 @@ add_tree(struct earlier *self)
     free(path);
 }
 
+/* Explain why no row is left. Under a wrong key, every row looks forged. */
+static enum outcome
+refuse_forged(const struct earlier *self, const struct restore_source *source,
+    struct report *report)
+{
+    if (check_key(self, report) != DONE)
+        return REFUSED;
+    return report_set(report, REFUSED, CAUSE_DAMAGED,
+        "the versions of '%s' have no right MAC. They are forged, older than the encryption, or "
+        "from "
+        "a removed key. If you trust this backup, add --unverified",
+        source->name);
+}
+
 /* Record the point that the rows begin with, and say if the history does not cover the time. */
 static enum outcome
 conclude(struct earlier *self, struct report *report)
@@ -203,6 +219,9 @@ conclude(struct earlier *self, struct report *report)
         if (self->backups[i].has_rows && catalog_is_broken(self->backups[i].manifest.index, report))
             return RETRY;
     moment_print(query.at_ns, time);
+    for (size_t i = 0; i < self->count && self->row_count == 0; i++)
+        if (self->backups[i].has_forged_past)
+            return refuse_forged(self, &self->backups[i], report);
     if (self->row_count == 0)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "nothing can be restored: the backups that were seen have no %s of %s at %.200s",

@@ -9,6 +9,7 @@
  */
 #include "actors/restore/restore_internal.h"
 
+#include "actors/encryption/mac.h"
 #include "actors/encryption/stream.h"
 #include "actors/restore/decide.h"
 
@@ -73,7 +74,7 @@ read_piece(struct transfer *self, struct report *report)
     self->piece.length = 0;
     reading->into = bytes_more(&self->piece, reading->length);
     do
-        outcome = blocking_read(source_place(self->source, self->attempt->fiber), reading, report);
+        outcome = source_read_stored(self->source, self->attempt->fiber, reading, report);
     while (outcome != DONE &&
         source_await_retry(self->attempt->run, self->source, self->attempt->fiber, &until_ms,
             report));
@@ -286,7 +287,8 @@ attempt_has_recorded_copy(const struct attempt *attempt)
 
 /*
  * Try the content that a backup's history has for the version. A row of an earlier time may have the
- * hash of a lost key, so the backup's other forms of that change count, too.
+ * hash of a lost key, so the backup's other forms of that change count, too. A row with a
+ * checked MAC has a known key.
  *
  * A damaged manifest may have lost the end of a row. So only a base lets such a row take old content.
  */
@@ -295,8 +297,9 @@ fetch_kept(struct attempt *attempt, unsigned index)
 {
     struct restore_source *source = &attempt->run->sources[index];
     const bool is_earlier = run_rewinds(attempt->run, attempt->path);
-    const bool takes_other_forms =
-        is_earlier && attempt->run->conf->keys && source_tells_past(attempt->run, source);
+    const bool takes_other_forms = is_earlier && attempt->run->conf->keys &&
+        source_tells_past(attempt->run, source) &&
+        (!mac_is_required(attempt->run->conf) || attempt->version->hash.length == 0);
     const struct message_item *wanted = attempt->version;
     struct message_item version = *wanted;
     struct bytes found = { NULL, 0, 0 };

@@ -13,6 +13,7 @@
  */
 #include "actors/restore/restore_internal.h"
 
+#include "actors/encryption/mac.h"
 #include "actors/journal/journal.h"
 #include "actors/restore/decide.h"
 
@@ -110,26 +111,40 @@ trace_catalog(struct restore_run *self)
     own->promoted_s = self->destination->place.marker.promoted_s;
 }
 
+/* Return the last change that the source can show. A marker has no MAC. */
+static uint64_t
+verified_seq_of(const struct restore_run *self, const struct restore_source *source)
+{
+    if (!source->backup || !mac_is_required(self->conf))
+        return last_seq_of(source);
+    return source->has_forgery ? 0 : source->verified_seq;
+}
+
 /*
  * Return the source with the latest history that continues the catalog or the named backup. Without
- * both, guess the source with the highest change.
+ * both, guess the source with the highest change. Verified changes come first, so a forged marker
+ * cannot make the other backups look forked.
  */
 static const struct restore_source *
 find_line(const struct restore_run *self, bool *is_guess)
 {
+    const struct restore_source *const first = &self->sources[SOURCE_BACKUPS],
+                                       *const end = &self->sources[self->source_count];
     const struct restore_source *line =
         self->sources[SOURCE_PRIMARY].has_rows ? self->sources : self->named;
 
     *is_guess = !line || !line->has_rows;
     if (*is_guess)
         line = NULL;
-    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct restore_source *source = &self->sources[i];
-        const bool is_later = !line || last_seq_of(source) > last_seq_of(line);
+    for (const struct restore_source *source = first; source < end; source++) {
+        const bool is_later = !line || verified_seq_of(self, source) > verified_seq_of(self, line);
 
         if (source->has_rows && is_later && (*is_guess || includes(source, line)))
             line = source;
     }
+    for (const struct restore_source *source = first; line && source < end; source++)
+        if (source->has_rows && last_seq_of(source) > last_seq_of(line) && includes(source, line))
+            line = source;
     return line;
 }
 
@@ -138,12 +153,14 @@ handle_fork(struct restore_run *self, struct restore_source *source, bool is_gue
     struct report *report)
 {
     const struct restore_source *line = self->line;
-    const enum fork_action action = restore_decide_fork(&(
-        struct fork_facts){ .is_named = source == self->named,
-        .has_catalog = self->sources[SOURCE_PRIMARY].has_rows,
-        .is_line_guessed = is_guess,
-        .is_related = are_related(line, source),
-        .has_same_epoch = last_seq_of(line) >> EPOCH_SHIFT == last_seq_of(source) >> EPOCH_SHIFT });
+    const enum fork_action action =
+        restore_decide_fork(&(struct fork_facts){ .is_named = source == self->named,
+            .has_catalog = self->sources[SOURCE_PRIMARY].has_rows,
+            .is_line_guessed = is_guess,
+            .is_related = are_related(line, source),
+            .has_same_epoch = verified_seq_of(self, line) >> EPOCH_SHIFT ==
+                    verified_seq_of(self, source) >> EPOCH_SHIFT &&
+                !source->has_forgery });
 
     if (action == FORK_MERGE) {
         assert(self->fork_seq == UINT64_MAX); /* only one backup is named */
@@ -194,8 +211,8 @@ find_whole(const struct restore_run *self)
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct restore_source *source = &self->sources[i];
-        const bool has_point =
-            source->has_rows && source->whole_ns > 0 && source->whole_seq <= source->limit;
+        const bool has_point = source->has_rows && !source->has_forgery && source->whole_ns > 0 &&
+            source->whole_seq <= source->limit;
         const bool suits_named = (self->fork_seq == UINT64_MAX || source == self->named) &&
             !is_ahead_of_named(self, source);
 
@@ -245,7 +262,7 @@ check_sources(const struct restore_run *self, struct report *report)
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct restore_source *source = &self->sources[i];
-        const bool has_manifest = !source->has_gap || source->highest > 0 ||
+        const bool has_manifest = !source->has_gap || source->highest > 0 || source->has_forgery ||
             (run_time(self) && source->manifest.head.arrival > 0);
 
         is_seen |= source->has_rows;
@@ -282,6 +299,15 @@ warn_of_filling(struct restore_run *self)
             filling->name);
 }
 
+/* Name the backups whose rows stand without a whole point. A backup may have omitted rows. */
+static void
+note_unconfirmed(struct restore_run *self)
+{
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count && mac_is_required(self->conf); i++)
+        if (self->sources[i].has_rows)
+            summary_note(self, NOTE_NO_POINT, NULL, self->sources[i].name);
+}
+
 enum outcome
 history_choose(struct restore_run *self, struct report *report)
 {
@@ -306,8 +332,10 @@ history_choose(struct restore_run *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "no backup that was seen has a whole point. Without --whole, every file that a backup "
             "has comes back");
-    if (!self->base && !self->is_recheck && !run_rewinds(self, "/"))
+    if (!self->base && !self->is_recheck && !run_rewinds(self, "/")) {
         warn_of_filling(self);
+        note_unconfirmed(self);
+    }
     if (self->destination)
         summary_open_log(self);
     return DONE;

@@ -156,6 +156,23 @@ recheck(struct restore_run *self, struct report *report)
         for_each_path(self, PATHS_SUSPECT);
 }
 
+static enum outcome
+refuse_empty(const struct restore_run *self, struct report *report)
+{
+    const char *unseen = json_string_value(json_array_get(self->summary.names[NOTE_BACKUP], 0));
+
+    if (self->summary.counts[NOTE_FORGED] > 0 && unseen)
+        return report_set(report, REFUSED, CAUSE_DAMAGED,
+            "nothing can be restored: no row has a right MAC, and %.350s", unseen);
+    if (self->summary.counts[NOTE_FORGED] > 0)
+        return report_set(report, REFUSED, CAUSE_DAMAGED,
+            "nothing can be restored: no row has a right MAC. The rows are forged, from another "
+            "root "
+            "key, or from an earlier build. If you trust the backups: knarr restore --unverified");
+    return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+        "nothing can be restored: the backups that were seen have no file and no whole point");
+}
+
 static void
 take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
 {
@@ -173,20 +190,19 @@ take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
         self->summary.planned.bytes /= self->stride;
     }
     if (!self->base && self->summary.planned.files == 0)
-        run_check(self,
-            report_set(report, REFUSED, CAUSE_NOT_FOUND,
-                "nothing can be restored: the backups that were seen have no file and no whole "
-                "point"),
-            report);
+        run_check(self, refuse_empty(self, report), report);
     if (self->destination && self->outcome == DONE)
         run_check(self, destination_begin(self, needed_bytes, report), report);
     if (!for_each_path(self, PATHS_ALL) || (self->stride > 1 && !read_sample(self)))
         return;
     self->summary.fetched_ms = clock_ms();
-    if (!self->destination)
-        recheck(self, report);
-    else if (for_each_backup(self, earlier_renew_guard))
+    if (self->destination && for_each_backup(self, earlier_renew_guard))
         run_check(self, destination_finish(self, fiber, report), report);
+    if (self->destination)
+        return;
+    recheck(self, report);
+    if (for_each_backup(self, kits_read))
+        kits_check_keys(self);
 }
 
 static enum outcome
@@ -212,6 +228,8 @@ run_new(const struct restore *restore, const struct message_drill *m)
     self->conf = restore->conf;
     self->destination = restore->args.destination;
     self->is_beside_server = restore->args.is_beside_server;
+    self->worker_failure = restore->args.worker_failure;
+    self->key_copy = m->key;
     self->stride = m->all;
     self->turn = clock_ns() / 1000;
     self->steps = (struct fibers){ .owner = self, .limit = 1 };

@@ -44,7 +44,10 @@ struct restore_destination {
     struct catalog *catalog; /* NULL: lost. Gets the restored rows, without a commit */
     bool is_described;       /* the catalog is not older than the files of the primary */
     bool is_whole, takes_unlisted;
-    struct restore_time time; /* excludes these two */
+    bool is_recovery; /* on a new machine, from the named backup: the other backups may be lost */
+    /* Has the changes from the intake log of the named backup, which must not change; or NULL. */
+    const char *redone_directory;
+    struct restore_time time; /* excludes `is_whole` and `takes_unlisted` */
     bool can_rewind; /* the named backup is a bucket whose own versions reach back to the time */
 
     /* Called before the first change. Opens a new catalog, if necessary. */
@@ -61,6 +64,7 @@ struct restore_args {
     const struct conf *conf;
     bool is_beside_server; /* the backups follow a journal, and change meanwhile */
     struct restore_destination *destination; /* NULL: drills */
+    const char *worker_failure;              /* why no worker can connect; or NULL */
 };
 
 extern const struct actor_kind restore_actor;

@@ -4,6 +4,8 @@
  *     restore.c      the actor, and the order of the steps
  *     sources.c      reads markers, manifests, the catalog and the journal
  *     segments.c     reads a manifest ahead
+ *     authenticate.c checks MACs
+ *     kits.c         for a drill: checks the recovery kits, and the operator's copy of the key
  *     history.c      which sources belong together, and which rows count
  *     earlier.c      the rows of an earlier time
  *     inventory.c    the rows and copies of all sources, by path
@@ -38,12 +40,13 @@ struct restore_source {
     const char *name;
     const struct conf_backend *backup; /* or NULL */
     struct proxy_route route;
-    struct blocking place; /* without a fiber */
-    bool answers;          /* content may be read */
-    bool has_rows;         /* the inventory has the rows, and the fields below are set */
-    bool has_supplied;     /* content */
-    bool is_filling;       /* the backup has not got all older rows yet */
-    bool has_gap;          /* the manifest is missing or damaged */
+    struct blocking place;  /* without a fiber */
+    struct blocking redone; /* the destination's redone_directory; or no backend */
+    bool answers;           /* content may be read */
+    bool has_rows;          /* the inventory has the rows, and the fields below are set */
+    bool has_supplied;      /* content */
+    bool is_filling;        /* the backup has not got all older rows yet */
+    bool has_gap;           /* the manifest is missing or damaged */
 
     struct marker marker;
     uint64_t highest;             /* seq of any row */
@@ -52,10 +55,15 @@ struct restore_source {
     uint64_t floor;               /* the base knows the changes up to this seq */
     uint64_t limit;               /* later changes belong to a fork */
 
+    /* With MACs; without, every row counts as verified. */
+    uint64_t verified_seq; /* the highest seq with a right MAC */
+    bool has_forgery;      /* a row or the whole point has a wrong MAC */
+
     struct manifest manifest; /* stays open for kept versions, and for an earlier time */
 
     /* Only for an earlier time. */
     struct report guard_refusal; /* the guard does not fit the key; or an empty text */
+    bool has_forged_past;        /* a version has a wrong MAC */
     bool is_rewound;             /* reads show the bucket of that time */
     uint64_t idle_until_ns;      /* no change has followed the rewound manifest before this time */
 };
@@ -117,7 +125,10 @@ struct attempt {
 
 enum note_kind {
     NOTE_BACKUP,
+    NOTE_FORGED,
     NOTE_KEY,
+    NOTE_KEY_COPY,
+    NOTE_NO_KIT,
     NOTE_MISSING,
     NOTE_OLDER,
     NOTE_UNCERTAIN,
@@ -133,6 +144,10 @@ enum note_kind {
     NOTE_PENDING,
     NOTE_WITHHELD,
     NOTE_REKEYED,
+    NOTE_UNSEEN,
+    NOTE_NO_POINT,
+    NOTE_KIT,
+    NOTE_KEY_ADVICE,
     NOTE_KINDS
 };
 
@@ -146,6 +161,7 @@ struct summary {
     struct amount planned, done;  /* the progress */
     struct amount found, fetched; /* all files of the result; the files that were read for it */
     uint64_t moment_ns, whole_ns;
+    bool has_right_key_copy;
     uint64_t began_ms, planned_ms, fetched_ms; /* the start, and the ends of two steps */
     int log;                                   /* RESTORE_LOG, or -1 */
     uint64_t log_bytes, name_bytes;
@@ -156,9 +172,12 @@ struct restore_run {
     const struct conf *conf;
     struct restore_destination *destination; /* NULL: a drill */
     bool is_beside_server;
-    bool is_recheck; /* the second pass of a drill beside a server */
-    uint64_t stride; /* a sample reads one of so many files */
-    uint64_t turn;   /* counts the files, from a random start */
+    const char *worker_failure; /* as in struct restore_args */
+    uint64_t key_copy;          /* as in DRILL */
+    unsigned kit_count;         /* of the backups whose kit the key opens */
+    bool is_recheck;            /* the second pass of a drill beside a server */
+    uint64_t stride;            /* a sample reads one of so many files */
+    uint64_t turn;              /* counts the files, from a random start */
 
     struct restore_source sources[SOURCE_BACKUPS + BACKUPS_MAX];
     unsigned source_count;
@@ -226,7 +245,7 @@ run_rewinds(const struct restore_run *self, const char *path)
 static inline bool
 source_tells_past(const struct restore_run *run, const struct restore_source *source)
 {
-    return source->has_rows && (!run->named || source == run->named);
+    return source->has_rows && !source->has_forged_past && (!run->named || source == run->named);
 }
 
 /* restore.c. Any outcome but DONE ends the run. True: the run goes on. */
@@ -238,6 +257,8 @@ void sources_close(struct restore_run *);
 fiber_job source_load, source_find_unlisted;
 enum outcome sources_load_catalog(struct restore_run *, struct report *);
 void source_add_earlier(struct restore_run *, struct restore_source *, const struct message_item *);
+enum outcome source_read_stored(const struct restore_source *, struct fiber *, struct reading *,
+    struct report *);
 /* After a failed request: wait a moment, or give the source up. Start with *until_ms 0. */
 bool source_await_retry(struct restore_run *, struct restore_source *, struct fiber *,
     uint64_t *until_ms, const struct report *);
@@ -245,6 +266,18 @@ bool source_await_retry(struct restore_run *, struct restore_source *, struct fi
 /* segments.c: as manifest_open(). */
 enum outcome segments_read(const struct restore_source *, struct fiber *, const char *index,
     struct manifest *, struct report *);
+
+/* authenticate.c */
+/* Return true if the item's row may count. A row with a wrong MAC is named. */
+bool authenticate_item(struct restore_run *, struct restore_source *, const struct item *);
+bool authenticate_point(struct restore_run *, struct restore_source *, struct fiber *);
+/* Return true if the backup may say what the page says. Else the backup is named. */
+bool authenticate_page(struct restore_run *, struct restore_source *, const struct history_page *,
+    const struct history_query *);
+
+/* kits.c */
+fiber_job kits_read;
+void kits_check_keys(struct restore_run *); /* after the kits */
 
 /* history.c */
 enum outcome history_choose(struct restore_run *, struct report *); /* sets `line` and `base` */

@@ -59,7 +59,7 @@ ahead_read(struct backend *backend, struct fiber *fiber, struct reading *reading
     }
     slot = number > 0 ? &self->slots[number - self->first] : NULL;
     if (!slot || slot->length == 0 || slot->length > reading->length || reading->offset > 0)
-        return blocking_read(source_place(self->source, fiber), reading, report);
+        return source_read_stored(self->source, fiber, reading, report);
     memcpy(reading->into, slot->bytes, slot->length);
     reading->entry.size = reading->got = slot->length;
     return DONE;

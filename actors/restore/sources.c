@@ -6,6 +6,7 @@
 
 #include "actors/backup/intake/intake.h"
 #include "actors/encryption/form.h"
+#include "actors/encryption/mac.h"
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
 #include "actors/restore/decide.h"
@@ -61,6 +62,15 @@ add_backup(struct restore_run *self, const struct conf_backend *backup)
         &ignored);
 }
 
+static enum outcome
+open_redone(struct restore_source *source, const char *directory, struct report *report)
+{
+    source->redone.kind = backend_kind_find("local");
+    return source->redone.kind->open(&source->redone.backend,
+        &(struct backend_args){ .name = source->name, .place = directory, .is_reader = true },
+        report);
+}
+
 /* Open the backups as sources. The named backup comes first, and then the disks. */
 enum outcome
 sources_open(struct restore_run *self, struct view preferred, struct report *report)
@@ -89,6 +99,9 @@ sources_open(struct restore_run *self, struct view preferred, struct report *rep
                 has_network == !(traits & HAS_NO_NETWORK))
                 add_backup(self, backup);
         }
+    if (self->named && self->destination && self->destination->redone_directory)
+        return open_redone(&self->sources[SOURCE_BACKUPS], self->destination->redone_directory,
+            report);
     return DONE;
 }
 
@@ -100,7 +113,18 @@ sources_close(struct restore_run *self)
         manifest_close(&source->manifest);
         if (source->place.backend)
             source->place.kind->close(&source->place.backend);
+        if (source->redone.backend)
+            source->redone.kind->close(&source->redone.backend);
     }
+}
+
+enum outcome
+source_read_stored(const struct restore_source *source, struct fiber *fiber,
+    struct reading *reading, struct report *report)
+{
+    if (source->redone.backend && blocking_read(source->redone, reading, report) == DONE)
+        return DONE;
+    return blocking_read(source_place(source, fiber), reading, report);
 }
 
 /* Stop asking a backup, and warn once. */
@@ -110,11 +134,15 @@ give_up(struct restore_run *self, struct restore_source *source, const struct re
     const size_t length = strlen(source->name);
     const bool has_name = strncmp(why->text, source->name, length) == 0 &&
         view_begins(view_of(why->text + length), ": ");
+    const bool may_be_lost = self->destination && self->destination->is_recovery &&
+        source != self->named && !source->has_rows;
+    char *text = memory_print("backup '%s' %s: %s", source->name,
+        source->has_rows ? "stopped answering" : "was not seen",
+        why->text + (has_name ? length + 2 : 0));
 
     if (source->answers)
-        summary_warn(self, "backup '%s' %s: %s", source->name,
-            source->has_rows ? "stopped answering" : "was not seen",
-            why->text + (has_name ? length + 2 : 0));
+        summary_note(self, may_be_lost ? NOTE_UNSEEN : NOTE_BACKUP, NULL, text);
+    free(text);
     source->answers = false;
 }
 
@@ -248,6 +276,15 @@ add_content_file(struct restore_run *self, struct restore_source *source, const 
     free(path);
 }
 
+/* Return the role of an item's older copy. No MAC covers that copy, so it never outranks a row. */
+static enum row_role
+role_of_copy(const struct restore_run *self, const struct item *item, enum row_role role)
+{
+    if (role == ROLE_NONE || item->copy.seq >= item->row.seq)
+        return ROLE_NONE;
+    return mac_is_required(self->conf) ? ROLE_STAND_IN : ROLE_LISTED;
+}
+
 /*
  * Add the rows of a manifest's item. An item may stand for three rows: its own row, the row of an
  * older copy, and a removal.
@@ -257,7 +294,8 @@ add_item(struct restore_run *self, struct restore_source *source, const struct i
     const struct message_segment *head)
 {
     const struct copy *copy = &item->copy;
-    const enum row_role role = restore_role(item, head);
+    const enum row_role role =
+        authenticate_item(self, source, item) ? restore_role(item, head) : ROLE_NONE;
     struct message_item row = item->row;
     uint8_t hash[CONTENT_HASH_BYTES];
     char prior[PRIOR_PATH_BYTES];
@@ -280,8 +318,7 @@ add_item(struct restore_run *self, struct restore_source *source, const struct i
                 .hash = content_hash_view(copy->hash),
                 .excluded = true,
                 .state = ITEM_APPLIED },
-            role == ROLE_NONE || copy->seq >= row.seq ? ROLE_NONE : ROLE_LISTED, COPY_POSSIBLE,
-            item->path);
+            role_of_copy(self, item, role), COPY_POSSIBLE, item->path);
     if (row.until > 0 && role != ROLE_NONE)
         add_row(self, source,
             (struct message_item){ .path = row.path, .seq = row.until, .kind = REMOVE },
@@ -356,7 +393,11 @@ read_manifest(struct restore_run *self, struct restore_source *source, struct fi
     source->has_gap = head->series == 0 || head->whole_seq > SEQ_MAX;
     if (outcome == DONE) {
         source->is_filling = !source->has_gap && head->cursor < head->since;
-        source->whole_ns = source->has_gap ? 0 : head->whole_ns;
+        source->verified_seq = 0;
+        source->whole_ns =
+            !source->has_gap && head->whole_ns > 0 && authenticate_point(self, source, fiber)
+            ? head->whole_ns
+            : 0;
         source->highest = source->whole_seq = source->whole_ns ? head->whole_seq : 0;
         add_items(self, source, fiber, manifest);
     }
@@ -381,7 +422,7 @@ warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fib
 
     if (source->has_gap && !run_takes_unlisted(self))
         summary_warn(self, "the manifest of '%s' is missing or damaged", source->name);
-    if (!self->is_beside_server &&
+    if (!self->is_beside_server && !source->backup->is_read_only &&
         blocking_lookup(source_place(source, fiber), &(struct lookup){ .path = "/" INTAKE_NAME },
             &ignored) == DONE)
         summary_warn(self,
@@ -444,6 +485,11 @@ source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
 
     source->has_rows = false;
     source->is_rewound = source == self->named && run_time(self) && self->destination->can_rewind;
+    if (self->worker_failure && backup_has_worker(source->backup)) {
+        report_set(report, REFUSED, CAUSE_CONFIG, "%s", self->worker_failure);
+        give_up(self, source, report);
+        return DONE;
+    }
     do
         outcome = read_marker(self, source, fiber, report);
     while (outcome != DONE && source_await_retry(self, source, fiber, &until_ms, report));

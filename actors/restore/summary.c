@@ -20,6 +20,11 @@ static const struct {
     const char *name, *meaning;
 } kinds[NOTE_KINDS] = {
     [NOTE_BACKUP] = { "backups", "files may be missing or old because of these backups" },
+    [NOTE_FORGED] = { "forged",
+        "these rows have no right MAC, and are ignored. For the rows of a removed key, or from "
+        "before the encryption: knarr restore --unverified" },
+    [NOTE_KEY_COPY] = { "key_copy", "this copy of the root key would not open the backups" },
+    [NOTE_NO_KIT] = { "no_kit", "no backup that was seen has the settings for a new machine" },
     [NOTE_KEY] = { "key", "put your copy of the root key back before the server stops" },
     [NOTE_MISSING] = { "missing", "no backup that was seen has a right copy" },
     [NOTE_OLDER] = { "older", "only an older version has a right copy" },
@@ -42,6 +47,10 @@ static const struct {
         "these access keys or bucket settings have changed since, and return only when named" },
     [NOTE_REKEYED] = { "rekeyed",
         "these backups had another root key, and now take the configured key" },
+    [NOTE_UNSEEN] = { "unseen", "these backups may have later changes" },
+    [NOTE_NO_POINT] = { "unconfirmed", "no whole point shows that these backups list every file" },
+    [NOTE_KIT] = { "kit", "these backups lack the present settings. See knarr verify" },
+    [NOTE_KEY_ADVICE] = { "recovery", "a restore on a new machine needs the root key" },
 };
 
 void
@@ -152,11 +161,11 @@ json_result(const struct restore_run *run)
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count; i++)
         if (run->sources[i].has_supplied)
             json_array_append_new(read, json_string(run->sources[i].name));
-    return json_pack("{sb so sI sI so so sI sI so}", "ok", is_ok, "backups", read, "moment_ns",
-        (json_int_t) self->moment_ns, "whole_ns", (json_int_t) self->whole_ns, "found",
-        json_amount(self->found), "fetched", json_amount(self->fetched), "spent_ms",
-        (json_int_t) (clock_ms() - self->began_ms), "expected_ms", (json_int_t) expected_ms(self),
-        "notes", notes);
+    return json_pack("{sb sb so sI sI so so sI sI so}", "ok", is_ok, "key_copy",
+        self->has_right_key_copy, "backups", read, "moment_ns", (json_int_t) self->moment_ns,
+        "whole_ns", (json_int_t) self->whole_ns, "found", json_amount(self->found), "fetched",
+        json_amount(self->fetched), "spent_ms", (json_int_t) (clock_ms() - self->began_ms),
+        "expected_ms", (json_int_t) expected_ms(self), "notes", notes);
 }
 
 char *

@@ -138,12 +138,29 @@ keyring_check(const struct conf *conf, struct report *report)
     return check_unencrypted(conf, false, report);
 }
 
+/* Make the named key of a server without encryption. Only the recovery kit needs that key. */
+static void
+make_unused_key(struct conf *conf)
+{
+    struct report report;
+
+    if (!conf->names_key_file || conf->key_provider != KEY_LOCAL || conf->unused_keys ||
+        conf->allows_plain || conf->cluster.name || !key_store_is_empty(conf))
+        return;
+    if (check_unencrypted(conf, false, &report) != DONE ||
+        key_store_of(conf)->make(conf, &report) != DONE ||
+        key_store_of(conf)->read(conf, &conf->unused_keys, &report) != DONE)
+        LOG(WARN, "key_not_made", "reason=%s", log_quote(report.text));
+}
+
 enum outcome
 keyring_open(struct conf *conf, struct report *report)
 {
     enum outcome outcome;
     char *name;
 
+    if (!conf->encrypts)
+        make_unused_key(conf);
     if (!conf->encrypts || conf->keys)
         return DONE;
     outcome = keyring_check(conf, report);

@@ -13,7 +13,8 @@
  * exists yet, or if none is necessary.
  */
 enum outcome keyring_fetch(struct conf *, struct report *);
-/* Create a missing key.  Afterwards, a configuration with encryption has its keys. */
+/* Create a missing key.  Afterwards, a configuration with encryption has its keys.
+ * A server without encryption makes a key only if ov.conf names the key file. */
 enum outcome keyring_open(struct conf *, struct report *);
 /* Refuse if the root key is missing, and keyring_open() must not make a new key. */
 enum outcome keyring_check(const struct conf *, struct report *);

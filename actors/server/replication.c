@@ -65,7 +65,8 @@ start_backup(struct server *s, const struct conf_backend *backend, struct report
     struct backup_args args = { .kind = backend_kind_find(backend->kind),
         .indexes = indexes,
         .piece_bytes = SIZE_MAX,
-        .small_pulls = NEAR_PULLS };
+        .small_pulls = NEAR_PULLS,
+        .is_read_only = backend->is_read_only };
     struct actor **actor = &s->backups[backend->serial % BACKUPS_MAX];
 
     backend_args_of(s->conf, backend, &args.backend);

@@ -30,6 +30,7 @@ struct offline_restore {
     struct restore_destination target; /* first: the actor hands back a pointer to it */
     struct restore_options *options;
     struct server server;
+    struct report worker_failure;
 };
 
 void
@@ -72,11 +73,12 @@ print_command(const struct restore_options *options)
 {
     char time[MOMENT_BYTES];
 
-    return memory_print("knarr restore%s%s%s%s%s%s%s%s", *options->backup ? " " : "",
+    return memory_print("knarr restore%s%s%s%s%s%s%s%s%s", *options->backup ? " " : "",
         options->backup, options->path ? " URI" : "", options->at_ns ? " --at " : "",
         options->at_ns ? moment_print(options->at_ns, time) : "",
         options->overwrites ? " --overwrite" : "", options->is_whole ? " --whole" : "",
-        options->takes_unlisted ? " --unlisted" : "");
+        options->takes_unlisted ? " --unlisted" : "",
+        options->is_recovery ? " --pause-others" : "");
 }
 
 /*
@@ -245,7 +247,7 @@ static enum outcome
 start(struct offline_restore *self, struct report *report)
 {
     struct server *s = &self->server;
-    const struct restore_args args = { s->conf,
+    struct restore_args args = { s->conf,
         .destination = self->options->is_drill ? NULL : &self->target };
     enum outcome outcome = check_key(s->conf, report);
 
@@ -259,8 +261,8 @@ start(struct offline_restore *self, struct report *report)
         outcome = check_overwrite(self, report);
     if (outcome == DONE && self->options->at_ns > 0)
         outcome = examine_bucket(self, report);
-    if (outcome == DONE)
-        outcome = workers_open(&s->workers, s->conf, false, report);
+    if (outcome == DONE && workers_open(&s->workers, s->conf, false, &self->worker_failure) != DONE)
+        args.worker_failure = self->worker_failure.text; /* the keys may be lost with the machine */
     if (outcome == DONE && self->options->promoted)
         outcome =
             mark_promoted(s->conf, self->options->promoted, self->options->at_ns == 0, report);
@@ -309,7 +311,7 @@ run(struct offline_restore *self, struct report *report)
         inbox_post(self->server.inbox, "restore",
             &(struct message){ .tag = DRILL,
                 .drill = { 1, self->options->reads_all, view_of(self->options->backup),
-                    view_of(after) } },
+                    view_of(after), self->options->key_copy } },
             NULL);
         while (!envelope && outcome == DONE)
             outcome = server_receive(&self->server, -1, &envelope, report);
@@ -357,6 +359,8 @@ serve_restore(struct conf *conf, struct restore_options *options, struct report 
         .is_whole = options->is_whole && options->at_ns == 0,
         .time = { options->at_ns, options->path ? options->path : "/", options->is_whole },
         .takes_unlisted = options->takes_unlisted,
+        .redone_directory = options->redone_directory,
+        .is_recovery = options->is_recovery,
         .begin = begin_changes };
     backend_args_of(conf, &conf->primary, &self->target.args);
     outcome = start(self, report);

@@ -22,11 +22,14 @@ enum outcome serve(struct conf **conf, const char *named, const char *node, stru
 struct restore_options {
     const char *backup; /* to prefer; or "" */
     bool is_drill, reads_all;
+    uint64_t key_copy; /* as in DRILL */
     bool is_whole, takes_unlisted;
-    uint64_t at_ns;                                /* an earlier time; or 0 */
-    const char *path;                              /* that goes back to the time; or NULL */
-    bool overwrites;                               /* a primary with files may go back */
-    const struct conf_backend *promoted;           /* is taken from its server first; or NULL */
+    bool is_recovery;                    /* as in struct restore_destination; needs `backup` */
+    const char *redone_directory;        /* as in struct restore_destination */
+    uint64_t at_ns;                      /* an earlier time; or 0 */
+    const char *path;                    /* that goes back to the time; or NULL */
+    bool overwrites;                     /* a primary with files may go back */
+    const struct conf_backend *promoted; /* is taken from its server first; or NULL */
     bool (*show)(void *context, const char *json); /* as in knarr_drill() */
     void *context;
     bool has_hung; /* a result: a thread is left behind, so end the program with _exit() */

@@ -40,6 +40,13 @@ get(const struct backend_kind *kind, struct backend *backend, const char *path, 
 }
 
 const char *
+kit_path(char path[KIT_PATH_BYTES], uint64_t key_id)
+{
+    snprintf(path, KIT_PATH_BYTES, "/" KIT_PREFIX "%016" PRIx64, key_id);
+    return path;
+}
+
+const char *
 redirected_path(char path[REDIRECTED_PATH_BYTES], uint64_t content_id)
 {
     snprintf(path, REDIRECTED_PATH_BYTES, REDIRECTED_DIRECTORY "/%016" PRIx64, content_id);

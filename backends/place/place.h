@@ -6,6 +6,7 @@
  *
  *     /.knarr-place        the marker: the owner of the place (backends/place/marker.h)
  *     /.knarr-place-seq    only on the primary: its highest change (actors/journal/primary/rollback.c)
+ *     /.knarr-kit-KEY      only on a backup: the recovery kit for a root key (actors/encryption/kit.h)
  *     /backend_meta.json   OpenViking's storage shape guard: empty for plaintext
  *
  * Backend kinds that lose their files at a restart have no marker. 
@@ -18,6 +19,10 @@
 #define REDIRECTED_DIRECTORY "/" INTERNAL_PREFIX "-kept"
 #define PLACE_SEQ PLACE_MARKER "-seq"
 #define PRIMARY_SEQ "primary_seq" /* in the catalog: the primary's file has at least this number */
+
+#define KIT_PREFIX INTERNAL_PREFIX "-kit-"
+enum { KIT_PATH_BYTES = sizeof KIT_PREFIX + 17, KIT_BYTES_MAX = 3 << 20 };
+const char *kit_path(char path[KIT_PATH_BYTES], uint64_t key_id);
 
 /* The path by which a server asks for redirected content. The stored file has a suffix, too. */
 enum { REDIRECTED_PATH_BYTES = 40 };

@@ -138,6 +138,12 @@ keys_id(const struct keys *keys, unsigned root)
     return keys->ids[root];
 }
 
+const uint8_t *
+keys_root(const struct keys *keys, unsigned root)
+{
+    return keys->roots[root];
+}
+
 enum key_provider
 keys_provider(const struct keys *keys)
 {

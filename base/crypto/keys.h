@@ -42,6 +42,8 @@ struct keys *keys_new_of_root(const struct keys *, unsigned root); /* with only 
 uint64_t keys_id(const struct keys *, unsigned root);
 enum key_provider keys_provider(const struct keys *);
 
+const uint8_t *keys_root(const struct keys *, unsigned root); /* only for keys_file.c */
+
 struct view keys_account(const char *path); /* the account of the file */
 void keys_derive(struct keys *, unsigned root, struct view account, uint8_t key[KEY_BYTES]);
 
@@ -51,6 +53,18 @@ void keys_derive(struct keys *, unsigned root, struct view account, uint8_t key[
  * NOT_FOUND if FILE does not exist.
  */
 enum outcome keys_read(const char *file, struct keys **, struct report *);
+/*
+ * Read an operator's copy in the same way, but with any mode, and also from a pipe. "-" is standard
+ * input.
+ */
+enum outcome keys_read_copy(const char *file, struct keys **, struct report *);
+/* Parse a single key. `source` names the text in the report. */
+enum outcome keys_parse(struct view text, const char *source, struct keys **, struct report *);
+/* Write a key file and its retired keys. ALREADY_EXISTS: the file has another key. */
+enum outcome keys_save(const struct keys *, const char *file, struct report *);
+/* Return the content of FILE.retired, on the heap; "" without retired keys. */
+char *keys_print_retired(const struct keys *);
+bool keys_add_retired_text(struct keys *, struct view text); /* false: another format */
 /* Create a key file that only its owner can read. ALREADY_EXISTS if the file exists. */
 enum outcome keys_make(const char *file, struct report *);
 /* Replace the key with a new key, and retire the old key. */

@@ -3,6 +3,7 @@
 #include "base/crypto/keys.h"
 
 #include "base/disk.h"
+#include "base/hex.h"
 #include "base/memory.h"
 
 #include <ctype.h>
@@ -10,6 +11,7 @@
 #include <fcntl.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
+#include <stdio.h>
 
 enum { DIGITS = 2 * KEY_BYTES, FILE_BYTES_MAX = (1 + ROOTS_MAX) * (DIGITS + 1), OTHERS = 077 };
 
@@ -128,12 +130,75 @@ keys_read(const char *file, struct keys **keys, struct report *report)
     return outcome;
 }
 
+bool
+keys_add_retired_text(struct keys *keys, struct view text)
+{
+    uint8_t roots[ROOTS_MAX][KEY_BYTES];
+    const int count = parse(text.at, text.length, roots);
+
+    for (int i = 0; i < count; i++)
+        keys_add_retired(keys, roots[i]);
+    OPENSSL_cleanse(roots, sizeof roots);
+    return count >= 0;
+}
+
+/* ---- an operator's copy ----------------------------------------------------------------- */
+
+/* Read a short file; from standard input only a line. False: see errno. */
+static bool
+read_copy(const char *file, char text[FILE_BYTES_MAX])
+{
+    FILE *stream;
+    bool is_read;
+
+    text[0] = '\0';
+    if (strcmp(file, "-") == 0)
+        return fgets(text, FILE_BYTES_MAX, stdin) || !ferror(stdin);
+    stream = fopen(file, "re");
+    if (!stream)
+        return false;
+    text[fread(text, 1, FILE_BYTES_MAX - 1, stream)] = '\0';
+    is_read = !ferror(stream);
+    fclose(stream);
+    return is_read;
+}
+
+enum outcome
+keys_parse(struct view text, const char *source, struct keys **keys, struct report *report)
+{
+    uint8_t roots[ROOTS_MAX][KEY_BYTES];
+
+    *keys = parse(text.at, text.length, roots) == 1 ? keys_new(roots[0], KEY_LOCAL) : NULL;
+    OPENSSL_cleanse(roots, sizeof roots);
+    return *keys ? DONE
+                 : report_set(report, REFUSED, CAUSE_CONFIG,
+                       "%.200s is no root key, which has %d hexadecimal digits", source, DIGITS);
+}
+
+enum outcome
+keys_read_copy(const char *file, struct keys **keys, struct report *report)
+{
+    char text[FILE_BYTES_MAX], *retired = memory_print("%s.retired", file);
+    enum outcome outcome;
+
+    *keys = NULL;
+    if (read_copy(file, text))
+        outcome =
+            keys_parse(view_of(text), strcmp(file, "-") == 0 ? "the input" : file, keys, report);
+    else
+        outcome = report_errno_at(report, errno, file, "cannot read the key file %.200s", file);
+    if (*keys && read_copy(retired, text))
+        keys_add_retired_text(*keys, view_of(text));
+    OPENSSL_cleanse(text, sizeof text);
+    free(retired);
+    return outcome;
+}
+
 /* ---- writing ---------------------------------------------------------------------------- */
 
 static enum outcome
 write_roots(int fd, const char *file, uint8_t (*roots)[KEY_BYTES], int count, struct report *report)
 {
-    static const char digits[] = "0123456789abcdef";
     char text[FILE_BYTES_MAX];
     enum outcome outcome = DONE;
     size_t length = 0;
@@ -141,10 +206,8 @@ write_roots(int fd, const char *file, uint8_t (*roots)[KEY_BYTES], int count, st
     for (int i = 0; i < count; i++) {
         if (i > 0)
             text[length++] = '\n';
-        for (size_t k = 0; k < KEY_BYTES; k++) {
-            text[length++] = digits[roots[i][k] >> 4];
-            text[length++] = digits[roots[i][k] & 15];
-        }
+        hex_write(text + length, roots[i], KEY_BYTES);
+        length += DIGITS;
     }
     if (disk_write_all(fd, text, length, 0) != 0 || disk->sync(fd) != 0)
         outcome = report_errno_at(report, errno, file, "cannot write the key file %.200s", file);
@@ -225,6 +288,59 @@ enum outcome
 keys_make(const char *file, struct report *report)
 {
     return write_new(file, false, report);
+}
+
+char *
+keys_print_retired(const struct keys *keys)
+{
+    char *text = memory_new(FILE_BYTES_MAX), *end = text;
+
+    for (unsigned root = 1; root < keys_count(keys); root++, end += DIGITS + 1) {
+        hex_write(end, keys_root(keys, root), KEY_BYTES);
+        end[DIGITS] = '\n';
+    }
+    return text;
+}
+
+/* Write the retired keys of both sets. So no key that lies there is lost. */
+static enum outcome
+save_retired(const struct keys *keys, const char *file, struct report *report)
+{
+    struct keys *all = keys_new_of_root(keys, 0);
+    char *retired = memory_print("%s.retired", file);
+    uint8_t roots[ROOTS_MAX][KEY_BYTES];
+    int count;
+    enum outcome outcome = read_retired(file, roots, &count, report);
+
+    for (int i = 0; i < count; i++)
+        keys_add_retired(all, roots[i]);
+    for (unsigned root = 1; root < keys_count(keys); root++)
+        keys_add_retired(all, keys_root(keys, root));
+    for (unsigned root = 1; root < keys_count(all); root++)
+        memcpy(roots[root - 1], keys_root(all, root), KEY_BYTES);
+    if (outcome == DONE && (int) keys_count(all) - 1 > count)
+        outcome = write_file(retired, roots, (int) keys_count(all) - 1, true, report);
+    OPENSSL_cleanse(roots, sizeof roots);
+    keys_free(&all);
+    free(retired);
+    return outcome;
+}
+
+enum outcome
+keys_save(const struct keys *keys, const char *file, struct report *report)
+{
+    uint8_t root[1][KEY_BYTES];
+    int count;
+    enum outcome outcome = read_roots(file, 1, root, &count, report);
+
+    if (outcome == DONE && CRYPTO_memcmp(root[0], keys_root(keys, 0), KEY_BYTES) != 0)
+        outcome = report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
+            "the key file %.200s has another key", file);
+    memcpy(root[0], keys_root(keys, 0), KEY_BYTES);
+    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND)
+        outcome = write_file(file, root, 1, false, report);
+    OPENSSL_cleanse(root, sizeof root);
+    return outcome == DONE ? save_retired(keys, file, report) : outcome;
 }
 
 /* Retire the old key first. After a crash between the two steps, both files have the old key. */

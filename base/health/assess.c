@@ -278,6 +278,10 @@ assess_backups(const struct health_facts *facts, struct health *health)
     if (facts->is_quorum_reduced)
         add(health, HEALTH_QUORUM_REDUCED, "", NULL,
             "sync writes wait for fewer backups than configured, because memory does not count");
+    if (facts->only_key && health->backups > 0)
+        add(health, HEALTH_KEY_NOT_COPIED, "", NULL,
+            "the root key %s has no tested copy, and a new machine needs that key",
+            facts->only_key);
     if (facts->knows_all_backups && health->backups == 0)
         add_no_backup(facts, health);
     else if (facts->excluded)

@@ -96,6 +96,7 @@ struct health_facts {
     bool knows_all_backups; /* false: `backups` may be a part of the configured backups */
     const struct backup_facts *backups;
     size_t backup_count;
+    const char *only_key;   /* the file of a root key without a tested copy */
     const char *excluded;   /* the URI of a file that every backup excludes */
     uint64_t required_acks; /* from backups, for each write */
     bool is_quorum_reduced; /* write_ack_count needs a backup in memory */

@@ -14,6 +14,7 @@
 struct options {
     char *endpoint, *config, *account, *user;
     char *server_key, *key;
+    char *key_copy; /* of the root key */
     int is_human, is_summary;
     bool has_several; /* no option: the command runs once for each of several sources */
     int help, version, json;

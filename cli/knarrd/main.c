@@ -6,6 +6,7 @@
  *     knarrd doctor [--config FILE] [--json]    check the installation, change nothing
  *     knarrd plan NEW.conf [--json]             show the effect of another configuration
  *     knarrd restore [NAME] [--whole]           bring the files of all backups back
+ *     knarrd restore --from PLACE            the same on a new machine, with the settings
  *     knarrd promote NAME [WORKER.conf]         the same, in place of a lost server
  *     knarrd drill [NAME] [--all]               verify that a restore would work
  *     knarrd cluster [switch|promote NODE]      show the nodes, or choose the leader
@@ -42,6 +43,8 @@
 #include "cli/knarrd/owner.h"
 #include "cli/knarrd/plan_preview.h"
 #include "cli/knarrd/promote.h"
+#include "cli/knarrd/recover/recover.h"
+#include "conf/key_copy.h"
 #include "conf/places.h"
 #include "conf/text/guess.h"
 
@@ -62,7 +65,8 @@ struct options {
     int wants_version, wants_json, is_forced, accepts_loss;
     int is_whole, takes_unlisted, reads_all; /* of `restore` and `drill` */
     char *at, *path;                         /* of `restore` */
-    int overwrites;
+    int overwrites, is_unverified, pauses_others;
+    char *key; /* of `drill` */
 };
 
 /* One run of a command. */
@@ -72,6 +76,7 @@ struct run {
     const char **arguments;              /* after the name of the command; ends with NULL */
     const struct conf_backend *promoted; /* by `promote` */
     uint64_t at_ns;                      /* of --at; or 0 */
+    uint64_t key_copy;                   /* the id of --key; or 0 */
     struct report report;
 };
 
@@ -195,6 +200,8 @@ restore_or_drill(struct run *run, const char *workspace)
     struct restore_options restore_options = { .backup = run->arguments[0] ? run->arguments[0] : "",
         .is_drill = !workspace,
         .reads_all = run->options->reads_all,
+        .key_copy = run->key_copy,
+        .is_recovery = run->options->pauses_others,
         .is_whole = run->options->is_whole,
         .takes_unlisted = run->options->takes_unlisted,
         .at_ns = run->at_ns,
@@ -217,7 +224,7 @@ restore_or_drill(struct run *run, const char *workspace)
     if (outcome == DONE && !restored.is_ok)
         outcome = report_set(&run->report, REFUSED, CAUSE_NOT_FOUND, "%s",
             workspace ? "the server can start, but files may be missing or old"
-                      : "a restore may lack files");
+                      : restored_failure(&restored));
     status = finish(outcome, &run->report);
     if (outcome != DONE && run->report.cause == CAUSE_PERMISSION_DENIED && geteuid() != 0)
         fputs("Run the command with sudo, or as the user of the server.\n", stderr);
@@ -245,6 +252,8 @@ take_restore_options(struct run *run)
 
     if (options->takes_unlisted && (options->is_whole || options->at))
         return false;
+    if (options->key || (options->pauses_others && !run->arguments[0]))
+        return false;
     if (!options->at)
         return !options->path && !options->overwrites;
     if (options->path && path_flaw(view_of(options->path)))
@@ -257,6 +266,7 @@ do_restore(struct run *run)
 {
     if (!take_restore_options(run))
         return SHOW_USAGE;
+    run->conf->allows_plain |= run->options->is_unverified;
     signal(SIGINT, on_interrupt);
     signal(SIGTERM, on_interrupt);
     return restore_or_drill(run, run->conf->workspace);
@@ -276,9 +286,15 @@ do_promote(struct run *run)
 static int
 do_drill(struct run *run)
 {
-    return run->options->is_whole || run->options->takes_unlisted || run->options->at
-        ? SHOW_USAGE
-        : restore_or_drill(run, NULL);
+    const struct options *options = run->options;
+
+    if (options->is_whole || options->takes_unlisted || options->at || options->pauses_others ||
+        options->is_unverified)
+        return SHOW_USAGE;
+    if (options->key &&
+        key_copy_read(run->conf, options->key, &run->key_copy, &run->report) != DONE)
+        return finish(REFUSED, &run->report);
+    return restore_or_drill(run, NULL);
 }
 
 static int
@@ -356,10 +372,11 @@ static const struct command {
     { "key", "rotate", 0, 0, do_key_rotate, OWNER, key_usage },
     { "plan", NULL, 1, 1, do_plan, OWNER_OR_ROOT, "NEW.conf [--json]" },
     { "restore", NULL, 0, 1, do_restore, OWNER_OR_ROOT,
-        "[NAME] [--whole | --unlisted] [--at TIME [--path PATH] [--overwrite]] [--json]" },
+        "[NAME] [--whole | --unlisted] [--at TIME [--path PATH] [--overwrite]] [--unverified] "
+        "[--pause-others] [--json] | restore --from PLACE [--help]" },
     { "promote", NULL, 1, 2, do_promote, OWNER_OR_ROOT,
         "NAME [WORKER.conf] [--whole] [--at TIME] [--json]" },
-    { "drill", NULL, 0, 1, do_drill, OWNER_OR_ROOT, "[NAME] [--all] [--json]" },
+    { "drill", NULL, 0, 1, do_drill, OWNER_OR_ROOT, "[NAME] [--all] [--key COPY] [--json]" },
     { "cluster", NULL, 0, 2, do_cluster, ANYBODY,
         "[switch NODE | promote [NODE] [--accept-loss]] [--json]" },
     { "notify", "test", 0, 0, do_notify_test, ANYBODY, "test" },
@@ -464,6 +481,11 @@ static struct poptOption table[] = {
         "with --at: only this path goes back, such as /default/resources/a", "PATH" },
     { "overwrite", 0, POPT_ARG_NONE, &given.overwrites, 0,
         "with --at: set the primary's later files aside", NULL },
+    { "unverified", 0, POPT_ARG_NONE, &given.is_unverified, 0,
+        "also take rows without a right MAC, and plain copies (promote, restore)", NULL },
+    { "pause-others", 0, POPT_ARG_NONE, &given.pauses_others, 0,
+        "the backups beside NAME may be lost, and return paused (promote, restore)", NULL },
+    { "key", 0, POPT_ARG_STRING, &given.key, 0, "test your copy of the root key (drill)", "COPY" },
     { "all", 0, POPT_ARG_NONE, &given.reads_all, 0, "read every file, not a sample (drill)", NULL },
     { "version", 0, POPT_ARG_NONE, &given.wants_version, 0, "print the version", NULL },
     { "help", '?', POPT_ARG_NONE, &given.wants_help, 0, "print this text", NULL },
@@ -486,6 +508,8 @@ main(int argc, const char **argv)
     raise_descriptor_limit();
     if (argc > 1 && strcmp(argv[1], "init") == 0) {
         status = init(argc - 1, argv + 1); /* has its own options */
+    } else if (argc > 1 && strcmp(argv[1], "restore") == 0 && recover_is_asked(argc, argv)) {
+        status = recover(argc - 1, argv + 1);
     } else if (problem < -1) {
         help_refuse(table, words, problem);
         status = EXIT_USAGE;
@@ -505,5 +529,6 @@ main(int argc, const char **argv)
     free(given.node);
     free(given.at);
     free(given.path);
+    free(given.key);
     return status;
 }

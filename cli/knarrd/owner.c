@@ -12,8 +12,6 @@
 #include <pwd.h>
 #include <unistd.h>
 
-#define SERVICE_USER "knarr"
-
 /* Stat the directory.  False: the directory is missing, or belongs to root. */
 static bool
 find_owner(const char *directory, struct stat *found)

@@ -13,6 +13,8 @@
 
 #include <sys/types.h>
 
+#define SERVICE_USER "knarr"
+
 /*
  * Switch from root to the server's user.  `may_be_new`: the user also gets a workspace that is
  * missing, or belongs to root.

@@ -362,14 +362,14 @@ on_drilled(void *context, const struct message *message, struct texts *texts)
 }
 
 enum knarr_outcome
-knarr_drill(struct knarr *session, const char *backup, bool all,
+knarr_drill(struct knarr *session, const char *backup, bool all, uint64_t key_id,
     bool (*show)(void *context, const char *json), void *context, struct knarr_result *result)
 {
     struct drill_observer drill_observer = { show, context };
     struct pages pages = {
         .session = session,
         .request = { .tag = DRILL,
-            .drill = { .all = all, .backup = view_of(backup ? backup : "") } },
+            .drill = { .all = all, .backup = view_of(backup ? backup : ""), .key = key_id } },
         .each = on_drilled,
         .context = &drill_observer,
     };

@@ -16,6 +16,7 @@ static void
 read_local(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
     read_object(self, json, where, &local, target);
+    self->conf->names_key_file = json_object_get(json, "key_file") != NULL;
 }
 
 /* Read the token outside the table, which would show the token in messages about changes. */
@@ -87,29 +88,37 @@ read_key(struct conf_reader *self, const struct json_path *where)
         complain(self, where, "%s", report.text);
 }
 
+/* Read a key that encrypts no file, but seals the recovery kit. A bad file stops no server. */
+static void
+read_unused_key(struct conf_reader *self, const struct json_path *where)
+{
+    struct conf *conf = self->conf;
+    struct report report;
+
+    if (keys_read(conf->key_file, &conf->unused_keys, &report) != DONE && conf->names_key_file &&
+        !is_expected(conf, report.cause))
+        warn_about(self, where, "%s. So the backups get no recovery kit", report.text);
+}
+
 /*
- * Make the key file's path absolute, and read the key if needed.  The key is also necessary after
- * encryption was turned off with legacy_plaintext: some files may still be encrypted.
+ * Make the key file's path absolute, and read the key.  Files also need the key after encryption
+ * was turned off with legacy_plaintext: some files may still be encrypted.
  */
 void
 resolve_key(struct conf_reader *self)
 {
     const struct json_path where = { NULL, "encryption", 0 }, at_local = { &where, "local", 0 };
     const struct json_path at_file = { &at_local, "key_file", 0 };
-    char *given = self->conf->key_file,
-         *absolute = *given ? places_given(self->conf->file, given) : NULL;
+    struct conf *conf = self->conf;
+    const bool is_needed = conf->encrypts || conf->allows_plain;
+    char *given = conf->key_file;
     struct shown shown;
 
-    self->conf->key_file = absolute;
-    if (self->conf->key_provider != KEY_LOCAL ||
-        !(self->conf->encrypts || self->conf->allows_plain)) {
-        free(given);
-        return;
-    }
-    if (!absolute)
+    conf->key_file = *given ? places_given(conf->file, given) : NULL;
+    if (conf->key_provider == KEY_LOCAL && conf->key_file)
+        (is_needed ? read_key : read_unused_key)(self, &at_file);
+    else if (conf->key_provider == KEY_LOCAL && is_needed)
         complain(self, &at_file, "%s is not a path of a file", show_text(given, &shown));
-    else
-        read_key(self, &at_file);
     free(given);
 }
 

@@ -225,6 +225,7 @@ parameters_resolve(struct conf_reader *self, json_t *json, const struct json_pat
         is_local && !parameters.local_dir && !parameters.workspace);
     backup->has_former_place = is_local && used && openviking_may_ignore(kind, used, &parameters);
     backup->kind = memory_print("%s", kind->kind);
+    backup->parameters_key = where.key;
     backup->is_volatile = strcmp(kind->kind, "memory") == 0 || strcmp(kind->kind, "null") == 0;
     backup->is_cache = backup->serves_reads && strcmp(kind->kind, "memory") == 0;
     backup->max_bytes =

@@ -41,7 +41,12 @@ dpkg --install /knarr.deb
 
 LOGIN = """cd; umask 022; export LC_ALL=C.UTF-8
 plug() { sudo mkdir -p /mnt/$1 /disks/$1$2 && sudo mount --bind /disks/$1$2 /mnt/$1; }
-unplug() { sudo umount -l /mnt/$1; }"""
+unplug() { sudo umount -l /mnt/$1; }
+burn() { # leaves a new installation, the disks, and the workers
+    sudo systemctl kill -s KILL knarr; sudo systemctl stop knarr
+    sudo rm -rf /var/lib/knarr /etc/knarr/root/master.key /etc/knarr/workers
+    dpkg --fsys-tarfile /knarr.deb | sudo tar -x -C / ./etc/openviking/ov.conf && sudo systemctl start knarr
+}"""
 
 # Every command of `knarr --help`, in an order that works.  A command with "sudo" must ask for sudo.
 COMMANDS = """
@@ -62,10 +67,10 @@ accept watched; sudo folder remove photos; sync wait
 WITHOUT_SERVER = """
 sudo export; sudo doctor; sudo drill; sudo restore; sudo promote disk; sudo accept disk; sudo backup accept disk
 sudo config set backup.disk.name usb; sudo backup rename disk usb
-sudo config set encryption.enabled true knarr.legacy_plaintext allow; sudo key init; sudo key rotate
+sudo config set encryption.enabled true knarr.legacy_plaintext allow; sudo key rotate
 """
 WITH_KEY = "write e --content secret --wait; cat e; key audit; doctor; drill"
-REFUSED = {"init --dir own": "the service has the configuration", "cluster": "cluster",
+REFUSED = {"init --dir own": "the service has the configuration", "cluster": "cluster", "key init": "sudo",
            "folder watch photos": "is no watched folder"}
 
 

@@ -1,5 +1,6 @@
 #include "tests/sim/trial.h"
 
+#include "tests/sim/checks/macs.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/past/past.h"
@@ -52,17 +53,21 @@ has_next(enum end end)
     sim_clock()->ahead_ns = 0;
     sim_clock()->now_ns +=
         (uint64_t) (end == END_SELF ? AFTER_GIVING_UP_MS : BETWEEN_RUNS_MS) * 1000000;
-    if (end == END_IDLE)
+    if (end == END_IDLE) {
         past_inspect(true);
+        macs_check(true);
+    }
     if (*world->rule || (end == END_IDLE && !past_age()))
         return false;
     world_capture_backups(false);
     if (end == END_CUT)
         sim_disk_cut(DEVICES_MAX);
-    if (end == END_IDLE)
+    if (end == END_IDLE) {
         world->is_idle = false;
-    else
+    } else {
         past_inspect(false);
+        macs_check(false);
+    }
     world->is_damaged |= end == END_CUT;
     world->is_openviking_next = end == END_STOP && world->script.settings.has_openviking;
     world_record("m %" PRIu64 " %s\n", sim_now_ns(),

@@ -217,5 +217,6 @@ history_settle_whole(struct manifest *manifest, struct blocking place)
     if (is_replaced) {
         head->whole_seq = head->lone_seq;
         head->whole_ns = head->lone_ns;
+        head->whole_mac = head->lone_mac;
     }
 }

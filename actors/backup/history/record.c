@@ -270,6 +270,7 @@ record_new_form(struct job *job)
         old.row.hash = new->hash;
         old.row.label = new->label;
         old.row.attributes = new->attributes;
+        old.row.mac = new->mac;
         if (job_of_path(self, job->item.path) != job) {
             manifest_put(&self->manifest, &old, 0);
         } else {

@@ -282,12 +282,13 @@ changes_flush_for_rename(struct journal *self)
 static void
 primary_done(struct journal *self, struct op *op)
 {
-    const uint64_t position = catalog_head(self->catalog);
+    const uint64_t position = catalog_head(self->catalog), digest = catalog_digest(self->catalog);
 
     catalog_change_begin(self->catalog, op->path, op->to);
     rows_note(self, op);
     redirected_note(self, op);
     catalog_change_end(self->catalog);
+    macs_note_change(self, op->seq, digest);
     if (self->standby)
         standby_end_row(self, op->request, DONE, NULL);
     else

@@ -18,7 +18,7 @@
 
 /* The numbers whose names begin so describe the backups and the rows, not one node. */
 static const char *const shared_names[] = { CLUSTER_ID, LINEAGE, "place/", "limit/", "accepted/",
-    "unplaced/", "restores", "lost", "forgotten", "arrange", "folder:", NULL };
+    "unplaced/", "restores", "lost", "forgotten", "arrange", "folder:", PLAIN_UNTIL, NULL };
 
 struct sharing_numbers {
     struct catalog *catalog;

@@ -106,6 +106,7 @@ feed_assign(struct journal *self, unsigned b)
                                                         : 0 } } },
         &names);
     bytes_free(&guard);
+    kits_assign(self, b);
     limits_send(self, b);
 }
 
@@ -176,6 +177,8 @@ feeds_close(struct journal *self)
     limits_close(self);
     for (unsigned b = 0; b < self->backup_count; b++)
         feed_fini(&self->feeds->at[b]);
+    bytes_free(&self->feeds->early_changes);
+    bytes_free(&self->feeds->kit.sealed);
     free(self->feeds);
 }
 

@@ -13,6 +13,8 @@
  *     reads.c      backups that may answer a read
  *     pins.c       old content that a backup needs for its next whole point
  *     limits.c     the pause and the rate
+ *     macs.c       the MACs of whole points
+ *     kits.c       KIT: the settings and keys for a recovery
  *     away.c       a disk that travels
  *     waits.h      clients that wait until a path is not pending
  *     leader.h     the standbys of a cluster, which are backups with further duties
@@ -119,6 +121,14 @@ void feed_note_bad_copy(struct journal *, unsigned backup, const char *path, enu
 uint64_t feed_whole_until_ns(struct journal *, unsigned backup);
 void on_past_listing(void *, struct envelope *);
 void pins_keep(struct journal *, struct step *); /* before a client's change */
+
+/* macs.c */
+/* Call after a change has got its rows, with the catalog's digest from before. */
+void macs_note_change(struct journal *, uint64_t seq, uint64_t old_digest);
+void macs_follow_settings(struct journal *); /* at a start */
+
+/* kits.c */
+void kits_renew(struct journal *); /* send a changed kit to all backups */
 
 /* limits.c */
 bool limits_take_request(struct journal *, const struct message_limit *); /* true: a change */

@@ -25,7 +25,13 @@ struct feeds {
     uint64_t checkpoint_position; /* the end of the catalog when the newest checkpoint began */
     struct wait *waits;
     struct limit_request *limit_requests;
-    bool has_new_limits; /* since the last checkpoint */
+    bool has_new_limits;        /* since the last checkpoint */
+    struct bytes early_changes; /* macs.c */
+    struct current_kit {
+        struct bytes sealed;              /* empty: the server has no root key */
+        uint8_t hash[CONTENT_HASH_BYTES]; /* of the plain kit */
+        uint64_t checked_ms;
+    } kit;
 };
 
 /* Return the offer of the row at this position, or NULL. */
@@ -49,6 +55,13 @@ bool leader_holds_back(struct journal *, unsigned backup, const struct message *
 
 /* feed.c */
 void feed_log_state(struct journal *, unsigned backup);
+
+/* macs.c */
+uint64_t macs_of_state(struct journal *, uint64_t wall_ns); /* of journal_done_seq(); or 0 */
+
+/* kits.c */
+void kits_assign(struct journal *, unsigned backup); /* between the ASSIGN and the TUNE */
+void kits_watch(struct journal *);                   /* kits_renew(), but not too often */
 
 /* limits.c */
 void limits_load(struct journal *, unsigned backup);

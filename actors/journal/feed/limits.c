@@ -42,12 +42,36 @@ number_name(const struct journal *self, unsigned backup, size_t number, char nam
 }
 
 void
+journal_note_paused(struct catalog *catalog, const char *backup)
+{
+    char *name = memory_print(NEXT_PAUSES "%s", backup);
+
+    catalog_note_number(catalog, name, 1);
+    free(name);
+}
+
+/* Begin the pause that a recovery has ordered. The backup had no id then. */
+static void
+take_ordered_pause(struct journal *self, unsigned b)
+{
+    char *name = memory_print(NEXT_PAUSES "%s", self->backups[b].name);
+
+    if (catalog_number(self->catalog, name) != 0) {
+        self->feeds->at[b].limits[LIMIT_IS_PAUSED] = true;
+        limits_save(self, b);
+        catalog_note_number(self->catalog, name, 0);
+    }
+    free(name);
+}
+
+void
 limits_load(struct journal *self, unsigned b)
 {
     char name[NAME_BYTES];
 
     for (size_t i = 0; i < LIMIT_NUMBERS; i++)
         self->feeds->at[b].limits[i] = catalog_number(self->catalog, number_name(self, b, i, name));
+    take_ordered_pause(self, b);
 }
 
 void

@@ -11,6 +11,7 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/encryption/form.h"
+#include "actors/encryption/mac.h"
 #include "actors/journal/core/decide.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/leader.h"
@@ -57,28 +58,31 @@ pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
     const bool is_holder = is_redirected && catalog_is_holder(file.holders, self->ids[b]);
     const struct view plain = is_excluded && !is_holder ? view_of("") : row->attributes;
     const uint64_t label = form_label(&form, row->path, plain);
+    struct message message;
 
     memcpy(version.hash, row->hash, sizeof row->hash);
     form_hash(&form, row->path, &version);
     form_attributes(&form, row->path, plain, &attributes);
-    message_append(&(struct message){ .tag = ITEM,
-                       .item = { .path = view_of(row->path),
-                           .position = row->position,
-                           .seq = row->seq,
-                           .changed_ns = row->changed_ns,
-                           .kind = is_file                            ? PUT
-                               : row->kind == REMOVE && row->seq == 0 ? (uint64_t) NO_ROW
-                                                                      : row->kind,
-                           .size = is_file ? row->size : 0,
-                           .mode = row->mode,
-                           .mtime_ns = row->mtime_ns,
-                           .hash = is_file ? content_hash_view(version.hash) : view_of(""),
-                           .attributes = attributes_view(&attributes),
-                           .label = label,
-                           .excluded = is_excluded,
-                           .content_id = is_redirected ? file.content_id : 0,
-                           .holds = is_redirected && feed_is_named(self, b, &file) } },
-        packed);
+    message = (struct message){ .tag = ITEM,
+        .item = { .path = view_of(row->path),
+            .position = row->position,
+            .seq = row->seq,
+            .changed_ns = row->changed_ns,
+            .kind = is_file                            ? PUT
+                : row->kind == REMOVE && row->seq == 0 ? (uint64_t) NO_ROW
+                                                       : row->kind,
+            .size = is_file ? row->size : 0,
+            .mode = row->mode,
+            .mtime_ns = row->mtime_ns,
+            .hash = is_file ? content_hash_view(version.hash) : view_of(""),
+            .attributes = attributes_view(&attributes),
+            .label = label,
+            .excluded = is_excluded,
+            .content_id = is_redirected ? file.content_id : 0,
+            .holds = is_redirected && feed_is_named(self, b, &file) } };
+    if (mac_keys(self->conf) && !self->conf->backups[b].is_standby)
+        message.item.mac = mac_of_row(mac_keys(self->conf), &message.item);
+    message_append(&message, packed);
 }
 
 void
@@ -367,6 +371,26 @@ offer_in_turn(void *context, const struct catalog_row *row)
     return true;
 }
 
+static void
+send_offered(struct journal *self, unsigned b, bool is_last)
+{
+    const struct feed *feed = &self->feeds->at[b];
+    const uint64_t wall_ns = feed->record.older_files > 0 ? 0 : clock_wall_ns();
+
+    feed_post(self, b,
+        (struct message){ .tag = OFFERED,
+            .offered = { .session = feed->session.number,
+                .position = feed->session.offered,
+                .is_last = is_last,
+                .seq = journal_done_seq(self),
+                .at_ms = clock_ms(),
+                .wall_ns = wall_ns,
+                .pins = is_last && pins_begin(self, b),
+                .stable = leader_stable(self),
+                .mac = is_last ? macs_of_state(self, wall_ns) : 0 } },
+        NULL);
+}
+
 /* Offer the suspects and the next page of rows, and end the batch with an OFFERED. */
 static void
 feed_work(struct journal *self, unsigned b, bool is_disk_full)
@@ -390,17 +414,7 @@ feed_work(struct journal *self, unsigned b, bool is_disk_full)
         session->has_batch = true;
     }
     if (session->has_batch)
-        feed_post(self, b,
-            (struct message){ .tag = OFFERED,
-                .offered = { .session = session->number,
-                    .position = session->offered,
-                    .is_last = page.is_last,
-                    .seq = seq,
-                    .at_ms = clock_ms(),
-                    .wall_ns = self->feeds->at[b].record.older_files > 0 ? 0 : clock_wall_ns(),
-                    .pins = page.is_last && pins_begin(self, b),
-                    .stable = leader_stable(self) } },
-            NULL);
+        send_offered(self, b, page.is_last);
     session->has_batch = false;
 }
 

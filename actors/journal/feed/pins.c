@@ -12,6 +12,7 @@
  */
 #include "actors/journal/feed/feed_internal.h"
 
+#include "actors/journal/core/numbers.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/rows/rows.h"
 #include "base/clock.h"
@@ -168,9 +169,10 @@ on_past_listing(void *arg, struct envelope *envelope)
     for (unsigned b = 0; b < self->backup_count; b++) {
         const struct place_record *record = &self->feeds->at[b].record;
 
-        message_append(&(struct message){ .tag = REACH,
-                           .reach = { self->conf->backups[b].serial, journal_done_seq(self),
-                               record->whole_seq, feed_whole_until_ns(self, b) } },
+        message_append(
+            &(struct message){ .tag = REACH,
+                .reach = { self->conf->backups[b].serial, journal_done_seq(self), record->whole_seq,
+                    feed_whole_until_ns(self, b), catalog_number(self->catalog, PLAIN_UNTIL) } },
             &reaches);
     }
     body_take(&body, &reaches);

@@ -260,6 +260,7 @@ feed_end_report(struct journal *self, unsigned b, const struct message_progress 
     waits_review(self, b);
     feed_log_state(self, b);
     limits_follow_clock(self, b);
+    kits_watch(self);
 }
 
 /* ---- `knarr sync retry` ---------------------------------------------------------------------- */

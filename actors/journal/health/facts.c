@@ -6,6 +6,7 @@
 
 #include "actors/journal/health/health_internal.h"
 
+#include "actors/encryption/kit.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
@@ -129,6 +130,7 @@ assess(struct journal *self, uint64_t max_lag_ms)
     all->facts = rules_health_facts(self->conf, all->backups);
     if (max_lag_ms > 0)
         all->facts.max_lag_ms = max_lag_ms;
+    all->facts.only_key = kit_lacks_key_copy(self->conf) ? self->conf->key_file : NULL;
     writable_add_facts(self, &all->facts);
     for (unsigned b = 0; b < self->backup_count; b++)
         collect_backup(self, b, all);

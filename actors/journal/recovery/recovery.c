@@ -353,6 +353,7 @@ end_replay(struct journal *self, struct step *step)
         return;
     outcome = rebuild_rows(self, &report);
     redirects_upgrade(self);
+    macs_follow_settings(self);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         outcome = feed_load(self, b, self->recovery->has_lost_catalog, &report);
     if (outcome == DONE && feeds_retire_others(self, &report) == DONE)

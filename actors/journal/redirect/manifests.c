@@ -13,6 +13,7 @@
 
 #include "actors/backup/item.h"
 #include "actors/encryption/form.h"
+#include "actors/encryption/mac.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
@@ -132,6 +133,17 @@ take_listed(struct journal *self, unsigned backup, const struct item *listed)
     redirects_mark_used(self);
 }
 
+static bool
+is_authentic(const struct journal *self, unsigned backup, const struct item *listed)
+{
+    if (!mac_is_required(self->conf) ||
+        (listed->row.origin.length == 0 && mac_fits_row(self->conf->keys, &listed->row)))
+        return true;
+    LOG(ERROR, "row_forged", "backup=%s path=%s", log_quote(self->backups[backup].name),
+        log_quote(listed->path));
+    return false;
+}
+
 /* A worker may be hostile. No listed row counts as newer than the loss of the catalog. */
 void
 manifests_take_row(struct journal *self, unsigned backup, struct view packed)
@@ -140,7 +152,8 @@ manifests_take_row(struct journal *self, unsigned backup, struct view packed)
 
     if (journal_awaits_manifest(self, backup) && item_next(&packed, &listed) &&
         listed.row.content_id != 0 && listed.row.size <= INT64_MAX &&
-        strchr(listed.path + 1, '/') && !path_is_internal(listed.row.path)) {
+        strchr(listed.path + 1, '/') && !path_is_internal(listed.row.path) &&
+        is_authentic(self, backup, &listed)) {
         listed.row.seq = MIN(listed.row.seq, catalog_number(self->catalog, CATALOG_LOST) - 1);
         take_listed(self, backup, &listed);
     }

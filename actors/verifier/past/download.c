@@ -284,6 +284,18 @@ check_piece(struct download *self, const struct piece_read *read)
     return self->hashed < size || is_right(self, self->hash);
 }
 
+/*
+ * Return true if a backup may name the hash of the content. A row with a checked MAC has the hash
+ * of a known key, so another hash could only swap the content.
+ */
+static bool
+takes_other_forms(const struct piece_read *read)
+{
+    const struct message_item *row = &read->download->wanted.row;
+
+    return read->is_for_repair || row->mac == 0 || row->hash.length == 0;
+}
+
 static enum outcome
 read_piece(struct archive *archive, struct piece_read *read, const struct message_read_past *m,
     struct report *report)
@@ -293,7 +305,8 @@ read_piece(struct archive *archive, struct piece_read *read, const struct messag
         (self->source.is_verified || read->offset == self->hashed);
 
     if (!(continues && fetch(read, read->offset, read->length)) &&
-        !search(archive, read, m, false) && !search(archive, read, m, true))
+        !search(archive, read, m, false) &&
+        !(takes_other_forms(read) && search(archive, read, m, true)))
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "no backup has this version of %s%s%.250s", path_excerpt(self->wanted.path).text,
             read->failure.text[0] ? ": " : "", read->failure.text);

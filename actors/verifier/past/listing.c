@@ -6,6 +6,7 @@
  */
 #include "actors/verifier/past/archive.h"
 
+#include "actors/encryption/mac.h"
 #include "actors/reader/reader.h"
 #include "actors/verifier/browse.h"
 #include "base/clock.h"
@@ -20,6 +21,7 @@ struct past_listing {
     struct archive *archive;
     const struct message_list_past *asked;
     struct view reaches;
+    uint64_t plain_ns; /* as in REACH; UINT64_MAX: no row needs a MAC */
     struct bytes question;
     struct history_query query;
 
@@ -49,6 +51,34 @@ reached_ns(const struct past_listing *self, uint64_t serial, const struct messag
             return MAX(span->reached_ns, m->whole_ns);
     }
     return span->reached_ns;
+}
+
+/* Return the time from which rows need a MAC. The operator vouches for a named backup. */
+static uint64_t
+plain_ns_of(const struct past_listing *self)
+{
+    struct view rest = self->reaches;
+    struct message message;
+
+    if (!mac_is_required(self->archive->conf) || self->asked->backup.length > 0)
+        return UINT64_MAX;
+    return rest.length > 0 && message_next(&rest, &message) ? message.reach.plain_ns : 0;
+}
+
+/* Leave out the answer of a backup with a forged version. */
+static void
+check_macs(struct past_listing *self, size_t index)
+{
+    if (self->plain_ns == UINT64_MAX ||
+        past_is_authentic(&self->pages[index], &self->query, self->asked->scope == SCOPE_VERSIONS,
+            self->archive->conf->keys, self->plain_ns))
+        return;
+    history_page_fini(&self->pages[index]);
+    self->spans[index] = (struct message_span){ .keep_days = self->spans[index].keep_days };
+    report_set(&self->failures[index], REFUSED, CAUSE_DAMAGED,
+        "a version has no right MAC, so it is forged, older than the encryption, or from a removed "
+        "key. If you trust this backup, add --from %s",
+        self->archive->backups[index].conf->name);
 }
 
 /* Unpack an answer. False: the answer is malformed, or would not advance the listing. */
@@ -94,6 +124,7 @@ ask_backup(struct fiber *fiber, size_t index, void *context)
     failure->text[0] = '\0';
     if (!take_page(self, index, bytes_view(&answer)))
         report_set(failure, RETRY, CAUSE_NETWORK, "the answer makes no sense");
+    check_macs(self, index);
     bytes_free(&answer);
 }
 
@@ -170,6 +201,8 @@ add_entry(struct past_listing *self, struct message_past_entry m, struct message
         return false;
     path = view_dup(row.path);
     form_attributes(&form, path, row.attributes, &attributes);
+    if (!keys || !mac_fits_row(keys, &row)) /* download.c relies on a MAC that stays */
+        row.mac = 0;
     row.attributes = row.cause = row.reason = view_of("");
     item_pack(&(struct item){ .row = row }, &packed);
     m.path = row.path;
@@ -262,6 +295,7 @@ listing_job(struct fiber *fiber, void *archive, void *take_envelope, struct repo
     self->archive = archive;
     self->asked = m;
     self->reaches = body_view(envelope_body(envelope));
+    self->plain_ns = plain_ns_of(self);
     snprintf(self->after, sizeof self->after, "%.*s", VIEW(m->after));
     self->query = history_query_of(m, path, self->after);
     /* An encrypted backup must not learn the plain hash. */

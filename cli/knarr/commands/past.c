@@ -16,6 +16,7 @@
 static struct {
     struct earlier_time time; /* at_ns 0: the present */
     struct bytes warnings;    /* why each backup does not cover the time; each with a NUL */
+    struct bytes failed;      /* the backups whose failure is printed; each with a NUL */
     char last_gap[URI_BYTES_MAX + 1];
     bool is_uncertain, has_gap;
 } past;
@@ -49,6 +50,21 @@ struct coverage {
     uint64_t point_ns; /* the newest */
 };
 
+/* Say once that a backup has not answered. A backup may fail at any page of a listing. */
+static void
+note_failure(void *context, const struct earlier_backup *backup)
+{
+    bool is_printed = false;
+
+    (void) context;
+    for (size_t at = 0; at < past.failed.length; at += strlen(past.failed.at + at) + 1)
+        is_printed |= strcmp(past.failed.at + at, backup->name) == 0;
+    if (!*backup->failure || is_printed)
+        return;
+    bytes_add(&past.failed, (struct view){ backup->name, strlen(backup->name) + 1 });
+    call_notice("'%s' was not seen: %s", backup->name, backup->failure);
+}
+
 static void
 note_backup(void *context, const struct earlier_backup *backup)
 {
@@ -56,15 +72,13 @@ note_backup(void *context, const struct earlier_backup *backup)
     const char *lack = backup->keep_days == 0 ? "keeps no versions; see \"keep_days\" in ov.conf(5)"
         : backup->point_ns == 0               ? "has no versions from before that time"
                                               : "is behind that time. See knarr sync status";
-    char *warning = memory_print("'%s' %s%s", backup->name,
-        *backup->failure ? "was not seen: " : lack, backup->failure);
+    char *warning = memory_print("'%s' %s", backup->name, lack);
 
     self->backups++;
     self->has_versions |= backup->keep_days > 0;
     self->point_ns = backup->point_ns > self->point_ns ? backup->point_ns : self->point_ns;
-    if (*backup->failure)
-        call_notice("%s", warning);
-    else if (!backup->covers)
+    note_failure(NULL, backup);
+    if (!*backup->failure && !backup->covers)
         bytes_add(&past.warnings, (struct view){ warning, strlen(warning) + 1 });
     free(warning);
 }
@@ -197,7 +211,7 @@ past_visit(struct knarr *knarr, const char *path, enum history_scope scope,
     bool (*visit)(void *context, const struct earlier_entry *), void *context,
     struct knarr_result *result)
 {
-    struct earlier_listing listing = { past.time, path, scope, note_gap_and_visit,
+    struct earlier_listing listing = { past.time, path, scope, note_gap_and_visit, note_failure,
         .context = &(struct visitor){ visit, context } };
 
     earlier_list(knarr, &listing, result);
@@ -378,6 +392,7 @@ run_versions(struct call *call)
     struct earlier_listing listing = { .path = path,
         SCOPE_VERSIONS,
         print_version,
+        note_failure,
         .context = &list };
     struct knarr_result result;
 

@@ -12,6 +12,7 @@
 #include "cli/knarr/output/restored.h"
 #include "cli/knarr/watch/commands.h"
 #include "client/backups/lag.h"
+#include "conf/key_copy.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -50,6 +51,31 @@ repair(struct call *call, const char *backup, const char *word)
     return code;
 }
 
+/* Return true if --from names a directory or a bucket. With --at, --from may also name a backup. */
+static bool
+has_place(const struct call *call)
+{
+    for (int i = 0; i < call->count; i++) {
+        const char *word = call->arguments[i];
+        const char *from = strcmp(word, "--from") == 0 && i + 1 < call->count
+            ? call->arguments[i + 1]
+            : strncmp(word, "--from=", 7) == 0 ? word + 7
+                                               : NULL;
+
+        if (strcmp(word, "--to") == 0 || strncmp(word, "--to=", 5) == 0 ||
+            (from && (strchr(from, '/') || !restore_has_time(call))))
+            return true;
+    }
+    return false;
+}
+
+static bool
+is_offline_option(const char *word)
+{
+    return strcmp(word, "--whole") == 0 || strcmp(word, "--unlisted") == 0 ||
+        strcmp(word, "--unverified") == 0 || strcmp(word, "--pause-others") == 0;
+}
+
 /*
  * Choose the kind of restore by the arguments, and by whether a server runs.  --missing and --newer
  * change nothing: every restore brings both kinds of file.
@@ -60,6 +86,8 @@ run_restore(struct call *call)
     const char *backup = NULL, *uri = NULL, *option = NULL, *words[WORDS_MAX];
     struct call offline = { call->command, words, .count = 0 };
 
+    if (has_place(call))
+        return exec_server(call);
     if (restore_has_time(call))
         return restore_at(call);
     for (int i = 0; i < call->count; i++) {
@@ -80,7 +108,7 @@ run_restore(struct call *call)
         else
             backup = word;
     }
-    if (option && strcmp(option, "--whole") != 0 && strcmp(option, "--unlisted") != 0)
+    if (option && !is_offline_option(option))
         return call_usage(call, "unknown option %s", option);
     if (!call_has_server())
         return uri ? call_usage(call, "a URI needs a running server") : exec_server(&offline);
@@ -125,16 +153,32 @@ end_drill(struct call *call, const struct restored *restored, struct knarr_resul
     }
     if (code != EXIT_DONE)
         return EXIT_FAILED;
-    return restored->is_ok ? EXIT_DONE : call_failed("a restore may lack files");
+    return restored->is_ok ? EXIT_DONE : call_failed("%s", restored_failure(restored));
+}
+
+/* Read the id of --key. The key itself stays in this process. False: the mistake is printed. */
+static bool
+read_key_copy(uint64_t *id)
+{
+    struct conf *conf = options.key_copy && !options.endpoint ? call_conf(false) : NULL;
+    struct report report;
+    const bool is_read =
+        !options.key_copy || key_copy_read(conf, options.key_copy, id, &report) == DONE;
+
+    if (!is_read)
+        call_failed("%s", report.text);
+    conf_free(&conf);
+    return is_read;
 }
 
 enum exit_code
 run_drill(struct call *call)
 {
     struct restored restored = { .wants_json = options.json };
-    const char *words[3] = { call->count > 0 ? call->arguments[0] : NULL };
+    const char *words[5] = { call->count > 0 ? call->arguments[0] : NULL };
     struct call offline = { call->command, words, .count = call->count };
     bool has_working_backup = false;
+    uint64_t key_id = 0;
     enum exit_code flushed;
     struct knarr_result result;
 
@@ -142,8 +186,14 @@ run_drill(struct call *call)
         words[offline.count++] = "--all";
     if (options.json)
         words[offline.count++] = "--json";
+    if (options.key_copy) {
+        words[offline.count++] = "--key";
+        words[offline.count++] = options.key_copy;
+    }
     if (!call_has_server())
         return exec_server(&offline);
+    if (!read_key_copy(&key_id))
+        return EXIT_FAILED;
     if (!call_connect(call))
         return call->status;
     flushed = watch_flush(call->knarr, NULL, 0);
@@ -151,7 +201,7 @@ run_drill(struct call *call)
     if (call_end(&result) != EXIT_DONE)
         return EXIT_FAILED;
     restored.lacks_changes = !has_working_backup || flushed != EXIT_DONE;
-    knarr_drill(call->knarr, call->count > 0 ? words[0] : NULL, options.all, restored_show,
+    knarr_drill(call->knarr, call->count > 0 ? words[0] : NULL, options.all, key_id, restored_show,
         &restored, &result);
     progress_end(&restored.progress);
     return end_drill(call, &restored, &result);

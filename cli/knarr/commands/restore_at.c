@@ -27,6 +27,7 @@ struct restore {
     struct rollback rollback;
     struct folders folders;       /* that overlap the restored tree */
     char top[PATH_BYTES_MAX + 1]; /* the named path; or "" */
+    const char *offline[2];       /* options that only the server's program takes; or NULL */
     bool is_file;                 /* the last path */
     bool is_aborted;              /* the server does not answer any more */
     bool skipped_access;          /* the account with the keys and the bucket settings */
@@ -267,6 +268,8 @@ read_arguments(struct restore *self, const struct call *call)
             self->rollback.overwrites = true;
         } else if (strcmp(word, "--whole") == 0) {
             options.whole = true;
+        } else if (strcmp(word, "--unverified") == 0 || strcmp(word, "--pause-others") == 0) {
+            self->offline[word[2] == 'p'] = word;
         } else if (strcmp(word, "--dry-run") == 0) {
             self->rollback.is_dry = true;
         } else if (strcmp(word, "--from") == 0 && !options.from && i + 1 < call->count) {
@@ -306,7 +309,7 @@ try_name(void *context, const struct knarr_backup_status *status)
 static enum exit_code
 restore_without_server(struct restore *self, const struct call *call)
 {
-    const char *words[8] = { "--at", options.at };
+    const char *words[10] = { "--at", options.at };
     struct call offline = { call->command, words, .count = 2 };
     struct conf *conf = call_conf(false);
     struct report report;
@@ -332,6 +335,9 @@ restore_without_server(struct restore *self, const struct call *call)
         words[offline.count++] = "--whole";
     if (self->rollback.overwrites)
         words[offline.count++] = "--overwrite";
+    for (size_t i = 0; i < 2; i++)
+        if (self->offline[i])
+            words[offline.count++] = self->offline[i];
     return exec_server(&offline);
 }
 
@@ -345,6 +351,9 @@ restore_at(struct call *call)
 
     if (code == EXIT_DONE && !call_has_server())
         return restore_without_server(&self, call);
+    if (code == EXIT_DONE && (self.offline[0] || self.offline[1]))
+        return call_usage(call,
+            "a server runs. To trust one backup without MACs, add --from BACKUP");
     if (code != EXIT_DONE || !call_connect(call))
         return code != EXIT_DONE ? code : call->status;
     if (knarr_status(call->knarr, NULL, NULL, try_name, NULL, &self, &result) != KNARR_DONE)

@@ -326,6 +326,8 @@ static const struct poptOption arrange_options[] = {
 
 static const struct poptOption drill_options[] = {
     { "all", 0, POPT_ARG_NONE, &options.all, 0, "read every file, not a sample", NULL },
+    { "key", 0, POPT_ARG_STRING, &options.key_copy, 0,
+        "also test your copy of the root key; - reads the key from standard input", "COPY" },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     POPT_TABLEEND,
 };
@@ -335,7 +337,7 @@ static const struct poptOption no_options[] = { POPT_TABLEEND };
 const struct command server_commands[] = {
     { "init",
         "[--dir DIR] [--disk DIR] [--bucket S3PATH] [--s3-endpoint URL] [--region REGION] "
-        "[--access-key ID] [--port PORT] [--for-restore] [--openviking FILE] [--undo]",
+        "[--access-key ID] [--port PORT] [--openviking FILE] [--undo]",
         "Write a first configuration; without options, ask for a directory and backups.",
         no_options, 0, -1, exec_server },
     { "health", "", "Check that the server answers.", json_option, 0, 0, run_health },
@@ -355,10 +357,13 @@ const struct command server_commands[] = {
         "Take the files that another program added or changed on the primary as changes.",
         json_option, 0, 1, run_adopt },
     { "restore",
-        "[NAME] [URI] [--whole | --unlisted] [--json] | [NAME] [URI] --at TIME [--overwrite] "
-        "[--dry-run] [--from BACKUP]",
-        "Bring lost files back from all backups; or the files of an earlier time.", no_options, 0,
-        -1, run_restore },
+        "[NAME] [URI] [--whole | --unlisted] [--unverified] [--pause-others] [--json] | [NAME] "
+        "[URI] --at TIME [--overwrite] "
+        "[--dry-run] [--from BACKUP] | --from PLACE [--key FILE | --vault] [--to DIR | --dir "
+        "DIR] [--port PORT] [--s3-endpoint URL] [--region REGION] [--access-key ID] "
+        "[--vault-settings JSON]",
+        "Bring back lost files, the files of an earlier time, or a whole server on a new machine.",
+        no_options, 0, -1, run_restore },
     { "promote", "NAME [WORKER.conf] [--whole] [--at TIME] [--json]",
         "Replace a lost server by this machine, which has the backup NAME.", no_options, 0, -1,
         exec_server },

@@ -37,8 +37,8 @@ print_note(const struct restored *self, const char *kind, const json_t *note)
     for (size_t i = 0; i < json_array_size(names); i++)
         text_line(stdout, "    %s", string(json_array_get(names, i)));
     if (more > 0 && self->workspace)
-        text_line(stdout, "    and %s more: see %s/.knarr/restore.log", text_count(more, count),
-            self->workspace);
+        text_line(stdout, "    and %s more: see %s%s/restore.log", text_count(more, count),
+            self->workspace, self->is_only_files ? "" : "/.knarr");
     else if (more > 0)
         printf("    and %s more\n", text_count(more, count));
 }
@@ -59,7 +59,9 @@ print_result(const struct restored *self, const json_t *result)
         printf("%s '%s'", i == 0 ? "from" : ",", string(json_array_get(backups, i)));
     printf("%sin %s\n", json_array_size(backups) > 0 ? " " : "",
         text_duration(number(result, "spent_ms"), text));
-    print_amount(self->workspace ? "the primary has" : "a restore would bring",
+    print_amount(self->is_only_files ? "the directory has"
+            : self->workspace        ? "the primary has"
+                                     : "a restore would bring",
         json_object_get(result, "found"));
     printf("as of %s",
         moment_ns ? text_time(whole_ns ? whole_ns : moment_ns, text) : "an unknown time");
@@ -71,6 +73,8 @@ print_result(const struct restored *self, const json_t *result)
     if (!self->workspace)
         printf("expected time: about %s, and the time to write the new primary\n",
             text_duration(number(result, "expected_ms") + 999, text));
+    if (json_is_true(json_object_get(result, "key_copy")))
+        puts("your copy of the root key is right");
     json_object_foreach(notes, kind, note)
     {
         print_note(self, kind, note);
@@ -82,6 +86,24 @@ print_json(const json_t *result)
 {
     json_dumpf(result, stdout, JSON_COMPACT);
     putchar('\n');
+}
+
+static bool
+names_lost_files(const json_t *notes)
+{
+    static const char *const kinds[] = { "backups", "forged", "key", "missing", "older", NULL };
+
+    for (const char *const *kind = kinds; *kind; kind++)
+        if (json_object_get(notes, *kind))
+            return true;
+    return false;
+}
+
+const char *
+restored_failure(const struct restored *self)
+{
+    return self->has_all_files ? "a restore on a new machine would fail"
+                               : "a restore may lack files";
 }
 
 bool
@@ -96,7 +118,9 @@ restored_show(void *restored, const char *text)
     if (self->lacks_changes)
         json_object_set_new(json, "ok", json_false());
     self->is_ok = json_is_true(json_object_get(json, "ok"));
-    self->has_seen_damage = json_object_get(notes, "damaged") || json_object_get(notes, "backups");
+    self->has_all_files = !self->lacks_changes && !names_lost_files(notes);
+    self->has_seen_damage = json_object_get(notes, "damaged") ||
+        json_object_get(notes, "backups") || json_object_get(notes, "kit");
     if (planned && self->progress.total_files != files) {
         progress_end(&self->progress);
         progress_begin_files(&self->progress, files, number(planned, "bytes"));

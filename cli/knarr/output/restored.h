@@ -15,14 +15,18 @@
 struct restored {
     const char *workspace; /* NULL: a drill */
     bool wants_json;
+    bool is_only_files; /* `workspace` gets the files themselves */
     bool lacks_changes; /* the server has changes that reach no backup */
 
     struct progress progress;
     bool has_seen_damage; /* of a copy, or of a backup */
+    bool has_all_files;   /* only the key or the kit may have failed the drill */
     bool is_ok;           /* the result has come, and nothing lacks */
 };
 
 /* Print a report of progress, or the result.  The callback of knarr_drill() and serve_restore(). */
 bool restored_show(void *restored, const char *json);
+/* Return the closing sentence of a drill that has failed. */
+const char *restored_failure(const struct restored *);
 
 #endif

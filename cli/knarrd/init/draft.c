@@ -42,10 +42,31 @@ bucket_json(const struct draft *self)
 {
     const char *slash = strchr(self->bucket, '/');
 
-    return json_pack("{s:s, s:s, s:i, s:{s:s%, s:s*, s:s*, s:s*, s:s*, s:s*}}", "name", "bucket",
-        "backend", "s3", "keep_days", KEEP_DAYS, "s3", "bucket", self->bucket,
-        strcspn(self->bucket, "/"), "prefix", slash ? slash + 1 : NULL, "endpoint", self->endpoint,
-        "region", self->region, "access_key", self->access_key, "secret_key", self->secret_key);
+    return json_pack("{s:s, s:s, s:i, s:{s:s%, s:s*, s:s*, s:s*, s:s*, s:s*}}", "name",
+        self->name ? self->name : "bucket", "backend", "s3", "keep_days", (int) self->keep_days,
+        "s3", "bucket", self->bucket, strcspn(self->bucket, "/"), "prefix",
+        slash ? slash + 1 : NULL, "endpoint", self->endpoint, "region", self->region, "access_key",
+        self->access_key, "secret_key", self->secret_key);
+}
+
+char *
+draft_key_file(const char *file)
+{
+    if (strcmp(file, SERVICE_CONF) == 0)
+        return memory_print(SERVICE_FILES "/root/master.key");
+    return memory_print("%.*s/master.key", (int) (strrchr(file, '/') - file), file);
+}
+
+/* Return the section `encryption`, or NULL for the defaults. */
+static json_t *
+encryption_json(const struct draft *self)
+{
+    if (self->vault)
+        return json_pack("{s:b, s:s, s:o}", "enabled", true, "provider", "vault", "vault",
+            json_loads(self->vault, 0, NULL));
+    return self->key_file ? json_pack("{s:b, s:{s:s}}", "enabled", self->encrypts, "local",
+                                "key_file", self->key_file)
+                          : NULL;
 }
 
 static json_t *
@@ -56,20 +77,22 @@ draft_json(const struct draft *self)
 
     if (self->disk)
         failed |= json_array_append_new(items,
-            json_pack("{s:s, s:s, s:i, s:{s:o}}", "name", "disk", "backend", "local", "keep_days",
-                KEEP_DAYS, "local", "local_dir", path_json(self->disk)));
+            json_pack("{s:s, s:s, s:i, s:{s:o}}", "name", self->name ? self->name : "disk",
+                "backend", "local", "keep_days", (int) self->keep_days, "local", "local_dir",
+                path_json(self->disk)));
     if (self->bucket)
         failed |= json_array_append_new(items, bucket_json(self));
     if (json_array_size(items) > 0)
         json_object_set_new(agfs, "backups",
             json_pack("{s:s, s:O}", "sync_type", "async", "items", items));
     json_decref(items);
-    return json_pack("{s:{s:i}, s:{s:o, s:o}}", "server", "port", self->port, "storage",
-        "workspace", failed ? NULL : path_json(self->directory), "agfs", agfs);
+    return json_pack("{s:{s:i}, s:o*, s:{s:o, s:o}}", "server", "port", self->port, "encryption",
+        encryption_json(self), "storage", "workspace", failed ? NULL : path_json(self->directory),
+        "agfs", agfs);
 }
 
 /* Write the configuration as plain JSON, which OpenViking can read, too. */
-static enum outcome
+enum outcome
 draft_text(const struct draft *self, char **text, struct report *report)
 {
     *text = edit_literal(draft_json(self), JSON_INDENT(2));
@@ -78,9 +101,27 @@ draft_text(const struct draft *self, char **text, struct report *report)
                        "an answer is not UTF-8, or names the home directory of an unknown user");
 }
 
+enum outcome
+draft_parse(const struct draft *self, struct conf **conf, struct report *report)
+{
+    struct conf_problems problems = { 0 };
+    char *text = NULL;
+    enum outcome outcome = draft_text(self, &text, report);
+    size_t first = 0;
+
+    if (outcome == DONE && conf_parse(conf, text, strlen(text), "ov.conf", &problems) != DONE) {
+        while (first + 1 < problems.count && strstr(problems.at[first].text, "warning: "))
+            first++;
+        outcome = report_set(report, REFUSED, CAUSE_CONFIG, "%s", problems.at[first].text);
+    }
+    conf_problems_free(&problems);
+    free(text);
+    return outcome;
+}
+
 /* ---- checks -------------------------------------------------------------------------------- */
 
-#define RESTORE_HINT ". For the backup of a lost primary, add --for-restore"
+#define RESTORE_HINT ". For the backup of a lost server, see knarr restore --from"
 
 static enum outcome
 check_empty(const char *path, struct report *report)
@@ -152,8 +193,7 @@ check_lifecycle(const struct conf *conf, const struct conf_backend *backup, stru
 }
 
 static enum outcome
-check_bucket(const struct draft *self, const struct conf *conf, const struct conf_backend *backup,
-    struct report *report)
+check_bucket(const struct conf *conf, const struct conf_backend *backup, struct report *report)
 {
     struct backend_args args;
     struct place place;
@@ -161,7 +201,7 @@ check_bucket(const struct draft *self, const struct conf *conf, const struct con
 
     backend_args_of(conf, backup, &args);
     outcome = place_inspect(backend_kind_of(conf, backup), &args, &place, report);
-    if (outcome != DONE || self->is_for_restore)
+    if (outcome != DONE)
         return outcome;
     if (place.is_empty && !place.marker.id[0])
         return check_lifecycle(conf, backup, report);
@@ -172,14 +212,14 @@ check_bucket(const struct draft *self, const struct conf *conf, const struct con
 }
 
 static enum outcome
-check_places(const struct draft *self, const struct conf *conf, struct report *report)
+check_places(const struct conf *conf, struct report *report)
 {
     enum outcome outcome = check_directory(conf->workspace, report);
 
     for (size_t i = 0; i < conf->backup_count && outcome == DONE; i++)
         if (conf->backups[i].bucket)
-            outcome = check_bucket(self, conf, &conf->backups[i], report);
-        else if (!self->is_for_restore)
+            outcome = check_bucket(conf, &conf->backups[i], report);
+        else
             outcome = check_directory(conf->backups[i].place, report);
     return outcome;
 }
@@ -187,24 +227,12 @@ check_places(const struct draft *self, const struct conf *conf, struct report *r
 enum outcome
 draft_check(const struct draft *self, struct report *report)
 {
-    struct conf_problems problems = { 0 };
     struct conf *conf = NULL;
-    char *text = NULL;
-    enum outcome outcome = draft_text(self, &text, report);
-    size_t first = 0;
+    enum outcome outcome = draft_parse(self, &conf, report);
 
-    if (outcome != DONE)
-        return outcome;
-    if (conf_parse(&conf, text, strlen(text), "ov.conf", &problems) == DONE) {
-        outcome = check_places(self, conf, report);
-    } else {
-        while (first + 1 < problems.count && strstr(problems.at[first].text, "warning: "))
-            first++;
-        outcome = report_set(report, REFUSED, CAUSE_CONFIG, "%s", problems.at[first].text);
-    }
-    conf_problems_free(&problems);
+    if (outcome == DONE)
+        outcome = check_places(conf, report);
     conf_free(&conf);
-    free(text);
     return outcome;
 }
 
@@ -347,4 +375,7 @@ draft_fini(struct draft *self)
     free(self->region);
     free(self->access_key);
     free(self->secret_key);
+    free(self->key_file);
+    free(self->name);
+    free(self->vault);
 }

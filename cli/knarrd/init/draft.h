@@ -8,6 +8,12 @@
 #include "base/outcome.h"
 #include "conf/conf.h"
 
+#define USER_CONF "~/.openviking/ov.conf"
+#define USER_WORKSPACE "~/knarr"
+#define SERVICE_FILES "/etc/knarr" /* the keys of the service */
+
+enum { HTTP_PORT = 1933 };
+
 /* All texts are on the heap, or NULL. */
 struct draft {
     char *directory; /* the workspace; may be relative or begin with "~" */
@@ -16,8 +22,21 @@ struct draft {
     char *endpoint, *region;
     char *access_key, *secret_key; /* NULL: the keys of the AWS tools */
     int port;                      /* of HTTP */
-    int is_for_restore;            /* the backups have the files of a lost primary */
+    uint64_t keep_days;
+    char *key_file; /* absolute; or NULL */
+
+    /* Only for a recovery without a kit. */
+    char *name;  /* of the backup, instead of "disk" or "bucket" */
+    char *vault; /* the JSON of encryption.vault, instead of `key_file` */
+    bool encrypts;
 };
+
+/* Return the usual key file of a configuration. The caller frees the text. */
+char *draft_key_file(const char *file);
+/* Give the text of the configuration, on the heap. */
+enum outcome draft_text(const struct draft *, char **text, struct report *);
+/* Parse that text. The report has the first error. */
+enum outcome draft_parse(const struct draft *, struct conf **, struct report *);
 
 /*
  * Check that the configuration is valid, and that every place answers and has no files.  Write

@@ -6,25 +6,19 @@
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/draft.h"
 #include "cli/knarrd/openviking/move.h"
+#include "cli/knarrd/prompt.h"
 #include "conf/places.h"
 
-#include <ctype.h>
 #include <errno.h>
-#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <termios.h>
 #include <unistd.h>
 
-#define USER_FILE "~/.openviking/ov.conf"
-#define DIRECTORY "~/knarr"
-
 enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
-enum { HTTP_PORT = 1933 };
 enum { ATTEMPTS_MAX = 10 }; /* for each question */
 
 struct setup {
@@ -49,87 +43,6 @@ exists(const char *path)
     struct stat about;
 
     return lstat(path, &about) == 0;
-}
-
-/* ---- the terminal ---------------------------------------------------------------------------- */
-
-/* Reads an answer from standard input.  Only a terminal gets the question. */
-
-enum { LINE_BYTES = 8192 }; /* a terminal accepts 4096 */
-
-static struct termios echoing;
-
-static bool
-read_answer(char **answer)
-{
-    char line[LINE_BYTES];
-    const char *start = line, *end;
-
-    fflush(stdout);
-    if (!fgets(line, sizeof line, stdin))
-        return false;
-    while (isspace((unsigned char) *start))
-        start++;
-    for (end = start + strlen(start); end > start && isspace((unsigned char) end[-1]);)
-        end--;
-    if (end > start) {
-        free(*answer);
-        *answer = memory_copy(start, (size_t) (end - start));
-    }
-    return true;
-}
-
-/*
- * Replace *answer by the next line without blanks at its ends, on the heap.  After an empty line,
- * *answer stays; the question shows that default.  False: the input has ended.
- */
-static bool
-prompt_line(const char *question, char **answer)
-{
-    if (*answer)
-        printf("%s [%s]: ", question, *answer);
-    else
-        printf("%s: ", question);
-    return read_answer(answer);
-}
-
-/* Restore the terminal's echo, and end with the signal. */
-static void
-on_interrupt(int number)
-{
-    tcsetattr(STDIN_FILENO, TCSANOW, &echoing);
-    signal(number, SIG_DFL);
-    raise(number);
-}
-
-static void
-handle_interrupts(void (*handler)(int))
-{
-    signal(SIGINT, handler);
-    signal(SIGQUIT, handler);
-    signal(SIGTERM, handler);
-}
-
-/* Ask like prompt_line(), without an echo and without a default. */
-static bool
-prompt_secret(const char *question, char **answer)
-{
-    struct termios silent;
-    bool is_read;
-
-    free(*answer);
-    *answer = NULL;
-    if (tcgetattr(STDIN_FILENO, &echoing) != 0)
-        return read_answer(answer);
-    silent = echoing;
-    silent.c_lflag = (silent.c_lflag & ~(tcflag_t) ECHO) | ECHONL;
-    handle_interrupts(on_interrupt);
-    tcsetattr(STDIN_FILENO, TCSANOW, &silent);
-    printf("%s: ", question);
-    is_read = read_answer(answer);
-    tcsetattr(STDIN_FILENO, TCSANOW, &echoing);
-    handle_interrupts(SIG_DFL);
-    return is_read;
 }
 
 /* ---- the file ------------------------------------------------------------------------------ */
@@ -158,7 +71,7 @@ check_service(struct setup *self)
         : refuse(self,
               "the service has the configuration " SERVICE_CONF
               ". To use the service, join its group (sudo usermod -aG knarr $USER), and see knarr "
-              "backup --help. For a server of your own: knarr init --config " USER_FILE);
+              "backup --help. For a server of your own: knarr init --config " USER_CONF);
 }
 
 /* Choose the file that all other commands will find. */
@@ -168,7 +81,7 @@ choose_file(struct setup *self)
     const char *variable = getenv("OPENVIKING_CONFIG_FILE");
     const char *named = self->config ? self->config : variable && *variable ? variable : NULL;
 
-    self->file = places_absolute(named ? named : USER_FILE);
+    self->file = places_absolute(named ? named : USER_CONF);
     if (!self->file)
         return refuse(self, "the home directory is unknown; name a file with --config");
     if (exists(self->file))
@@ -177,6 +90,21 @@ choose_file(struct setup *self)
             "with --config",
             self->file);
     return named ? DONE : check_service(self);
+}
+
+/* Make the root key beside the new file. A key that lies there stays, and becomes the root key. */
+static enum outcome
+provide_key(struct setup *self)
+{
+    struct keys *keys = NULL;
+    enum outcome outcome;
+
+    self->draft.key_file = draft_key_file(self->file);
+    outcome = keys_read(self->draft.key_file, &keys, &self->report);
+    keys_free(&keys);
+    return outcome != DONE && self->report.cause == CAUSE_NOT_FOUND
+        ? keys_make(self->draft.key_file, &self->report)
+        : outcome;
 }
 
 /* ---- questions ----------------------------------------------------------------------------- */
@@ -192,7 +120,7 @@ static bool
 ask_directory(struct draft *draft)
 {
     forget(&draft->directory);
-    draft->directory = memory_print(DIRECTORY);
+    draft->directory = memory_print(USER_WORKSPACE);
     return prompt_line("Directory for your files, new or empty", &draft->directory);
 }
 
@@ -261,7 +189,7 @@ take_options(struct setup *self)
     struct draft *draft = &self->draft;
 
     if (!draft->directory)
-        draft->directory = memory_print(DIRECTORY);
+        draft->directory = memory_print(USER_WORKSPACE);
     if (draft->access_key)
         prompt_secret("Secret key (not shown)", &draft->secret_key);
     if (draft->access_key && !draft->secret_key)
@@ -294,12 +222,6 @@ static int
 finish(const struct setup *self)
 {
     printf("Wrote %s.\n", self->file);
-    if (self->draft.is_for_restore) {
-        puts("\nAdd your earlier settings to the file: other backups, encryption, and a longer\n"
-             "\"keep_days\". Then bring the files back:\n");
-        print_command(self, "knarr", "restore");
-        return EXIT_DONE;
-    }
     if (!doctor_run(self->file, false)) {
         printf("\nCorrect these problems or %s, and check again:\n\n", self->file);
         print_command(self, "knarr", "doctor");
@@ -308,6 +230,9 @@ finish(const struct setup *self)
     if (!self->draft.disk && !self->draft.bucket)
         puts(
             "\nThere is no backup yet, so each file has only a single copy. See knarr backup add.");
+    printf("\nKeep a copy of the root key %s on another machine.\nWith that key, a new machine "
+           "gets all settings back from a backup.\n",
+        self->draft.key_file);
     puts("\nNext, start the server, write a file, and look at the backups:\n");
     print_command(self, "knarrd", "&");
     print_command(self, "knarr", "write hello.txt --content hello --wait");
@@ -321,8 +246,7 @@ usage_mistake(const struct setup *self)
     const struct draft *draft = &self->draft;
     const char *texts[] = { self->config, self->openviking, draft->directory, draft->disk,
         draft->bucket };
-    const bool has_settings =
-        draft->disk || draft->bucket || draft->port >= 0 || draft->is_for_restore;
+    const bool has_settings = draft->disk || draft->bucket || draft->port >= 0;
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (texts[i] && !*texts[i])
@@ -364,6 +288,8 @@ run(struct setup *self, const char *surplus)
     if (outcome == DONE)
         outcome = self->asks ? ask_all(self) : take_options(self);
     if (outcome == DONE)
+        outcome = provide_key(self);
+    if (outcome == DONE)
         outcome = draft_save(&self->draft, self->file, &self->report);
     if (outcome == DONE)
         return finish(self);
@@ -375,12 +301,12 @@ run(struct setup *self, const char *surplus)
 int
 init(int argc, const char **argv)
 {
-    struct setup self = { .draft = { .port = -1 } };
+    struct setup self = { .draft = { .port = -1, .keep_days = KEEP_DAYS } };
     struct draft *draft = &self.draft;
     int wants_help = 0, status = EXIT_DONE;
     const struct poptOption table[] = {
         { "dir", 0, POPT_ARG_STRING, &draft->directory, 0,
-            "the new or empty directory for the files; default: " DIRECTORY, "DIR" },
+            "the new or empty directory for the files; default: " USER_WORKSPACE, "DIR" },
         { "disk", 0, POPT_ARG_STRING, &draft->disk, 0,
             "a backup in a new or empty directory on a second disk", "DIR" },
         { "bucket", 0, POPT_ARG_STRING, &draft->bucket, 0,
@@ -392,13 +318,11 @@ init(int argc, const char **argv)
             "the secret key follows on standard input; default: the keys of the AWS tools", "ID" },
         { "port", 0, POPT_ARG_INT, &draft->port, 0, "of HTTP; default: 1933, or a free port above",
             "PORT" },
-        { "for-restore", 0, POPT_ARG_NONE, &draft->is_for_restore, 0,
-            "the backups have files: the primary and its configuration are lost", NULL },
         { "openviking", 0, POPT_ARG_STRING, &self.openviking, 0,
             "put the OpenViking with this ov.conf on knarr", "FILE" },
         { "undo", 0, POPT_ARG_NONE, &self.undoes, 0, "give OpenViking its files back", NULL },
         { "config", 'c', POPT_ARG_STRING, &self.config, 0,
-            "the new file; default: $OPENVIKING_CONFIG_FILE, or " USER_FILE, "FILE" },
+            "the new file; default: $OPENVIKING_CONFIG_FILE, or " USER_CONF, "FILE" },
         { "help", '?', POPT_ARG_NONE, &wants_help, 0, "print this text", NULL },
         POPT_TABLEEND,
     };

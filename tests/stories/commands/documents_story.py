@@ -41,7 +41,7 @@ systemctl() {
     true
 }
 knarr init --dir /var/lib/knarr && systemctl start"""
-NEEDS_PACKAGE = re.compile("knarr-worker join|apt install")
+NEEDS_PACKAGE = re.compile("knarr-worker join|apt install|; burn")
 
 
 def document(name):
@@ -60,6 +60,7 @@ def new_machine(site, more=()):
     for name in PROGRAMS:
         shutil.copy(os.path.join(site.programs, name), site.path("bin"))
     stand_ins = {"/home/ann": site.path("home/ann"), "/mnt/": site.path("mnt/"), "/var/lib/knarr": site.path("home/ann/service"),
+                 "/etc/knarr/root/master.key": site.path("home/ann/.openviking/./master.key"),
                  "knarr init ": "knarr init --port %d " % http,
                  "127.0.0.1:1933": "127.0.0.1:%d" % http, "127.0.0.1:9000": "127.0.0.1:%d" % s3, "*:1935": "*:%d" % workers,
                  "backup add region ": "backup add region --port %d " % workers,
@@ -137,7 +138,7 @@ COMMAND = r"(?:sudo )?((?:%s) .*)" % "|".join(PROGRAMS)
 SHORT = "plan", "promote"  # knarrd only prints its usage
 STAND_INS = {"NAME": "b", "OLD": "b", "NEW": "c", "URI": "viking://resources/a.txt", "NEW.conf": "ov.conf", "FILE": "file",
              "DIR": "photos", "SEQ": "1", "TIME": "1s", "N": "1", "BYTES": "1", "SECONDS": "60", "KEY": "eu-west",
-             "tcp://server:1934": "tcp://127.0.0.1:1"}
+             "PLACE": "./b", "COPY": "file", "tcp://server:1934": "tcp://127.0.0.1:1"}
 
 
 def commands_in(text):

@@ -157,8 +157,8 @@ def only_a_promotion_counts(old):
 def without_a_configuration(old):
     with lost_with_a_disk(old) as new:
         os.remove(new.conf)
-        new.knarr("init", "--dir", new.path("data"), "--disk", old.path("eu"), "--port", str(free_ports(1)[0]), "--for-restore")
-        promote(new, "disk")
+        new.knarr("restore", "--from", old.path("eu"), "--dir", new.path("data"), "--port", str(free_ports(1)[0]))
+        promote(new, "eu")
     is_replaced(old)
 
 

@@ -444,9 +444,18 @@ def same_disk(site):
         site.stop(signal.SIGKILL)
 
 
+def key_not_copied(site):
+    encryption_story.begin(site)
+    remedy = expect(site, "key_not_copied", "", "keys/master.key")
+    shutil.copy(site.path("keys/master.key"), site.path("copy"))
+    follow(site, remedy, "knarr drill --key", "copy")
+    assert "key_not_copied" not in site.knarr("status")
+
+
 if __name__ == "__main__":
     main([
         ("each code of the table has a story", each_code_has_a_story),
+        ("a root key without a tested copy is a note", key_not_copied),
         ("the check, doctor, the page, the metrics and each notification have one list", one_list),
         ("without a server, the check has no answer", no_server),
         ("doctor fails whenever the server refuses to start", refused_start),

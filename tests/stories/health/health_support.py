@@ -20,8 +20,9 @@ def verdict(site):
 
 
 def codes(site):
-    """The codes of the verdict. All directories of a story are on one disk, so that note is left out."""
-    return [item["code"] for item in verdict(site)["items"] if item["code"] != "same_disk"]
+    """The codes of the verdict. All directories of a story are on one disk, and no story keeps a key elsewhere. So these
+    two notes are left out."""
+    return [item["code"] for item in verdict(site)["items"] if item["code"] not in ("same_disk", "key_not_copied")]
 
 
 def problems(site):

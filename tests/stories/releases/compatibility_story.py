@@ -81,7 +81,9 @@ def start_on(site, archive, lost):
     legacy = legacy_versions(site)
     if lost:
         shutil.rmtree(site.path(lost))
-        site.knarr("restore")
+        if site.run("restore").returncode != 0:  # encrypted, and from before the MACs
+            has(site.refused("restore"), "from an earlier build", "--unverified")
+            site.knarr("restore", "--unverified")
     site.start()
     if not lost:
         has(site.knarr("sync", "status"), "paused")
@@ -92,6 +94,7 @@ def start_on(site, archive, lost):
     site.knarr("read", TOP + "gone", code=1)
     site.in_sync()
     site.knarr("verify", "--content")
+    has(site.knarr("drill"), "a whole point")
     if legacy:  # from before the history was part of the manifest
         same(legacy_versions(site), legacy)
         has(site.knarr("status"), ".knarr-versions holds versions of an earlier build")

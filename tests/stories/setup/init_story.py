@@ -61,14 +61,14 @@ def with_questions(site):
     has(site.knarr("restore", "--at", before), "restored 1 file")
 
 
-def for_restore(site):
+def lost_configuration(site):
     words = (*INIT, "--dir", "files", "--disk", "disk")
     follow_advice(site, site.knarr(*words))
     same(site.stop(), 0)
     shutil.rmtree(site.path("files"))
     os.remove(site.conf)
-    has(site.refused(*words), "add --for-restore")
-    site.knarr(*site.knarr(*words, "--for-restore").splitlines()[-1].split()[1:])
+    has(site.refused(*words), "knarr restore --from")
+    has(site.knarr("restore", "--from", "disk"), "The backup has the settings of")
     site.start()
     same(site.knarr("cat", "hello.txt"), "hello")
 
@@ -135,7 +135,7 @@ def doctor_fails(site):
 
 stories = [
     ("init with options writes a configuration, and the next commands work", with_options),
-    ("init writes a lost configuration again, for a restore", for_restore),
+    ("init makes the key with which a lost configuration comes back", lost_configuration),
     ("init asks again after a wrong answer", with_questions),
     ("init says that a server without backups has a single copy", without_backups),
     ("init refuses files, configurations and mistakes, and changes nothing", refusals),

@@ -1,0 +1,186 @@
+#include "actors/encryption/mac.h"
+
+#include "base/crypto/keys.h"
+#include "base/memory.h"
+#include "conf/conf.h"
+
+#include <endian.h>
+#include <openssl/hmac.h>
+
+#define MAC_ACCOUNT "/mac" /* no real account has a slash */
+
+enum purpose { FOR_ROW = 1, FOR_SHARE, FOR_POINT };
+
+struct keys *
+mac_keys(const struct conf *conf)
+{
+    return conf->encrypts ? conf->keys : NULL;
+}
+
+bool
+mac_is_required(const struct conf *conf)
+{
+    return mac_keys(conf) && !conf->allows_plain;
+}
+
+/* ---- the text of a MAC --------------------------------------------------------------------- */
+
+static void
+add_number(struct bytes *text, uint64_t number)
+{
+    const uint64_t big_endian = htobe64(number);
+
+    bytes_add(text, (struct view){ (const char *) &big_endian, sizeof big_endian });
+}
+
+static void
+add_string(struct bytes *text, struct view string)
+{
+    add_number(text, string.length);
+    bytes_add(text, string);
+}
+
+/* Return the first 8 bytes of the text's HMAC-SHA256, with the lowest bit set. Frees the text. */
+static uint64_t
+conclude(struct keys *keys, unsigned root, struct bytes *text)
+{
+    uint8_t key[KEY_BYTES], mac[EVP_MAX_MD_SIZE];
+    uint64_t first;
+
+    keys_derive(keys, root, view_of(MAC_ACCOUNT), key);
+    if (!HMAC(EVP_sha256(), key, sizeof key, (const uint8_t *) text->at, text->length, mac, NULL))
+        memory_exhausted();
+    explicit_bzero(key, sizeof key);
+    bytes_free(text);
+    memcpy(&first, mac, sizeof first);
+    return be64toh(first) | 1;
+}
+
+/* ---- rows ---------------------------------------------------------------------------------- */
+
+static uint64_t
+row_mac(struct keys *keys, unsigned root, const struct message_item *row)
+{
+    const uint64_t numbers[] = { FOR_ROW, row->seq, row->changed_ns, row->kind, row->size,
+        row->mode, row->mtime_ns, row->label, row->excluded, row->content_id };
+    struct bytes text = { NULL, 0, 0 };
+
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        add_number(&text, numbers[i]);
+    add_string(&text, row->origin.length > 0 ? row->origin : row->path);
+    add_string(&text, row->hash);
+    add_string(&text, row->attributes);
+    return conclude(keys, root, &text);
+}
+
+uint64_t
+mac_of_row(struct keys *keys, const struct message_item *row)
+{
+    return row_mac(keys, 0, row);
+}
+
+bool
+mac_fits_row(struct keys *keys, const struct message_item *row)
+{
+    for (unsigned root = 0; row->mac != 0 && root < keys_count(keys); root++)
+        if (row_mac(keys, root, row) == row->mac)
+            return true;
+    return false;
+}
+
+/* ---- whole points -------------------------------------------------------------------------- */
+
+static uint64_t
+share_of(struct keys *keys, unsigned root, struct view path, uint64_t seq)
+{
+    struct bytes text = { NULL, 0, 0 };
+
+    add_number(&text, FOR_SHARE);
+    add_number(&text, seq);
+    add_string(&text, path);
+    return conclude(keys, root, &text);
+}
+
+uint64_t
+mac_share(struct keys *keys, struct view path, uint64_t seq)
+{
+    return share_of(keys, 0, path, seq);
+}
+
+static uint64_t
+point_mac(struct keys *keys, unsigned root, uint64_t seq, uint64_t wall_ns, uint64_t digest)
+{
+    struct bytes text = { NULL, 0, 0 };
+
+    add_number(&text, FOR_POINT);
+    add_number(&text, seq);
+    add_number(&text, wall_ns);
+    add_number(&text, digest);
+    return conclude(keys, root, &text);
+}
+
+uint64_t
+mac_of_point(struct keys *keys, uint64_t seq, uint64_t wall_ns, uint64_t digest)
+{
+    return point_mac(keys, 0, seq, wall_ns, digest);
+}
+
+/* Append the seq, the path and a NUL. */
+void
+point_files_add(struct point_files *self, struct view path, uint64_t seq)
+{
+    bytes_add(&self->packed, (struct view){ (const char *) &seq, sizeof seq });
+    bytes_add(&self->packed, path);
+    bytes_add(&self->packed, (struct view){ "", 1 });
+}
+
+void
+point_files_fini(struct point_files *self)
+{
+    bytes_free(&self->packed);
+}
+
+static int
+compare_shares(const void *one, const void *other)
+{
+    const uint64_t a = *(const uint64_t *) one, b = *(const uint64_t *) other;
+
+    return (a > b) - (a < b);
+}
+
+/* A repeated file counts once. Otherwise two copies of a foreign row would cancel each other. */
+static uint64_t
+digest_of(struct keys *keys, unsigned root, const struct point_files *files)
+{
+    struct bytes all = { NULL, 0, 0 };
+    uint64_t *shares, digest = 0;
+    size_t count = 0;
+
+    for (struct view rest = bytes_view(&files->packed); rest.length > 0; count++) {
+        const struct view path = view_of(rest.at + sizeof(uint64_t));
+        uint64_t seq, share;
+
+        memcpy(&seq, rest.at, sizeof seq);
+        share = share_of(keys, root, path, seq);
+        bytes_add(&all, (struct view){ (const char *) &share, sizeof share });
+        rest = view_after(rest, sizeof seq + path.length + 1);
+    }
+    shares = (void *) all.at;
+    if (count > 0)
+        qsort(shares, count, sizeof *shares, compare_shares);
+    for (size_t i = 0; i < count; i++)
+        digest ^= i == 0 || shares[i] != shares[i - 1] ? shares[i] : 0;
+    bytes_free(&all);
+    return digest;
+}
+
+bool
+mac_fits_point(struct keys *keys, const struct message_segment *head,
+    const struct point_files *files)
+{
+    for (unsigned root = 0; root < keys_count(keys); root++)
+        if (point_mac(keys, root, head->whole_seq, head->whole_ns, digest_of(keys, root, files)) ==
+            head->whole_mac)
+            return true;
+    return false;
+}

@@ -1,0 +1,95 @@
+/*
+ * authenticate - with encryption, only what the server has said counts (actors/encryption/mac.h).
+ *
+ * A row needs its MAC, and the MAC of a whole point must cover exactly the files that the manifest
+ * lists. Other items still lead to content, which the hash of an authentic row then verifies.
+ */
+#include "actors/restore/restore_internal.h"
+
+#include "actors/encryption/mac.h"
+#include "actors/past/past.h"
+#include "actors/restore/decide.h"
+
+#include <sys/param.h>
+
+static void
+note_forgery(struct restore_run *self, struct restore_source *source, const char *path,
+    const char *what)
+{
+    char *detail = memory_print("%s '%s'", what, source->name);
+
+    source->has_forgery = true;
+    if (!self->is_recheck)
+        summary_note(self, NOTE_FORGED, path, detail);
+    free(detail);
+}
+
+/* Return true for a row that has ended before the whole point, or that has no role at all. */
+static bool
+is_obsolete(const struct item *item, const struct message_segment *head)
+{
+    const bool has_ended = item->row.until > 0 && item->row.until <= head->whole_seq;
+
+    return restore_role(item, head) == ROLE_NONE || (has_ended && head->whole_ns > 0);
+}
+
+/* No present row counts for a path that goes back. An intruder may have changed the key since. */
+bool
+authenticate_item(struct restore_run *self, struct restore_source *source, const struct item *item)
+{
+    char *path;
+    bool is_unused;
+
+    if (!mac_is_required(self->conf) || item->row.kind == NO_ROW)
+        return true;
+    if (mac_fits_row(self->conf->keys, &item->row)) {
+        source->verified_seq = MAX(source->verified_seq, item->row.seq);
+        return true;
+    }
+    path = view_dup(item_origin(item));
+    is_unused = run_rewinds(self, path);
+    if (!is_unused && !is_obsolete(item, &source->manifest.head))
+        note_forgery(self, source, path, "on");
+    free(path);
+    return is_unused;
+}
+
+/* A point without a MAC is no forgery: a scan of the primary drops the MAC for a while. */
+bool
+authenticate_point(struct restore_run *self, struct restore_source *source, struct fiber *fiber)
+{
+    const struct message_segment *head = &source->manifest.head;
+    struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
+    struct point_files files = { { NULL, 0, 0 } };
+    bool fits;
+
+    if (!mac_is_required(self->conf) || run_rewinds(self, "/"))
+        return true;
+    if (head->whole_mac == 0)
+        return false;
+    while (self->outcome == DONE && manifest_next_page(&source->manifest, &pages)) {
+        while (item_pages_next(&pages))
+            if (pages.item.row.kind == PUT && item_is_in_whole(&pages.item, head))
+                point_files_add(&files, item_origin(&pages.item), pages.item.row.seq);
+        fiber_pause(fiber);
+    }
+    item_pages_fini(&pages);
+    fits = mac_fits_point(self->conf->keys, head, &files);
+    point_files_fini(&files);
+    if (fits)
+        source->verified_seq = MAX(source->verified_seq, head->whole_seq);
+    else
+        note_forgery(self, source, NULL, "the whole point of");
+    return fits;
+}
+
+bool
+authenticate_page(struct restore_run *self, struct restore_source *source,
+    const struct history_page *page, const struct history_query *query)
+{
+    if (!mac_is_required(self->conf) || past_is_authentic(page, query, false, self->conf->keys, 0))
+        return true;
+    source->has_forged_past = true;
+    note_forgery(self, source, NULL, "the versions of");
+    return false;
+}

@@ -1,0 +1,286 @@
+/*
+ * extract - `restore --from PLACE --to DIR`: only the files, without a server.
+ *
+ * An ordinary restore runs with DIR as its workspace, and with a plain primary. At the end, the
+ * accounts move up, and the rest of the workspace goes. So an interrupted command goes on, too.
+ *
+ * No byte of the backup changes. After a crash, its last changes may be only in its intake log. A copy
+ * of the log is then redone in the workspace, and the restore reads these files first.
+ */
+#include "cli/knarrd/recover/recover_internal.h"
+
+#include "actors/backup/intake/intake.h"
+#include "actors/restore/restore.h"
+#include "actors/server/serve.h"
+#include "base/disk.h"
+#include "base/names/path.h"
+#include "cli/knarr/output/restored.h"
+#include "conf/changes.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MARK "/" INTERNAL_PREFIX "-unfinished" /* in DIR until the end; holds the copy of the log */
+#define LOG_COPY MARK "/log"
+#define FILES MARK "/files" /* the primary, on its way up */
+
+enum { COPY_BYTES = 1 << 20 };
+
+static bool
+has(const char *directory, const char *name)
+{
+    char *path = memory_print("%s%s", directory, name);
+    const bool exists = access(path, F_OK) == 0;
+
+    free(path);
+    return exists;
+}
+
+static bool
+remove_below(const char *directory, const char *name)
+{
+    char *path = memory_print("%s%s", directory, name);
+    const bool is_removed = files_remove_tree(path);
+
+    free(path);
+    return is_removed;
+}
+
+/* Call `each` with the paths of an entry in both directories. False: see errno. */
+static bool
+for_each_entry(const char *from, const char *to,
+    bool (*each)(const char *name, const char *from, const char *to))
+{
+    DIR *stream = opendir(from);
+    bool is_ok = stream != NULL;
+
+    for (const struct dirent *entry = stream ? readdir(stream) : NULL; entry && is_ok;
+         entry = readdir(stream)) {
+        char *source = memory_print("%s/%s", from, entry->d_name);
+        char *target = memory_print("%s/%s", to, entry->d_name);
+
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            is_ok = each(entry->d_name, source, target);
+        free(source);
+        free(target);
+    }
+    if (stream)
+        closedir(stream);
+    return is_ok;
+}
+
+/* ---- the copy of the log ------------------------------------------------------------------- */
+
+/* Copy a regular file. A running server may have removed the file meanwhile. */
+static bool
+copy_file(const char *name, const char *from, const char *to)
+{
+    const int source = open(from, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    struct stat found;
+    const bool is_file = source >= 0 && fstat(source, &found) == 0 && S_ISREG(found.st_mode);
+    const int target = is_file ? open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
+    char *buffer = memory_new(COPY_BYTES);
+    bool is_ok = target >= 0 || (!is_file && (source >= 0 || errno == ENOENT));
+    ssize_t got = COPY_BYTES;
+
+    (void) name;
+    for (off_t at = 0; target >= 0 && is_ok && got == COPY_BYTES; at += got) {
+        got = disk_read_all(source, buffer, COPY_BYTES, at);
+        is_ok = got >= 0 && disk_write_all(target, buffer, (size_t) got, at) == 0;
+    }
+    if (source >= 0)
+        close(source);
+    if (target >= 0)
+        close(target);
+    free(buffer);
+    return is_ok;
+}
+
+static enum outcome
+redo_copy(const char *name, const char *copy, struct report *report)
+{
+    const struct backend_kind *kind = backend_kind_find("local");
+    const struct backend_args args = { .name = name, .place = copy, .skips_syncs = true };
+    struct backend *backend;
+    enum outcome outcome = kind->open(&backend, &args, report);
+
+    if (outcome != DONE)
+        return outcome;
+    outcome = intake_redo(kind, backend, &args, report);
+    kind->close(&backend);
+    return outcome;
+}
+
+/* Copy the backup's log into a new directory, and redo its changes there. */
+static enum outcome
+redo_log(struct recovery *self, const char *copy)
+{
+    char *from = memory_print("%s/" INTAKE_NAME, self->probe->backups->place);
+    char *to = memory_print("%s/" INTAKE_NAME, copy);
+    const bool is_copied = files_remove_tree(copy) && mkdir(copy, 0700) == 0 &&
+        mkdir(to, 0700) == 0 && (for_each_entry(from, to, copy_file) || errno == ENOENT);
+    const enum outcome outcome = is_copied
+        ? redo_copy(self->draft.name, copy, &self->report)
+        : report_errno_at(&self->report, errno, from, "cannot copy %.200s", from);
+
+    free(from);
+    free(to);
+    return outcome;
+}
+
+/* ---- the restore --------------------------------------------------------------------------- */
+
+static bool
+is_unused_name(const char *name, const char *from, const char *to)
+{
+    (void) from, (void) to;
+    errno = ENOTEMPTY;
+    return !name_shows_use(name);
+}
+
+static enum outcome
+begin_directory(struct recovery *self, const char *directory)
+{
+    char *mark = memory_print("%s" MARK, directory);
+    enum outcome outcome = DONE;
+
+    if (access(directory, F_OK) == 0 && access(mark, F_OK) != 0 &&
+        !for_each_entry(directory, directory, is_unused_name))
+        outcome = errno == ENOTEMPTY
+            ? recovery_refuse(self, "%.200s has files. Name a new or empty directory", directory)
+            : report_errno_at(&self->report, errno, directory, "cannot open %.200s", directory);
+    if (outcome == DONE)
+        outcome = files_make_directory(self, view_of(mark));
+    free(mark);
+    return outcome;
+}
+
+/* Take the escaping of the bucket's keys from the old settings, if these are valid here. */
+static void
+take_escaping(const struct recovery *self, struct bucket *bucket)
+{
+    struct conf_problems problems;
+    const struct conf_backend *old;
+    struct conf *conf;
+
+    conf_parse(&conf, self->kit.settings, strlen(self->kit.settings), self->kit.file, &problems);
+    old = conf ? conf_find_backup(conf, self->place.marker.name) : NULL;
+    if (old && old->bucket) {
+        free(bucket->escaped);
+        bucket->escaped = memory_print("%s", old->bucket->escaped);
+    }
+    conf_problems_free(&problems);
+    conf_free(&conf);
+}
+
+/* Give the settings the keys, which lie in no file. The primary stays plain. */
+static void
+complete_settings(struct recovery *self)
+{
+    struct conf *conf = self->conf;
+
+    conf->encrypts = self->draft.encrypts || self->kit.encrypts;
+    conf->allows_plain = self->kit.allows_plain || self->is_unverified;
+    conf->keys = conf->encrypts || conf->allows_plain ? keys_hold(self->keys) : NULL;
+    conf->backups[0].is_read_only = true;
+    conf->backups[0].is_encrypted = self->draft.encrypts;
+    if (self->kit.settings && conf->backups[0].bucket)
+        take_escaping(self, conf->backups[0].bucket);
+}
+
+static enum outcome
+make_settings(struct recovery *self, char *directory)
+{
+    struct draft draft = self->draft;
+    enum outcome outcome;
+
+    draft.directory = directory;
+    draft.port = HTTP_PORT;
+    draft.vault = NULL;
+    outcome = draft_parse(&draft, &self->conf, &self->report); /* refuses an overlap */
+    if (outcome == DONE)
+        outcome = begin_directory(self, directory);
+    if (outcome == DONE)
+        complete_settings(self);
+    return outcome;
+}
+
+static bool
+move_up(const char *name, const char *from, const char *to)
+{
+    return place_is_own_name(name) || rename(from, to) == 0;
+}
+
+/* Leave only the files in the directory, and the log if it names a path. */
+static enum outcome
+finish_directory(struct recovery *self, const char *directory)
+{
+    char *primary = memory_print("%s/viking", directory),
+         *files = memory_print("%s" FILES, directory);
+    char *log = memory_print("%s/" INTERNAL_PREFIX "/" RESTORE_LOG, directory);
+    char *kept_log = memory_print("%s/" RESTORE_LOG, directory);
+    struct stat found;
+    const bool is_ok = (access(files, F_OK) == 0 || rename(primary, files) == 0) &&
+        (stat(log, &found) != 0 || found.st_size == 0 || rename(log, kept_log) == 0) &&
+        remove_below(directory, "/" INTERNAL_PREFIX) && for_each_entry(files, directory, move_up) &&
+        remove_below(directory, MARK);
+
+    free(primary);
+    free(files);
+    free(log);
+    free(kept_log);
+    return is_ok ? DONE : report_errno(&self->report, errno, "cannot complete %.200s", directory);
+}
+
+static enum outcome
+restore_files(struct recovery *self, struct restored *restored)
+{
+    const bool has_log = self->draft.disk && has(self->probe->backups->place, "/" INTAKE_NAME);
+    char *copy = has_log ? memory_print("%s" LOG_COPY, restored->workspace) : NULL;
+    struct restore_options options = { .backup = self->draft.name,
+        .redone_directory = copy,
+        .is_whole = self->is_whole,
+        .takes_unlisted = self->takes_unlisted,
+        .at_ns = self->at_ns,
+        .overwrites = true,
+        .show = restored_show,
+        .context = restored };
+    enum outcome outcome = copy ? redo_log(self, copy) : DONE;
+
+    if (outcome == DONE)
+        outcome = serve_restore(self->conf, &options, &self->report);
+    free(copy);
+    progress_end(&restored->progress);
+    if (options.has_hung) {
+        fputs("knarr restore: the backup hangs. Repeat the command.\n", stderr);
+        fflush(NULL);
+        _exit(EXIT_FAILURE);
+    }
+    return outcome;
+}
+
+enum outcome
+extract(struct recovery *self)
+{
+    char *directory = places_absolute(self->to);
+    struct restored restored = { directory, self->wants_json, .is_only_files = true,
+        .is_ok = true };
+    enum outcome outcome =
+        directory ? DONE : recovery_refuse(self, "the home directory is unknown");
+
+    self->owner = geteuid();
+    if (outcome == DONE && !has(directory, FILES)) {
+        outcome = make_settings(self, directory);
+        if (outcome == DONE)
+            outcome = restore_files(self, &restored);
+    }
+    if (outcome == DONE)
+        outcome = finish_directory(self, directory);
+    if (outcome == DONE && !restored.is_ok)
+        outcome = recovery_refuse(self, "files may be missing or old");
+    free(directory);
+    return outcome;
+}

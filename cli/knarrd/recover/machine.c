@@ -1,0 +1,205 @@
+/*
+ * machine - makes way for the recovered server.
+ *
+ * The package has started a server without files and without backups. That server stops, and its
+ * workspace is emptied. Every other server, and every workspace with files, is left alone.
+ */
+#include "cli/knarrd/recover/recover_internal.h"
+
+#include "base/disk.h"
+#include "base/names/path.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <pwd.h>
+#include <spawn.h>
+#include <sys/file.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SERVICE_STATE SERVICE_WORKSPACE "/" INTERNAL_PREFIX
+#define SERVICE_PRIMARY SERVICE_WORKSPACE "/viking"
+
+/* Return true if another process has the lock of the file or directory. */
+static bool
+is_locked(const char *directory, const char *name)
+{
+    char *path = memory_print("%s%s", directory, name);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const bool is_taken = fd >= 0 && disk->lock(fd, LOCK_EX) != 0 && errno == EWOULDBLOCK;
+
+    if (fd >= 0)
+        close(fd);
+    free(path);
+    return is_taken;
+}
+
+static bool
+has_systemd(const struct recovery *self)
+{
+    return self->is_service && access("/run/systemd/system", F_OK) == 0;
+}
+
+static bool
+systemctl(const char *verb)
+{
+    const char *words[] = { "systemctl", verb, "knarr", NULL };
+    int status = 0;
+    pid_t child;
+
+    return posix_spawnp(&child, words[0], NULL, NULL, (char **) (uintptr_t) words, environ) == 0 &&
+        waitpid(child, &status, 0) == child && status == 0;
+}
+
+/* ---- the package's server ------------------------------------------------------------------ */
+
+static bool
+replaces_server(const struct recovery *self)
+{
+    return self->is_service && self->replaces_package;
+}
+
+static int
+stop_at_file(const char *path, const struct stat *found, int type, struct FTW *position)
+{
+    const struct view below = view_of(path + strlen(SERVICE_PRIMARY));
+
+    (void) found;
+    return type != FTW_D && !(position->level == 1 && place_is_own_name(path + position->base)) &&
+        !(below.length > 0 && path_is_internal(below));
+}
+
+static enum outcome
+check_unused(struct recovery *self)
+{
+    if (access(SERVICE_PRIMARY, F_OK) != 0 ||
+        nftw(SERVICE_PRIMARY, stop_at_file, 16, FTW_PHYS) == 0)
+        return DONE;
+    return recovery_refuse(self,
+        "the service has files in " SERVICE_WORKSPACE
+        ". Stop the service, move that directory away, "
+        "and repeat the command. To get only the files, add --to DIR");
+}
+
+static enum outcome
+remove_server(struct recovery *self)
+{
+    if (has_systemd(self))
+        systemctl("stop");
+    if (is_locked(SERVICE_STATE, "/lock"))
+        return recovery_refuse(self,
+            "the empty server still runs. Stop it, and repeat the command");
+    if (check_unused(self) != DONE)
+        return REFUSED;
+    if (!files_remove_tree(SERVICE_STATE) || !files_remove_tree(SERVICE_PRIMARY))
+        return report_errno(&self->report, errno, "cannot empty " SERVICE_WORKSPACE);
+    return DONE;
+}
+
+bool
+machine_start_service(const struct recovery *self)
+{
+    return has_systemd(self) && systemctl("start");
+}
+
+/* ---- the workspace and the backup ---------------------------------------------------------- */
+
+/* Return true for a directory that is missing, empty, or a workspace. */
+static bool
+may_be_workspace(const char *directory)
+{
+    DIR *stream = opendir(directory);
+    bool has_others = false, has_own = false;
+
+    for (const struct dirent *entry = stream ? readdir(stream) : NULL; entry;
+         entry = readdir(stream)) {
+        has_own |=
+            strcmp(entry->d_name, INTERNAL_PREFIX) == 0 || strcmp(entry->d_name, "viking") == 0;
+        has_others |= entry->d_name[0] != '.' && name_shows_use(entry->d_name);
+    }
+    if (stream)
+        closedir(stream);
+    return has_own || !has_others;
+}
+
+static enum outcome
+check_workspace(struct recovery *self)
+{
+    const char *workspace = self->conf->workspace;
+    const bool has_backup =
+        self->draft.disk && path_is_under(view_of(self->probe->backups->place), view_of(workspace));
+
+    if (!files_can_create(workspace))
+        return recovery_refuse(self,
+            "%.200s cannot be written. Name another directory for the files with --dir", workspace);
+    if (!self->keeps_file && !has_backup && !may_be_workspace(workspace))
+        return recovery_refuse(self,
+            "%.200s has other files. Name a new or empty directory with --dir", workspace);
+    if (!(replaces_server(self) && strcmp(workspace, SERVICE_WORKSPACE) == 0) &&
+        is_locked(workspace, "/" INTERNAL_PREFIX "/lock"))
+        return recovery_refuse(self, "a server runs in %.200s. To get only the files, add --to DIR",
+            workspace);
+    return DONE;
+}
+
+enum outcome
+machine_check(struct recovery *self)
+{
+    const char *place = self->probe->backups->place;
+
+    if (self->draft.disk && is_locked(place, ""))
+        return recovery_refuse(self,
+            "a server still writes to %.200s. Stop that server, and repeat the command. To get "
+            "only "
+            "the files, add --to DIR",
+            place);
+    if (replaces_server(self) && check_unused(self) != DONE)
+        return REFUSED;
+    return check_workspace(self);
+}
+
+static uid_t former_owner, next_owner; /* for nftw() */
+
+static int
+change_owner(const char *path, const struct stat *found, int type, struct FTW *position)
+{
+    (void) type, (void) position;
+    return found->st_uid == former_owner ? lchown(path, next_owner, (gid_t) -1) : 0;
+}
+
+/*
+ * Give the backup to the server's user, who has another number on each machine. The top comes
+ * last, so an interrupted change goes on. exFAT has no owners, so a failure is left to the restore.
+ */
+static void
+give_backup(const struct recovery *self)
+{
+    const char *place = self->probe->backups->place;
+    const struct passwd *user = getpwuid(self->owner);
+    char *marker = memory_print("%s" PLACE_MARKER, place);
+    struct stat found, top;
+    const bool is_foreign = self->draft.disk && lstat(marker, &found) == 0 &&
+        stat(place, &top) == 0 && (found.st_uid != self->owner || top.st_uid != self->owner);
+
+    free(marker);
+    if (!is_foreign || geteuid() != 0 || self->owner == 0)
+        return;
+    if (found.st_uid == self->owner)
+        found = top;
+    former_owner = found.st_uid;
+    next_owner = self->owner;
+    if (nftw(place, change_owner, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0)
+        fprintf(recovery_out(self), "%s belongs to the user %s now.\n", place,
+            user ? user->pw_name : "of the server");
+}
+
+enum outcome
+machine_prepare(struct recovery *self)
+{
+    if (replaces_server(self) && remove_server(self) != DONE)
+        return REFUSED;
+    give_backup(self);
+    return files_make_directory(self, view_of(self->conf->workspace));
+}

@@ -1,0 +1,21 @@
+#ifndef CLI_KNARRD_RECOVER_RECOVER_H
+#define CLI_KNARRD_RECOVER_RECOVER_H
+
+/*
+ * recover - `knarr restore --from PLACE`: a server on a new machine, from one backup and the key.
+ *
+ *     the backup ──key──▶ its kit ──▶ settings for this machine ──▶ ov.conf, keys ──▶ knarr restore
+ *                            └──────▶ --to DIR: only the files
+ *
+ * The machine changes only after all checks. Each later step may be repeated, so the same command
+ * goes on after an interruption.
+ */
+
+#include <stdbool.h>
+
+/* Return true if the arguments of `restore` name a place. */
+bool recover_is_asked(int argc, const char **argv);
+/* Run the command. argv[0] is "restore". Returns an exit status. */
+int recover(int argc, const char **argv);
+
+#endif

@@ -1,0 +1,93 @@
+#ifndef CLI_KNARRD_RECOVER_RECOVER_INTERNAL_H
+#define CLI_KNARRD_RECOVER_RECOVER_INTERNAL_H
+
+/*
+ * recover_internal - one recovery, shared by
+ *
+ *     recover.c    the options, and the order of the steps
+ *     origin.c     the backup: its marker, the key, and the kit
+ *     settings.c   the ov.conf for this machine
+ *     files.c      the root key and the other files that ov.conf names
+ *     machine.c    the package's service, and the backup's directory
+ *     extract.c    --to
+ */
+
+#include "actors/encryption/kit.h"
+#include "backends/place/place.h"
+#include "base/memory.h"
+#include "cli/knarrd/init/draft.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/types.h>
+
+#define KEY_FILE_SETTING "encryption.local.key_file"
+#define SERVICE_WORKSPACE "/var/lib/knarr"
+
+struct recovery {
+    /* The options. The draft has the place, --dir and --port. */
+    struct draft draft;
+    char *from, *to, *key, *vault_settings, *config, *at;
+    int uses_vault, is_whole, takes_unlisted, is_unverified, overwrites, wants_json;
+    uint64_t at_ns;
+
+    /* origin.c */
+    struct conf *probe; /* has the place as its only backup */
+    struct place place;
+    struct keys *keys; /* NULL: the files are plain, and no kit is open */
+    struct kit kit;    /* without `settings`: no kit is open */
+
+    /* settings.c */
+    char *file, *text; /* the new ov.conf */
+    struct conf *conf;
+    bool is_service;
+    bool keeps_file;       /* the present ov.conf has this backup, and counts instead of the kit */
+    bool replaces_package; /* the present ov.conf is the unedited file of the package */
+    bool was_region;       /* a worker has kept the backup */
+    uid_t owner;           /* the user of the server */
+
+    struct report report;
+};
+
+#define recovery_refuse(self, ...) report_set(&(self)->report, REFUSED, CAUSE_CONFIG, __VA_ARGS__)
+
+/* Return the stream for explanations. With --json, standard output has only the result. */
+static inline FILE *
+recovery_out(const struct recovery *self)
+{
+    return self->wants_json ? stderr : stdout;
+}
+
+/* origin.c */
+enum outcome origin_open(struct recovery *);
+/* Find the key, and open the kit. `present` is the ov.conf of this machine, or NULL. */
+enum outcome origin_unlock(struct recovery *, const struct conf *present);
+
+/* settings.c */
+enum outcome settings_choose_file(struct recovery *);
+struct conf *settings_load(const char *file); /* NULL: missing or invalid */
+enum outcome settings_prepare(struct recovery *);
+/* Change one setting of the new text; NULL removes the setting. Call settings_parse() afterwards. */
+enum outcome settings_set(struct recovery *, const char *key, const char *text);
+enum outcome settings_parse(struct recovery *);
+void settings_show(const struct recovery *);
+enum outcome settings_save(struct recovery *);
+
+/* files.c */
+enum outcome files_choose_paths(struct recovery *); /* may change the settings */
+enum outcome files_save(struct recovery *);
+bool files_can_create(const char *path);
+/* Create the missing directories of a path. They belong to the server's user. */
+enum outcome files_make_directory(struct recovery *, struct view path);
+bool files_remove_tree(const char *path); /* false: see errno */
+
+/* machine.c */
+enum outcome machine_check(struct recovery *);
+enum outcome machine_prepare(struct recovery *);
+bool machine_start_service(const struct recovery *); /* false: the operator starts the server */
+
+/* extract.c */
+enum outcome extract(struct recovery *);
+
+#endif

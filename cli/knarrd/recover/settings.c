@@ -1,0 +1,471 @@
+/*
+ * settings - the ov.conf of a recovery.
+ *
+ *     this machine has                     the new ov.conf is
+ *     ----------------------------------   -----------------------------------------------------
+ *     no ov.conf, or that of the package   the kit's text, with this backup at its present place;
+ *                                          without a kit, a minimal text
+ *     an ov.conf with this backup          that file, unchanged
+ *     another ov.conf                      refused
+ */
+#include "cli/knarrd/recover/recover_internal.h"
+
+#include "actors/server/places/identity.h"
+#include "actors/server/places/timed_place.h"
+#include "base/names/path.h"
+#include "base/system/listener.h"
+#include "cli/knarr/output/text.h"
+#include "cli/knarrd/owner.h"
+#include "conf/changes.h"
+#include "conf/invitation.h"
+#include "conf/named_files.h"
+#include "conf/text/edit.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <pwd.h>
+#include <unistd.h>
+
+#define OPENVIKING_NAME "knarr.conf" /* beside the ov.conf of an OpenViking on knarr */
+
+/* The settings in packaging/ov.conf. */
+static const char package_settings[] =
+    "{\"encryption\": {\"enabled\": false, \"local\": {\"key_file\": \"" SERVICE_FILES
+    "/root/master.key\"}}, \"storage\": {\"workspace\": \"" SERVICE_WORKSPACE "\", \"agfs\": "
+    "{\"backups\": {\"sync_type\": \"async\", \"items\": []}, \"knarr\": {}}}}";
+
+static bool
+exists(const char *path)
+{
+    return access(path, F_OK) == 0 || errno != ENOENT;
+}
+
+/* ---- the file ------------------------------------------------------------------------------ */
+
+static const char *
+named_file(const struct recovery *self)
+{
+    const char *variable = getenv("OPENVIKING_CONFIG_FILE");
+
+    return self->config ? self->config : variable && *variable ? variable : NULL;
+}
+
+enum outcome
+settings_choose_file(struct recovery *self)
+{
+    self->file = places_absolute(named_file(self) ? named_file(self) : USER_CONF);
+    if (!self->file)
+        return recovery_refuse(self, "the home directory is unknown; name a file with --config");
+    if (!named_file(self) && !exists(self->file) && exists(SERVICE_CONF)) {
+        free(self->file);
+        self->file = memory_print(SERVICE_CONF);
+    }
+    return DONE;
+}
+
+/* An OpenViking on knarr has two files. The other file comes back as a named file. */
+static void
+choose_openviking_file(struct recovery *self)
+{
+    char *given = places_absolute(named_file(self) ? named_file(self) : USER_CONF);
+
+    if (given) {
+        free(self->file);
+        self->file =
+            memory_print("%.*s/" OPENVIKING_NAME, (int) (strrchr(given, '/') - given), given);
+    }
+    free(given);
+}
+
+struct conf *
+settings_load(const char *file)
+{
+    struct conf_problems problems;
+    struct conf *conf = NULL;
+
+    conf_load(&conf, file, &problems);
+    conf_problems_free(&problems);
+    return conf;
+}
+
+/* Return the backup of a configuration that lies at the place; or NULL. */
+static const struct conf_backend *
+find_place(const struct recovery *self, const struct conf *conf)
+{
+    const struct conf_backend *wanted = self->probe->backups;
+
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const struct conf_backend *backup = &conf->backups[b];
+
+        if (strcmp(backup->kind, wanted->kind) == 0 &&
+            (backup->bucket ? strcmp(backup->place, wanted->place) == 0
+                            : resolved_path_compare(&backup->resolved, &wanted->resolved) == SAME))
+            return backup;
+    }
+    return NULL;
+}
+
+static enum outcome
+keep_file(struct recovery *self, const struct conf *present)
+{
+    char *directory = self->draft.directory ? places_absolute(self->draft.directory) : NULL;
+    const bool differs = (directory && strcmp(directory, present->workspace) != 0) ||
+        (self->draft.port >= 0 && (uint64_t) self->draft.port != present->http.port);
+
+    free(directory);
+    if (differs)
+        return recovery_refuse(self,
+            "%.200s has this backup, but another directory or port. Leave out --dir and --port, or "
+            "name a new file with --config",
+            self->file);
+    self->keeps_file = true;
+    self->text = memory_print("%s", present->text);
+    free(self->draft.name);
+    self->draft.name = memory_print("%s", find_place(self, present)->name);
+    return DONE;
+}
+
+/* Decide about the ov.conf that this machine has. */
+static enum outcome
+examine_file(struct recovery *self)
+{
+    struct conf *present = exists(self->file) ? settings_load(self->file) : NULL;
+    json_t *package = json_loads(package_settings, 0, NULL);
+    enum outcome outcome = DONE;
+
+    self->replaces_package = present && json_equal(present->json, package);
+    if (present && find_place(self, present))
+        outcome = keep_file(self, present);
+    else if (exists(self->file) && !self->replaces_package)
+        outcome = recovery_refuse(self,
+            "%.200s has other settings, and stays. Move that file away, or name a new file with "
+            "--config. To get only the files, add --to DIR",
+            self->file);
+    json_decref(package);
+    conf_free(&present);
+    return outcome;
+}
+
+/* ---- the text ------------------------------------------------------------------------------ */
+
+static enum outcome
+set_json(struct recovery *self, const char *key, json_t *take_value)
+{
+    char *value = edit_literal(take_value, JSON_ENCODE_ANY);
+    const enum outcome outcome = value ? edit_text(&self->text, key, value, &self->report)
+                                       : recovery_refuse(self, "the value of %s is not UTF-8", key);
+
+    free(value);
+    return outcome;
+}
+
+/* A refused removal may leave new parents, and so works on a copy. */
+static void
+remove_if_present(struct recovery *self, const char *key)
+{
+    char *copy = memory_print("%s", self->text);
+    struct report ignored;
+    const bool is_removed = edit_text(&copy, key, NULL, &ignored) == DONE;
+
+    free(is_removed ? self->text : copy);
+    self->text = is_removed ? copy : self->text;
+}
+
+enum outcome
+settings_set(struct recovery *self, const char *key, const char *text)
+{
+    if (text)
+        return set_json(self, key, json_string(text));
+    remove_if_present(self, key);
+    return DONE;
+}
+
+enum outcome
+settings_parse(struct recovery *self)
+{
+    struct conf_problems problems;
+    enum outcome outcome;
+
+    conf_free(&self->conf);
+    outcome = conf_parse(&self->conf, self->text, strlen(self->text), self->file, &problems);
+    if (outcome != DONE) {
+        conf_problems_print(&problems);
+        recovery_refuse(self,
+            "the old settings are not valid on this machine. Set their variables, and repeat the "
+            "command. To get only the files, add --to DIR");
+    }
+    conf_problems_free(&problems);
+    return outcome;
+}
+
+static enum outcome
+set_in_item(struct recovery *self, const struct conf_backend *backup, const char *member,
+    json_t *take_value)
+{
+    char *key = conf_item_key(backup, member);
+    enum outcome outcome = DONE;
+
+    if (take_value)
+        outcome = set_json(self, key, take_value);
+    else
+        remove_if_present(self, key);
+    free(key);
+    return outcome;
+}
+
+/* Give the bucket the address and the credentials that have just worked. Other parameters stay. */
+static enum outcome
+update_bucket(struct recovery *self, const struct conf_backend *backup)
+{
+    const struct bucket *bucket = self->probe->backups->bucket;
+    const char *const pairs[][2] = { { "endpoint", bucket->server }, { "region", bucket->region },
+        { "bucket", bucket->name }, { "prefix", bucket->prefix },
+        { "access_key", self->draft.access_key }, { "secret_key", self->draft.secret_key },
+        { "access_key_id", NULL }, { "secret_access_key", NULL }, { "session_token", NULL } };
+    enum outcome outcome = DONE;
+
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs && outcome == DONE; i++) {
+        char *member = memory_print("%s.%s", backup->parameters_key, pairs[i][0]);
+
+        outcome = set_in_item(self, backup, member, json_string(pairs[i][1]));
+        free(member);
+    }
+    return outcome;
+}
+
+/* Return the item of the place, as in minimal settings. */
+static json_t *
+minimal_item(const struct recovery *self)
+{
+    json_t *json = self->probe->json;
+
+    for (const char *const *key = (const char *[]){ "storage", "agfs", "backups", "items", NULL };
+         *key; key++)
+        json = json_object_get(json, *key);
+    return json_array_get(json, 0);
+}
+
+/* Give the backup the kind and the parameters of the place. Its rules stay. */
+static enum outcome
+replace_parameters(struct recovery *self, const struct conf_backend *backup)
+{
+    const char *kind = self->probe->backups->kind;
+    enum outcome outcome = set_in_item(self, backup, backup->parameters_key, NULL);
+
+    if (outcome == DONE)
+        outcome = set_in_item(self, backup, "backend", json_string(kind));
+    if (outcome == DONE)
+        outcome =
+            set_in_item(self, backup, kind, json_incref(json_object_get(minimal_item(self), kind)));
+    if (outcome == DONE && backup_has_worker(backup))
+        outcome = set_in_item(self, backup, "keep_days",
+            json_integer((json_int_t) self->draft.keep_days));
+    return outcome;
+}
+
+static bool
+is_reachable(const struct recovery *self, const struct conf_backend *backup)
+{
+    struct report ignored;
+    struct place place;
+
+    return !backup->bucket ||
+        place_inspect_timed(self->conf, backup, PRIMARY_TIMEOUT_MS, &place, &ignored) == DONE;
+}
+
+/* Let the backup of the marker's name lie at the place. */
+static enum outcome
+move_backup(struct recovery *self)
+{
+    const struct conf_backend *backup = conf_find_backup(self->conf, self->place.marker.name);
+
+    backup = backup ? backup : find_place(self, self->conf);
+    if (!backup)
+        return recovery_refuse(self,
+            "the old settings have no backup '%s'. To get only the files, add --to DIR",
+            self->draft.name);
+    free(self->draft.name);
+    self->draft.name = memory_print("%s", backup->name);
+    self->was_region = backup_has_worker(backup);
+    if (backup == find_place(self, self->conf) && is_reachable(self, backup))
+        return DONE;
+    return backup->bucket && self->draft.bucket ? update_bucket(self, backup)
+                                                : replace_parameters(self, backup);
+}
+
+/* Return the workspace. The old path counts, unless the server changes to or from the service. */
+static char *
+choose_workspace(const struct recovery *self)
+{
+    if (self->draft.directory)
+        return places_absolute(self->draft.directory);
+    if (self->kit.settings && self->is_service == (strcmp(self->kit.file, SERVICE_CONF) == 0))
+        return memory_print("%s", self->kit.workspace);
+    return places_absolute(self->is_service ? SERVICE_WORKSPACE : USER_WORKSPACE);
+}
+
+/* Take the usual key file, if this user cannot even look at the old file. */
+static enum outcome
+avoid_bad_key_file(struct recovery *self)
+{
+    char *usual = draft_key_file(self->file);
+    enum outcome outcome = DONE;
+    struct conf_problems problems;
+    struct conf *conf;
+
+    conf_parse(&conf, self->text, strlen(self->text), self->file, &problems);
+    for (size_t i = 0; i < problems.count && outcome == DONE; i++)
+        if (strcmp(problems.at[i].path, KEY_FILE_SETTING) == 0)
+            outcome = settings_set(self, KEY_FILE_SETTING, usual);
+    conf_problems_free(&problems);
+    conf_free(&conf);
+    free(usual);
+    return outcome;
+}
+
+static enum outcome
+adapt_kit(struct recovery *self, const char *workspace)
+{
+    enum outcome outcome;
+
+    self->text = memory_print("%s", self->kit.settings);
+    remove_if_present(self, "storage.agfs.knarr.cluster");
+    outcome = avoid_bad_key_file(self);
+    if (outcome == DONE)
+        outcome = settings_parse(self);
+    if (outcome == DONE)
+        outcome = move_backup(self);
+    if (outcome == DONE &&
+        (self->conf->is_relative || strcmp(self->conf->workspace, workspace) != 0))
+        outcome = settings_set(self, "storage.workspace", workspace);
+    if (outcome == DONE && self->draft.port >= 0)
+        outcome = set_json(self, "server.port", json_integer(self->draft.port));
+    return outcome;
+}
+
+static enum outcome
+write_minimal(struct recovery *self, const char *workspace)
+{
+    struct draft *draft = &self->draft;
+
+    free(draft->directory);
+    draft->directory = memory_print("%s", workspace);
+    draft->key_file = draft_key_file(self->file);
+    if (draft->port < 0)
+        draft->port = self->is_service ? HTTP_PORT : (int) listener_free_port(HTTP_PORT);
+    return draft_text(draft, &self->text, &self->report);
+}
+
+static enum outcome
+make_text(struct recovery *self)
+{
+    char *workspace = choose_workspace(self);
+    enum outcome outcome;
+
+    if (!workspace)
+        return recovery_refuse(self, "the home directory is unknown; name a directory with --dir");
+    outcome = self->kit.settings ? adapt_kit(self, workspace) : write_minimal(self, workspace);
+    free(workspace);
+    return outcome;
+}
+
+enum outcome
+settings_prepare(struct recovery *self)
+{
+    enum outcome outcome;
+
+    if (self->kit.settings && view_is(path_name(view_of(self->kit.file)), OPENVIKING_NAME))
+        choose_openviking_file(self);
+    self->is_service = strcmp(self->file, SERVICE_CONF) == 0;
+    if (self->is_service && geteuid() != 0)
+        return recovery_refuse(self,
+            "this machine has the service knarr, so run the command with sudo. For a server of "
+            "your "
+            "own, add --config " USER_CONF ". To get only the files, add --to DIR");
+    outcome = examine_file(self);
+    if (outcome == DONE && !self->keeps_file)
+        outcome = make_text(self);
+    if (outcome == DONE)
+        outcome = settings_parse(self);
+    if (outcome != DONE)
+        return outcome;
+    self->owner = owner_after_restore(self->conf);
+    if (self->is_service && getpwnam(SERVICE_USER))
+        self->owner = getpwnam(SERVICE_USER)->pw_uid;
+    return DONE;
+}
+
+/* ---- the result ---------------------------------------------------------------------------- */
+
+static void
+show_backup(const struct recovery *self, const struct conf_backend *backup)
+{
+    const bool is_paused =
+        backup->receives && !backup->is_volatile && strcmp(backup->name, self->draft.name) != 0;
+    char days[48] = "";
+
+    if (backup->keep_days > 0)
+        snprintf(days, sizeof days, ", versions for %" PRIu64 " days", backup->keep_days);
+    text_line(recovery_out(self), "    backup      %s: %s%s%s%s", backup->name,
+        backup_has_worker(backup) ? "a region" : backup->place, days,
+        backup->excludes ? ", with excludes" : "", is_paused ? "; paused" : "");
+}
+
+/* Print the warnings of the settings. They name each variable that is not set. */
+static void
+show_warnings(const struct recovery *self)
+{
+    struct conf_problems problems;
+    struct conf *conf;
+
+    conf_parse(&conf, self->text, strlen(self->text), self->file, &problems);
+    conf_problems_print(&problems);
+    conf_problems_free(&problems);
+    conf_free(&conf);
+}
+
+void
+settings_show(const struct recovery *self)
+{
+    const struct conf *conf = self->conf;
+    FILE *out = recovery_out(self);
+    char time[TEXT_FIELD_BYTES];
+
+    if (self->keeps_file)
+        text_line(out, "%s has this backup, and stays as it is:", self->file);
+    else if (self->kit.settings)
+        text_line(out, "The backup has the settings of %s:", text_time(self->kit.read_ns, time));
+    else
+        text_line(out, "Other backups, rules and folders do not come back. The new settings are:");
+    text_line(out, "    workspace   %s", conf->workspace);
+    if (conf->primary.bucket)
+        text_line(out, "    primary     %s", conf->primary.place);
+    text_line(out, "    encryption  %s", conf->encrypts ? "on" : "off");
+    for (size_t b = 0; b < conf->backup_count; b++)
+        show_backup(self, &conf->backups[b]);
+    if (conf->redirect_count > 0)
+        text_line(out, "    redirects   %zu", conf->redirect_count);
+    for (size_t i = 0; i < conf->folder_count; i++)
+        text_line(out, "    folder      %s", conf->folders[i].path);
+    fflush(out);
+    show_warnings(self);
+}
+
+enum outcome
+settings_save(struct recovery *self)
+{
+    char *text = memory_print("%s%s", self->text, strchr(self->text, '\0')[-1] == '\n' ? "" : "\n");
+    enum outcome outcome = DONE;
+
+    if (self->replaces_package)
+        outcome = conf_replace(self->file, text, &self->report);
+    else if (!self->keeps_file)
+        outcome = files_make_directory(self, path_parent(view_of(self->file)));
+    if (outcome == DONE && !self->replaces_package && !self->keeps_file)
+        outcome = invitation_save(self->file, text, self->is_service ? 0640 : 0600,
+            self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);
+    if (outcome == DONE && !self->keeps_file)
+        text_line(recovery_out(self), "Wrote %s.", self->file);
+    free(text);
+    return outcome;
+}

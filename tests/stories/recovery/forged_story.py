@@ -1,0 +1,247 @@
+#!/usr/bin/python3
+"""The backup `c` is dishonest, and has no key. With encryption, `c` cannot outvote the honest backup `a`."""
+
+import datetime
+import hashlib
+import hmac
+import os
+import re
+import shutil
+import struct
+
+import msgpack
+
+import paths  # noqa: F401
+from encryption_story import configure, key_of
+from envelope import account_key
+from manifest import FILE, NO_ROW, SEGMENT, TOMBSTONE, head_of, items_of, records_of, segment_files
+from support import backup, content_of, has, main, replace, same
+from versions_story import moment
+
+TOP, ROOT = "/default/resources/", "viking://resources"
+PATH, POSITION, SEQ, KIND, HASH, STATE, MAC = 1, 2, 3, 5, 9, 13, 43  # in an ITEM
+WHOLE_SEQ, POINT_NS, WHOLE_MAC = 9, 18, 26  # in a SEGMENT
+FILES = {"one": "one", "two": "two", "six": "six"}
+
+
+def begin(site, **more):
+    configure(site, backup("a", site.path("a"), keep_days=9), backup("c", site.path("c"), keep_days=9), **more)
+    site.start()
+    for name, content in FILES.items():
+        site.write(name, content)
+    site.in_sync()
+
+
+def lose_primary(site):
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data"))
+
+
+def last_items(site):
+    """{path: the last record of the path in c}"""
+    return {item[PATH]: item for file in segment_files(site.path("c")) for item in records_of(file)[1:]}
+
+
+def add_segment(site, items, change_head=lambda head: None):
+    """Append a valid segment to the manifest of c."""
+    last = segment_files(site.path("c"))[-1]
+    head = records_of(last)[0]
+    head[SEGMENT.index("number")] += 1
+    head[SEGMENT.index("previous")] = content_of(last)[-32:]
+    change_head(head)
+    text = b"".join(map(msgpack.packb, (head, *items)))
+    with open(site.path("c/.knarr-manifest/%016x" % head[SEGMENT.index("number")]), "wb") as file:
+        file.write(text + hashlib.sha256(text).digest())
+
+
+def later(item, **fields):
+    """Return the item as a change after all real changes."""
+    item = list(item)
+    item[POSITION] += 1000
+    item[SEQ] += 1000
+    for name, value in fields.items():
+        item[globals()[name.upper()]] = value
+    return item
+
+
+def forgotten(item):
+    """Return an item that takes the path out of the manifest."""
+    return ["ITEM", item[PATH], 0, 0, 0, NO_ROW, 0, 0, 0, b"", b"", 0, 0, 1]
+
+
+def swap(site):
+    """Let c say that `one` has got the content of `two`."""
+    shutil.copy2(site.path("c" + TOP + "two"), site.path("c" + TOP + "one"))
+    return later(last_items(site)[TOP + "two"], path=TOP + "one")
+
+
+def ends_with(site, files):
+    site.start()
+    same({name: site.knarr("cat", name) for name in site.knarr("ls", ROOT).split()}, files)
+
+
+# ---- the newest state --------------------------------------------------------------------------
+
+def format_of_macs(site):
+    """Compute the MACs as docs/reference/manifest.md says."""
+    def mac(*numbers, strings=()):
+        text = struct.pack(">%dQ" % len(numbers), *numbers) + b"".join(struct.pack(">Q", len(s)) + s for s in strings)
+        return int.from_bytes(hmac.digest(account_key(key_of(site), "/mac"), text, "sha256")[:8], "big") | 1
+
+    begin(site)
+    site.knarr("mv", "six", "d/seven")
+    site.in_sync()
+    same(site.stop(), 0)
+    digest, head = 0, head_of(site.path("c"))
+    for path, row in items_of(site.path("c")).items():
+        if row["kind"] == FILE and not row.get("origin"):
+            digest ^= mac(2, row["seq"], strings=[path.encode()])
+            numbers = [row[name] for name in ("seq", "changed_ns", "kind", "size", "mode", "mtime_ns", "label", "excluded")]
+            same(last_items(site)[path][MAC], mac(1, *numbers, 0, strings=[path.encode(), row["hash"], row["attributes"]]))
+    same(records_of(segment_files(site.path("c"))[-1])[0][WHOLE_MAC], mac(3, head["whole_seq"], head["whole_ns"], digest))
+
+
+def forged_rows(site):
+    begin(site)
+    lose_primary(site)
+    items = last_items(site)
+    shutil.copy2(site.path("c" + TOP + "two"), site.path("c" + TOP + "added"))
+    add_segment(site, [swap(site), later(items[TOP + "two"], path=TOP + "added", mac=0),
+                       later(items[TOP + "six"], kind=TOMBSTONE)], lambda head: head.__setitem__(WHOLE_SEQ, head[WHOLE_SEQ] + 2000))
+    has(site.knarr("drill", code=1), "forged")
+    has(site.knarr("restore", code=1), "viking://resources/one (on 'c')", "viking://resources/added (on 'c')", "the whole point of 'c'")
+    ends_with(site, FILES)
+
+
+def omitted_row(site, strips_mac):
+    """Only c has the last change, and so the newest whole point."""
+    begin(site)
+    site.knarr("sync", "pause", "a")
+    site.write("last", "last", "--acks", "1")
+    site.knarr("sync", "wait", "--on", "c")
+    lose_primary(site)
+    add_segment(site, [forgotten(last_items(site)[TOP + "six"])], lambda head: strips_mac and head.__setitem__(WHOLE_MAC, 0))
+    same("the whole point of 'c'" in site.knarr("restore", code=0 if strips_mac else 1), not strips_mac)
+    ends_with(site, {**FILES, "last": "last"})
+
+
+def replayed_row(site):
+    """The old row of a removed file has a right MAC. Two copies of that row must not cancel each other."""
+    begin(site)
+    old = last_items(site)[TOP + "six"]
+    content = content_of(site.path("c" + TOP + "six"))
+    site.knarr("rm", "six")
+    site.in_sync()
+    lose_primary(site)
+    with open(site.path("c" + TOP + "six"), "wb") as file:
+        file.write(content)
+    twin = [*old[:PATH], "/.knarr-prior/rows/1", *old[PATH + 1:26], 1 << 50, old[PATH], *old[28:]]
+    add_segment(site, [old, twin])
+    has(site.knarr("restore", "c", "--whole", code=1), "the whole point of 'c'")
+    ends_with(site, {"one": "one", "two": "two"})
+
+
+def forged_marker(site):
+    """c is old, and claims a later restore after which the changes of `a` would belong to a fork."""
+    begin(site)
+    site.knarr("sync", "pause", "c")
+    site.write("one", "newer")
+    site.knarr("sync", "wait", "--on", "a")
+    lose_primary(site)
+    marker = content_of(site.path("c/.knarr-place")).decode()
+    seq = head_of(site.path("c"))["whole_seq"]
+    marker = re.sub(r"(life \w+ \d+)\n$", r"\1 %d\nlife 1234567812345678 %d\n" % (seq + 1, 5 << 32), marker)
+    replace(site.path("c/.knarr-place"), re.sub(r"seq \d+", "seq %d" % ((5 << 32) + 9), marker))
+    has(site.refused("restore"), "Name the backup that counts, for example: knarr restore a")
+    has(site.knarr("restore", "a", code=1), "'c' has changes of another server")
+    ends_with(site, {**FILES, "one": "newer"})
+
+
+def lost_catalog(site):
+    """A start without a catalog takes the rows of redirected files from the manifests."""
+    begin(site, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["c"]}]})
+    site.write("real.zip", "real")
+    site.in_sync()
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    add_segment(site, [later(last_items(site)[TOP + "real.zip"], path=TOP + "added.zip")])
+    site.start()
+    site.in_sync()
+    same(sorted(site.knarr("ls", ROOT).split()), sorted([*FILES, "real.zip"]))
+    has(site.logged(), "row_forged")
+
+
+def removed_key(site):
+    """The rows of a plain backup may outlive their key. The operator can still vouch for the backup."""
+    configure(site, backup("a", site.path("a"), encryption={"enabled": False}))
+    site.start()
+    site.write("one", "one", "--wait")
+    lose_primary(site)
+    replace(site.path("keys/master.key"), "ab" * 32)
+    os.chmod(site.path("keys/master.key"), 0o600)
+    has(site.refused("restore"), "no row has a right MAC", "--unverified")
+    site.knarr("restore", "--unverified")
+    ends_with(site, {"one": "one"})
+
+
+# ---- an earlier time ---------------------------------------------------------------------------
+
+def with_changed_past(site, change):
+    """Return a time, after c has changed its manifest and has lost its index."""
+    begin(site)
+    then = moment(site)
+    site.write("two", "later")
+    site.in_sync()
+    same(site.stop(), 0)
+    change(int(datetime.datetime.fromisoformat(then).timestamp() * 1e9))
+    shutil.rmtree(site.path("data/.knarr/index-keyed"))
+    return then
+
+
+def forged_version(site):
+    def change(then_ns):
+        items = last_items(site)
+        add_segment(site, [[*items[TOP + "one"][:HASH], items[TOP + "six"][HASH], *items[TOP + "one"][HASH + 1:]]])
+
+    then = with_changed_past(site, change)
+    has(site.knarr("restore", "--at", then, "--overwrite", code=1), "the versions of 'c'")
+    has(site.refused("restore", "c", "--at", then, "--overwrite"), "--unverified")
+    ends_with(site, FILES)
+
+
+def forged_version_beside_server(site):
+    def change(then_ns):
+        item = last_items(site)[TOP + "one"]
+        add_segment(site, [[*item[:PATH], TOP + "added", *item[PATH + 1:]]])
+
+    then = with_changed_past(site, change)
+    site.start()
+    done = site.run("ls", ROOT, "--at", then)
+    same(sorted(done.stdout.decode().split()), sorted(FILES))
+    has(done.stderr.decode(), "'c' was not seen", "no right MAC", "--from c")
+
+
+def hidden_version(site):
+    """c omits a file, and dates its point later than the point of `a`."""
+    def change(then_ns):
+        add_segment(site, [forgotten(last_items(site)[TOP + "six"])], lambda head: head.__setitem__(POINT_NS, then_ns - 10000))
+
+    then = with_changed_past(site, change)
+    has(site.knarr("restore", "--at", then, "--overwrite", code=1), "uncertain", "viking://resources/six")
+    ends_with(site, FILES)
+
+
+if __name__ == "__main__":
+    main([
+        ("rows and whole points have the documented MACs", format_of_macs),
+        ("a restore names and ignores swapped, added and removed files", forged_rows),
+        ("a whole point that omits a file does not count", lambda site: omitted_row(site, False)),
+        ("nor does a whole point without a MAC", lambda site: omitted_row(site, True)),
+        ("a removed file does not return with its old row", replayed_row),
+        ("a forged marker does not make an honest backup a fork", forged_marker),
+        ("a start without a catalog takes no forged row", lost_catalog),
+        ("--unverified takes the rows of a removed key", removed_key),
+        ("a restore of an earlier time takes no forged version", forged_version),
+        ("nor does a running server", forged_version_beside_server),
+        ("a backup cannot hide a version that another backup is certain of", hidden_version),
+    ])

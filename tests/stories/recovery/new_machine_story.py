@@ -1,0 +1,343 @@
+#!/usr/bin/python3
+"""The server's machine is lost with ov.conf and all keys. A backup and a copy of the root key bring everything back."""
+
+import base64
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+import paths  # noqa: F401
+from envelope import decrypt, key_id
+from services import free_ports
+from support import backup, content_of, has, main, needs_root, replace, same, terminate_or_kill, tree, until
+from vault_server import VaultServer
+from versions_story import moment
+
+ZIP_TO_B = {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b"]}]}
+RESOURCES = "default/resources"
+
+
+def configure(site, *items, encrypts=False, **more):
+    """Write an ov.conf with a comment. Everything of the server lies below `machine`."""
+    site.conf = site.path("machine/ov.conf")
+    os.makedirs(site.path("machine"), exist_ok=True)
+    site.configure(list(items) or [backup("a", site.path("a"), keep_days=365)], **more)
+    conf = json.loads(content_of(site.conf))
+    conf["storage"]["workspace"] = site.path("machine/data")
+    conf["encryption"] = {"enabled": encrypts, "local": {"key_file": site.path("machine/keys/master.key")}}
+    site.write_conf("// my own comment\n" + json.dumps(conf, indent=1))
+
+
+def copy_key(site):
+    """Keep the key as a person would: on a stick without modes, and with a line end."""
+    replace(site.path("copy.key"), content_of(site.path("machine/keys/master.key")).decode() + "\n")
+    return site.path("copy.key")
+
+
+def burn(site, how=signal.SIGTERM):
+    site.stop(how)
+    shutil.rmtree(site.path("machine"))
+
+
+def recover(site, *words, code=0, source="a", stdin=None):
+    done = site.run("restore", "--from", site.path(source), *words, stdin=stdin)
+    said = (done.stdout + done.stderr).decode()
+    same(done.returncode, code, said)
+    return said
+
+
+def everything(directory):
+    """Return each file and directory with its content and its time of change, also the internal files."""
+    return {os.path.join(top, name): (os.lstat(os.path.join(top, name)).st_ctime_ns,
+                                      name in files and content_of(os.path.join(top, name)))
+            for top, directories, files in os.walk(directory) for name in directories + files}
+
+
+def kits_in(place):
+    return sorted(name for name in os.listdir(place) if name.startswith(".knarr-kit-"))
+
+
+def kit_of(site, place):
+    """Open the kit as docs/reference/manifest.md says."""
+    key = bytes.fromhex(content_of(site.path("machine/keys/master.key")).decode())
+    return json.loads(decrypt(key, "/.knarr-kit/kit", content_of(site.path(place, ".knarr-kit-" + key_id(key).hex()))))
+
+
+# ---- a server ----------------------------------------------------------------------------------
+
+def all_settings(site, encrypts):
+    os.mkdir(site.path("photos"))
+    replace(site.path("photos/1.jpg"), "photo")
+    configure(site, backup("a", site.path("a"), keep_days=365), backup("b", site.path("b"), keep_days=7), encrypts=encrypts,
+              agfs=ZIP_TO_B, knarr={"folders": [{"path": site.path("photos"), "uri": "viking://resources/photos"}]})
+    site.start()
+    for name in "x", "y.zip":
+        site.write(name, name)
+    site.knarr("config", "set", "backup.b.away_days", "3")
+    site.in_sync()
+    key, text = copy_key(site), content_of(site.conf)
+    until(lambda: base64.b64decode(kit_of(site, "a")["settings"]) == text, "the kit has the change")
+    burn(site)
+    shutil.rmtree(site.path("photos"))
+    other = everything(site.path("b"))
+    said = recover(site, "--key", key)
+    has(said, "a: %s, versions for 365 days\n" % site.path("a"), "; paused", "knarr sync resume b", "restored",
+        "knarr get -r 'viking://resources/photos'")
+    same((content_of(site.conf), os.stat(site.conf).st_mode & 0o777), (text + b"\n", 0o600))
+    has(recover(site, "--key", key), "stays as it is")
+    site.start()
+    site.write("new", "new", "--acks", "1")
+    same((site.status("b")["state"], everything(site.path("b"))), ("paused", other))
+    has(recover(site, "--key", key, code=1), "a server still writes to")
+    site.knarr("sync", "resume", "b")
+    site.knarr("get", "-r", "photos", "photos", "--ignore-existing")
+    same([site.knarr("cat", name) for name in ("x", "y.zip", "photos/1.jpg")], ["x", "y.zip", "photo"])
+    until(lambda: site.run("status", "--check").returncode == 0, "all is well")
+    assert "key_not_copied" not in site.knarr("status")
+
+
+def another_machine(site):
+    """The disk has another path, the user has another home, and another backup is lost."""
+    site.server_environment["DAYS"] = os.environ["DAYS"] = "9"
+    configure(site, backup("a", site.path("a")), backup("b", site.path("b"), keep_days="$DAYS"), encrypts=True,
+              knarr={"notify_url": "http://127.0.0.1:9/$TOPIC"})
+    site.write_conf(content_of(site.conf).decode().replace('"$DAYS"', "$DAYS"))
+    site.start()
+    site.write("x", "x", "--wait")
+    key = content_of(copy_key(site))
+    burn(site)
+    del os.environ["DAYS"]
+    shutil.rmtree(site.path("b"))
+    os.renames(site.path("a"), site.path("usb/knarr"))
+    replace(site.path("machine"), "no directory can be here")
+    site.conf, port = site.path("home/ov.conf"), free_ports(1)[0]
+    words = ("--key", "-", "--dir", site.path("home/files"), "--port", str(port))
+    has(recover(site, *words, source="usb", code=1), "Did you mean %s?" % site.path("usb/knarr"))
+    has(recover(site, *words, source="usb/knarr", stdin=key, code=1), "$DAYS is not set", "--to DIR")
+    assert not os.path.exists(site.path("home"))
+    os.environ["DAYS"] = "9"
+    has(recover(site, *words, source="usb/knarr", stdin=key), "$TOPIC is not set", "unseen (1)", "backup 'b' was not seen")
+    has(content_of(site.conf).decode(), "// my own comment", "$DAYS", str(port), site.path("home/master.key"))
+    site.start()
+    same(site.knarr("cat", "x"), "x")
+    site.write("y", "y", "--acks", "1")
+    assert os.path.exists(site.path("usb/knarr", RESOURCES, "y"))
+
+
+def without_a_key(site):
+    configure(site)
+    site.start()
+    site.write("x", "old", "--wait")
+    before = moment(site)
+    site.write("x", "new", "--wait")
+    burn(site)
+    replace(site.path("wrong.key"), "ab" * 32)
+    has(recover(site, "--key", "wrong.key", code=1), "no recovery kit for this key")
+    has(recover(site, "--dir", "files", "--port", "0"), "they need the root key", "do not come back", "365 days")
+    site.start()
+    site.in_sync()
+    same((site.knarr("cat", "x"), site.knarr("cat", "x", "--at", before)), ("new", "old"))
+    has(site.knarr("status"), "kept for 365 days")
+
+
+def refusals(site):
+    configure(site, encrypts=True)
+    site.start()
+    site.write("x", "x", "--wait")
+    key = copy_key(site)
+    burn(site)
+    replace(site.path("wrong.key"), "ab" * 32)
+    replace(site.path("no.key"), "my password")
+    os.makedirs(site.path("photos/2026"))
+    for words, reason in (((), "the backup is encrypted"), (("--key", "wrong.key"), "not the root key of the backup"),
+                          (("--key", "no.key"), "is no root key"), (("--key", key, "--dir", "photos"), "has other files"),
+                          (("--key", key, "--to", "photos"), "has files"), (("--key", key, "--to", "a/in"), "contains")):
+        has(recover(site, *words, code=1), reason)
+        assert not os.path.exists(site.path("machine")) and not os.path.exists(site.path("a/in"))
+    has(recover(site, "--to", "out", "--port", "1", code=2), "sets up no server")
+    os.mkdir(site.path("machine"))
+    site.write_conf(json.dumps({"storage": {"workspace": site.path("mine")}}))
+    edited = content_of(site.conf)
+    has(recover(site, "--key", key, code=1), "has other settings, and stays")
+    same(content_of(site.conf), edited)
+    shutil.copy(os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../../packaging/ov.conf"), site.conf)
+    recover(site, "--key", key)
+    has(content_of(site.conf).decode(), "// my own comment")
+
+
+def retired_keys(site):
+    configure(site, encrypts=True)
+    site.start()
+    site.write("x", "x", "--wait")
+    old = shutil.copy(copy_key(site), site.path("old.key"))
+    same(site.stop(), 0)
+    site.knarr("key", "rotate")
+    site.start()
+    site.write("y", "y", "--wait")
+    same(len(kits_in(site.path("a"))), 2)
+    key = copy_key(site)
+    burn(site)
+    has(recover(site, "--key", old, code=1), "has changed its root key since")
+    recover(site, "--key", key)
+    site.start()
+    same([site.knarr("cat", name) for name in "xy"], ["x", "y"])
+
+
+def from_vault(site):
+    vault = VaultServer(2)
+    configure(site)
+    conf = json.loads(content_of(site.conf).split(b"\n", 1)[1])
+    site.write_conf(json.dumps({**conf, "encryption": {"enabled": True, "provider": "vault", "vault": {
+        "address": vault.url, "token": vault.token, "kv_version": 2}}}))
+    site.start()
+    site.write("x", "x", "--wait")
+    assert "recovery" not in site.knarr("drill")
+    burn(site)
+    has(recover(site, "--vault", code=1), "$VAULT_ADDR")
+    recover(site, "--vault-settings", json.dumps({"address": vault.url, "token": vault.token}))
+    site.start()
+    same((site.knarr("cat", "x"), sorted(os.listdir(site.path("machine")))), ("x", ["data", "ov.conf"]))
+    vault.stop()
+
+
+# ---- regions -----------------------------------------------------------------------------------
+
+@contextlib.contextmanager
+def region(site, *items):
+    """Start a server with the region `eu`, whose worker has joined with an invitation."""
+    configure(site, *items, {"name": "eu", "backend": "remote"}, encrypts=True, knarr={
+        "worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": site.path("machine/workers")})
+    site.knarr("keygen", site.path("machine/workers/server"))
+    line = site.knarr("worker", "invite", "eu", "--host", "127.0.0.1").strip()
+    site.start()
+    site.knarr("join", line, "--dir", site.path("eu"), "--config", site.path("eu.conf"), name="knarr-worker")
+    worker = subprocess.Popen([os.path.join(site.programs, "knarr-worker"), "--config", site.path("eu.conf")],
+                              stdout=site.log, stderr=site.log)
+    try:
+        site.write("x", "x", "--wait")
+        yield
+    finally:
+        terminate_or_kill(worker)
+
+
+def with_a_region(site):
+    with region(site, backup("a", site.path("a"))):
+        same(sorted(kit_of(site, "a")["files"]), ["workers/eu", "workers/server", "workers/server_secret"])
+        key, text = copy_key(site), content_of(site.conf)
+        burn(site)
+        os.makedirs(site.path("machine/keys"))
+        os.chmod(shutil.copy(key, site.path("machine/keys/master.key")), 0o600)
+        site.write_conf(text.decode())
+        has(site.knarr("restore", "a", code=1), "backup 'eu' was not seen", "the primary has 1 file")
+        assert "unseen" not in recover(site)
+        site.start()
+        site.knarr("sync", "resume", "eu")
+        site.write("y", "y", "--wait")
+        assert os.path.exists(site.path("eu", RESOURCES, "y"))
+        site.knarr("worker", "revoke", "eu")
+        until(lambda: "workers/eu" not in kit_of(site, "a")["files"], "the kit lacks the revoked key")
+
+
+def at_a_region(site):
+    with region(site):
+        key = copy_key(site)
+        has(recover(site, "--key", key, "--config", "new.conf", "--dir", "new", source="eu", code=1), "still writes")
+        site.in_sync()
+        burn(site)
+    has(recover(site, "--key", key, source="eu"), "eu: %s, versions for 30 days" % site.path("eu"))
+    has(content_of(site.path("eu/.knarr-place")).decode(), "\npromoted ")
+    site.start()
+    site.write("y", "y", "--wait")
+    same(site.knarr("cat", "x"), "x")
+
+
+# ---- only the files ----------------------------------------------------------------------------
+
+def only_files(site, encrypts):
+    """After a crash, the last acknowledged change is only in the backup's log."""
+    configure(site, encrypts=encrypts, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["a"]}]})
+    site.start()
+    site.write("d/x", "old")
+    site.write("y.zip", "zip")
+    before, key = moment(site), copy_key(site)
+    words = ("--key", key) if encrypts else ()
+    has(recover(site, *words, "--to", "beside"), "the directory has 2 files")
+    site.write("d/x", "middle")
+    site.in_sync()
+    for number in range(20):
+        site.write("d/x", "new %d" % number, "--wait")
+    burn(site, signal.SIGKILL)
+    assert os.path.exists(site.path("a/.knarr-intake"))
+    stored = everything(site.path("a"))
+    for directory, more, content in ("now", (), b"new 19"), ("then", ("--at", before), b"old"):
+        assert "damaged" not in recover(site, *words, "--to", directory, *more)
+        same(os.listdir(site.path(directory)), ["default"])
+        same(sorted(files for _, _, files in os.walk(site.path(directory)) if files), [["x"], ["y.zip"]])
+        same(tree(site.path(directory, RESOURCES)), {b"d": None, b"d/x": content, b"y.zip": b"zip"})
+    same((everything(site.path("a")), os.path.exists(site.path("machine"))), (stored, False))
+
+
+def as_another_user(site):
+    """The disk comes from a machine on which the server's user had another number."""
+    needs_root()
+    configure(site)
+    site.start()
+    site.write("x", "x", "--wait")
+    key = copy_key(site)
+    burn(site)
+    os.mkdir(site.path("files"))
+    os.chown(site.path("files"), 65534, 65534)
+    has(recover(site, "--key", key, "--dir", "files"), "belongs to the user nobody now")
+    site.run_as_nobody()
+    site.start()
+    site.write("y", "y", "--wait")
+
+
+# ---- the drill ---------------------------------------------------------------------------------
+
+def drill(site):
+    site.configure()
+    site.start()
+    has(site.knarr("drill"), "knarr key init")
+    same(site.stop(), 0)
+    configure(site, backup("a", site.path("a")), backup("b", site.path("b")))
+    site.start()
+    site.write("x", "x", "--wait")
+    has(site.knarr("drill"), site.path("machine/keys/master.key"), "knarr drill --key COPY")
+    has(site.refused("drill", "--key", "machine/keys/master.key"), "would be lost with the server")
+    has(site.knarr("drill", "--key", "-", stdin=b"ab" * 32, code=1), "the copy has another key")
+    has(site.knarr("drill", "--key", copy_key(site)), "your copy of the root key is right")
+    assert "COPY" not in site.knarr("drill")
+    (kit,) = kits_in(site.path("a"))
+    os.remove(site.path("a", kit))
+    replace(site.path("b", kit), "damaged")
+    has(site.knarr("drill", code=1), "no_kit", "'a': there is no recovery kit", "'b': the recovery kit is damaged")
+    until(lambda: "kit" not in site.run("drill").stdout.decode(), "the scan has repaired the kits")
+    same(site.stop(), 0)
+    site.knarr("key", "rotate")
+    site.start()
+    site.in_sync()
+    has(site.knarr("drill"), "knarr drill --key COPY")
+    same(site.stop(), 0)
+    has(site.knarr("drill", "--key", copy_key(site)), "your copy of the root key is right")
+
+
+if __name__ == "__main__":
+    main([
+        ("the place and the key bring back files, settings, rules and folders", lambda site: all_settings(site, False)),
+        ("the same with encryption", lambda site: all_settings(site, True)),
+        ("paths, ports and variables differ on the new machine", another_machine),
+        ("plain files need no key, and the versions keep their days", without_a_key),
+        ("a wrong key, a used directory and an edited ov.conf change nothing", refusals),
+        ("the kit has the retired keys", retired_keys),
+        ("the key may be in Vault", from_vault),
+        ("the kit has the present keys of the regions", with_a_region),
+        ("a region becomes the server's backup, and is promoted", at_a_region),
+        ("--to writes only the files, and changes no byte of the backup", lambda site: only_files(site, False)),
+        ("--to decrypts the files", lambda site: only_files(site, True)),
+        ("the backup gets the new machine's user", as_another_user),
+        ("a drill tests the kits and the copy of the key", drill),
+    ])
