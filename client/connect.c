@@ -181,6 +181,7 @@ connect_once(struct knarr *self, struct report *report)
     enum outcome outcome = may_connect(self, report);
 
     self->last_id = 1; /* the greeting */
+    self->was_closed = false;
     if (outcome == DONE)
         outcome = open_socket(self, report);
     if (outcome == DONE)
@@ -247,7 +248,7 @@ find_leader(struct knarr *self, struct report *report)
 /*
  * Connect, unless the session is open. After a clean stop, the old server may still accept
  * connections for a moment, and the next server may start slowly. So repeat the attempt until the
- * timeout.
+ * timeout. A new client gets no announcement of the stop, and so repeats one closed attempt.
  */
 enum outcome
 session_open(struct knarr *self, struct report *report)
@@ -264,6 +265,8 @@ session_open(struct knarr *self, struct report *report)
     if (self->socket)
         return DONE;
     outcome = self->nodes ? find_leader(self, report) : connect_once(self, report);
+    if (!self->nodes && outcome == RETRY && self->was_closed)
+        outcome = connect_once(self, report);
     while (!self->nodes && self->is_leaving && outcome == RETRY && clock_ms() < until_ms) {
         poll(NULL, 0, AGAIN_MS);
         outcome = connect_once(self, report);

@@ -52,6 +52,7 @@ session_lost(struct knarr *self, const char *how, struct report *report)
 {
     if (self->socket)
         session_find_leaving(self);
+    self->was_closed = self->is_lost;
     session_close(self);
     return report_set(report, RETRY, CAUSE_NETWORK,
         "%s %s; is the server running? Start it with 'sudo systemctl start knarr' or "

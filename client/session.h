@@ -49,6 +49,7 @@ struct knarr {
         last_sent; /* the last message with its body; contains views of the caller's texts */
     struct body last_body;
     bool is_leaving; /* the server has announced its stop */
+    bool was_closed; /* by the server, at the last loss of a connection */
 };
 
 /* A consecutive range of requests with expected answers. */

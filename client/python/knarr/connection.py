@@ -63,20 +63,27 @@ class Connection:
         self.endpoint, self.timeout, self.last_id, self.process = endpoint, timeout, 0, os.getpid()
         self.socket = zmq.Context.instance().socket(zmq.DEALER)
         self.socket.linger, self.socket.ipv6, self.socket.sndhwm = 0, "[" in endpoint, 0
-        self.poller, self.monitor = zmq.Poller(), None
+        self.poller, self.monitor, self.server = zmq.Poller(), None, None
         self.poller.register(self.socket, zmq.POLLIN)
         try:
             if keys:
                 self.socket.curve_serverkey, self.socket.curve_publickey, self.socket.curve_secretkey = keys
-            self.socket.connect(endpoint)
-            self.send("GREET", PROTOCOL, "knarr for Python", account, user)
-            self.server, self.chunk, self.credit = self.receive("WELCOME")[1][1:4]
             # Without the monitor, ZeroMQ would hide a restart of the server.
             self.monitor = self.socket.get_monitor_socket(zmq.EVENT_DISCONNECTED, "inproc://" + os.urandom(16).hex())
             self.poller.register(self.monitor, zmq.POLLIN)
+            self.socket.connect(endpoint)
+            self.greet(account, user)
         except BaseException:
             self.close()
             raise
+
+    def greet(self, account, user):
+        self.send("GREET", PROTOCOL, "knarr for Python", account, user)
+        try:
+            self.server, self.chunk, self.credit = self.receive("WELCOME")[1][1:4]
+        except ConnectionResetError:
+            raise NotReceived(errno.ECONNRESET, "%s closed the connection: the server stops, or the keys are wrong"
+                              % self.endpoint) from None
 
     def close(self):
         if self.monitor and not self.socket.closed and self.process == os.getpid():
@@ -113,7 +120,7 @@ class Connection:
             if time.monotonic() >= end:
                 raise TimeoutError(errno.ETIMEDOUT, "no answer from %s. Does the server run, and are the permissions "
                                    "and keys right?" % self.endpoint)
-            if self.monitor:
+            if self.server:
                 self.send("PING", 0)
 
     def receive(self, *tags):
