@@ -112,10 +112,14 @@ expect_prior(struct backup *self, struct view path, const struct item *item,
         expected->kind = EXPECT_ANYTHING;
     else if (!item->path && view_is(path_parent(path), PRIOR_DIRECTORY))
         self->expiry.is_due = self->expiry.may_have_unlisted = true;
-    if (!item->copy.exists || skips_object_version(self, item) ||
-        is_held_by_job(self, item->path) || !expiry_is_needed_by_row(&self->manifest, item))
+    if (!item->copy.exists || skips_object_version(self, item) || is_held_by_job(self, item->path))
         return;
-    expected->kind = EXPECT_VERSION;
+    if (expiry_is_needed_by_row(&self->manifest, item))
+        expected->kind = EXPECT_VERSION;
+    else if (is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&item->copy))
+        expected->kind = EXPECT_ANYTHING; /* an audit counts plain content until its removal */
+    else
+        return;
     expected->content = item->copy.stored;
     expected->may_be_longer = item->copy.chain > 0;
     snprintf(expected->origin, sizeof expected->origin, "%.*s", VIEW(item->row.origin));
