@@ -322,10 +322,20 @@ on_reload(void *arg, struct envelope *envelope)
     const struct message_reload *m = &envelope_message(envelope)->reload;
     struct router *self = arg;
     struct request *r = request_new(self, envelope, m->id);
+    struct report report;
 
-    if (r)
-        host_post(self->host, "supervisor",
-            &(struct message){ .tag = RELOAD, .reload = { r->number, m->keeps_coverage } }, NULL);
+    if (!r)
+        return;
+    if (m->restarts && (!sender_is_owner(envelope) || sender_may_be_gateway(envelope))) {
+        report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "only root and the server's user may restart the server, and plain TCP shows no user. "
+            "Run the command with sudo, or stop the server first");
+        request_answer(r, REFUSED, &report);
+        return;
+    }
+    host_post(self->host, "supervisor",
+        &(struct message){ .tag = RELOAD, .reload = { r->number, m->keeps_coverage, m->restarts } },
+        NULL);
 }
 
 void

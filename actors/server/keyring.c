@@ -107,9 +107,11 @@ keyring_rotate(const struct conf *conf, struct report *report)
 
     if (outcome == DONE)
         printf("There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
-               "Restart the server, and run `knarr plan --apply --wait`: then no file needs the "
-               "old one any more, as `knarr key audit` tells.\n",
-            name);
+               "To give all files the new key, %s.\n",
+            name,
+            conf->cluster.name
+                ? "copy the key files, restart all nodes, and run `knarr plan --apply --wait`"
+                : "run `knarr encrypt`");
     free(name);
     return outcome;
 }

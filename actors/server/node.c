@@ -14,7 +14,6 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/lease.h"
-#include "base/system/program.h"
 #include "base/system/thread.h"
 
 #include <errno.h>
@@ -123,20 +122,11 @@ node_stop_link(struct server *s)
     wakeup_free(&s->node.stop);
 }
 
-/*
- * Execute knarrd again, in the next role. After an upgrade of the package, the new program starts.
- */
 void
-node_change_role(struct server *s)
+node_pass_role(const struct server *s)
 {
-    char *program = program_beside("knarrd");
     char role[48];
 
     snprintf(role, sizeof role, "%" PRIu64 " %d", s->node.role.lease, s->node.role.forced);
     setenv(ELECTED, role, 1);
-    fflush(NULL);
-    execl(program, program, "--config", s->conf->file, "--node", s->node.name, NULL);
-    LOG(ERROR, "no_restart", "program=%s reason=%s", log_quote(program),
-        log_quote(strerror(errno)));
-    _exit(EXIT_FAILURE);
 }

@@ -32,7 +32,7 @@ end(struct server *s, const struct report *refused)
     s->reload_report = (struct reload_report){ 0 };
     s->accepted.name[0] = '\0';
     s->request = 0;
-    s->keeps_coverage = false;
+    s->keeps_coverage = s->may_restart = false;
 }
 
 static void
@@ -76,12 +76,28 @@ prepare(struct server *s, const struct conf *next, struct report *report)
     return outcome;
 }
 
+/* End a reload that needs a restart. The next process reads the configuration again. */
+static void
+end_for_restart(struct server *s, struct conf *take_next)
+{
+    struct report report;
+    const bool is_refused = s->may_restart && restart_check(s, take_next, &report) != DONE;
+
+    s->is_restarting = s->is_stopping = s->may_restart && !is_refused;
+    conf_free(&take_next);
+    end(s, is_refused ? &report : NULL);
+}
+
 static void
 begin(struct server *s)
 {
-    struct conf *next = reload_report_read(&s->reload_report, s->conf, s->named);
+    struct conf *next = reload_report_read(&s->reload_report, s->conf, s->options.named);
     struct report report;
 
+    if (s->reload_report.needs_restart) {
+        end_for_restart(s, next);
+        return;
+    }
     s->conf->next = next;
     s->accepted.is_removal = next && s->accepted.is_forced &&
         conf_find_backup(s->conf, s->accepted.name) && !conf_find_backup(next, s->accepted.name);
@@ -103,6 +119,7 @@ take_request(struct server *s)
 
     s->request = m->tag == RELOAD ? m->reload.id : m->accept.id;
     s->keeps_coverage = m->tag == RELOAD && m->reload.keeps_coverage;
+    s->may_restart = m->tag == RELOAD && m->reload.restarts;
     if (m->tag == ACCEPT) {
         s->accepted = (struct acceptance){ .is_forced = m->accept.forced, .is_served = true };
         snprintf(s->accepted.name, sizeof s->accepted.name, "%.*s", VIEW(m->accept.backup));
@@ -114,7 +131,7 @@ take_request(struct server *s)
 void
 reload_work(struct server *s)
 {
-    while (!s->conf->next && (s->wants_reload || s->request_count > 0)) {
+    while (!s->conf->next && !s->is_stopping && (s->wants_reload || s->request_count > 0)) {
         s->wants_reload = false;
         if (s->request_count > 0)
             take_request(s);
@@ -134,7 +151,8 @@ on_reconfigured(struct server *s, const struct message_reconfigured *m, struct r
     }
     if (replication_follow(s, report) != DONE)
         return REFUSED;
-    gateways_replace(s->gateways, s->conf); /* before the answer */
+    if (!s->options.is_private)
+        gateways_replace(s->gateways, s->conf); /* before the answer */
     end(s, NULL);
     log_setup((enum log_level) s->conf->log_level, s->conf->log_json);
     return DONE;

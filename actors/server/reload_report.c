@@ -83,8 +83,7 @@ reload_report_read(struct reload_report *reload_report, const struct conf *old, 
     conf_take_role(next, old->cluster.role, old->cluster.own);
     conf_compare(old, next, &changes);
     add_changes(reload_report, &changes);
-    if (conf_changes_need_restart(&changes))
-        conf_free(&next);
+    reload_report->needs_restart = conf_changes_need_restart(&changes);
     conf_changes_free(&changes);
     return next;
 }

@@ -13,9 +13,10 @@ struct reload_report { /* RELOAD_ITEM messages, one after the other */
     char *at;
     size_t used, capacity;
     uint64_t count;
+    bool needs_restart;
 };
 
-/* Read the new configuration. NULL unless a server with `old` can use it without a restart. */
+/* Read the new configuration. NULL: the configuration is wrong. */
 struct conf *reload_report_read(struct reload_report *, const struct conf *old, const char *named);
 
 /*

@@ -126,6 +126,8 @@ reap(struct server *s)
     while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
         gateways_reap(s->gateways, ended, status);
         watchers_reap(s, ended, status);
+        if (ended == s->options.helper)
+            s->options.helper = 0;
     }
 }
 
@@ -176,6 +178,14 @@ log_health(const struct conf *conf)
     health_fini(&health);
 }
 
+/* Start missing gateways and watchers. Returns the longest time until the next call; -1: no limit. */
+static int
+supervise_children(struct server *s)
+{
+    return s->options.is_private ? -1
+                                 : watchers_supervise(s, gateways_supervise(s->gateways, s->conf));
+}
+
 static enum outcome
 run(struct server *s, struct report *report)
 {
@@ -192,8 +202,9 @@ run(struct server *s, struct report *report)
         struct envelope *envelope = NULL;
 
         reload_work(s);
-        outcome = server_receive(s, watchers_supervise(s, gateways_supervise(s->gateways, s->conf)),
-            &envelope, report);
+        if (s->is_stopping)
+            break;
+        outcome = server_receive(s, supervise_children(s), &envelope, report);
         if (envelope && envelope_message(envelope)->tag == DRILL)
             server_drill(s, envelope_message(envelope));
         else if (envelope)
@@ -356,13 +367,13 @@ stop(struct server *s)
  * owns their strings.
  */
 static struct server *
-server_new(struct conf *conf, const char *named)
+server_new(struct conf *conf, struct serve_options options)
 {
     struct server *s = memory_new(sizeof *s);
     struct backend_args primary;
 
     s->conf = conf;
-    s->named = named;
+    s->options = options;
     backend_args_of(conf, &conf->primary, &primary);
     backend_args_copy(&s->primary, &primary);
     s->primary_kind = backend_kind_of(conf, &conf->primary);
@@ -425,7 +436,7 @@ server_forbid_dumps(void)
 }
 
 enum outcome
-serve(struct conf **conf, const char *named, const char *node, struct report *report)
+serve(struct conf **conf, struct serve_options options, struct report *report)
 {
     enum outcome outcome = server_check_descriptors(*conf, report);
     struct server *s;
@@ -440,17 +451,19 @@ serve(struct conf **conf, const char *named, const char *node, struct report *re
     /* With a heap for each thread, each heap would keep its own peak. */
     mallopt(M_ARENA_MAX, 1);
     signals = open_signals();
-    s = server_new(*conf, named);
+    s = server_new(*conf, options);
     s->signals = signals;
-    outcome = node_take_role(s, node, report);
+    outcome = node_take_role(s, options.node, report);
     if (outcome == DONE)
         outcome = start(s, report);
     if (outcome == DONE)
         outcome = run(s, report);
     stop(s);
-    if (s->node.has_next_role && !s->is_ending) {
+    if (s->node.has_next_role)
+        node_pass_role(s);
+    if ((s->node.has_next_role || s->is_restarting) && !s->is_ending) {
         workers_close(&s->workers);
-        node_change_role(s);
+        restart_execute(s);
     }
     end_late(s, outcome);
     *conf = s->conf;

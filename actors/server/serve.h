@@ -11,12 +11,19 @@
 
 #include "conf/conf.h"
 
+#include <sys/types.h>
+
+struct serve_options {
+    const char *named, *node; /* the arguments of --config and --node; or NULL */
+    bool is_private;          /* serves one command: no gateways, watchers or notifications */
+    pid_t helper;             /* a child process that must end before a restart; or 0 */
+};
+
 /*
- * Run the server. DONE after a request to stop; else the report has the reason. `named` is the
- * argument of --config, and `node` of --node; or NULL. SIGHUP reads the configuration again and
- * replaces *conf.
+ * Run the server. DONE after a request to stop; else the report has the reason. SIGHUP reads the
+ * configuration again and replaces *conf.
  */
-enum outcome serve(struct conf **conf, const char *named, const char *node, struct report *);
+enum outcome serve(struct conf **conf, struct serve_options, struct report *);
 
 /* A restore or a drill, while no server runs. */
 struct restore_options {

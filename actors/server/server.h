@@ -7,6 +7,7 @@
  *     serve.c         the catalog, the reader, replication, encryption, policy, router
  *     replication.c   the journal, the verifier, and an actor for each backup
  *     reload.c        the change to the next configuration
+ *     restart.c       the change to the next process
  *     restore.c       restores and drills
  *     node.c          the role in a cluster
  *
@@ -20,10 +21,11 @@
 #include "actors/server/places/workers.h"
 #include "actors/server/places/workspace.h"
 #include "actors/server/reload_report.h"
+#include "actors/server/serve.h"
 
 struct server {
     struct conf *conf; /* in use; during a reload, with `next` */
-    const char *named; /* the argument of --config, or NULL */
+    struct serve_options options;
     struct workspace workspace;
     struct workers workers;
     struct known_places places;
@@ -38,9 +40,10 @@ struct server {
 
     struct inbox *inbox;
     int signals;
-    bool is_stopping;  /* after a signal, or for another role */
-    bool is_ending;    /* after a signal */
-    bool wants_reload; /* after SIGHUP */
+    bool is_stopping;   /* after a signal, or for the next process */
+    bool is_restarting; /* for other settings of the encryption */
+    bool is_ending;     /* after a signal */
+    bool wants_reload;  /* after SIGHUP */
 
     struct catalog *catalog;            /* the journal writes; the router and the reader read */
     struct actor *backups[BACKUPS_MAX]; /* by slot; NULL for a worker */
@@ -67,7 +70,7 @@ struct server {
     struct envelope **requests; /* RELOAD and ACCEPT that wait, the oldest first */
     size_t request_count;
     uint64_t request;                   /* the router's number for the reload in progress, or 0 */
-    bool keeps_coverage;                /* as in its RELOAD */
+    bool keeps_coverage, may_restart;   /* as in its RELOAD */
     struct reload_report reload_report; /* of that reload */
     struct acceptance accepted;         /* by that reload; or an empty name */
 };
@@ -98,7 +101,12 @@ enum outcome node_take_role(struct server *, const char *name,
     struct report *); /* before any actor */
 enum outcome node_start(struct server *, struct report *);
 void node_stop_link(struct server *);
-_Noreturn void node_change_role(struct server *); /* after the stop */
+void node_pass_role(const struct server *); /* to the next process */
+
+/* restart.c */
+/* REFUSED: `next` changes more than the encryption, or the next process could fail to start. */
+enum outcome restart_check(const struct server *, struct conf *next, struct report *);
+_Noreturn void restart_execute(const struct server *); /* after the stop */
 
 /* restore.c: pass a DRILL on. The first drill starts the actor. */
 void server_drill(struct server *, const struct message *);

@@ -3,6 +3,7 @@
 #include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
 #include "base/disk.h"
+#include "base/health/health.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -404,8 +405,8 @@ place_check_shape(const struct place *place, const struct backend_args *args, st
         return DONE;
     if (place->shape == SHAPE_MIXED)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%s: some of what is stored at %.200s is encrypted, and some is not", args->name,
-            args->place);
+            "%s: some of what is stored at %.200s is encrypted, and some is not%s", args->name,
+            args->place, wanted == SHAPE_PLAIN ? "" : ": " PLAIN_FILES_REMEDY);
     if (wanted == SHAPE_PLAIN)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s: what is stored at %.200s is encrypted, and the configuration says that it is not: "
@@ -418,7 +419,7 @@ enum outcome
 place_refuse_plain(const struct backend_args *args, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "%s: what is stored at %.200s is not encrypted, and the configuration says that it is: "
-        "begin with an empty place, or set \"legacy_plaintext\": \"allow\"",
+        "%s: what is stored at %.200s is not encrypted, and the configuration says that it "
+        "is: " PLAIN_FILES_REMEDY,
         args->name, args->place);
 }

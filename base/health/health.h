@@ -16,6 +16,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* Ends the reason why a place with plain files is refused. The command looks for this text. */
+#define PLAIN_FILES_REMEDY "run knarr encrypt"
+
 enum health_code {
 #define PROBLEM(NAME, ...) HEALTH_##NAME,
 #define NOTE PROBLEM

@@ -260,12 +260,9 @@ may_listen(const char *endpoint)
     return !is_closed;
 }
 
-/*
- * Return true if a server holds the lock of the workspace.  A member of the server's group cannot
- * open the lock, and so probes the socket.
- */
-static bool
-is_locked(const struct conf *conf)
+/* A member of the server's group cannot open the lock, and so probes the socket. */
+bool
+call_workspace_is_locked(const struct conf *conf)
 {
     char *path = memory_print("%s/.knarr/lock", conf->workspace);
     const int lock = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
@@ -282,7 +279,7 @@ bool
 call_has_server(void)
 {
     struct conf *conf = options.endpoint ? NULL : call_conf(false);
-    const bool is_served = options.endpoint || (conf && is_locked(conf));
+    const bool is_served = options.endpoint || (conf && call_workspace_is_locked(conf));
 
     conf_free(&conf);
     return is_served;
@@ -294,7 +291,7 @@ call_explain_workspace(void)
     struct conf *conf = call_conf(false);
 
     if (conf && conf->is_relative && strcmp(options.endpoint, conf->endpoint) == 0 &&
-        !is_locked(conf))
+        !call_workspace_is_locked(conf))
         call_notice(
             "the workspace in %s is relative, and means %s in this working directory. If the "
             "server runs in another directory, go there, or make storage.workspace absolute",

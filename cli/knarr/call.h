@@ -64,6 +64,7 @@ bool call_connect_for(struct call *, const char *path, char uri[URI_BYTES_MAX + 
  * connect.
  */
 bool call_has_server(void);
+bool call_workspace_is_locked(const struct conf *); /* by a server */
 
 /* Print the mistake in the arguments, and the usage. */
 enum exit_code call_usage(const struct call *, const char *format, ...)

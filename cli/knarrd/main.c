@@ -31,6 +31,7 @@
 #include "base/fault/fault.h"
 #include "base/log.h"
 #include "base/names/moment.h"
+#include "base/system/program.h"
 #include "cli/knarr/output/restored.h"
 #include "cli/knarrd/cluster_command.h"
 #include "cli/knarrd/doctor/doctor.h"
@@ -53,6 +54,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -107,9 +109,25 @@ load(const char *named, struct conf **conf, bool needs_keys)
 static int
 do_serve(struct run *run)
 {
-    state_start_saving(run->conf);
-    return finish(serve(&run->conf, run->options->config, run->options->node, &run->report),
-        &run->report);
+    const struct serve_options options = { run->options->config, run->options->node,
+        .helper = state_start_saving(run->conf) };
+
+    return finish(serve(&run->conf, options, &run->report), &run->report);
+}
+
+/* Run `key serve PID`: the private server of `knarr encrypt`, which ends with that process. */
+static int
+do_key_serve(struct run *run)
+{
+    const struct serve_options options = { run->options->config, .is_private = true };
+
+    if (owner_become(run->conf, true, &run->report) != DONE)
+        return finish(REFUSED, &run->report);
+    if (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != strtol(run->arguments[0], NULL, 10) ||
+        dup2(PROGRAM_SOCKET, STDOUT_FILENO) < 0)
+        return SHOW_USAGE;
+    log_setup(LEVEL_WARN, run->conf->log_json);
+    return finish(serve(&run->conf, options, &run->report), &run->report);
 }
 
 /*
@@ -370,6 +388,8 @@ static const struct command {
     { "backup", "rename", 2, 2, do_rename, OWNER, backup_usage },
     { "key", "init", 0, 0, do_key_init, OWNER, key_usage },
     { "key", "rotate", 0, 0, do_key_rotate, OWNER, key_usage },
+    { "key", "serve", 1, 1, do_key_serve, OWNER_OR_ROOT,
+        key_usage }, /* only for the program knarr */
     { "plan", NULL, 1, 1, do_plan, OWNER_OR_ROOT, "NEW.conf [--json]" },
     { "restore", NULL, 0, 1, do_restore, OWNER_OR_ROOT,
         "[NAME] [--whole | --unlisted] [--at TIME [--path PATH] [--overwrite]] [--unverified] "

@@ -23,8 +23,9 @@ struct scan_observer {
 enum knarr_outcome operate_scan(struct knarr *, enum scan_step, struct scan_observer,
     struct knarr_result *);
 
-/* Like knarr_reload(). `keeps_coverage` is as in the message RELOAD. */
-enum knarr_outcome operate_reload(struct knarr *, bool keeps_coverage,
+/* Like knarr_reload(), with a flag of the message RELOAD. */
+enum reload_mode { RELOAD_PLAIN, RELOAD_KEEPS_COVERAGE, RELOAD_RESTARTS };
+enum knarr_outcome operate_reload(struct knarr *, enum reload_mode,
     bool (*found)(void *context, const struct knarr_reload_item *), void *context,
     struct knarr_result *);
 

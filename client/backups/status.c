@@ -309,14 +309,16 @@ on_reload_item(void *context, const struct message *message, struct texts *texts
 }
 
 enum knarr_outcome
-operate_reload(struct knarr *session, bool keeps_coverage,
+operate_reload(struct knarr *session, enum reload_mode mode,
     bool (*found)(void *context, const struct knarr_reload_item *), void *context,
     struct knarr_result *result)
 {
     struct reload_observer reload_observer = { found, context };
     struct pages pages = {
         .session = session,
-        .request = { .tag = RELOAD, .reload.keeps_coverage = keeps_coverage },
+        .request = { .tag = RELOAD,
+            .reload = { .keeps_coverage = mode == RELOAD_KEEPS_COVERAGE,
+                .restarts = mode == RELOAD_RESTARTS } },
         .each = on_reload_item,
         .context = &reload_observer,
     };
@@ -328,7 +330,7 @@ enum knarr_outcome
 knarr_reload(struct knarr *session, bool (*found)(void *context, const struct knarr_reload_item *),
     void *context, struct knarr_result *result)
 {
-    return operate_reload(session, false, found, context, result);
+    return operate_reload(session, RELOAD_PLAIN, found, context, result);
 }
 
 enum knarr_outcome

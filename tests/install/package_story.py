@@ -67,10 +67,9 @@ accept watched; sudo folder remove photos; sync wait
 WITHOUT_SERVER = """
 sudo export; sudo doctor; sudo drill; sudo restore; sudo promote disk; sudo accept disk; sudo backup accept disk
 sudo config set backup.disk.name usb; sudo backup rename disk usb
-sudo config set encryption.enabled true knarr.legacy_plaintext allow; sudo key rotate
 """
-WITH_KEY = "write e --content secret --wait; cat e; key audit; doctor; drill"
-REFUSED = {"init --dir own": "the service has the configuration", "cluster": "cluster", "key init": "sudo",
+WITH_KEY = "sudo encrypt; sudo key rotate; write e --content secret --wait; cat e; key audit; doctor; drill"
+REFUSED = {"init --dir own": "the service has the configuration", "cluster": "cluster", "key init": "with sudo",
            "folder watch photos": "is no watched folder"}
 
 

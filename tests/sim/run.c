@@ -153,7 +153,7 @@ run_server(void)
     if (world->is_openviking_next)
         openviking_run(conf);
     world_record("m %" PRIu64 " start\n", sim_now_ns());
-    outcome = serve(&conf, "/d0/ov.conf", NULL, &report);
+    outcome = serve(&conf, (struct serve_options){ .named = "/d0/ov.conf" }, &report);
     conf_free(&conf);
     sim_trace("the server ended: %s", outcome == DONE ? "on request" : report.text);
     if (outcome != DONE && !may_lose_primary())

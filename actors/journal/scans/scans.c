@@ -348,9 +348,10 @@ count_key(struct journal *self, unsigned place, const char *path, const struct m
     root = file_header_root(self->conf->keys, owner, m->header);
     if (root == KEY_UNKNOWN && is_plain) /* plain content may begin like a header */
         root = KEY_NONE;
-    scan->has_other_keys |= root != 0 && root != KEY_NONE;
+    scan->has_other_keys |= root == KEY_NONE ? !is_version && !is_plain : root != 0;
     if (scan->running == ASKED_SCAN) {
         scan->asked.keys[root]++;
+        scan->asked.plain_files += !is_version && !is_plain && root == KEY_NONE;
         scan->asked.plain_versions += is_version && !is_plain && root == KEY_NONE;
     }
     return root != KEY_UNKNOWN;

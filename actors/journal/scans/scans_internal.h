@@ -25,7 +25,7 @@ struct scanning {
     struct asked_scan {
         bool is_open, is_bucket;
         uint64_t files, bytes, keys[KEY_COUNTS];
-        uint64_t plain_versions; /* in an encrypted place */
+        uint64_t plain_files, plain_versions; /* in an encrypted place */
         struct report unseen;
     } asked;
 };

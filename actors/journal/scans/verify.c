@@ -76,16 +76,23 @@ is_busy(struct journal *self, unsigned place)
         (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS);
 }
 
-/* Count the other disks of a backup that may need a retired key. Only a key audit asks. */
+/* Count the other disks of a backup that may be plain, or need a retired key. Only an audit asks. */
 static struct unaudited_disks
 unaudited_disks(struct journal *self, unsigned place)
 {
     const bool is_audit = self->scans->verifying.depth == SCAN_KEYS && self->conf->keys;
     const bool is_encrypted_backup = place > 0 && self->conf->backups[place - 1].is_encrypted;
 
-    if (!is_audit || !is_encrypted_backup || !root_keys_have_retired(self->conf->keys))
+    if (!is_audit || !is_encrypted_backup ||
+        !(self->conf->allows_plain || root_keys_have_retired(self->conf->keys)))
         return (struct unaudited_disks){ 0, 0 };
     return feed_unaudited_disks(self, place - 1, root_keys_set_id(self->conf->keys));
+}
+
+static const char *
+old_form(const struct journal *self)
+{
+    return root_keys_have_retired(self->conf->keys) ? "need a retired key" : "be unencrypted";
 }
 
 /* Say why the scan is incomplete. An archived file may be damaged, or may need a retired key. */
@@ -102,8 +109,8 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
             archived == 1 ? "" : "s", health_kinds[HEALTH_FILES_ARCHIVED].remedy);
     if (!unseen->text[0] && unaudited_disks(self, place).recent > 0)
         report_set(unseen, REFUSED, CAUSE_NONE,
-            "another disk of this backup is away, and may need a retired key; "
-            "run the audit with that disk, too");
+            "another disk of this backup is away, and may %s; run the command with that disk, too",
+            old_form(self));
     if (place == 0 || unseen->text[0])
         return;
     backlog = feed_backlog(self, place - 1);
@@ -180,7 +187,8 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
         describe_unseen(self, place, &unseen);
     describe_plain_versions(self, place, &advice);
     if (!skipped && unaudited_disks(self, place).old > 0)
-        skipped = "a disk that left over 90 days ago; that disk may need a retired key";
+        skipped = "a disk that left over 90 days ago; that disk may need a retired key, or be "
+                  "unencrypted";
     if (asked->is_bucket && !skipped && self->scans->verifying.depth >= SCAN_KEYS &&
         self->conf->keys)
         skipped = "noncurrent objects that the manifest lacks; they may be unencrypted, or need a "
@@ -188,7 +196,7 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
     message_append(&(struct message){ .tag = VERIFIED,
                        .verified = { view_of(place_name(self, place)), !is_over, asked->files,
                            asked->bytes, view_of(skipped ? skipped : ""), view_of(unseen.text),
-                           view_of(findings), view_of(advice.text) } },
+                           view_of(findings), view_of(advice.text), asked->plain_files } },
         packed);
     free(findings);
     return 1 + pack_keys(self, asked, packed);

@@ -479,6 +479,16 @@ check_encryption(struct startup *self, struct report *report)
 }
 
 enum outcome
+primary_check_encryption(const struct conf *conf, struct report *report)
+{
+    struct startup self = { .conf = conf };
+    const enum outcome outcome =
+        place_inspect_timed(conf, &conf->primary, PRIMARY_TIMEOUT_MS, &self.place, report);
+
+    return outcome == DONE ? check_encryption(&self, report) : outcome;
+}
+
+enum outcome
 primary_check(const struct conf *conf, struct workspace *workspace, struct report *report)
 {
     struct startup self = { .conf = conf, .workspace = workspace };

@@ -34,6 +34,8 @@ enum outcome primary_begin(const struct conf *, struct workspace *, struct marke
 
 /* Decide like primary_begin(), but change nothing. The workspace need not exist. */
 enum outcome primary_check(const struct conf *, struct workspace *, struct report *);
+/* Only compare the encryption of the files with the configuration. A server may be running. */
+enum outcome primary_check_encryption(const struct conf *, struct report *);
 
 /* "HOST:WORKSPACE", in one line: the name of this server in messages of other servers. */
 void primary_print_user(const struct conf *, char used_by[MARKER_USER_BYTES]);

@@ -11,6 +11,7 @@
 #include "cli/knarr/commands/restore.h"
 #include "cli/knarr/commands/verify.h"
 #include "cli/knarr/config/config.h"
+#include "cli/knarr/encrypt/encrypt.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
@@ -391,9 +392,11 @@ const struct command server_commands[] = {
         no_options, 0, -1, exec_server },
     { "backup accept", "NAME [--force]", "The same as accept, without a running server.",
         no_options, 0, -1, exec_server },
+    { "encrypt", "", "Turn encryption on, and encrypt the existing files on all places.",
+        encrypt_options, 0, 0, run_encrypt },
     { "key init", "", "Create the root key for encryption.", no_options, 0, -1, exec_server },
-    { "key rotate", "", "Replace the root key; the old key still decrypts.", no_options, 0, -1,
-        exec_server },
+    { "key rotate", "", "Replace the root key; a running server gives all files the new key.",
+        no_options, 0, 0, run_key_rotate },
     { "key audit", "", "Count the files of each root key.", json_option, 0, 0, run_key_audit },
     { "keygen", "FILE", "Make a pair of keys for encrypted connections: FILE and FILE_secret.",
         no_options, 1, 1, run_keygen },

@@ -325,17 +325,33 @@ verify_places(struct call *call, enum verify_work scan, enum verify_work remedy,
     return is_well ? check_exists(&self, uri) : EXIT_FAILED;
 }
 
-void
-verify_silently(struct call *call)
+static bool
+scan_silently(struct call *call, enum verify_work scan, struct bytes *answer)
 {
     struct verify self = { call, .asked = { .run = clock_wall_ns() } };
     struct knarr_result result;
+    const bool is_done = await_work(&self, scan);
 
-    if (await_work(&self, VERIFY_ENTRIES)) {
+    if (is_done) {
+        if (answer)
+            bytes_add(answer, bytes_view(&self.answer));
         ask(&self, VERIFY_END, &result);
         knarr_result_clear(&result);
     }
     bytes_free(&self.answer);
+    return is_done;
+}
+
+bool
+verify_keys(struct call *call, struct bytes *answer)
+{
+    return scan_silently(call, VERIFY_KEYS, answer);
+}
+
+void
+verify_silently(struct call *call)
+{
+    scan_silently(call, VERIFY_ENTRIES, NULL);
 }
 
 enum exit_code

@@ -122,6 +122,19 @@ save(struct revision *self, const char *text)
     return is_saved;
 }
 
+bool
+revision_save(struct revision *self)
+{
+    return revision_check(self) && save(self, self->text);
+}
+
+void
+revision_undo(struct revision *self)
+{
+    if (save(self, self->old))
+        call_notice("%s is as before", self->conf->file);
+}
+
 static bool
 on_reload_item(void *context, const struct knarr_reload_item *item)
 {
@@ -160,7 +173,8 @@ reload(struct revision *self)
 {
     struct knarr_result result;
 
-    operate_reload(self->server.knarr, !self->is_forced, on_reload_item, self, &result);
+    operate_reload(self->server.knarr, self->is_forced ? RELOAD_PLAIN : RELOAD_KEEPS_COVERAGE,
+        on_reload_item, self, &result);
     if (self->lost && strcmp(result.cause, cause_name(CAUSE_CONFLICT)) == 0) {
         knarr_result_clear(&result);
         knarr_accept(self->server.knarr, self->lost, true, &result);
@@ -171,8 +185,8 @@ reload(struct revision *self)
     if (self->code == EXIT_DONE && !self->has_changed_setting && changes_a_setting(self))
         call_notice("warning: the server saw no change. Does the server use another file than %s?",
             self->conf->file);
-    if (self->code != EXIT_DONE && save(self, self->old))
-        call_notice("%s is as before", self->conf->file);
+    if (self->code != EXIT_DONE)
+        revision_undo(self);
 }
 
 static bool
@@ -187,7 +201,7 @@ is_readable_by_all(const struct revision *self)
 bool
 revision_apply(struct revision *self)
 {
-    if (revision_check(self) && save(self, self->text) && self->server.knarr)
+    if (revision_save(self) && self->server.knarr)
         reload(self);
     if (self->code != EXIT_DONE)
         return false;

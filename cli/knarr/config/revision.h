@@ -44,6 +44,9 @@ void revision_set(struct revision *, const char *key, json_t *take_value);
 void revision_ask(struct revision *, const char *key, const char *question);
 bool revision_check(struct revision *);
 bool revision_apply(struct revision *); /* checks, too */
+/* For a caller that restarts the server: check and replace the file; put the old text back. */
+bool revision_save(struct revision *);
+void revision_undo(struct revision *);
 enum exit_code revision_end(struct revision *);
 
 #endif

@@ -493,7 +493,7 @@ keep_saving(const struct conf *conf)
     }
 }
 
-void
+pid_t
 state_start_saving(const struct conf *conf)
 {
     const pid_t server = getpid(), child = conf->openviking_workspace ? fork() : server;
@@ -501,7 +501,7 @@ state_start_saving(const struct conf *conf)
     if (child < 0)
         LOG(WARN, "openviking_state_unsaved", "reason=%s", log_quote(strerror(errno)));
     if (child != 0)
-        return;
+        return child < 0 || child == server ? 0 : child;
     signal(SIGHUP, SIG_IGN);
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != server)
         _exit(1);

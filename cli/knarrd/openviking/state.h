@@ -33,7 +33,10 @@ bool state_save(struct knarr *, const char *workspace, struct report *);
 /* Set the present state aside, and mark the workspace at the end. */
 bool state_restore(struct knarr *, const char *workspace, struct report *);
 
-/* Fork a process that saves `openviking_workspace` until the server ends. Call before threads. */
-void state_start_saving(const struct conf *);
+/*
+ * Fork a process that saves `openviking_workspace` until the server ends. Call before threads. Returns
+ * the pid, or 0.
+ */
+pid_t state_start_saving(const struct conf *);
 
 #endif

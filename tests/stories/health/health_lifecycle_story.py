@@ -195,7 +195,7 @@ def new_key(site, archive):
     site.start()
     fill(site, "cold")
     archive.take(FILES)
-    site.knarr("key", "rotate")
+    site.knarr("key", "rotate", name="knarrd")
     site.stop()
     site.start()
     site.knarr("plan", "--apply")

@@ -233,7 +233,7 @@ def apply_plan(life):
 def new_key(life):
     """Turns encryption on, or rotates the root key."""
     if life.model.is_encrypted:
-        life.real.knarr("key", "rotate")
+        life.real.site.knarr("key", "rotate", name="knarrd")
         restart(life)
     else:
         life.real.stop()

@@ -193,7 +193,7 @@ def from_plain(site):
     site.in_sync()
     same(site.stop(), 0)
     configure(site, backup("sealed", site.path("sealed")))
-    start_is_refused(site, "is not encrypted, and the configuration says that it is", "legacy_plaintext")
+    start_is_refused(site, "is not encrypted, and the configuration says that it is", "run knarr encrypt")
     os.unlink(site.path("data/viking/backend_meta.json"))
     for _ in range(2):  # without backend_meta.json, each start inspects the files
         start_is_refused(site, "is not encrypted, and the configuration says that it is")

@@ -1,0 +1,109 @@
+/*
+ * restart - the server stops, and executes knarrd again: for another role in a cluster, or for other
+ * settings of the encryption.
+ *
+ * The pid stays, so a service manager or a shell notices nothing, and clients wait for the next
+ * process. But nothing starts a server again that fails here. So a client may change only the
+ * encryption in this way, and the old process first makes the checks of the next start.
+ */
+#include "actors/server/server.h"
+
+#include "actors/encryption/root_keys.h"
+#include "actors/server/keyring.h"
+#include "actors/server/places/primary.h"
+#include "base/log.h"
+#include "base/system/program.h"
+#include "conf/changes.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+static bool
+concerns_encryption(const char *setting)
+{
+    return view_begins(view_of(setting), "encryption.") ||
+        strstr(setting, "].encryption.enabled") || strstr(setting, ".legacy_plaintext");
+}
+
+static enum outcome
+check_changes(const struct conf *old, const struct conf *next, struct report *report)
+{
+    enum outcome outcome = DONE;
+    struct conf_changes changes;
+
+    conf_compare(old, next, &changes);
+    for (size_t i = 0; i < changes.count && outcome == DONE; i++)
+        if (!concerns_encryption(changes.at[i].path))
+            outcome = report_set(report, REFUSED, CAUSE_CONFIG,
+                "ov.conf has another change, which the server does not use yet: %.200s. First %s",
+                changes.at[i].path,
+                changes.at[i].needs_restart ? "restart the server" : "run knarr reload");
+    conf_changes_free(&changes);
+    return outcome;
+}
+
+/* Check the keys. A key file is made by the command, because /etc may be read-only for the server. */
+static enum outcome
+check_keys(const struct conf *old, struct conf *next, struct report *report)
+{
+    if (!next->encrypts)
+        return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s does not turn encryption on",
+            next->file);
+    if (next->key_provider == KEY_VAULT && keyring_open(next, report) != DONE)
+        return REFUSED;
+    if (!next->keys)
+        return report_set(report, REFUSED, CAUSE_CONFIG, "the server finds no root key in %.200s",
+            next->key_file);
+    if (!root_keys_include(next->keys, old->key_id))
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "the root key that the server uses has been replaced: bring that key back");
+    return DONE;
+}
+
+static enum outcome
+check_program(struct report *report)
+{
+    char *program = program_beside("knarrd");
+    const enum outcome outcome = access(program, X_OK) == 0
+        ? DONE
+        : report_errno(report, errno, "the server cannot execute %.200s", program);
+
+    free(program);
+    return outcome;
+}
+
+enum outcome
+restart_check(const struct server *s, struct conf *next, struct report *report)
+{
+    if (s->options.is_private)
+        return report_set(report, REFUSED, CAUSE_BUSY, "another knarr encrypt is running");
+    if (s->conf->cluster.name)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "a node of a cluster cannot restart itself");
+    if (!place_is_persistent(&s->conf->primary))
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "the primary is in memory, and a restart would lose its files");
+    if (check_changes(s->conf, next, report) != DONE || check_keys(s->conf, next, report) != DONE ||
+        check_program(report) != DONE)
+        return REFUSED;
+    return primary_check_encryption(next, report);
+}
+
+/* After an upgrade of the package, the new program starts. */
+void
+restart_execute(const struct server *s)
+{
+    char *program = program_beside("knarrd");
+
+    if (s->options.helper > 0)
+        kill(s->options.helper, SIGKILL);
+    signal(SIGPIPE, SIG_IGN); /* the reader of the first "ready" may have gone */
+    fflush(NULL);
+    execl(program, program, "--config", s->conf->file, *s->node.name ? "--node" : NULL,
+        s->node.name, NULL);
+    LOG(ERROR, "no_restart", "program=%s reason=%s", log_quote(program),
+        log_quote(strerror(errno)));
+    _exit(EXIT_FAILURE);
+}

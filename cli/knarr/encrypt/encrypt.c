@@ -1,0 +1,194 @@
+#include "cli/knarr/encrypt/encrypt.h"
+
+#include "cli/knarr/config/revision.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/text.h"
+
+#include <stdlib.h>
+
+#define KEY_LEGACY KEY_KNARR ".legacy_plaintext"
+
+static int is_forced;
+
+const struct poptOption encrypt_options[] = {
+    { "force", 0, POPT_ARG_NONE, &is_forced, 0,
+        "finish without a backup that is away; the server refuses it until the next knarr encrypt",
+        NULL },
+    POPT_TABLEEND,
+};
+
+/* Make a missing key file for a running server, which may be unable to write the key's directory. */
+static bool
+provide_key(const struct conversion *self, const struct conf *next)
+{
+    return next->keys || next->key_provider != KEY_LOCAL || self->is_stopped ||
+        conversion_run_key_command(self, "init");
+}
+
+/* Turn encryption on in ov.conf, and restart. After a refusal, ov.conf is as before. */
+static bool
+change_settings(struct conversion *self, bool allows_plain)
+{
+    enum restart_result restart = RESTART_REFUSED;
+    struct revision revision;
+
+    if (revision_begin(&revision) && !revision.conf->encrypts)
+        revision_edit(&revision, "encryption.enabled", "true");
+    if (revision.code == EXIT_DONE && revision.conf->allows_plain != allows_plain)
+        revision_edit(&revision, KEY_LEGACY, allows_plain ? "\"allow\"" : "\"refuse\"");
+    if (revision_check(&revision) && provide_key(self, revision.conf) && revision_save(&revision)) {
+        restart = conversion_restart(self, false);
+        if (restart == RESTART_REFUSED)
+            revision_undo(&revision);
+    }
+    if (restart == RESTART_DONE) {
+        conf_free(&self->conf);
+        self->conf = conf_hold(revision.conf);
+    }
+    revision_end(&revision);
+    return restart == RESTART_DONE;
+}
+
+static void
+print_key(const struct conf *conf, const char *which)
+{
+    if (conf->key_provider == KEY_LOCAL)
+        text_line(stdout, "The %s is in %s. Without this key, the files are lost.", which,
+            conf->key_file);
+    else
+        printf("The %s is in Vault. Without Vault's storage, the files are lost.\n", which);
+    puts(conf->key_provider == KEY_LOCAL
+            ? "Keep a copy on another machine, and verify the copy: knarr drill --key COPY"
+            : "Keep a copy of that storage on another machine.");
+    fflush(stdout);
+}
+
+static void
+print_places(const struct audit *audit)
+{
+    char *rest = audit->text;
+
+    for (const char *line; (line = strsep(&rest, "\n")) && *line;)
+        text_line(stdout, "%s", line);
+}
+
+static enum exit_code
+print_end(const struct conversion *self, bool is_complete)
+{
+    if (is_complete && !self->conf->allows_plain) {
+        puts("Done. The server accepts only encrypted files.");
+        return EXIT_DONE;
+    }
+    if (self->conf->allows_plain)
+        return call_failed("not finished: new files are encrypted, but the server still accepts "
+                           "plain files. Resume or attach each backup, or follow its advice above, "
+                           "and run knarr encrypt again. If a disk is gone for good, add --force");
+    call_notice("the server accepts only encrypted files, but some places are not finished. When "
+                "these places are back, run knarr encrypt again");
+    return is_forced ? EXIT_DONE : EXIT_FAILED;
+}
+
+/* Convert all files. If all places are then encrypted, stop accepting plain files. */
+static enum exit_code
+convert_and_finish(struct conversion *self)
+{
+    enum convert_result converted;
+    struct audit audit;
+    bool is_complete;
+
+    puts("Converting the existing files. After an interruption, run knarr encrypt to go on.");
+    fflush(stdout);
+    converted = conversion_convert(self);
+    if (converted == CONVERT_FAILED)
+        return call_failed("not finished; remove the cause, and run knarr encrypt again");
+    if (conversion_audit(self, &audit))
+        print_places(&audit);
+    free(audit.text);
+    is_complete = converted == CONVERT_DONE && audit.is_complete;
+    if (self->conf->allows_plain && (is_complete || is_forced) && !change_settings(self, false))
+        return call_failed("not finished; remove the cause, and run knarr encrypt again");
+    return print_end(self, is_complete);
+}
+
+/*
+ * Encrypt all files. If ov.conf has the final settings already, accept plain files again only if a
+ * place has such files: the settings may be edited by hand, or a plain disk may have come back.
+ */
+static enum exit_code
+encrypt_all(struct conversion *self)
+{
+    const bool is_final = self->conf->encrypts && !self->conf->allows_plain;
+    const enum restart_result restart = is_final ? conversion_restart(self, true) : RESTART_REFUSED;
+    struct audit audit = { .has_plain = true };
+    enum exit_code code = EXIT_FAILED;
+
+    if (restart == RESTART_FAILED || (restart == RESTART_DONE && !conversion_audit(self, &audit))) {
+        free(audit.text);
+        return EXIT_FAILED;
+    }
+    if (!audit.has_plain || change_settings(self, true)) {
+        puts("Encryption is on.");
+        print_key(self->conf, "root key");
+        if (audit.has_plain || audit.has_retired) {
+            code = convert_and_finish(self);
+        } else {
+            print_places(&audit);
+            code = print_end(self, audit.is_complete);
+        }
+    }
+    free(audit.text);
+    return code;
+}
+
+/* Return true if the command runs on the machine of a single server. Else print the reason. */
+static bool
+is_possible(const struct conf *conf)
+{
+    if (options.endpoint && strcmp(options.endpoint, conf->endpoint) != 0)
+        call_failed("run this command on the server's machine, without --endpoint");
+    else if (conf->cluster.name)
+        call_failed("knarr encrypt cannot change a cluster, because each node has its own ov.conf "
+                    "and key file. Encrypt the single server before you form the cluster");
+    else
+        return true;
+    return false;
+}
+
+enum exit_code
+run_encrypt(struct call *call)
+{
+    struct conversion self = { call, .conf = call_conf(true) };
+    enum exit_code code = self.conf ? EXIT_FAILED : EXIT_USAGE;
+
+    if (self.conf && is_possible(self.conf)) {
+        self.is_stopped = !call_has_server();
+        code = encrypt_all(&self);
+        conversion_stop_private_server(&self);
+    }
+    conf_free(&self.conf);
+    return code;
+}
+
+static enum exit_code
+rotate(struct conversion *self)
+{
+    if (!is_possible(self->conf) || !conversion_run_key_command(self, "rotate"))
+        return EXIT_FAILED;
+    print_key(self->conf, "new root key");
+    if (conversion_restart(self, false) != RESTART_DONE)
+        return call_failed("the files still have the old key; to go on, run knarr encrypt");
+    return convert_and_finish(self);
+}
+
+/* Without a running single server that encrypts, knarrd only makes the key, and names the next step. */
+enum exit_code
+run_key_rotate(struct call *call)
+{
+    struct conversion self = { call, .conf = call_conf(false) };
+    const bool converts =
+        self.conf && self.conf->encrypts && !self.conf->cluster.name && call_has_server();
+    const enum exit_code code = converts ? rotate(&self) : exec_server(call);
+
+    conf_free(&self.conf);
+    return code;
+}

@@ -1,0 +1,260 @@
+#!/usr/bin/python3
+"""One command turns encryption on, and one command changes the key."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+
+import paths  # noqa: F401
+import knarr
+from encryption_story import SECRET, finds_nothing
+from redirect_once_story import in_bucket
+from redirect_story import ROOT, await_released, extensions, rule
+from remote_story import FAR, Worker
+from s3_story import store
+from support import Site, backup, content_of, has, main, needs_root, replace, same, until
+from vault_server import VaultServer
+from versions_story import moment, swap_disks
+
+DONE = "Done. The server accepts only encrypted files."
+CONTENTS = {"a": SECRET, "d/large": SECRET * 3000}
+
+
+def settings(site):
+    conf = json.loads(content_of(site.conf))
+    return conf.get("encryption", {}).get("enabled", False), conf["storage"]["agfs"]["knarr"].get("legacy_plaintext")
+
+
+def fill(site):
+    site.start()
+    for name, content in CONTENTS.items():
+        site.write(ROOT + name, content)
+    site.in_sync()
+
+
+def is_encrypted(site, *backups):
+    site.in_sync()
+    same({name: site.knarr("read", ROOT + name) for name in CONTENTS}, CONTENTS)
+    finds_nothing(site, "data", *backups)
+    site.knarr("status", "--check")
+
+
+def children(server):
+    """Return the command lines of the running child processes."""
+    listed = subprocess.run(["ps", "-o", "stat=,args=", "--ppid", str(server.pid)], capture_output=True, text=True).stdout
+    return [line for line in listed.splitlines() if not line.startswith("Z")]
+
+
+def running(site):
+    site.configure([backup("b1", site.path("b1"), keep_days=30), backup("open", "$HOME/open", encryption={"enabled": False})])
+    site.write_conf("// a comment\n" + content_of(site.conf).decode())
+    fill(site)
+    site.write(ROOT + "gone", "old", "--wait")
+    before = moment(site)
+    site.knarr("rm", ROOT + "gone", "--wait")
+    has(site.knarr("encrypt"), site.path(".openviking/master.key"), "knarr drill --key COPY", "b1: all files are encrypted",
+        "b1: 1 kept version is not encrypted", "open: stays plain", DONE)
+    has(content_of(site.conf).decode(), "// a comment", "$HOME/open", '"legacy_plaintext": "refuse"')
+    same(site.servers[0].poll(), None)
+    is_encrypted(site, "b1")
+    same(site.knarr("cat", "gone", "--at", before), "old")
+    starts = site.logged().count("journal_read")
+    has(site.knarr("encrypt"), DONE)
+    same(site.logged().count("journal_read"), starts, "a second run restarts nothing")
+
+
+def paused(site):
+    site.configure()
+    fill(site)
+    site.knarr("sync", "pause", "b1")
+    has(site.knarr("encrypt", code=1), "primary: all files are encrypted", "b1: not finished: the backup is paused")
+    same(settings(site), (True, "allow"))
+    site.knarr("sync", "resume", "b1")
+    has(site.knarr("encrypt"), DONE)
+    is_encrypted(site, "b1")
+
+
+def stopped(site):
+    site.configure()
+    fill(site)
+    same(site.stop(), 0)
+    has(site.knarr("encrypt"), DONE)
+    same(settings(site), (True, "refuse"))
+    site.start()
+    is_encrypted(site, "b1")
+
+
+def no_failing_restart(site):
+    site.configure()
+    fill(site)
+    site.configure(knarr={"durability": "process"})
+    has(site.refused("encrypt"), "durability", "First restart the server", "is as before")
+    same(settings(site), (False, None))
+    site.configure()
+    replace(site.path("data/viking/default/resources/foreign"), "plain")
+    has(site.refused("encrypt", "--force"), "some is not", "not finished")
+    same(settings(site), (True, "allow"))
+    site.knarr("adopt")
+    has(site.knarr("encrypt"), DONE)
+
+
+def rotation(site):
+    site.configure()
+    has(site.knarr("encrypt"), DONE)  # the server has never run
+    fill(site)
+    has(site.knarr("key", "rotate"), "The new root key is in", DONE)
+    assert "retired" not in site.knarr("key", "audit")
+    is_encrypted(site, "b1")
+
+
+# ---- slow --------------------------------------------------------------------------------------
+
+
+def every_place(site, bucket, _):
+    os.mkdir(site.path("folder"))
+    replace(site.path("folder/watched"), SECRET)
+    site.configure([backup("b1", site.path("b1"), keep_days=30), store(bucket), FAR],
+                   agfs={"redirects": [rule(extensions("zip"), "store", "b1")]},
+                   knarr={"folders": [{"path": site.path("folder"), "uri": ROOT + "folder"}]})
+    Worker(site, backup=backup("far", site.path("far"), keep_days=0))
+    fill(site)
+    site.write(ROOT + "moved.zip", SECRET, "--wait")
+    await_released(site, "moved.zip")
+    has(site.knarr("encrypt"), "b1: 1 kept version is not encrypted", "store: all files are encrypted", "far: all files are encrypted", DONE)
+    site.knarr("prune", "b1", "--versions-before", moment(site), "--yes")
+    replace(site.path("folder/later"), SECRET)
+    is_encrypted(site, "b1", "far")
+    same([site.knarr("read", ROOT + name) for name in ("moved.zip", "folder/watched", "folder/later")], 3 * [SECRET])
+    assert "none" not in site.knarr("key", "audit")
+    site.knarr("drill", "--all")
+
+
+def clients_go_on(site, write):
+    site.configure()
+    fill(site)
+    command, names = site.start_client("encrypt"), []
+    while command.poll() is None:
+        names.append("new%d" % (len(names) % 20))
+        write(site, names[-1], SECRET)
+    has(command.stdout.read().decode(), DONE)
+    is_encrypted(site, "b1")
+    same({site.knarr("read", name) for name in set(names)}, {SECRET})
+
+
+def write_in_python(site, name, content):
+    with knarr.Client(site.endpoint()) as client, client.open(name, "wb") as file:
+        file.write(content.encode())
+
+
+def interrupted(site):
+    site.configure()
+    fill(site)
+    for starts in 2, 3:
+        command = site.start_client("encrypt")
+        until(lambda: site.logged().count("journal_read") >= starts, "the server has restarted")
+        command.send_signal(signal.SIGINT)
+        command.wait()
+        until(lambda: site.run("ping").returncode == 0, "the server answers")
+    site.stop(signal.SIGKILL)
+    site.start()
+    has(site.knarr("encrypt"), DONE)
+    is_encrypted(site, "b1")
+
+
+def edited_by_hand(site):
+    site.configure()
+    fill(site)
+    site.write_conf(json.dumps({**json.loads(content_of(site.conf)), "encryption": {"enabled": True}}))
+    has(site.knarr("encrypt"), DONE)
+    is_encrypted(site, "b1")
+
+
+def two_disks(site):
+    site.configure([backup("b", site.path("b"))])
+    fill(site)
+    os.mkdir(site.path("second"))
+    swap_disks(site, "first", "second")
+    site.knarr("accept", "b")
+    has(site.knarr("encrypt", code=1), "another disk of this backup is away, and may be unencrypted")
+    swap_disks(site, "second", "first")
+    has(site.knarr("encrypt"), DONE)
+    is_encrypted(site, "b", "second")
+
+
+def forced(site):
+    site.configure()
+    fill(site)
+    same(site.stop(), 0)
+    os.rename(site.path("b1"), site.path("drawer"))
+    site.start()
+    has(site.knarr("encrypt", code=1), "b1: not finished")
+    site.knarr("encrypt", "--force")
+    site.knarr("encrypt", code=1)
+    same(settings(site), (True, "refuse"))
+    os.rename(site.path("drawer"), site.path("b1"))
+    until(lambda: "run knarr encrypt" in site.status()["reason"], "the status names the command")
+    has(site.knarr("encrypt"), DONE)
+    is_encrypted(site, "b1")
+
+
+def other_users(site):
+    needs_root()
+    site.run_as_nobody()
+    site.configure()
+    fill(site)
+    site.knarr("encrypt")
+    for path in ".", ".openviking", "data", "data/.knarr", "data/.knarr/knarr.sock":
+        os.chmod(site.path(path), 0o777)
+    os.chmod(site.path(".openviking"), 0o700)
+    has(site.run("encrypt", user=65533, group=65533).stderr.decode(), "only root and the server's user")
+    same(site.stop(), 0)
+    has(site.knarr("encrypt"), DONE)
+    same(subprocess.run(["find", "data", "b1", ".openviking", "-user", "root"], cwd=site.directory, capture_output=True).stdout, b"")
+
+
+def helpers_are_replaced(site):
+    site.configure(knarr={"openviking_workspace": site.path("openviking")})
+    server = site.start()
+    same(len(children(server)), 1)
+    has(site.knarr("encrypt"), DONE)
+    same(len(children(server)), 1)
+
+
+def with_vault(site):
+    vault = VaultServer(2)
+    site.configure()
+    encryption = {"provider": "vault", "vault": {"address": vault.url, "token": vault.token, "kv_version": 2}}
+    site.write_conf(json.dumps({**json.loads(content_of(site.conf)), "encryption": encryption}))
+    fill(site)
+    has(site.knarr("encrypt"), "The root key is in Vault", DONE)
+    has(site.knarr("key", "rotate"), DONE)
+    is_encrypted(site, "b1")
+
+
+stories = [
+    ("one command encrypts all files of a running server, and names what stays plain", running),
+    ("a paused backup is not locked out, and the same command finishes later", paused),
+    ("a stopped server is encrypted, too", stopped),
+    ("the server refuses a restart that could fail", no_failing_restart),
+    ("one command gives all files a new key", rotation),
+]
+slow_stories = [
+    ("a bucket, a worker, a redirect and a watched folder are encrypted", in_bucket(every_place)),
+    ("commands write during the encryption", lambda site: clients_go_on(site, Site.write)),
+    ("Python writes during the encryption", lambda site: clients_go_on(site, write_in_python)),
+    ("after an interruption or a crash, the same command goes on", interrupted),
+    ("the command also finishes a setting that was edited by hand", edited_by_hand),
+    ("the command waits for both of two disks that take turns", two_disks),
+    ("--force finishes without a disk, and the command converts that disk later", forced),
+    ("only root and the server's user may restart the server, and root leaves no file", other_users),
+    ("a restart leaves no second process for OpenViking's state", helpers_are_replaced),
+    ("the root key may be in Vault", with_vault),
+]
+
+if __name__ == "__main__":
+    if "--slow" in sys.argv:
+        sys.argv.remove("--slow")
+        main(slow_stories)
+    main(stories)
