@@ -70,7 +70,8 @@ on_reconfigure(void *arg, struct envelope *envelope)
 
     (void) envelope;
     group_commit(self);
-    if (wal_resize(self->wal, self->conf->next->settings.journal_segment_bytes, &report) != DONE) {
+    if (wal_resize(self->wal, journal_choose_segment_bytes(self, self->conf->next), &report) !=
+        DONE) {
         send_supervisor(self, REFUSED, &report);
         return;
     }

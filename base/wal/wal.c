@@ -255,6 +255,12 @@ wal_rotate(struct wal *wal, struct report *report)
     return end_segment(wal, report);
 }
 
+uint64_t
+wal_segment_bytes(const struct wal *wal)
+{
+    return wal->args.segment_bytes;
+}
+
 enum outcome
 wal_resize(struct wal *wal, uint64_t segment_bytes, struct report *report)
 {

@@ -109,6 +109,7 @@ enum outcome wal_resize(struct wal *, uint64_t segment_bytes, struct report *);
  * step. The last segment stays and preserves last_seq and the epoch.
  */
 enum outcome wal_release(struct wal *, uint64_t before_segment, struct report *);
-uint64_t wal_disk_bytes(const struct wal *); /* all segments, including spares */
+uint64_t wal_segment_bytes(const struct wal *); /* the size of new segments */
+uint64_t wal_disk_bytes(const struct wal *);    /* all segments, including spares */
 
 #endif

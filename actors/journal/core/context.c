@@ -4,6 +4,11 @@
 #include "base/disk.h"
 #include "base/log.h"
 
+#define SEGMENT_LIMIT "segment_limit" /* a number in the catalog */
+
+enum { SEGMENT_BYTES_LEAST = 2 * WAL_RECORD_MAX, SEGMENT_BYTES_MOST = 1 << 30 };
+enum { SEGMENTS_IN_FREE_SPACE = 32 }; /* so two segments take at most a sixteenth */
+
 void
 journal_break(struct journal *self, const struct report *report)
 {
@@ -42,6 +47,30 @@ journal_has_less_space(const struct journal *self, uint64_t bytes)
 
     return disk->space(self->directory_fd, &space) == 0 && space.f_blocks > 0 &&
         (uint64_t) space.f_bavail * space.f_frsize < bytes;
+}
+
+/*
+ * The catalog remembers the limit, which changes only by a factor of four or more: a new size costs
+ * the spare segments. On a full disk, a spare is the only way to start.
+ */
+uint64_t
+journal_choose_segment_bytes(struct journal *self, const struct conf *conf)
+{
+    const uint64_t wanted = conf->settings.journal_segment_bytes;
+    uint64_t free_bytes, last, limit = SEGMENT_BYTES_LEAST;
+    struct statvfs space;
+
+    if (wanted <= limit || disk->space(self->directory_fd, &space) != 0 || space.f_blocks == 0)
+        return wanted;
+    free_bytes = (uint64_t) space.f_bavail * space.f_frsize;
+    while (limit < SEGMENT_BYTES_MOST && 2 * limit <= free_bytes / SEGMENTS_IN_FREE_SPACE)
+        limit *= 2;
+    last = catalog_number(self->catalog, SEGMENT_LIMIT);
+    if (last > 0 && (free_bytes < 2 * limit || (limit < 4 * last && last < 4 * limit)))
+        limit = last;
+    if (limit != last)
+        catalog_note_number(self->catalog, SEGMENT_LIMIT, limit);
+    return wanted < limit ? wanted : limit;
 }
 
 /* ---- changes in progress --------------------------------------------------------------------- */

@@ -79,6 +79,8 @@ void journal_commit_soon(struct journal *);
 /* Return true if background work may begin: the journal does not recover, stop or fail. */
 bool journal_is_serving(const struct journal *);
 bool journal_has_less_space(const struct journal *, uint64_t bytes); /* on the log's disk */
+/* Return the size of new segments: the setting, or less on a small or nearly full disk. */
+uint64_t journal_choose_segment_bytes(struct journal *, const struct conf *);
 
 /* Return the seq up to which the primary has every change. */
 uint64_t journal_done_seq(const struct journal *);

@@ -51,8 +51,7 @@ add_file_system(int directory, struct health_facts *facts)
 static bool
 is_log_full(const struct journal *self)
 {
-    return changes_log_is_full(self) &&
-        journal_has_less_space(self, self->conf->settings.journal_segment_bytes);
+    return changes_log_is_full(self) && journal_has_less_space(self, wal_segment_bytes(self->wal));
 }
 
 void

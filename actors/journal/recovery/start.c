@@ -127,7 +127,7 @@ read_journal(struct journal *self, uint64_t epoch, struct report *report)
     enum outcome outcome = wal_open(&self->wal,
         &(struct wal_args){
             .directory = self->directory_fd,
-            .segment_bytes = self->conf->settings.journal_segment_bytes,
+            .segment_bytes = journal_choose_segment_bytes(self, self->conf),
             .epoch = (uint32_t) epoch,
             .skips_syncs = self->conf->durability == DURABILITY_PROCESS,
             .never_recycles = must_not_recycle(self),

@@ -58,6 +58,22 @@ class Mounted:
         subprocess.run(["umount", self.path], check=True)
 
 
+def small_segments(site):
+    def largest_segment():
+        return max(entry.stat().st_size for entry in os.scandir(site.path("data/.knarr/journal")))
+
+    with Mounted(site, "data", 120 * MIB) as disk:
+        site.configure(knarr={"journal_segment_bytes": 64 * MIB})
+        site.start()
+        site.write(ROOT + "a", "a")
+        same(largest_segment(), 4 * MIB)
+        disk.remount("size=1500m")
+        site.knarr("reload")
+        site.write(ROOT + "b", "b")
+        same(largest_segment(), 32 * MIB)
+        same(site.stop(), 0)
+
+
 def replica(site, name):
     return {path: content for path, content in tree(site.path(name, "default/resources")).items()}
 
@@ -363,6 +379,7 @@ stories = [
     ("a backup on a full disk falls behind, and catches up when there is space", backup_full),
     ("the server starts with a full backup", backup_full_at_start),
     ("a backup that becomes read-only catches up when it is writable", backup_read_only),
+    ("the journal takes only a small part of a small disk", small_segments),
     ("a full workspace refuses writes, and loses none that was answered", workspace_full),
     ("a disk that clients have filled still serves reads and removals", filled_by_clients),
     ("a disk that another program has filled serves reads and removals, also after a start", filled_by_another_program("blocks", "-m0")),
