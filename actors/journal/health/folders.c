@@ -172,12 +172,8 @@ free_bytes(const struct journal *self)
 {
     const int *primary = self->health->primary_directory;
     struct statvfs space;
-    uint64_t reserved;
 
-    if (!primary || disk->space(*primary, &space) != 0 || space.f_blocks == 0)
-        return UINT64_MAX;
-    reserved = space.f_blocks / 100 * FOLDER_FREE_PERCENT;
-    return space.f_bavail > reserved ? (space.f_bavail - reserved) * space.f_frsize : 0;
+    return primary && disk->space(*primary, &space) == 0 ? folder_free_bytes(&space) : UINT64_MAX;
 }
 
 static void

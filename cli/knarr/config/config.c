@@ -7,6 +7,7 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
+#include "cli/knarr/watch/commands.h"
 #include "cli/knarr/workers/workers.h"
 #include "conf/changes.h"
 
@@ -408,7 +409,8 @@ change_settings(const struct call *call, bool has_values)
             revision_edit(&revision, key, NULL);
         free(key);
     }
-    revision_check(&revision);
+    if (revision_check(&revision))
+        revision.code = watch_check_new_folders(&revision, old);
     for (size_t b = 0; old && b < old->backup_count && revision.code == EXIT_DONE; b++)
         if (!revision.server.knarr && !conf_find_backup(revision.conf, old->backups[b].name))
             check_backup(&revision, old->backups[b].name);

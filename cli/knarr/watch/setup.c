@@ -45,6 +45,7 @@ const struct poptOption add_folder_options[] = {
 /* ---- rights and space ------------------------------------------------------------------------ */
 
 struct contents {
+    char **excludes; /* given */
     uint64_t files, bytes;
     char unreadable[PATH_MAX]; /* the first such path; or "" */
     bool is_complete;
@@ -53,7 +54,7 @@ struct contents {
 static void
 count_entry(FTS *tree, FTSENT *entry, size_t top_length, struct contents *contents)
 {
-    struct copy_plan plan = { .directory = "", .excludes = excludes };
+    struct copy_plan plan = { .directory = "", .excludes = contents->excludes };
     const struct copy_item item = { .path = entry->fts_path + top_length + 1,
         .is_directory = entry->fts_info == FTS_D || entry->fts_info == FTS_DNR };
     const bool is_file = entry->fts_info == FTS_F;
@@ -98,7 +99,7 @@ become(uid_t user)
 
 /* Walk the directory in a child process, with the rights of the watcher's user. */
 static struct contents
-count_as(uid_t user, char *directory)
+count_as(uid_t user, char *directory, char **patterns)
 {
     struct contents *shared =
         mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -107,6 +108,7 @@ count_as(uid_t user, char *directory)
 
     if (shared == MAP_FAILED)
         memory_exhausted();
+    shared->excludes = patterns;
     child = fork();
     if (child == 0) {
         if (become(user))
@@ -142,32 +144,63 @@ add_size(void *bytes, const struct knarr_entry *entry)
     return true;
 }
 
-/* Refuse a folder whose copy would take the last part of the primary's disk. */
-static enum exit_code
-check_space(struct revision *revision, const struct contents *contents, const char *uri)
+/* Return the bytes that the primary still lacks. An import may have brought the files already. */
+static uint64_t
+lacking_bytes(const struct revision *revision, const struct contents *contents, const char *uri)
 {
-    const struct conf *conf = revision->conf;
-    char needed[TEXT_FIELD_BYTES], available[TEXT_FIELD_BYTES];
-    uint64_t stored = 0, reserved, free_bytes;
     struct knarr_result result;
-    struct statvfs space;
+    uint64_t stored = 0;
 
-    if (strcmp(conf->primary.kind, "local") != 0 || statvfs(conf->primary.place, &space) != 0 ||
-        space.f_blocks == 0)
-        return EXIT_DONE;
-    if (revision->server.knarr) { /* an import may have brought the files already */
+    if (revision->server.knarr) {
         knarr_list(revision->server.knarr, uri, 0, true, add_size, &stored, &result);
         knarr_result_clear(&result);
     }
-    reserved = space.f_blocks / 100 * FOLDER_FREE_PERCENT;
-    free_bytes = space.f_bavail > reserved ? (space.f_bavail - reserved) * space.f_frsize : 0;
-    if (contents->bytes <= stored + free_bytes)
+    return contents->bytes > stored ? contents->bytes - stored : 0;
+}
+
+/* Refuse copies that would take the last part of the primary's disk. */
+static enum exit_code
+check_space(const struct conf *conf, uint64_t bytes)
+{
+    char needed[TEXT_FIELD_BYTES], available[TEXT_FIELD_BYTES];
+    struct statvfs space;
+
+    if (strcmp(conf->primary.kind, "local") != 0 || statvfs(conf->primary.place, &space) != 0 ||
+        bytes <= folder_free_bytes(&space))
         return EXIT_DONE;
     return call_failed(
         "the primary holds a second copy of the folder, and needs %s of space. %s has "
-        "only %s beyond its last %d %%. Free some space, or leave files out with --exclude",
-        size_text(contents->bytes - stored, needed), conf->primary.place,
-        size_text(free_bytes, available), FOLDER_FREE_PERCENT);
+        "only %s beyond its last %d %%. Free some space, or exclude files",
+        size_text(bytes, needed), conf->primary.place,
+        size_text(folder_free_bytes(&space), available), FOLDER_FREE_PERCENT);
+}
+
+static bool
+has_folder(const struct conf *conf, const struct conf_folder *folder)
+{
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (strcmp(conf->folders[i].path, folder->path) == 0 &&
+            strcmp(conf->folders[i].uri, folder->uri) == 0)
+            return true;
+    return false;
+}
+
+enum exit_code
+watch_check_new_folders(const struct revision *revision, const struct conf *old)
+{
+    const struct conf *conf = revision->conf;
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < conf->folder_count; i++) {
+        const struct conf_folder *folder = &conf->folders[i];
+        struct contents contents;
+
+        if (has_folder(old, folder))
+            continue;
+        contents = count_as(geteuid(), folder->path, folder->excludes);
+        bytes += lacking_bytes(revision, &contents, folder->uri);
+    }
+    return bytes > 0 ? check_space(conf, bytes) : EXIT_DONE;
 }
 
 /* ---- folder add ------------------------------------------------------------------------------ */
@@ -205,10 +238,10 @@ examine(struct revision *revision, struct new_folder *folder)
     folder->has_unit = !is_external && unit_is_available(conf) &&
         (top.st_uid != server_user(conf) || conf->cluster.name);
     folder->user = folder->has_unit ? top.st_uid : is_external ? geteuid() : server_user(conf);
-    folder->contents = count_as(folder->user, folder->directory);
+    folder->contents = count_as(folder->user, folder->directory, excludes);
     if (check_rights(&folder->contents, folder->directory, folder->user) != EXIT_DONE)
         return EXIT_FAILED;
-    return check_space(revision, &folder->contents, folder->uri);
+    return check_space(conf, lacking_bytes(revision, &folder->contents, folder->uri));
 }
 
 static json_t *

@@ -578,6 +578,7 @@ def small_disk(site):
         make(site, {"big/%d" % number: os.urandom(10 * MIB) for number in range(10)})
         serve(site, keeping(site))
         has(site.refused("folder", "add", "source", URI), "second copy", "100.0 MiB")
+        has(site.refused("config", "set", "knarr.folders", json.dumps(folder(site)["folders"])), "second copy", "100.0 MiB")
         os.rename(site.path("source/big"), site.path("big"))
         site.knarr("folder", "add", "source", URI)
         site.in_sync()
