@@ -327,7 +327,8 @@ run_wait(struct call *call)
     if (is_seq && seq == 0)
         return call_usage(call, "no change has the number 0");
     if (what && !is_seq && !arguments_has_scheme(what))
-        return call_usage(call, "'%s' is neither the number of a change nor a URI", what);
+        return call_usage(call,
+            "'%s' is neither the number of a change nor a URI, and no watched folder", what);
     call->is_wait = true;
     call->delay = (struct delay){ seq, is_seq ? NULL : what, options.on, true };
     if (!call_connect(call))
@@ -372,7 +373,7 @@ const struct command sync_commands[] = {
         status_options, 0, 1, run_status },
     { "sync retry", "[URI]", "Try the failing and refused paths again now.", retry_options, 0, 1,
         run_retry },
-    { "sync wait", "[SEQ|URI]", "Return when the backups have a change, or all so far.",
+    { "sync wait", "[SEQ|URI|DIR]", "Return when the backups have a change, or all so far.",
         wait_options, 0, 1, run_wait },
     { "sync pause", "NAME", "Send nothing to a backup until sync resume, also after a restart.",
         pause_options, 1, 1, run_pause },

@@ -7,6 +7,7 @@
 #include "cli/knarr/line/usage.h"
 #include "cli/knarr/options.h"
 #include "conf/conf.h"
+#include "conf/places.h"
 #include "conf/text/guess.h"
 
 #include <ctype.h>
@@ -94,6 +95,32 @@ writes_files(const struct command *command)
 }
 
 /*
+ * Return the URI of the watched folder that the word names, on the heap; or NULL. An absolute path may
+ * also lie in that folder. A relative path in the folder could be a short URI.
+ */
+static char *
+resolve_folder(const char *word)
+{
+    struct conf *conf = options.config || !options.endpoint ? call_conf(false) : NULL;
+    char *path = conf && *word && !arguments_has_scheme(word) ? places_absolute(word) : NULL;
+    char *uri = NULL;
+
+    for (size_t i = 0; path && !uri && i < conf->folder_count; i++)
+        if (strcmp(path, conf->folders[i].path) == 0 ||
+            (*word == '/' && path_is_under(view_of(path), view_of(conf->folders[i].path))))
+            uri = memory_print("%s", conf->folders[i].uri);
+    free(path);
+    conf_free(&conf);
+    return uri;
+}
+
+static bool
+is_digits(const char *word)
+{
+    return *word && strspn(word, "0123456789") == strlen(word);
+}
+
+/*
  * Return the word on the heap, with a short path expanded.  "sync wait 12x" is a mistyped number.
  * A wait for the path "12x" would succeed at once.
  */
@@ -102,7 +129,10 @@ expand(const char *placeholder, const char *word)
 {
     const bool is_number =
         strstr(placeholder, "SEQ") && isdigit((unsigned char) *word) && !strchr(word, '/');
+    char *folder = strstr(placeholder, "URI|DIR") && !is_digits(word) ? resolve_folder(word) : NULL;
 
+    if (folder)
+        return folder;
     return usage_role(placeholder) == ROLE_URI && !is_number ? arguments_uri(word)
                                                              : memory_print("%s", word);
 }
@@ -175,12 +205,6 @@ hint(const char *placeholder, const char *word)
 }
 
 /* ---- commands with popt tables ------------------------------------------------------------- */
-
-static bool
-is_digits(const char *word)
-{
-    return *word && strspn(word, "0123456789") == strlen(word);
-}
 
 /*
  * Turn "chmod URI 600" into "chmod 600 URI".  Users expect that order, because the other commands

@@ -14,6 +14,7 @@
  * The placeholder tells the role of an argument, or of an option's value:
  *
  *     contains URI                   a file or a directory on the server
+ *     contains URI|DIR               the same, or the directory of a watched folder
  *     NAME, BACKUP, OLD              the name of a backup
  *     FILE, DIR, KEY, *.conf         a local file or directory
  *

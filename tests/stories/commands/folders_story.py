@@ -145,6 +145,8 @@ def wait_covers_the_folder(site):
         same(content_of(on(site, "primary", "log")), b"is never closed, and grows")
     make(site, {".knarr-x": b"a reserved name"})
     has(site.refused("sync", "wait"), "is not complete on the primary", ".knarr-x")
+    for directory in "source", "./source/", site.path("source/holiday"):
+        has(site.refused("sync", "wait", directory), "is not complete on the primary")
     site.knarr("sync", "wait", "viking://resources/elsewhere")
 
 
