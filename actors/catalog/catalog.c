@@ -640,6 +640,18 @@ catalog_note_bytes(struct catalog *self, const char *name, struct view bytes)
     catalog_run_or_break(self, statement);
 }
 
+bool
+catalog_has_numbers(struct catalog *self, const char *beginning)
+{
+    sqlite3_stmt *statement = catalog_begin(self, NUMBER_ALL);
+    bool has_number;
+
+    catalog_bind_text(statement, 1, beginning);
+    has_number = catalog_step(statement);
+    catalog_end_or_break(self, statement);
+    return has_number;
+}
+
 void
 catalog_numbers(struct catalog *self, const char *beginning,
     void (*each)(void *context, const char *rest), void *context)

@@ -162,6 +162,7 @@ void catalog_note_bytes(struct catalog *, const char *name, struct view);
 /* Visit the nonzero numbers whose names start with `beginning`. `rest` omits that prefix. */
 void catalog_numbers(struct catalog *, const char *beginning,
     void (*each)(void *context, const char *rest), void *context);
+bool catalog_has_numbers(struct catalog *, const char *beginning); /* any such number */
 
 /* Backups: add and update commit at once, together with the rest of the transaction. */
 enum outcome catalog_backup_add(struct catalog *, struct catalog_backup *,

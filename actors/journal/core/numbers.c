@@ -25,20 +25,10 @@ journal_count_restores(struct catalog *catalog)
     return catalog_number(catalog, RESTORES);
 }
 
-static void
-note_found(void *is_found, const char *name)
-{
-    (void) name;
-    *(bool *) is_found = true;
-}
-
 bool
 journal_has_folder_loss(struct catalog *catalog)
 {
-    bool is_found = false;
-
-    catalog_numbers(catalog, FOLDER_LOSSES, note_found, &is_found);
-    return is_found;
+    return catalog_has_numbers(catalog, FOLDER_LOSSES);
 }
 
 void

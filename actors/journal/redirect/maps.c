@@ -164,20 +164,10 @@ journal_outdate_maps(struct catalog *catalog)
     catalog_redirected_files(catalog, false, 0, INT64_MAX, make_old, catalog);
 }
 
-static void
-note_old(void *is_current, const char *directory)
-{
-    (void) directory;
-    *(bool *) is_current = false;
-}
-
 bool
 maps_are_current(struct catalog *catalog)
 {
-    bool is_current = true;
-
-    catalog_numbers(catalog, OLD, note_old, &is_current);
-    return is_current;
+    return !catalog_has_numbers(catalog, OLD);
 }
 
 /* Mark the outdated maps of a renamed tree under their new names, too. */
