@@ -71,7 +71,7 @@ enum outcome report_wrong_content(struct report *, const char *place, const char
 /* ---- values in the messages ---- */
 
 enum { REPORT_MS = 5000 };  /* the longest time between two PROGRESSes */
-enum { PASS_BITS = 20 };    /* of a series: differ for each pass of one place over one catalog */
+enum { PASS_BITS = 20 };    /* the low bits of a series count a place's passes over a catalog */
 enum { LARGEST_PATHS = 3 }; /* VERSION_SUMs in a PROGRESS */
 enum { SESSION_BITS = 32 }; /* the higher bits of a session come from the ASSIGN */
 enum { NO_ROW = 3 };        /* the kind of an ITEM, besides PUT, MKDIR and REMOVE */

@@ -384,9 +384,7 @@ struct copy content_found(const struct verification *, uint64_t mtime_ns); /* as
 /* As verify_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
 enum outcome content_verify(struct job *, struct verification *, const struct copy *recorded,
     struct copy *found, struct report *);
-/*
- * A newer file is set aside among the files of clients. Its item has this prefix before its path.
- */
+/* A newer file is set aside among the files of clients. The item's path gets this prefix. */
 #define NEWER_ITEMS ASIDE_DIRECTORY "/newer"
 enum outcome content_set_aside(struct job *, const struct verification *, bool is_newer,
     struct report *);

@@ -5,7 +5,6 @@
 #include "client/backups/operate.h"
 #include "client/pages.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 
 struct observer {

@@ -77,7 +77,7 @@ disposal_of(struct backup *self, const struct item *prior)
 
 /* ---- points --------------------------------------------------------------------------------- */
 
-/* Each review returns the time until which its item stays; or 0, if the item is removed. */
+/* A review returns the time until which the item stays; 0: the item is removed. */
 static uint64_t
 review_point(struct backup *self, const struct retention *r, const struct item *point)
 {

@@ -8,8 +8,8 @@
  *     the content at the path, or under another name   links or copies the content to a new name
  *     nothing, or an outdated encryption               gets the content from the server
  *
- * A new file is read back and hashed, because the RESULT lets the primary release its own copy. A
- * former target has an excluded row: that backup keeps the content that its place has.
+ * A new file is read back and hashed, because the RESULT releases the primary's copy. A former
+ * target has an excluded row, and keeps the content files in the place.
  */
 #include "actors/backup/backup_internal.h"
 

@@ -13,7 +13,7 @@
  *     folders.c        watched folders: reports, orders and problems
  *     snapshots.c      the snapshots of OpenViking's index
  *
- * All work follows a client's request. So an idle server writes nothing for its verdict.
+ * All work follows a client's request. So the verdict costs an idle server no write.
  */
 
 #include "actors/journal/core/context.h"
