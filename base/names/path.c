@@ -63,7 +63,7 @@ path_next(struct view *rest, struct view *part)
 bool
 path_is_under(struct view path, struct view ancestor)
 {
-    size_t above = ancestor.length == 1 ? 0 : ancestor.length; /* "/" already ends with a slash */
+    size_t above = view_is(ancestor, "/") ? 0 : ancestor.length; /* "/" already ends with a slash */
 
     return path.length > above + 1 && memcmp(path.at, ancestor.at, above) == 0 &&
         path.at[above] == '/';

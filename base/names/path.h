@@ -28,8 +28,9 @@ struct view path_name(struct view path);   /* "/a/b": "b"; "/": "" */
 /* Return the next part and advance *rest; false at the end. Start with the whole path in *rest. */
 bool path_next(struct view *rest, struct view *part);
 
-bool path_is_under(struct view path, struct view ancestor); /* below, not equal */
-bool path_overlaps(struct view a, struct view b);           /* equal, or one below the other */
+bool path_is_under(struct view path,
+    struct view ancestor);                        /* below, not equal; also for relative paths */
+bool path_overlaps(struct view a, struct view b); /* equal, or one below the other */
 
 /* True if any part is an internal name. */
 bool path_is_internal(struct view path);

@@ -60,13 +60,33 @@ guard_covers(const struct watcher *self, const char *path)
     return is_found || job_find(self->guarded, "");
 }
 
-void
-guard_note(struct watcher *self, const char *path, bool destroys)
+enum difference { SIDES_UNKNOWN, SIDES_AGREE, SIDES_DIFFER };
+
+/* Decide whether the server has content at the path that the folder lacks. */
+static enum difference
+compare_sides(const struct guard_look *look)
 {
-    if (destroys && guard_covers(self, path))
-        job_add(&self->guarded, path)->is_held = true;
-    else
+    if (look->has_failed)
+        return SIDES_UNKNOWN;
+    if (!look->local)
+        return look->is_stored ? SIDES_DIFFER : SIDES_AGREE;
+    if (look->local->is_directory)
+        return look->is_listed ? SIDES_AGREE : SIDES_UNKNOWN; /* the listing names new suspects */
+    if (look->local->is_blocked)
+        return SIDES_UNKNOWN;
+    return look->local->destroys ? SIDES_DIFFER : SIDES_AGREE;
+}
+
+/* Only this function and `accept` end the guard for a path. The other functions move the guard. */
+void
+guard_note(struct watcher *self, const char *path, struct guard_look look)
+{
+    const enum difference difference = compare_sides(&look);
+
+    if (difference == SIDES_AGREE)
         job_drop(&self->guarded, job_find(self->guarded, path));
+    else if (difference == SIDES_DIFFER && guard_covers(self, path))
+        job_add(&self->guarded, path)->is_held = true;
 }
 
 void
@@ -77,7 +97,7 @@ guard_pass_to_parent(struct watcher *self, const char *path)
 
     if (!job)
         return;
-    parent = memory_copy(path, (size_t) (strrchr(path, '/') - path));
+    parent = view_dup(path_parent(view_of(path)));
     job_add(&self->guarded, parent);
     job_add(&self->paths[URGENT], parent)->is_deep = true;
     job_drop(&self->guarded, job);
@@ -134,7 +154,9 @@ guard_allows_removal(struct watcher *self, const struct copy_item *stored)
 {
     if (!watch_has_same_mounts(self))
         return false;
-    if (!self->is_accepting && is_empty(self)) {
+    if (!self->has_seen_content)
+        self->has_seen_content = !is_empty(self);
+    if (!self->is_accepting && !self->has_seen_content) {
         set_baseline(self, 0);
         guard_suspect(self, stored->path);
     }
@@ -142,7 +164,7 @@ guard_allows_removal(struct watcher *self, const struct copy_item *stored)
         guard_move(self, stored->path, NULL);
         guard_suspect(self, stored->path);
     }
-    guard_note(self, stored->path, true);
+    guard_note(self, stored->path, (struct guard_look){ .is_stored = true });
     return !guard_covers(self, stored->path);
 }
 

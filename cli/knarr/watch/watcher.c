@@ -55,8 +55,7 @@ read_mounts(struct watcher *self)
     rewind(self->mount_table);
     for (const struct mntent *mount = getmntent(self->mount_table); mount;
          mount = getmntent(self->mount_table))
-        if (watch_is_within(mount->mnt_dir, self->top) ||
-            watch_is_within(self->top, mount->mnt_dir))
+        if (path_overlaps(view_of(mount->mnt_dir), view_of(self->top)))
             sum += hash_of(mount->mnt_dir);
     self->source = sum >> 2 | UINT64_C(1) << 62;
 }

@@ -105,6 +105,7 @@ struct watcher {
     uint64_t baseline;         /* the `source` with which the copy was last equal */
     bool has_new_baseline;     /* that the server lacks */
     bool is_accepting;         /* the comparison after `accept` is under way */
+    bool has_seen_content;     /* in the top, during the present slice of paths */
     struct watch_job *guarded; /* the server may have other content at or below these paths */
 
     struct losses losses;
@@ -137,7 +138,7 @@ void job_drop(struct watch_job **queue, struct watch_job *);           /* accept
 void jobs_clear(struct watch_job **queue);
 /* Append the path as a line, if the list has space. */
 void job_append_line(const struct watch_job *, char list[FOLDER_LIST_BYTES]);
-bool watch_is_within(const char *path, const char *outer); /* or equal */
+bool watch_is_within(const char *path, const char *outer); /* or equal; "" is the top */
 void work_cancel(struct watcher *, const char *path);      /* large uploads within the path */
 void work_retry(struct watcher *, bool retries_all);       /* queue the failed paths that are due */
 void work_step(struct watcher *);
@@ -146,11 +147,17 @@ bool work_is_done(const struct watcher *, enum priority);
 void work_close(struct watcher *);
 
 /* guard.c */
+struct guard_look { /* at both sides of a path */
+    bool has_failed;
+    const struct copy_item *local; /* after its comparison; NULL: no entry, or an excluded entry */
+    bool is_listed;                /* `local` is a directory, and both sides are listed */
+    bool is_stored;                /* without `local`: the server has an entry that would go */
+};
 bool guard_is_on(const struct watcher *);
 void guard_suspect(struct watcher *, const char *path); /* the server may have other content */
 bool guard_covers(const struct watcher *, const char *path);
-void guard_note(struct watcher *, const char *path, bool destroys); /* after a look at both sides */
-void guard_pass_to_parent(struct watcher *, const char *path);      /* the local parent has gone */
+void guard_note(struct watcher *, const char *path, struct guard_look);
+void guard_pass_to_parent(struct watcher *, const char *path); /* the local parent has gone */
 /* Follow the rename of a directory. `to` NULL: the directory itself is held instead. */
 void guard_move(struct watcher *, const char *from, const char *to);
 bool guard_allows_removal(struct watcher *, const struct copy_item *stored);

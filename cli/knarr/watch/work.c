@@ -73,24 +73,20 @@ job_append_line(const struct watch_job *job, char list[FOLDER_LIST_BYTES])
 bool
 watch_is_within(const char *path, const char *outer)
 {
-    const size_t length = strlen(outer);
-
-    return length == 0 || strcmp(outer, "/") == 0 ||
-        (strncmp(path, outer, length) == 0 && (!path[length] || path[length] == '/'));
+    return !*outer || strcmp(path, outer) == 0 || path_is_under(view_of(path), view_of(outer));
 }
 
 /* Return true if the parents of the path are real directories. */
 static bool
 watch_reaches(const struct watcher *self, const char *path)
 {
-    const char *slash = strrchr(path, '/');
     struct stat found;
     char *parent;
     bool reaches;
 
-    if (!slash)
+    if (!strchr(path, '/'))
         return true;
-    parent = memory_copy(path, (size_t) (slash - path));
+    parent = view_dup(path_parent(view_of(path)));
     if (nofollow_stat(self->plan.top_fd, parent, &found))
         reaches = S_ISDIR(found.st_mode);
     else
@@ -228,14 +224,18 @@ lane_begin(struct watcher *self, struct lane *lane, const char *path, enum prior
 static void
 lane_end(struct watcher *self, struct lane *lane)
 {
+    bool is_sent;
+
     if (lane->thread)
         thread_join(&lane->thread);
+    is_sent = !lane->is_cancelled && lane->plan.code == EXIT_DONE && lane->has_compared;
     if (!lane->is_cancelled)
         record_result(self, lane->path, lane->plan.code != EXIT_DONE ? lane->error.text : NULL);
-    if (!lane->is_cancelled && lane->plan.code == EXIT_DONE && lane->has_compared) {
-        guard_note(self, lane->path, lane->destroys);
+    guard_note(self, lane->path,
+        (struct guard_look){ !is_sent,
+            .local = &(struct copy_item){ .destroys = lane->destroys } });
+    if (is_sent)
         note_sent(self, &lane->plan, false);
-    }
     lane->is_stale |= lane->plan.code == EXIT_DONE && !lane->has_compared; /* the file has gone */
     if (lane->is_stale || lane->is_cancelled)
         job_add(&self->paths[URGENT], lane->path)->is_deep = true;
@@ -338,8 +338,7 @@ examine_local(struct watcher *self, struct watch_job *job, struct copy_item *ite
         job_add(&self->listings[priority], job->path);
         return false;
     }
-    if (!error_of(self) && !item->is_directory && !item->is_blocked)
-        guard_note(self, job->path, item->destroys);
+    guard_note(self, job->path, (struct guard_look){ error_of(self) != NULL, .local = item });
     return true;
 }
 
@@ -348,7 +347,7 @@ static bool
 examine(struct watcher *self, struct watch_job *job, enum priority priority)
 {
     struct copy_item item = { .path = job->path };
-    bool exists;
+    bool exists, is_clear;
 
     if (waits_for_lane(self, job->path))
         return false;
@@ -360,8 +359,10 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     if (exists && (!*job->path || !copy_ignores(&self->plan, &item)))
         return examine_local(self, job, &item, priority);
     /* An excluded entry leaves the server's entry alone. A special file counts as no entry. */
-    if ((exists && !item.is_special) || (!error_of(self) && clear_path(self, job->path, NULL)))
-        guard_note(self, job->path, false);
+    is_clear =
+        (exists && !item.is_special) || (!error_of(self) && clear_path(self, job->path, NULL));
+    guard_note(self, job->path,
+        (struct guard_look){ error_of(self) != NULL, .is_stored = !is_clear });
     return true;
 }
 
@@ -375,6 +376,7 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
     size_t count = 0;
 
     copy_plan_clear(&self->plan);
+    self->has_seen_content = false;
     for (; job && count < most && !error_of(self) && self->identity != 0 &&
          self->plan.bytes_missing < SLICE_BYTES && clock_ms() < until_ms;
          job = job->hh.next)
@@ -426,8 +428,8 @@ list_directory(struct watcher *self, enum priority priority)
         events_watch(self, &item);
         copy_list_differences(&self->plan, &item, take_difference,
             &(struct listing){ self, priority });
-        if (!error_of(self))
-            guard_note(self, item.path, false);
+        guard_note(self, item.path,
+            (struct guard_look){ error_of(self) != NULL, &item, .is_listed = true });
     }
     if (priority == URGENT) /* only a comparison counts the files */
         self->plan.files = files;
