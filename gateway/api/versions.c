@@ -1,12 +1,14 @@
 /*
- * versions - /api/v1/fs/versions, deleted and restore: the versions that the backups keep
+ * versions - /api/v1/fs/versions, deleted, version and restore: the versions that the backups keep
  * (client/backups/earlier.h).
  *
  * A version is named by its time in nanoseconds: as a text, because JavaScript would round a number.
  */
 
 #include "base/clock.h"
+#include "base/memory.h"
 #include "client/backups/rollback.h"
+#include "client/folder.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"
@@ -56,6 +58,21 @@ add_problem(void *context, const struct earlier_backup *backup)
             text_json(backup->failure));
 }
 
+/* Return true if the URI is in the copy of a watched folder, or above such a copy. */
+static bool
+is_watched(const struct past *self)
+{
+    struct folders folders = { NULL, 0 };
+    struct knarr_result result;
+    bool has_folder;
+
+    folders_ask(self->request->knarr, self->uri, FOLDER_LIST, &folders, &result);
+    has_folder = folders.count > 0;
+    knarr_result_clear(&result);
+    folders_fini(&folders);
+    return has_folder;
+}
+
 static void
 answer_list(struct request *request, enum history_scope scope,
     bool (*add)(void *, const struct earlier_entry *), size_t limit)
@@ -71,8 +88,9 @@ answer_list(struct request *request, enum history_scope scope,
     self.listing.on_backup = add_problem;
     earlier_list(request->knarr, &self.listing, &self.result);
     answer_outcome(request, &self.result, self.uri,
-        json_pack("{s:o, s:b, s:o}", "entries", self.list, "has_more",
-            json_array_size(self.list) == limit, "unseen", self.problems));
+        json_pack("{s:o, s:b, s:o, s:b}", "entries", self.list, "has_more",
+            json_array_size(self.list) == limit, "unseen", self.problems, "watched",
+            scope == SCOPE_VERSIONS && is_watched(&self)));
 }
 
 static bool
@@ -114,6 +132,115 @@ fs_deleted(struct request *request)
     answer_list(request, SCOPE_REMOVED, add_deleted, NAMES_MAX);
 }
 
+/* ---- one version --------------------------------------------------------------------------- */
+
+/* Read the parameters `uri` and `since_ns`. False: the error is answered. */
+static bool
+version_init(struct past *self, struct request *request)
+{
+    const char *since;
+
+    if (!past_init(self, request) || !request_text(request, "since_ns", &since))
+        return false;
+    if (since[strspn(since, "0123456789")] || strtoll(since, NULL, 10) == 0) {
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "since_ns must come from fs/versions");
+        return false;
+    }
+    self->listing.time.at_ns = (uint64_t) strtoll(since, NULL, 10);
+    return true;
+}
+
+/* Let `on_entry` answer with the version; or answer with the failure. `reader` may be NULL. */
+static void
+answer_version(struct past *self, struct knarr *reader,
+    bool (*on_entry)(void *, const struct earlier_entry *))
+{
+    self->listing.on_entry = on_entry;
+    if (!reader || earlier_list(reader, &self->listing, &self->result) != KNARR_DONE)
+        answer_outcome(self->request, &self->result, self->uri, json_null());
+    else if (!self->is_answered)
+        answer_error(self->request, CAUSE_NOT_FOUND, NULL, "%.400s was no file at that time",
+            self->uri);
+}
+
+struct download {
+    char *path;
+    struct bytes row;
+    uint64_t offset, size;
+    struct bytes piece; /* borrows the buffer of the stream */
+};
+
+static bool
+take_piece(void *download, const void *bytes, size_t length, uint64_t size)
+{
+    struct bytes *piece = &((struct download *) download)->piece;
+
+    (void) size;
+    if (length > piece->capacity - piece->length)
+        return false;
+    memcpy(piece->at + piece->length, bytes, length);
+    piece->length += length;
+    return true;
+}
+
+static ssize_t
+download_more(struct request *request, void *download, char *into, size_t capacity)
+{
+    struct download *self = download;
+    const struct earlier_entry version = { .path = self->path, .row = bytes_view(&self->row) };
+    struct knarr_result result;
+
+    if (self->offset >= self->size)
+        return 0;
+    self->piece = (struct bytes){ .at = into, .capacity = capacity };
+    if (earlier_get(request->knarr, &version, NULL, self->offset, capacity, take_piece, self,
+            &result) != KNARR_DONE) {
+        answer_failure(request, &result, NULL);
+        return -1;
+    }
+    knarr_result_clear(&result);
+    self->offset += self->piece.length;
+    return (ssize_t) self->piece.length;
+}
+
+static void
+download_free(void *download)
+{
+    struct download *self = download;
+
+    free(self->path);
+    bytes_free(&self->row);
+    free(self);
+}
+
+static bool
+download_version(void *context, const struct earlier_entry *found)
+{
+    struct past *self = context;
+    struct download *download;
+
+    if (!found->exists || found->entry.is_directory)
+        return true;
+    self->is_answered = true;
+    download = memory_new(sizeof *download);
+    download->path = view_dup(view_of(found->path));
+    download->size = found->entry.size;
+    bytes_add(&download->row, found->row);
+    answer_attachment(self->request, strrchr(found->path, '/') + 1);
+    answer_stream(self->request, 200, "application/octet-stream",
+        &(struct stream){ download_more, download_free, download, .size = download->size });
+    return true;
+}
+
+void
+fs_version(struct request *request)
+{
+    struct past self;
+
+    if (version_init(&self, request))
+        answer_version(&self, request->knarr, download_version);
+}
+
 /* ---- restore ----------------------------------------------------------------------------- */
 
 /* Restore the version, and answer. The page sets no file aside: its user could not reach that file. */
@@ -150,22 +277,12 @@ fs_restore(struct request *request)
     const struct identity *who = &request->identity;
     struct past self;
     struct knarr *reader;
-    const char *since;
 
-    if (!past_init(&self, request) || !request_text(request, "since_ns", &since))
+    if (!version_init(&self, request))
         return;
-    if (since[strspn(since, "0123456789")] || strtoll(since, NULL, 10) == 0) {
-        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "since_ns must come from fs/versions");
-        return;
-    }
     reader = session_take(request->gateway->sessions, who->account, who->user, &self.result);
-    self.listing.time.at_ns = (uint64_t) strtoll(since, NULL, 10);
-    self.listing.on_entry = restore_version;
     self.rollback = (struct rollback){ reader, request->knarr, self.listing.time, clock_wall_ns(),
         .overwrites = true };
-    if (!reader || earlier_list(reader, &self.listing, &self.result) != KNARR_DONE)
-        answer_outcome(request, &self.result, self.uri, json_null());
-    else if (!self.is_answered)
-        answer_error(request, CAUSE_NOT_FOUND, NULL, "%.400s was no file at that time", self.uri);
+    answer_version(&self, reader, restore_version);
     session_return(request->gateway->sessions, &reader, who->account, who->user);
 }

@@ -84,7 +84,7 @@ export const explainVersions = () => open("No versions are available", [
 export async function versions({ uri, isDeleted }) {
     if (versionedBackups().length === 0)
         return explainVersions();
-    const { entries, unseen } = await fetchResult("GET", "api/v1/fs/versions", { uri }), title = `Versions of ${nameOf(uri)}`;
+    const { entries, unseen, watched } = await fetchResult("GET", "api/v1/fs/versions", { uri }), title = `Versions of ${nameOf(uri)}`;
     const problems = Object.entries(unseen).map(([name, reason]) => make("p", { class: "problem" }, `${name} was not seen: ${reason}`));
     const all = entries.filter((version) => version.backups);
     const stored = all.filter((version) => !version.removed), likely = stored[isDeleted ? 0 : 1];
@@ -94,26 +94,29 @@ export async function versions({ uri, isDeleted }) {
 
     if (stored.length === 0)
         return open(title, [text("No version was found."), ...problems]);
+    if (watched)
+        return open(title, [text("This file belongs to a watched folder. To bring a version back, save it into that folder."),
+            options("Versions", all.map(line)), ...problems],
+        { verb: "Download", act: ({ choice }) => save("api/v1/fs/version", { uri, since_ns: all[choice].since_ns }) });
     return open(title, [isDeleted ? null : text("After a restore, the present content stays as a version."), options("Versions", all.map(line)), ...problems],
         { verb: "Restore", act: ({ choice }) => restore(all[choice]).then(() => showToast(`Restored ${nameOf(uri)}`)) });
 }
 
 /* ---- download and upload ---------------------------------------------------------------------- */
 
-/* Download with fetch() if the page has a key, because a link cannot send the key. */
+/* Save a file. With a key, the page uses fetch(), because a link cannot send the key. */
+async function save(route, query) {
+    const href = key.get() ? URL.createObjectURL(await (await fetchRaw("GET", route, query)).blob()) : `${route}?${new URLSearchParams(query)}`;
+
+    make("a", { href, download: nameOf(query.uri) }).click();
+    setTimeout(() => URL.revokeObjectURL(href), 60000);
+}
+
 export async function download(event, uri) {
     if (!key.get())
         return;
     event.preventDefault();
-    try {
-        const answer = await fetchRaw("GET", "api/v1/content/download", { uri });
-        const url = URL.createObjectURL(await answer.blob());
-
-        make("a", { href: url, download: nameOf(uri) }).click();
-        setTimeout(() => URL.revokeObjectURL(url), 60000);
-    } catch (error) {
-        showToast(`${nameOf(uri)} was not downloaded: ${error.message}`);
-    }
+    await save("api/v1/content/download", { uri }).catch((error) => showToast(`${nameOf(uri)} was not downloaded: ${error.message}`));
 }
 
 /* Upload with XMLHttpRequest, because fetch() reports no progress. */

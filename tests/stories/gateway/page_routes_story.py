@@ -57,10 +57,12 @@ def totals(site):
 
 def folders(site):
     os.mkdir(site.path("photos"))
-    ann, boss, _ = with_keys(site, knarr={"folders": [{"path": site.path("photos"), "uri": R + "photos"}]})
+    ann, boss, _ = with_keys(site, knarr={"folders": [{"path": site.path("photos"), "uri": R + "photos"}]},
+                             items=[backup("b1", site.path("b1"), keep_days=7)])
     until(lambda: [(one["path"], one["uri"], one["state"], one["complete_s"] > 0) for one in state(site, boss)["admin"]["folders"]] ==
           [(site.path("photos"), R + "photos", "watching", True)], "the folder is complete")
     assert site.path("photos") not in str(state(site, ann))
+    same([get(site, "fs/versions", ann, uri=R + name).result()["watched"] for name in ("photos/a", "a")], [True, False])
 
 
 def operating(site):
@@ -115,6 +117,7 @@ def brings_back(site, name, key=""):
     removal, *stored = get(site, "fs/versions", key, uri=uri).result()["entries"][:4]
     same((removal["removed"], [version["size"] for version in stored]), (True, [5, 0, len(large)]))
     for version, content in zip(stored, ("third", "", large)):
+        assert get(site, "fs/version", key, uri=uri, since_ns=version["since_ns"]).body == content.encode()
         restore(version).result()
         site.in_sync()
         same([restore(wrong).status for wrong in (removal, {"since_ns": "0"}, {"since_ns": "1/.."})], [404, 400, 400])
@@ -131,7 +134,7 @@ def versions(site):
     site.write(secret, "a", "--wait")
     site.knarr("rm", "-r", "viking://user/ann", "--wait")
     since_ns = get(site, "fs/versions", ann, uri=secret).result()["entries"][1]["since_ns"]
-    for send, route in ((get, "fs/versions"), (get, "fs/deleted"), (post, "fs/restore"), (post, "fs/share")):
+    for send, route in ((get, "fs/versions"), (get, "fs/version"), (get, "fs/deleted"), (post, "fs/restore"), (post, "fs/share")):
         for uri in (secret, "/user/ann/secret", R + "../user/ann/secret")[:2 if route == "fs/share" else 3]:
             same([send(site, route, key, uri=uri, since_ns=since_ns).status for key in ("", boss, ROOT)], [401, 403, 403])
     same(get(site, "fs/versions", other, uri=secret).result()["entries"], [])

@@ -125,7 +125,7 @@ def valid_parameters(mutator, handler, upload):
         valid = {"temp_file_id": upload(), "on_conflict": "overwrite", **({"parent": mutator.uri()} if handler == "ovpack_import" else {})}
     else:
         valid = {"uri": mutator.uri(), **{"content_write": {"content": "a"}, "search_grep": {"pattern": "^(a|b)+"},
-                                  "fs_restore": {"since_ns": "1"},
+                                  "fs_restore": {"since_ns": "1"}, "fs_version": {"since_ns": "1"},
                                   "search_glob": {"pattern": "**/{a,[b-d]}*"}}.get(handler, {})}
     return valid
 
