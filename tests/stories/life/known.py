@@ -11,7 +11,7 @@ def had_outage_and_new_rule(life, failure):
 
 def lost_catalog_after_new_key(life, failure):
     has_lost_catalog = any(step[-1] in ("lose_catalog", "catalog") for step in life.done[failure.mark.steps:])
-    return life.has_done("new_key") and has_lost_catalog and "may have had a version" in failure.text
+    return (life.has_done("new_key") or life.has_done("encrypt")) and has_lost_catalog and "may have had a version" in failure.text
 
 
 def returned_to_new_catalog(life, failure):

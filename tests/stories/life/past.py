@@ -8,6 +8,7 @@
 import re
 import shutil
 
+import folder
 from installation import files_below, modes_below
 from model import ROOT, Files, is_within
 
@@ -25,7 +26,7 @@ def doubted_paths(text):
 
 def may_change(step, path):
     name, *words = step
-    if name in ("write", "append", "move", "copy", "remove", "mkdir", "chmod"):
+    if name in ("write", "append", "move", "copy", "remove", "mkdir", "chmod", "save", "rename", "delete"):
         return any(is_within(path, word) or is_within(word, path) for word in words)
     return name == "undo" or "lagging" in words or (path == "note" and name in ("replace_disk", "lose_in_outage", "end"))
 
@@ -63,10 +64,17 @@ def download(life, mark):
 
 
 def restore_in_place(life, mark):
-    """Newer files and directories stay."""
+    """Newer files and directories stay. So does the copy of a watched folder, and the command says so."""
+    def outside_folder(table):
+        return {path: value for path, value in table.items() if not is_within(path, folder.TOP)}
+
     real = life.real
-    files, modes = Files({**life.model.files, **mark.model.files}), Files({**real.modes(), **mark.modes})
-    result = real.run("restore", "--at", mark.time, "--overwrite")
+    files = Files({**life.model.files, **outside_folder(mark.model.files)})
+    modes = Files({**real.modes(), **outside_folder(mark.modes)})
+    code, text = real.run("restore", "--at", mark.time, "--overwrite")
+    text, refusals = re.subn("knarr: .* follows a watched folder.*", "", text)
+    assert not refusals or (code == 1 and folder.is_watched(life)), text
+    result = 0 if refusals and "knarr: " not in text else code, text
     life.model.files = real.files()
     is_right_or_says_so(life, mark, result, {**modes.differences(real.modes()), **files.differences(life.model.files)})
 
@@ -75,6 +83,7 @@ def restore_without_primary(life, mark):
     """The model does not follow, so the life must end afterwards."""
     real = life.real
     real.stop()
+    folder.unplug(life)
     shutil.rmtree(real.site.path("data"))
     result = real.run("restore", "--at", mark.time)
     files = modes = {}

@@ -7,6 +7,7 @@ The operator runs a remedy only if the status names the command, and an earlier 
 import collections
 
 import checks
+import folder
 from installation import WORKER, poll
 from life import Abandoned
 from model import Files
@@ -25,6 +26,7 @@ def restore_unlisted(life):
     life.real.run("restore", "--unlisted")
     life.real.start()
     life.model.files = Files({**life.real.files(), **life.model.files})
+    folder.settle(life, may_be_held=True)
 
 
 def run_remedy(life, remedy):

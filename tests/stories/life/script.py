@@ -13,6 +13,7 @@ DIRECTORIES = ["home", "mail", "work", "home/x", "mail/x"]
 NEW_DIRECTORIES = ["old", "work/y"]
 NAMES = ["1.txt", "2.txt", "3.zip", "4.zip", "5.tmp", "x"]  # "x" is a file or a directory
 SIZES = [0, 10, 10, 300, 300, 5000, 70000, 200000, MIB + 1000]
+ALBUMS = ["folder/a", "folder/b", "folder/c"]
 MODES = ["700", "750", "711"]
 BACKUPS = ["ab", "aw", "abw"]  # a letter for each backup
 BACKUPS_WITH_BUCKETS = ["as", "av", "sw", "sv", "avw"]
@@ -24,10 +25,11 @@ FIRST_WRITES = 5
 TOUR = """
     begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; add_cache;
     mkdir mail/empty; chmod mail 750; chmod mail/1.txt 700; mark; pause a; remove mail; mark_at_once; check; resume a; undo 0;
+    save folder/a/1.txt 300; save folder/a/2.txt 10 killed; rename folder/a folder/b; delete folder/b/2.txt;
     detach b; move home old; kill_server; attach b; kill_worker;
     add_backup c; remove_backup c; damage primary old/1.txt flip; repair; prune a; restart; replace_disk b; lose_catalog;
     promote w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; restore files settled;
-    restore_whole settled; lose_in_outage a all
+    restore_whole settled; lose_in_outage a all; encrypt
 """
 
 # Short lives that have failed before.
@@ -46,18 +48,26 @@ def parse(text):
 
 
 def draw_themes(chance, seed):
-    """Consecutive seeds cover all themes. Rules meet outages in every third life, because that mix is the hardest."""
+    """Consecutive seeds cover all themes. Rules meet outages in every third life, because that mix is the hardest.
+    Every second life has a watched folder."""
     themes = [THEMES[seed % len(THEMES)], *chance.sample(THEMES, chance.randint(1, 4))]
     if seed % 3 == 0:
         themes += [chance.choice(["redirects", "excludes"]), chance.choice(["pauses", "outages"])]
+    if seed % 2 == 0:
+        themes += 2 * ["folders"]
     return themes
 
 
-def draw_values(chance, backups, files):
+def draw_values(chance, backups, files, saved):
     """Returns a value for each {name} in the table of steps."""
     path = chance.choice(DIRECTORIES) + "/" + chance.choice(NAMES)
     file = chance.choice(sorted(files) or [path])
+    watched = chance.choice(ALBUMS) + "/" + chance.choice(NAMES)
     return {
+        "watched": watched,
+        "saved": chance.choice(sorted(saved) or [watched]),
+        "album": chance.choice(ALBUMS),
+        "other_album": chance.choice(ALBUMS),
         "path": path,
         "file": file,
         "parent": os.path.dirname(file) or file,
@@ -75,25 +85,25 @@ def draw_values(chance, backups, files):
 
 def predict(files, name, *words):
     """Tracks the files that probably exist, so that few steps are skipped."""
-    if name in ("write", "append"):
+    if name in ("write", "append", "save"):
         files[words[0]] = b""
-    if name in ("move", "copy") and (words[0] in files or not files.within(words[1])):
+    if name in ("move", "copy", "rename") and (words[0] in files or not files.within(words[1])):
         files.copy_tree(*words)
-        if name == "move":
+        if name != "copy":
             files.remove_tree(words[0])
-    if name == "remove":
+    if name in ("remove", "delete"):
         files.remove_tree(words[0])
 
 
 def script_of(seed, themes=None, has_buckets=False):
     def add(line):
         script.append(line.strip())
-        predict(files, *line.split())
+        predict(saved if " folder/" in line else files, *line.split())
 
     def add_from(theme):
         rows = [row for row in STEPS if row.theme == theme]
         row, = chance.choices(rows, [row.weight for row in rows])
-        values = draw_values(chance, backups, files)
+        values = draw_values(chance, backups, files, saved)
         add(row.step.__name__ + " " + row.words.format(**values))
         if row.later:
             later.append(row.later.format(**values))
@@ -101,10 +111,10 @@ def script_of(seed, themes=None, has_buckets=False):
     chance = random.Random(seed)
     themes = themes or draw_themes(chance, seed)
     backups = chance.choice(BACKUPS_WITH_BUCKETS if has_buckets else BACKUPS)
-    script, later, files = [], [], Files()
+    script, later, files, saved = [], [], Files(), Files()
     add("begin %s %s" % (backups, "encrypted" if chance.random() < 0.2 else "plain"))
     for _ in range(FIRST_WRITES):
-        add("write {path} {size}".format(**draw_values(chance, backups, files)))
+        add("write {path} {size}".format(**draw_values(chance, backups, files, saved)))
     for source in chance.choices(list(SHARES), SHARES.values(), k=chance.randint(20, 45)):
         if source == "later" and later:
             add(later.pop(chance.randrange(len(later))))

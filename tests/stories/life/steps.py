@@ -14,6 +14,7 @@ import shutil
 import stat
 
 import checks
+import folder
 import past
 import recovery
 from installation import CACHE, poll
@@ -153,6 +154,41 @@ def remove(life, path):
     life.model.files.remove_tree(path)
 
 
+# ---- programs in a watched folder ------------------------------------------------------------
+
+
+def watch(life):
+    """The watcher's changes may need redirected content, and would then fail until the end of an outage."""
+    require(not (life.has_done("redirect") and (life.has_outage() or life.remedies)))
+    if not folder.is_watched(life):
+        folder.add(life)
+
+
+def save(life, path, size, server="running"):
+    watch(life)
+    if server == "killed":
+        life.real.kill()
+    folder.put(life, path, random.Random(len(life.done)).randbytes(int(size)))
+    if server == "killed":
+        life.real.start()
+    folder.settle(life)
+
+
+def rename(life, source, target):
+    require(os.path.exists(folder.local(life, source)) and not os.path.exists(folder.local(life, target)))
+    watch(life)
+    os.makedirs(os.path.dirname(folder.local(life, target)), exist_ok=True)
+    os.rename(folder.local(life, source), folder.local(life, target))
+    folder.settle(life)
+
+
+def delete(life, path):
+    require(os.path.exists(folder.local(life, path)))
+    watch(life)
+    (shutil.rmtree if os.path.isdir(folder.local(life, path)) else os.unlink)(folder.local(life, path))
+    folder.settle(life)
+
+
 # ---- operators -------------------------------------------------------------------------------
 
 
@@ -240,6 +276,17 @@ def new_key(life):
         life.real.knarr("config", "set", "encryption.enabled", "true", "knarr.legacy_plaintext", "allow")
         life.real.start()
     life.model.is_encrypted = life.needs_plan = True
+
+
+def encrypt(life):
+    """The same with one command, and to the end. The server then refuses the plain versions of earlier marks."""
+    recover(life)
+    if life.model.is_encrypted:
+        life.real.run("key", "rotate")
+    life.real.knarr("encrypt", *(["--force"] if life.has_done("replace_disk") else []))
+    life.model.is_encrypted, life.needs_plan = True, False
+    life.marks = [earlier for earlier in life.marks if earlier.model.is_encrypted and not life.has_done("new_key")]
+    recover(life)
 
 
 def repair(life):
@@ -390,6 +437,7 @@ def lose(life, part, timing, command):
     found = real.files()
     checks.loss_is_within_the_lag(life, found)
     life.model.files, life.is_rearranged = found, True
+    folder.settle(life, may_be_held=is_lagging)
     if is_lagging:  # a backup may have files that the restore has left out
         life.remedies.update(verb + name for verb in ("prune ", "accept ") for name in life.model.backups)
 
@@ -463,6 +511,13 @@ STEPS = [
     Row("clients", 1, mkdir, "{directory}/empty", later="remove {directory}/empty"),
     Row("clients", 1, chmod, "{file} {mode}"),
     Row("clients", 1, chmod, "{parent} {mode}"),
+    Row("folders", 3, save, "{watched} {size}"),
+    Row("folders", 2, save, "{saved} {size}"),
+    Row("folders", 1, save, "{saved} {size} killed"),
+    Row("folders", 1, rename, "{saved} {watched}"),
+    Row("folders", 1, rename, "{album} {other_album}"),
+    Row("folders", 1, delete, "{saved}"),
+    Row("folders", 1, delete, "{album}"),
     Row("checks", 3, mark),
     Row("checks", 2, mark_at_once),
     Row("checks", 3, check),
@@ -480,6 +535,7 @@ STEPS = [
     Row("excludes", 1, exclude, "{backup} {rule}", later="apply_plan"),
     Row("redirects", 1, redirect, "{rule} {backups}", later="apply_plan"),
     Row("keys", 1, new_key, later="apply_plan"),
+    Row("keys", 1, encrypt),
     Row("keys", 0, apply_plan),
     Row("keys", 0, interrupt_plan),
     Row("damage", 2, damage, "{place} {file} flip", later="repair"),

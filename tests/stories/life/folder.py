@@ -1,0 +1,69 @@
+"""folder - a watched folder in a life. Its copy is the directory TOP of the model's files.
+
+Each step waits until the primary has the folder's state, so the model stays exact. The backups may lag.
+"""
+
+import os
+
+from installation import files_below, poll
+from model import ROOT, Files, is_within
+from support import tree
+
+TOP = "folder"
+
+
+def local(life, path=TOP):
+    return life.real.site.path(path)
+
+
+def is_watched(life):
+    return os.path.isdir(local(life))
+
+
+def put(life, path, content):
+    """The file appears at once, so the watcher sees no other state."""
+    with open(local(life, "next"), "wb") as file:
+        file.write(content)
+    os.makedirs(os.path.dirname(local(life, path)), exist_ok=True)
+    os.rename(local(life, "next"), local(life, path))
+
+
+def add(life):
+    """The first file always stays, because an empty folder removes nothing."""
+    put(life, TOP + "/first", b"first")
+    life.real.knarr("folder", "add", TOP)
+    settle(life)
+
+
+def has_arrived(life):
+    def stamp(path):
+        found = os.stat(local(life, path))
+        return None if os.path.isdir(local(life, path)) else (found.st_size, found.st_mtime_ns)
+
+    with life.real.client() as client:
+        stored = {entry.uri.removeprefix(ROOT + "/"): None if entry.is_directory else (entry.size, entry.mtime_ns)
+                  for entry in client.ls(recursive=True) if entry.uri.startswith("%s/%s/" % (ROOT, TOP))}
+    return stored == {path: stamp(path) for path in (TOP + "/" + os.fsdecode(name) for name in tree(local(life)))}
+
+
+def settle(life, may_be_held=False):
+    """Only a restore from lagging backups justifies `accept`."""
+    def is_mirrored():
+        if has_arrived(life):
+            return True
+        if may_be_held:
+            life.real.run("accept", local(life), "--yes")
+        return False
+
+    if not is_watched(life):
+        return
+    poll(is_mirrored, "the primary has the folder's state")
+    others = {path: content for path, content in life.model.files.items() if not is_within(path, TOP)}
+    life.model.files = Files({**others, **{TOP + "/" + path: content for path, content in files_below(local(life)).items()}})
+    life.recent.append(Files(life.model.files))
+
+
+def unplug(life):
+    """A missing folder leaves its copy alone."""
+    if is_watched(life):
+        os.rename(local(life), local(life, "unplugged"))
