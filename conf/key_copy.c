@@ -3,8 +3,11 @@
 #include "base/names/path.h"
 
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 static bool
 belongs_to_server(const struct conf *conf, const char *file)
@@ -32,6 +35,8 @@ key_copy_read(const struct conf *conf, const char *file, uint64_t *id, struct re
             "that "
             "you keep elsewhere; with --key -, you can paste the key",
             file);
+    if (strcmp(file, "-") == 0 && isatty(STDIN_FILENO))
+        fputs("Your copy of the root key: ", stderr);
     if (keys_read_copy(file, &keys, report) != DONE)
         return REFUSED;
     *id = keys_id(keys, 0);

@@ -227,10 +227,6 @@ examine(struct revision *revision, struct new_folder *folder)
     const struct conf *conf = revision->conf;
     struct stat top;
 
-    for (size_t i = 0; i < conf->folder_count; i++)
-        if (strcmp(conf->folders[i].path, folder->directory) == 0)
-            return call_failed("%s is watched already, as %s", folder->directory,
-                conf->folders[i].uri);
     if (stat(folder->directory, &top) != 0)
         return call_failed("%s cannot be read: %s", folder->directory, strerror(errno));
     if (!S_ISDIR(top.st_mode))
@@ -291,6 +287,43 @@ print_added(const struct conf *conf, const struct new_folder *folder)
             "includes each local user, through the page");
 }
 
+static const struct conf_folder *
+find_configured(const struct conf *conf, const char *directory)
+{
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (strcmp(conf->folders[i].path, directory) == 0)
+            return &conf->folders[i];
+    return NULL;
+}
+
+/* Handle a folder that ov.conf has. After a recovery, the new machine lacks the folder's unit. */
+static enum exit_code
+add_again(const struct conf *conf, const struct conf_folder *folder)
+{
+    struct stat top;
+
+    if (!folder->is_external || !unit_is_available(conf))
+        return call_failed("%s is watched already, as %s", folder->path, folder->uri);
+    if (stat(folder->path, &top) != 0)
+        return call_failed("%s cannot be read: %s", folder->path, strerror(errno));
+    if (unit_enable(folder->path, top.st_uid) != EXIT_DONE)
+        return EXIT_FAILED;
+    text_line(stdout, "The folder %s is %s, and its watcher runs.", folder->path, folder->uri);
+    return EXIT_DONE;
+}
+
+static void
+add_new(struct revision *revision, struct new_folder *folder)
+{
+    revision->code = examine(revision, folder);
+    revision_set(revision, KEY_FOLDERS "[]", settings_of(folder));
+    if (!revision_apply(revision))
+        return;
+    print_added(revision->conf, folder);
+    if (folder->has_unit)
+        revision->code = unit_enable(folder->directory, folder->user);
+}
+
 enum exit_code
 run_add_folder(struct call *call)
 {
@@ -304,13 +337,13 @@ run_add_folder(struct call *call)
         return call_usage(call, "'%s' is not a path of a directory", call->arguments[0]);
     name = uri_escape(view_of(local_name(folder.directory)), ESCAPE_TO_WRITE);
     folder.uri = arguments_uri(call->count > 1 ? call->arguments[1] : name);
-    if (revision_begin(&revision))
-        revision.code = examine(&revision, &folder);
-    revision_set(&revision, KEY_FOLDERS "[]", settings_of(&folder));
-    if (revision_apply(&revision)) {
-        print_added(revision.conf, &folder);
-        if (folder.has_unit)
-            revision.code = unit_enable(folder.directory, folder.user);
+    if (revision_begin(&revision)) {
+        const struct conf_folder *configured = find_configured(revision.conf, folder.directory);
+
+        if (configured)
+            revision.code = add_again(revision.conf, configured);
+        else
+            add_new(&revision, &folder);
     }
     free(name);
     free(folder.directory);
