@@ -162,6 +162,7 @@ story(clouds buckets)
 story(versions_s3 buckets)
 story(whole_s3 buckets)
 story(history_s3 buckets)
+story(new_machine_s3 buckets)
 story(health_lifecycle buckets)
 story(curve server)
 story(invite server)
@@ -179,6 +180,7 @@ story(service package /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/service
 story(package package /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/package_story.py ${CMAKE_BINARY_DIR})
 set_tests_properties(${KNARR_TEST_PREFIX}stories/service ${KNARR_TEST_PREFIX}stories/package
                      PROPERTIES RESOURCE_LOCK package)
+busy_story(household household /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/household_story.py ${CMAKE_BINARY_DIR})
 foreach(release bookworm trixie) # Debian 12 and 13
   busy_story(quickstart_${release} quickstart /usr/bin/python3
              ${CMAKE_SOURCE_DIR}/tests/install/quickstart_story.py ${CMAKE_BINARY_DIR} ${release})

@@ -8,13 +8,15 @@ this machine has its own.  All that runs inside ends with this program, however 
 """
 
 import ctypes
+import itertools
 import os
 import shutil
 import subprocess
 
 TIMEOUT_SECONDS = 240
 
-# Arguments: the bare root, the package, a cgroup's name, BOOT, more packages.  Mounts and what they hold end with the namespace.
+# Arguments: the bare root, the package, a cgroup's name, BOOT, more packages, the command that enters the network.
+# Mounts and what they hold end with the namespace.
 PREPARE = """
 mount -t tmpfs none /mnt
 mkdir /mnt/upper /mnt/work /mnt/root /mnt/cgroups
@@ -27,7 +29,7 @@ umount /mnt/root/proc
 mount -t cgroup2 none /mnt/cgroups
 mkdir "/mnt/cgroups/$3"
 echo $$ >"/mnt/cgroups/$3/cgroup.procs"
-exec setpriv --pdeathsig KILL unshare --pid --fork --kill-child --mount --uts --ipc --net --cgroup sh -euc "$4"
+exec setpriv --pdeathsig KILL $6 unshare --pid --fork --kill-child --mount --uts --ipc --cgroup sh -euc "$4"
 """
 
 BOOT = """
@@ -53,6 +55,31 @@ exec env -i container=knarr-test /sbin/init </dev/null
 """
 
 
+# Arguments: the bare root, the sources, the script for the inside.  Mounts and processes end with the namespaces.
+ENTER = """
+mount -t tmpfs none /mnt
+mkdir /mnt/upper /mnt/work /mnt/root
+mount -t overlay -o "lowerdir=$1,upperdir=/mnt/upper,workdir=/mnt/work" none /mnt/root
+mkdir /mnt/root/knarr
+tar -C "$2" --exclude=./build --exclude=./.git -c . | tar -C /mnt/root/knarr -x
+cp /etc/resolv.conf /etc/hosts /mnt/root/etc/
+mount -t proc none /mnt/root/proc
+mount --rbind /dev /mnt/root/dev
+exec chroot /mnt/root env -i PATH=/usr/sbin:/usr/bin ${http_proxy:+"http_proxy=$http_proxy"} sh -euc "$3"
+"""
+
+ORDINARY_USER = """
+apt-get -qq update
+DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends install sudo >/dev/null
+printf 'Defaults env_keep += http_proxy\\nann ALL=NOPASSWD: ALL\\n' >/etc/sudoers.d/ann
+useradd --create-home ann
+chown -R ann /knarr
+"""
+
+SOURCES = os.path.normpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
+NUMBERS = itertools.count()  # of this program's machines
+
+
 class Unable(Exception):
     """This host cannot start a machine. The message has the reason."""
 
@@ -73,6 +100,12 @@ def bare_root(directory, release="bookworm"):
         raise Unable("debootstrap cannot make a bare Debian:\n" + done.stdout[-2000:])
     os.rename(root + ".new", root)
     return root
+
+
+def with_sources(root, script, **streams):
+    """Run a script as root in a bare root without systemd. The sources are in /knarr, and belong to ann, who may use sudo."""
+    return subprocess.run(["unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-euc", ENTER, "sh", root, SOURCES,
+                           ORDINARY_USER + script], stdin=subprocess.DEVNULL, **streams)
 
 
 def check_host():
@@ -96,18 +129,25 @@ def name_of(process):
 
 
 class Machine:
-    def __init__(self, directory, package, tools=""):
+    def __init__(self, directory, package, tools="", release="bookworm", neighbour=None):
+        """With a `neighbour`, both machines have one loopback."""
         check_host()
-        self.cgroup = "knarr-test-%d" % os.getpid()
-        self.log = open(os.path.join(directory, "log"), "w+")
+        number = next(NUMBERS)
+        network = "nsenter --net=/proc/%s/ns/net" % neighbour.init() if neighbour else "unshare --net"
+        self.cgroup = "knarr-test-%d-%d" % (os.getpid(), number)
+        self.log = open(os.path.join(directory, "log-%d" % number), "w+")
         self.outer = subprocess.Popen(
-            ["unshare", "--mount", "sh", "-euc", PREPARE, "sh", bare_root(directory), package, self.cgroup, BOOT, tools],
+            ["unshare", "--mount", "sh", "-euc", PREPARE, "sh", bare_root(directory, release), package, self.cgroup, BOOT, tools,
+             network],
             stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log, env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
+        self.cut_power()
+
+    def cut_power(self):
         self.outer.kill()
         self.outer.wait()
         self.log.close()
