@@ -7,7 +7,6 @@
 #include "actors/restore/restore_internal.h"
 
 #include "actors/restore/decide.h"
-#include "base/names/object.h"
 
 struct choice {
     struct attempt attempt;
@@ -54,7 +53,7 @@ bring_newest(struct choice *self)
 
     for (struct candidate *candidate = self->all;
          candidate < self->end && attempt->run->outcome == DONE; candidate++) {
-        if (run_is_whole(attempt->run) && candidate->rank != RANK_BASE)
+        if (run_wants_whole(attempt->run, view_of(attempt->path)) && candidate->rank != RANK_BASE)
             break;
         if (candidate->row.kind == PUT && candidate->rank != RANK_OWN &&
             inventory_wants_below(attempt->run->inventory, attempt->path, candidate->row.seq + 1))

@@ -54,6 +54,17 @@ restore_rank(const struct rank_facts *facts)
     return is_in_base ? RANK_BASE : RANK_OLDER;
 }
 
+bool
+restore_keeps_own_snapshot(const struct restore_destination *destination, bool is_catalog_newest,
+    uint64_t passed_seq)
+{
+    const bool has_own_files =
+        destination && destination->is_described && !destination->place.is_empty;
+    const bool is_from_a_restore = passed_seq > 0; /* and another backup may have come since */
+
+    return has_own_files && is_catalog_newest && !is_from_a_restore;
+}
+
 /* ---- one path ------------------------------------------------------------------------------ */
 
 bool
@@ -132,9 +143,9 @@ restore_decide_missing(const struct missing_facts *facts)
 }
 
 enum leftover_rule
-restore_leftover_rule(const struct restore_destination *destination, bool is_rewound)
+restore_leftover_rule(const struct restore_destination *destination, bool is_exact)
 {
-    if (destination->is_whole || is_rewound)
+    if (destination->is_whole || is_exact)
         return LEFTOVERS_ASIDE;
     return destination->is_described ? LEFTOVERS_ASIDE_IF_LISTED : LEFTOVERS_STAY;
 }

@@ -34,10 +34,17 @@ struct rank_facts {
     bool is_from_base;   /* the row's source is the base */
     bool is_new_to_base; /* the base cannot know the change, or there is no base */
     bool is_own_fork;    /* the primary has made the change after a merged fork */
-    bool wants_whole;    /* --whole */
+    bool wants_whole;    /* --whole, or a file of OpenViking's snapshot */
 };
 
 enum rank restore_rank(const struct rank_facts *);
+
+/*
+ * Return true if OpenViking's snapshot on the primary stays, instead of the snapshot of a whole point.
+ * `passed_seq` is from journal_passed_seq(). The destination of a drill is NULL.
+ */
+bool restore_keeps_own_snapshot(const struct restore_destination *, bool is_catalog_newest,
+    uint64_t passed_seq);
 
 /* ---- one path (choice.c, fetch.c) ---- */
 
@@ -93,7 +100,7 @@ enum leftover_rule {
     LEFTOVERS_ASIDE,
 };
 
-enum leftover_rule restore_leftover_rule(const struct restore_destination *, bool is_rewound);
+enum leftover_rule restore_leftover_rule(const struct restore_destination *, bool is_exact);
 
 /* Return true if every file has come back in its newest version. */
 bool restore_is_complete(const uint64_t notes[NOTE_KINDS]);

@@ -29,6 +29,13 @@ primary_of(const struct restore_run *self, struct fiber *fiber)
     return source_place(&self->sources[SOURCE_PRIMARY], fiber);
 }
 
+/* Return true if the path must equal a certain moment, so that no other file may stay there. */
+static bool
+is_exact(const struct restore_run *self, const char *path)
+{
+    return run_wants_whole(self, view_of(path)) || run_rewinds(self, path);
+}
+
 static enum outcome
 change_primary(struct restore_run *self, struct fiber *fiber, struct change change,
     struct report *report)
@@ -354,7 +361,7 @@ destination_put_file(struct attempt *attempt)
         return true;
     if (is_occupied ? keep_right_file(attempt, &here) : verify_at_target(attempt, &content_id)) {
         note_redirect(attempt, !is_occupied, content_id);
-    } else if (is_occupied && !run_rewinds(attempt->run, attempt->path) &&
+    } else if (is_occupied && !is_exact(attempt->run, attempt->path) &&
         restore_keeps_other_file(attempt->run->destination, attempt->version->mtime_ns,
             here.entry.mtime_ns)) {
         destination_remove_row(attempt->run, attempt->path);
@@ -406,7 +413,7 @@ destination_put_missing(struct attempt *attempt)
             .may_have_copy = attempt->may_have_copy,
             .lacks_backup = run->summary.counts[NOTE_BACKUP] > 0,
             .lacks_size = attempt->version->size > INT64_MAX,
-            .wants_whole = run_is_whole(run) || run_rewinds(run, attempt->path) });
+            .wants_whole = is_exact(run, attempt->path) });
     struct catalog_row row;
 
     if (action == MISSING_DROP_ROW) {
@@ -444,8 +451,7 @@ static enum outcome
 handle_leftover(struct restore_run *self, struct walk *walk, struct report *report)
 {
     const struct restore_destination *destination = self->destination;
-    const enum leftover_rule rule =
-        restore_leftover_rule(destination, run_rewinds(self, walk->path));
+    const enum leftover_rule rule = restore_leftover_rule(destination, is_exact(self, walk->path));
     struct catalog_row row;
     enum outcome outcome;
 

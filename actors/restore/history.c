@@ -205,14 +205,14 @@ is_ahead_of_named(const struct restore_run *self, const struct restore_source *s
 
 /* Return the backup with the newest usable whole point, or NULL. */
 static const struct restore_source *
-find_whole(const struct restore_run *self)
+find_whole(const struct restore_run *self, bool needs_snapshot)
 {
     const struct restore_source *best = NULL;
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct restore_source *source = &self->sources[i];
         const bool has_point = source->has_rows && !source->has_forgery && source->whole_ns > 0 &&
-            source->whole_seq <= source->limit;
+            source->whole_seq <= source->limit && !(needs_snapshot && source->lacks_snapshot);
         const bool suits_named = (self->fork_seq == UINT64_MAX || source == self->named) &&
             !is_ahead_of_named(self, source);
 
@@ -230,7 +230,7 @@ static void
 choose_base(struct restore_run *self)
 {
     const struct restore_source *catalog = &self->sources[SOURCE_PRIMARY],
-                                *whole = find_whole(self);
+                                *whole = find_whole(self, false);
     const uint64_t passed_seq =
         catalog->has_rows ? journal_passed_seq(self->destination->catalog) : 0;
     const bool is_catalog_behind =
@@ -243,6 +243,10 @@ choose_base(struct restore_run *self)
         if (self->base == catalog && passed_seq > 0 && source->floor >= passed_seq)
             source->floor = passed_seq - 1;
     }
+    self->snapshot_base = restore_keeps_own_snapshot(self->destination,
+                              self->base == catalog && self->fork_seq == UINT64_MAX, passed_seq)
+        ? NULL
+        : find_whole(self, true);
     self->summary.whole_ns = self->base ? self->base->whole_ns : 0;
     if (whole && whole->whole_ns > self->summary.moment_ns)
         self->summary.moment_ns = whole->whole_ns;
@@ -342,16 +346,18 @@ history_choose(struct restore_run *self, struct report *report)
 }
 
 enum rank
-history_rank(const struct restore_run *self, unsigned index, uint64_t seq, enum row_role role)
+history_rank(const struct restore_run *self, unsigned index, uint64_t seq, enum row_role role,
+    struct view path)
 {
+    const bool is_of_snapshot = self->snapshot_base && path_is_in_snapshot(path);
     const bool is_recorded = index == SOURCE_JOURNAL && self->sources[SOURCE_PRIMARY].has_rows;
     const struct restore_source *source = &self->sources[is_recorded ? SOURCE_PRIMARY : index];
     const struct rank_facts facts = { .role = role,
         .is_left_out = !source->has_rows || seq > source->limit,
-        .is_from_base = source == self->base,
+        .is_from_base = source == (is_of_snapshot ? self->snapshot_base : self->base),
         .is_new_to_base = !self->base || seq > source->floor || !are_related(self->base, source),
         .is_own_fork = !source->backup && seq > self->fork_seq,
-        .wants_whole = run_is_whole(self) };
+        .wants_whole = run_wants_whole(self, path) };
 
     return restore_rank(&facts);
 }

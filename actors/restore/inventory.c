@@ -20,7 +20,7 @@ static const char schema[] =
 _Static_assert(RANK_BASE == 3 && ROLE_LISTED == 2 && COPY_RECORDED == 2 && REMOVE == 2,
     "as in the SQL");
 
-#define RANK "rank_of(source, seq, role)"
+#define RANK "rank_of(source, seq, role, path)"
 #define IS_WANTED "(kind < 2 AND " RANK " NOT IN (0, 2))"
 #define BELOW "path > CAST(?1 || '/' AS BLOB) AND path < CAST(?1 || '0' AS BLOB)"
 /* Of many appended versions, only the last has a file. The manifest lists that file. */
@@ -134,11 +134,14 @@ column_text(sqlite3_stmt *statement, int column)
 static void
 rank_of(sqlite3_context *context, int count, sqlite3_value **values)
 {
+    const struct view path = { sqlite3_value_blob(values[3]),
+        (size_t) sqlite3_value_bytes(values[3]) };
+
     (void) count;
     sqlite3_result_int(context,
         (int) history_rank(sqlite3_user_data(context), (unsigned) sqlite3_value_int(values[0]),
-            (uint64_t) sqlite3_value_int64(values[1]),
-            (enum row_role) sqlite3_value_int(values[2])));
+            (uint64_t) sqlite3_value_int64(values[1]), (enum row_role) sqlite3_value_int(values[2]),
+            path));
 }
 
 struct inventory *
@@ -150,7 +153,7 @@ inventory_new(struct restore_run *run)
     if (sqlite3_open_v2("", &self->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) !=
         SQLITE_OK)
         memory_exhausted(); /* the file is made later */
-    sqlite3_create_function(self->db, "rank_of", 3, SQLITE_UTF8, run, rank_of, NULL, NULL);
+    sqlite3_create_function(self->db, "rank_of", 4, SQLITE_UTF8, run, rank_of, NULL, NULL);
     check(self, sqlite3_exec(self->db, schema, NULL, NULL, NULL));
     for (size_t i = 0; i < QUERIES; i++)
         check(self, sqlite3_prepare_v2(self->db, queries[i], -1, &self->statements[i], NULL));

@@ -24,6 +24,7 @@
 #include "actors/restore/restore.h"
 #include "actors/verifier/proxy.h"
 #include "base/clock.h"
+#include "base/names/object.h"
 #include "base/names/path.h"
 #include "base/system/pool.h"
 #include "conf/conf.h"
@@ -47,6 +48,7 @@ struct restore_source {
     bool has_supplied;      /* content */
     bool is_filling;        /* the backup has not got all older rows yet */
     bool has_gap;           /* the manifest is missing or damaged */
+    bool lacks_snapshot;    /* the rules keep a file of OpenViking's snapshot from the backup */
 
     struct marker marker;
     uint64_t highest;             /* seq of any row */
@@ -182,8 +184,10 @@ struct restore_run {
     struct restore_source sources[SOURCE_BACKUPS + BACKUPS_MAX];
     unsigned source_count;
     const struct restore_source *named, *line,
-        *base;         /* each may be NULL; `line` has the latest history */
-    uint64_t fork_seq; /* of the merged fork; else UINT64_MAX */
+        *base; /* each may be NULL; `line` has the latest history */
+    const struct restore_source
+        *snapshot_base; /* its whole point has OpenViking's snapshot; or NULL */
+    uint64_t fork_seq;  /* of the merged fork; else UINT64_MAX */
     struct inventory *inventory;
     struct history_point point; /* the base of an earlier time */
     bool has_right_key;         /* the key has opened a file, although a guard is foreign */
@@ -222,6 +226,13 @@ static inline bool
 run_is_whole(const struct restore_run *self)
 {
     return self->destination && self->destination->is_whole;
+}
+
+/* Return true if only a whole point counts for the path. */
+static inline bool
+run_wants_whole(const struct restore_run *self, struct view path)
+{
+    return run_is_whole(self) || (self->snapshot_base && path_is_in_snapshot(path));
 }
 
 /* Return the time of --at, or NULL. */
@@ -280,8 +291,9 @@ fiber_job kits_read;
 void kits_check_keys(struct restore_run *); /* after the kits */
 
 /* history.c */
-enum outcome history_choose(struct restore_run *, struct report *); /* sets `line` and `base` */
-enum rank history_rank(const struct restore_run *, unsigned source, uint64_t seq, enum row_role);
+enum outcome history_choose(struct restore_run *, struct report *); /* sets `line` and the bases */
+enum rank history_rank(const struct restore_run *, unsigned source, uint64_t seq, enum row_role,
+    struct view path);
 void history_conclude(struct restore_run *); /* sets the destination's marker */
 
 /* earlier.c */

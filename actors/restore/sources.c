@@ -304,6 +304,8 @@ add_item(struct restore_run *self, struct restore_source *source, const struct i
     row.path = item_origin(item);
     if (self->named && role == ROLE_WHOLE && row.kind == PUT && row.excluded)
         note_excluded(self, source, &row);
+    source->lacks_snapshot |= role == ROLE_WHOLE && row.kind == PUT && row.excluded && !row.holds &&
+        path_is_in_snapshot(row.path);
     add_row(self, source, row, role, presence_of(item),
         row.origin.length > 0 ? prior_path(hash, prior) : item->path);
     if (row.kind == PUT && row.content_path.length > 0)
@@ -539,7 +541,8 @@ handle_file(struct restore_run *self, struct restore_source *source, const char 
         add_row(self, source,
             (struct message_item){ .path = view_of(path), .size = SIZE_UNKNOWN, .excluded = true },
             ROLE_UNLISTED, COPY_POSSIBLE, path);
-    if (takes || is_listed || strstr(strrchr(path, '/'), ASIDE_INFIX))
+    if (takes || is_listed || path_is_in_snapshot(view_of(path)) ||
+        strstr(strrchr(path, '/'), ASIDE_INFIX))
         return false;
     summary_note(self, NOTE_UNLISTED, path, source->name);
     return true;

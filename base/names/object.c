@@ -117,3 +117,9 @@ path_is_in_uploads(struct view path)
 
     return is_in_buckets && path_next(&rest, &part) && view_is(part, UPLOADS_BUCKET);
 }
+
+bool
+path_is_in_snapshot(struct view path)
+{
+    return view_is(path, SNAPSHOT_DIRECTORY) || path_is_under(path, view_of(SNAPSHOT_DIRECTORY));
+}

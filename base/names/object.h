@@ -21,6 +21,15 @@
 #define UPLOADS_BUCKET ".uploads" /* the parts of unfinished uploads; no bucket has this name */
 #define OBJECT_SHADOWED "%="
 
+/*
+ * The snapshot of OpenViking's state (cli/knarrd/openviking/state.h). Its files are useful only
+ * together, and change every few seconds. So a restore takes these files from one whole point, and a
+ * backup keeps old files only for its hourly and daily points.
+ */
+#define SNAPSHOT_BUCKET "openviking-state"
+#define SNAPSHOT_DIRECTORY "/default/" BUCKETS_SCOPE "/" SNAPSHOT_BUCKET
+#define SNAPSHOT_LIST SNAPSHOT_DIRECTORY "/list"
+
 enum { OBJECT_KEY_BYTES_MAX = 1024 };
 
 /* The reason why S3 forbids the name ("has fewer than 3 characters"), or NULL. */
@@ -40,5 +49,8 @@ bool path_is_in_buckets(struct view path);
 
 /* True for the directory /{account}/buckets/.uploads and for all paths below. */
 bool path_is_in_uploads(struct view path);
+
+/* True for SNAPSHOT_DIRECTORY and for all paths below. */
+bool path_is_in_snapshot(struct view path);
 
 #endif

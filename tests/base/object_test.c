@@ -151,12 +151,23 @@ only_one_directory_has_the_uploads(void)
     check(!path_is_in_uploads(view_of("/")) && !path_is_in_buckets(view_of("/buckets")));
 }
 
+static void
+only_one_bucket_has_the_snapshot(void)
+{
+    check(path_is_in_snapshot(view_of(SNAPSHOT_DIRECTORY)) &&
+        path_is_in_snapshot(view_of(SNAPSHOT_LIST)));
+    check(!path_is_in_snapshot(view_of(SNAPSHOT_DIRECTORY "s/list")));
+    check(!path_is_in_snapshot(view_of("/default/resources/" SNAPSHOT_BUCKET)));
+    check(!path_is_in_snapshot(view_of("/default/buckets")) && !path_is_in_snapshot(view_of("")));
+}
+
 static const struct test tests[] = {
     { "buckets have the names of s3", buckets_have_the_names_of_s3 },
     { "a uri and its path lead to each other", a_uri_and_its_path_lead_to_each_other },
     { "bad uris are refused", bad_uris_are_refused },
     { "every part and every name comes back", every_part_and_every_name_comes_back },
     { "only one directory has the uploads", only_one_directory_has_the_uploads },
+    { "only one bucket has the snapshot", only_one_bucket_has_the_snapshot },
 };
 
 TEST_MAIN(tests)

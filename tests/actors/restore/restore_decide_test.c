@@ -73,6 +73,34 @@ later_rows_outrank_the_base(void)
         check_row(restore_rank(&rows[i].facts) == rows[i].rank, rows[i].reason);
 }
 
+static void
+a_snapshot_stays_only_on_a_primary_that_has_survived(void)
+{
+    static const struct {
+        const char *reason;
+        bool stays, is_described, is_empty, is_catalog_newest;
+        uint64_t passed_seq;
+    } rows[] = {
+        { "the primary has survived", true, .is_described = true, .is_catalog_newest = true },
+        { "only the catalog has survived", false, true, .is_empty = true,
+            .is_catalog_newest = true },
+        { "a restore was interrupted", false, .is_catalog_newest = true },
+        { "a backup is newer", false, .is_described = true },
+        { "a restore is repeated", false, true, .is_catalog_newest = true,
+            .passed_seq = INT64_MAX },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct restore_destination destination = { .is_described = rows[i].is_described,
+            .place.is_empty = rows[i].is_empty };
+
+        check_row(restore_keeps_own_snapshot(&destination, rows[i].is_catalog_newest,
+                      rows[i].passed_seq) == rows[i].stays,
+            rows[i].reason);
+    }
+    check(!restore_keeps_own_snapshot(NULL, true, 0));
+}
+
 static struct candidate
 candidate_of(enum change_kind kind, unsigned source, enum rank rank)
 {
@@ -358,6 +386,8 @@ static const struct test tests[] = {
     { "a fork is merged only on request", a_fork_is_merged_only_on_request },
     { "a kept row brings no path back", a_kept_row_brings_no_path_back },
     { "later rows outrank the base", later_rows_outrank_the_base },
+    { "a snapshot stays only on a primary that has survived",
+        a_snapshot_stays_only_on_a_primary_that_has_survived },
     { "only the catalog removes a path of the base", only_the_catalog_removes_a_path_of_the_base },
     { "a row takes only the hash of its own change", a_row_takes_only_the_hash_of_its_own_change },
     { "a copy without a hash must have the size and the time",
