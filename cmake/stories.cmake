@@ -116,6 +116,7 @@ story(new_machine quick)
 story(forged quick)
 story(versions server)
 story(history server)
+story(snapshot server)
 story(encryption quick)
 story(encrypt quick)
 story(encrypt_slow server /usr/bin/python3 ${stories}/setup/encrypt_story.py ${programs} --slow)
@@ -196,7 +197,7 @@ endfunction()
 worker_stories(quick cursor)
 worker_stories(workers append attributes catalog clock damage disk encryption file_system idle limits migrate outage
                pause places policy read redirect redirect_map reload findings repair replica restore restore_others
-               times versions whole)
+               snapshot times versions whole)
 
 # The longest quick stories begin early, so no story runs alone at the end.
 foreach(name restore start health replica redirect cluster move findings s3_api folders at_workers/cursor)

@@ -150,6 +150,7 @@ struct whole {
     uint64_t newest_ns;               /* the latest date of these rows */
     uint64_t least_seq;               /* of a new moment */
     uint64_t pinned_seq;              /* of the last OFFERED with `pins` */
+    uint64_t snapshot_arrival;        /* of the first list of OpenViking's snapshot; or 0 */
     struct message_segment saved;     /* the last durable head */
     bool is_reached, is_saved;        /* a whole point of this session: in the head; durable */
     bool lacks_room;                  /* since the last whole point */

@@ -3,6 +3,7 @@
 
 #include "actors/backup/backup.h"
 #include "actors/backup/history/thinning.h"
+#include "base/names/object.h"
 
 #include <stdlib.h>
 
@@ -42,7 +43,7 @@ describe_prior(const struct item *item, struct catalog_item *entry)
 {
     const struct message_item *row = &item->row;
 
-    entry->review_ns = row->end_use_ns + HOUR_NS;
+    entry->review_ns = row->end_use_ns + (path_is_in_snapshot(row->origin) ? 0 : HOUR_NS);
     if (item->copy.exists) {
         entry->version = manifest_key(content_hash_view(item->copy.hash));
     } else if (row->kind != NO_ROW) {

@@ -138,7 +138,8 @@ add_version(void *earlier, const char *path, const struct past_version *version)
 static struct history_query
 query_of(const struct restore_time *time, const char *path, enum history_scope scope)
 {
-    return (struct history_query){ path, NULL, scope, time->at_ns, time->is_whole };
+    return (struct history_query){ path, NULL, scope, time->at_ns,
+        time->is_whole || path_is_in_snapshot(view_of(path)) };
 }
 
 struct history_span
@@ -166,7 +167,8 @@ add_versions(struct earlier *self, const char *path, enum history_scope scope)
             struct restore_source *source = &self->backups[i];
             struct history_page *page = &self->pages[i];
 
-            if (!source_tells_past(self->run, source))
+            if (!source_tells_past(self->run, source) ||
+                (source->lacks_snapshot && path_is_in_snapshot(view_of(path))))
                 continue;
             history_page(&(struct history){ .manifest = &source->manifest }, &query, page);
             page->span.reached_ns = MAX(page->span.reached_ns, source->idle_until_ns);
@@ -176,6 +178,18 @@ add_versions(struct earlier *self, const char *path, enum history_scope scope)
         fiber_pause(self->fiber);
     } while (self->run->outcome == DONE &&
         past_merge_pages(self->pages, self->count, &query, add_version, self, after));
+}
+
+/* Add OpenViking's snapshot, which the query of a larger tree leaves out. */
+static void
+add_snapshot(struct earlier *self)
+{
+    add_versions(self, SNAPSHOT_DIRECTORY, SCOPE_TREE);
+    if (self->row_count > 0)
+        add_versions(self, SNAPSHOT_DIRECTORY, SCOPE_PATH);
+    else if (inventory_lists(self->run->inventory, SNAPSHOT_LIST))
+        summary_note(self->run, NOTE_MISSING, SNAPSHOT_LIST, NULL);
+    self->row_count = 0;
 }
 
 /* Add the named path and its tree. The parents may be gone by now, so their rows follow. */
@@ -246,6 +260,8 @@ earlier_load(struct restore_run *run, struct fiber *fiber, struct report *report
         .count = run->source_count - SOURCE_BACKUPS };
     enum outcome outcome;
 
+    if (path_is_under(view_of(SNAPSHOT_DIRECTORY), view_of(self.time->path)))
+        add_snapshot(&self);
     add_tree(&self);
     outcome = conclude(&self, report);
     for (size_t i = 0; i < self.count; i++)

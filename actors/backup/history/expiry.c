@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/names/object.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
@@ -43,7 +44,7 @@ retention_of(struct backup *self)
         .is_suspended = self->tune.suspends_expiry && backup_keeps_versions(self) };
 }
 
-/* Return the latest time of review that is due. An item's first time is an hour after its end. */
+/* Return the latest time of review that is due. Most items are first due an hour after their end. */
 static uint64_t
 horizon_ns(const struct retention *r)
 {
@@ -93,6 +94,7 @@ review_point(struct backup *self, const struct retention *r, const struct item *
 static uint64_t
 review_points_of(struct backup *self, const struct retention *r, const struct message_item *row)
 {
+    const bool is_of_snapshot = path_is_in_snapshot(row->origin);
     struct item point = { .path = NULL };
     uint64_t until_ns = 0;
 
@@ -100,7 +102,8 @@ review_points_of(struct backup *self, const struct retention *r, const struct me
          until_ns == 0 && history_point_from(&self->manifest, arrival, &point) &&
          point.row.arrival >= arrival && history_point_has(point.row.arrival, row);
          arrival = point.row.arrival + 1)
-        until_ns = review_point(self, r, &point);
+        if (!is_of_snapshot || thinning_keeps_snapshot(point.row.period_ns))
+            until_ns = review_point(self, r, &point);
     item_fini(&point);
     return until_ns;
 }
@@ -149,7 +152,8 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
     struct version_facts facts = { .end_ns = old->row.end_use_ns,
         .is_passed = is_passed(self, old),
         .is_in_force =
-            is_in_force(&manifest->head, &old->row) || item_is_in_whole(old, &self->whole.saved) };
+            is_in_force(&manifest->head, &old->row) || item_is_in_whole(old, &self->whole.saved),
+        .is_of_snapshot = path_is_in_snapshot(old->row.origin) };
     uint64_t until_ns;
 
     if (is_version(manifest, &old->row)) {
@@ -169,7 +173,8 @@ tombstone_until_ns(struct backup *self, const struct retention *r, const char *p
 {
     struct manifest *manifest = &self->manifest;
     struct tombstone_facts facts = { .end_ns = old->row.end_use_ns,
-        .is_passed = is_passed(self, old) };
+        .is_passed = is_passed(self, old),
+        .is_of_snapshot = path_is_in_snapshot(old->row.origin) };
     struct item other = { .path = NULL };
 
     facts.ends_kept_row = history_row_before(manifest, path, old->row.arrival, &other) &&

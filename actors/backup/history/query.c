@@ -1,6 +1,7 @@
 #include "actors/backup/history/query.h"
 
 #include "actors/backup/history/thinning.h"
+#include "base/names/object.h"
 
 #include <stdio.h>
 #include <sys/param.h>
@@ -12,13 +13,14 @@ history_query_of(const struct message_list_past *m, const char *path, const char
 {
     return (struct history_query){ path, after,
         m->scope < SCOPE_VERSIONS ? (enum history_scope) m->scope : SCOPE_PATH, m->at_ns,
-        m->is_whole };
+        m->is_whole || path_is_in_snapshot(view_of(path)) };
 }
 
 bool
 history_query_has(const struct history_query *query, struct view path)
 {
-    if (path_is_internal(path))
+    if (path_is_internal(path) ||
+        (path_is_in_snapshot(path) && !path_is_in_snapshot(view_of(query->path))))
         return false;
     if (query->scope == SCOPE_PATH)
         return view_is(path, query->path);
@@ -54,8 +56,10 @@ add_point(struct history_span *span, struct history_point point, uint64_t at_ns)
 }
 
 static struct history_span
-span_at(struct manifest *manifest, uint64_t at_ns)
+span_at(struct manifest *manifest, const struct history_query *query)
 {
+    const uint64_t at_ns = query->at_ns;
+    const bool is_of_snapshot = path_is_in_snapshot(view_of(query->path));
     const struct message_segment *head = &manifest->head;
     struct item_pages pages = { ITEMS_BELOW, .directory = KEPT_POINTS };
     const struct message_item *kept = &pages.item.row;
@@ -63,9 +67,11 @@ span_at(struct manifest *manifest, uint64_t at_ns)
 
     while (manifest_next_page(manifest, &pages))
         while (item_pages_next(&pages))
-            add_point(&span,
-                (struct history_point){ kept->arrival, kept->seq, kept->since_ns, kept->end_ns },
-                at_ns);
+            if (!is_of_snapshot || thinning_keeps_snapshot(kept->period_ns))
+                add_point(&span,
+                    (struct history_point){ kept->arrival, kept->seq, kept->since_ns,
+                        kept->end_ns },
+                    at_ns);
     item_pages_fini(&pages);
     if (head->point_arrival > 0)
         add_point(&span,
@@ -266,7 +272,7 @@ history_page(const struct history *self, const struct history_query *query,
     char path[PATH_BYTES_MAX + 1];
 
     history_page_fini(page);
-    page->span = span_at(self->manifest, query->at_ns);
+    page->span = span_at(self->manifest, query);
     if (query->scope == SCOPE_PATH) {
         add_rows(self, query, query->path, page);
         return;

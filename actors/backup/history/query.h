@@ -6,6 +6,9 @@
  * A query needs only the index of a manifest. Its cost does not grow with the files outside the
  * answer. In an answer, every row has the client's path as its `path`, and no `origin`. Only a file
  * or a directory that has ended has an `end_arrival`.
+ *
+ * OpenViking's snapshot (base/names/object.h) is only in the answer to a query of its own, and comes
+ * from the newest point that has kept the snapshot.
  */
 #include "actors/backup/history/history.h"
 #include "base/names/history_scope.h"

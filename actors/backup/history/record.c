@@ -8,6 +8,7 @@
 
 #include "actors/backup/history/query.h"
 #include "base/clock.h"
+#include "base/names/object.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -231,6 +232,8 @@ follow_absence(struct job *job)
         new->previous_seq = previous_seq_of(job, &last.row);
         if (new->kind == REMOVE)
             put_old_row(job->backup, *new, new);
+        else if (view_is(new->path, SNAPSHOT_LIST))
+            job->backup->whole.snapshot_arrival = new->arrival;
     }
     item_fini(&last);
 }
@@ -354,12 +357,18 @@ end_point(struct backup *self)
         manifest_put_now(&self->manifest, &point);
 }
 
-/* The first point counts as the end of a day, because the first versions need a base. */
+/*
+ * The first point counts as the end of a day, because the first versions need a base. The same holds
+ * for the first point with OpenViking's snapshot.
+ */
 static void
 begin_point(struct backup *self, const struct moment *reached)
 {
     struct message_segment *head = &self->manifest.head;
-    const bool is_first = head->point_arrival == 0 || head->point_ns < head->complete_ns;
+    const bool has_first_snapshot = head->point_arrival < self->whole.snapshot_arrival &&
+        self->whole.snapshot_arrival <= reached->arrival;
+    const bool is_first =
+        head->point_arrival == 0 || head->point_ns < head->complete_ns || has_first_snapshot;
 
     if (!backup_keeps_versions(self) || reached->arrival <= head->point_arrival)
         return;

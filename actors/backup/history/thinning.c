@@ -29,6 +29,12 @@ thinning_period_ns(uint64_t begin_ns, uint64_t end_ns)
     return 0;
 }
 
+bool
+thinning_keeps_snapshot(uint64_t period_ns)
+{
+    return period_ns >= HOUR_NS;
+}
+
 uint64_t
 thinning_term_end_ns(const struct retention *r, uint64_t end_ns)
 {
@@ -61,6 +67,12 @@ thinning_of_version(const struct retention *r, const struct version_facts *f)
     const bool is_day_over = r->now_ns / DAY_NS > f->end_ns / DAY_NS;
     uint64_t until_ns = first_hour(r, f->end_ns);
 
+    if (f->is_of_snapshot) { /* the next point may free the version */
+        const bool is_needed = r->is_full ? f->is_in_force && r->now_ns < term_end_ns
+                                          : f->is_in_force || !f->is_passed;
+
+        return is_needed ? r->now_ns + 1 : 0;
+    }
     if (f->is_first || (f->is_last && is_day_over))
         until_ns = term_end_ns;
     else if (f->is_last || f->is_in_force) /* a later version or point may change that */
@@ -73,6 +85,8 @@ thinning_of_tombstone(const struct retention *r, const struct tombstone_facts *f
 {
     const uint64_t term_end_ns = thinning_term_end_ns(r, f->end_ns);
 
+    if (f->is_of_snapshot) /* no point has a tombstone */
+        return f->is_passed ? 0 : r->now_ns + 1;
     if (f->ends_kept_row || !f->is_passed)
         return r->now_ns + DAY_NS;
     return f->is_newest ? term_end_ns : first_hour(r, f->end_ns);

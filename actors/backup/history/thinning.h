@@ -13,6 +13,8 @@
  *
  * So an attack costs a busy path at most an hour's work; noticed after two days, a day's work.
  *
+ * The files of OpenViking's snapshot (base/names/object.h) stay only with the hourly and daily points.
+ *
  * These times are times of use. That clock follows the backup's own wall clock, but never goes
  * back, and skips the days without a session. So neither a wrong date nor months in a drawer end
  * all versions at once.
@@ -48,6 +50,9 @@ uint64_t thinning_term_end_ns(const struct retention *, uint64_t end_ns);
 /* Return the longest of day, hour and second that has ended between these times; or 0. */
 uint64_t thinning_period_ns(uint64_t begin_ns, uint64_t end_ns);
 
+/* Return true if a kept point with this period has OpenViking's snapshot. */
+bool thinning_keeps_snapshot(uint64_t period_ns);
+
 /* Each of these returns a time until which the item stays. Ask again then. */
 
 uint64_t thinning_of_point(const struct retention *, uint64_t period_ns, uint64_t end_ns);
@@ -57,6 +62,7 @@ struct version_facts {
     bool is_passed;         /* a durable whole point has the successor */
     bool is_in_force;       /* the newest point has the row */
     bool is_first, is_last; /* of its day: see above. A version without content is neither */
+    bool is_of_snapshot;
 };
 
 /* For an old row, apart from the kept points. */
@@ -67,6 +73,7 @@ struct tombstone_facts {
     bool is_passed;
     bool ends_kept_row;
     bool is_newest; /* of its path */
+    bool is_of_snapshot;
 };
 
 uint64_t thinning_of_tombstone(const struct retention *, const struct tombstone_facts *);

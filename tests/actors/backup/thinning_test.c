@@ -87,6 +87,13 @@ the_first_and_last_versions_of_a_day_stay_for_the_term(void)
         { { NOON, .is_passed = false }, 0, true, false, "a full place waits for no point" },
         { { NOON, .is_in_force = true }, 719, true, true, "but keeps its last point" },
         { { NOON, .is_in_force = true }, 720, true, false, "for the term" },
+        { { NOON, true, .is_first = true, .is_of_snapshot = true }, 0, false, false,
+            "a snapshot has no time of its own" },
+        { { NOON, .is_of_snapshot = true }, 900, false, true,
+            "a future point may have the snapshot" },
+        { { NOON, .is_of_snapshot = true }, 0, true, false, "a full place waits for no snapshot" },
+        { { NOON, .is_in_force = true, .is_of_snapshot = true }, 719, true, true,
+            "but keeps its last snapshot" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -110,6 +117,8 @@ a_tombstone_stays_with_the_version_before(void)
         { { NOON, .is_passed = false }, 900, true, "no point has the removal" },
         { { NOON, true, .is_newest = true }, 719, true, "the only trace of earlier versions" },
         { { NOON, true, .is_newest = true }, 720, false, "after the term" },
+        { { NOON, true, true, true, .is_of_snapshot = true }, 0, false, "a piece of a snapshot" },
+        { { NOON, .is_of_snapshot = true }, 900, true, "no point has the removal of the piece" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
