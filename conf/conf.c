@@ -24,6 +24,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <limits.h>
 #include <openssl/crypto.h>
 #include <sys/xattr.h>
@@ -502,8 +503,62 @@ load(struct conf **self, const char *named, struct conf_problems *problems,
     return finish(&reader, file ? file : named ? named : "ov.conf", self);
 }
 
+static bool
+is_moved(json_t *json)
+{
+    const char *backend, *key;
+
+    return json &&
+        json_unpack(json, "{s:{s:{s:s, s:{s:s}}}}", "storage", "agfs", "backend", &backend, "s3",
+            "access_key", &key) == 0 &&
+        strcmp(backend, "s3") == 0 && strcmp(key, MOVED_ACCESS_KEY) == 0;
+}
+
+/* The settings of a moved file are not checked: only OpenViking may have their variables. */
+static void
+read_top_unless_moved(struct conf_reader *reader, json_t *json)
+{
+    if (!is_moved(json))
+        read_top(reader, json);
+}
+
+/* Load knarr's configuration beside a moved ov.conf. */
+static enum outcome
+load_beside(struct conf **self, const char *moved, struct conf_problems *problems)
+{
+    char real[PATH_MAX];
+    char *file = memory_print("%s/" MOVED_CONF, realpath(moved, real) ? dirname(real) : ".");
+    struct conf_reader reader;
+    enum outcome outcome;
+
+    if (is_there(file)) {
+        outcome = load(self, file, problems, read_top);
+    } else {
+        reader = begin(problems, read_top);
+        complain_line(&reader, 0, NULL,
+            "OpenViking stores its files in knarr, but knarr's configuration %s is missing", file);
+        outcome = finish(&reader, moved, self);
+    }
+    free(file);
+    return outcome;
+}
+
 enum outcome
 conf_load(struct conf **self, const char *named, struct conf_problems *problems)
+{
+    enum outcome outcome = load(self, named, problems, read_top_unless_moved);
+    struct conf *moved = *self;
+
+    if (outcome != DONE || !is_moved(moved->json))
+        return outcome;
+    conf_problems_free(problems);
+    outcome = load_beside(self, moved->file, problems);
+    conf_free(&moved);
+    return outcome;
+}
+
+enum outcome
+conf_load_openviking(struct conf **self, const char *named, struct conf_problems *problems)
 {
     return load(self, named, problems, read_top);
 }

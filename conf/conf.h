@@ -9,6 +9,8 @@
  * else ~/.openviking/ov.conf, else /etc/openviking/ov.conf. If a named file does not exist, reading
  * fails without a search in the other paths.
  *
+ * After init --openviking, ov.conf belongs to OpenViking, and stands for the knarr.conf beside it.
+ *
  * All problems are reported together. Each problem has the line, the JSON path, the value and the
  * nearest valid value.
  */
@@ -204,6 +206,12 @@ struct conf {
  * their text begins with "warning: ".
  */
 enum outcome conf_load(struct conf **, const char *named, struct conf_problems *);
+
+#define MOVED_ACCESS_KEY "openviking-on-knarr" /* shows that an ov.conf has knarr as its storage */
+#define MOVED_CONF "knarr.conf"
+
+/* Load OpenViking's own configuration, also if that file has knarr as its storage. */
+enum outcome conf_load_openviking(struct conf **, const char *named, struct conf_problems *);
 
 /*
  * Load the configuration of a knarr-worker: `worker`, and the worker's place as the only backup.

@@ -52,7 +52,7 @@ static bool
 load(struct move *self, const char *file, struct conf **conf)
 {
     struct conf_problems problems = { 0 };
-    const bool is_valid = conf_load(conf, file, &problems) == DONE;
+    const bool is_valid = conf_load_openviking(conf, file, &problems) == DONE;
 
     conf_problems_print(&problems);
     conf_problems_free(&problems);
