@@ -179,7 +179,9 @@ busy_story(many buckets)
 # The package in a machine of its own.  cpack writes into the build, as form/install does.
 story(service package /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/service_story.py ${CMAKE_BINARY_DIR})
 story(package package /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/package_story.py ${CMAKE_BINARY_DIR})
+story(openviking_service package /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/openviking_story.py ${CMAKE_BINARY_DIR})
 set_tests_properties(${KNARR_TEST_PREFIX}stories/service ${KNARR_TEST_PREFIX}stories/package
+                     ${KNARR_TEST_PREFIX}stories/openviking_service
                      PROPERTIES RESOURCE_LOCK package)
 busy_story(household household /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/household_story.py ${CMAKE_BINARY_DIR})
 foreach(release bookworm trixie) # Debian 12 and 13

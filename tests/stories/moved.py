@@ -66,23 +66,24 @@ class Installation(contextlib.AbstractContextManager):
     def settings(self):
         return json.loads(content_of(self.conf))
 
-    def kill(self, *names):
+    def kill(self, *names, how=signal.SIGKILL):
         for name in names or list(self.started):
             pid = self.started.pop(name)
             with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+                os.kill(pid, how)
             until(lambda: not os.path.exists("/proc/%d/exe" % pid), name + " ends")
             if name == "knarr":
                 until(lambda: not listens(self.s3_port), "its gateway ends")
 
+    def is_saved(self):
+        """True if the primary has the index and OpenViking's snapshots as they are now."""
+        files = json.loads(self.knarr("read", "s3://openviking-state/list"))
+        now = {os.path.relpath(top + "/" + name, self.data): os.stat(top + "/" + name).st_mtime_ns
+               for part in ("/vectordb/context/store", "/.ovgit") for top, _, names in os.walk(self.data + part) for name in names}
+        return all(path in files and files[path]["stamp"][2] == now[path] for path in now) or time.sleep(0.5)
+
     def await_snapshot(self):
-        """Until the backups have the index and OpenViking's snapshots as they are now."""
-        def is_saved():
-            files = json.loads(self.knarr("read", "s3://openviking-state/list"))
-            now = {os.path.relpath(top + "/" + name, self.data): os.stat(top + "/" + name).st_mtime_ns
-                   for part in ("/vectordb/context/store", "/.ovgit") for top, _, names in os.walk(self.data + part) for name in names}
-            return all(path in files and files[path]["stamp"][2] == now[path] for path in now) or time.sleep(0.5)
-        until(is_saved, "the state is saved")
+        until(self.is_saved, "the state is saved")
         self.knarr("sync", "wait")
 
     def lose_disk(self):

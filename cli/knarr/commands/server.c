@@ -338,7 +338,7 @@ static const struct poptOption no_options[] = { POPT_TABLEEND };
 const struct command server_commands[] = {
     { "init",
         "[--dir DIR] [--disk DIR] [--bucket S3PATH] [--s3-endpoint URL] [--region REGION] "
-        "[--access-key ID] [--port PORT] [--openviking FILE] [--undo]",
+        "[--access-key ID] [--port PORT] [--openviking FILE] [--undo] [--new-index]",
         "Write a first configuration; without options, ask for a directory and backups.",
         no_options, 0, -1, exec_server },
     { "health", "", "Check that the server answers.", json_option, 0, 0, run_health },

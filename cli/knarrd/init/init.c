@@ -24,7 +24,7 @@ enum { ATTEMPTS_MAX = 10 }; /* for each question */
 struct setup {
     struct draft draft;
     char *openviking; /* the value of --openviking, or NULL */
-    int undoes;
+    int undoes, allows_new_index;
     char *config; /* the value of --config, or NULL */
     char *file;   /* the absolute path of the new configuration */
     bool asks;    /* the answers come from the terminal */
@@ -253,10 +253,11 @@ usage_mistake(const struct setup *self)
             return "the value of an option is empty";
     if (!draft->bucket && (draft->endpoint || draft->region || draft->access_key))
         return "--s3-endpoint, --region and --access-key need --bucket";
-    if (self->undoes && !self->openviking)
-        return "--undo needs --openviking";
+    if ((self->undoes || self->allows_new_index) && !self->openviking)
+        return "--undo and --new-index need --openviking";
     if (self->openviking && (self->config || has_settings))
-        return "--openviking takes the settings from its file, and allows only --dir and --undo";
+        return "--openviking takes the settings from its file, and allows only --dir, --undo and "
+               "--new-index";
     if (draft->port > UINT16_MAX)
         return "--port is at most 65535";
     if (self->asks && !isatty(STDIN_FILENO))
@@ -280,8 +281,10 @@ run(struct setup *self, const char *surplus)
         return EXIT_USAGE;
     }
     if (self->openviking)
-        return move_openviking(self->openviking, self->draft.directory, self->undoes) ? EXIT_DONE
-                                                                                      : EXIT_FAILED;
+        return move_openviking(&(struct move_options){ self->openviking, self->draft.directory,
+                   self->undoes, self->allows_new_index })
+            ? EXIT_DONE
+            : EXIT_FAILED;
     if (self->draft.port < 0)
         self->draft.port = (int) listener_free_port(HTTP_PORT);
     outcome = choose_file(self);
@@ -321,6 +324,8 @@ init(int argc, const char **argv)
         { "openviking", 0, POPT_ARG_STRING, &self.openviking, 0,
             "put the OpenViking with this ov.conf on knarr", "FILE" },
         { "undo", 0, POPT_ARG_NONE, &self.undoes, 0, "give OpenViking its files back", NULL },
+        { "new-index", 0, POPT_ARG_NONE, &self.allows_new_index, 0,
+            "go on if OpenViking's search index cannot come back", NULL },
         { "config", 'c', POPT_ARG_STRING, &self.config, 0,
             "the new file; default: $OPENVIKING_CONFIG_FILE, or " USER_CONF, "FILE" },
         { "help", '?', POPT_ARG_NONE, &wants_help, 0, "print this text", NULL },

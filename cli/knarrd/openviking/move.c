@@ -86,7 +86,8 @@ is_owner(struct move *self)
         return true;
     if (about.st_uid == 0 && access(workspace, W_OK) == 0)
         return true;
-    return MOVE_FAIL(self, "%s belongs to user %u. Run the command as OpenViking's user", workspace,
+    return MOVE_FAIL(self,
+        "%s belongs to user %u. Run the command with sudo, or as OpenViking's user", workspace,
         (unsigned) about.st_uid);
 }
 
@@ -171,26 +172,34 @@ go_forward(struct move *self)
     if (!fill_bucket(self) || !state_mark(workspace, true, &self->report) || !settings_switch(self))
         return false;
     printf("OpenViking now stores its files in knarr. The old files stay in %s.\n"
-           "Keep copies of these files%s on another machine:\n    %s\n    %s\n    %s\n"
-           "After each boot, start knarr before OpenViking (docs/users/openviking.md has a systemd "
-           "unit):\n"
-           "    knarrd --config %s\n",
+           "Keep copies of these files%s on another machine:\n    %s\n    %s\n    %s\n",
         self->openviking->primary.place, self->own->encrypts ? " and of the root key" : "",
-        self->file, self->old_file, self->knarr_file, self->knarr_file);
+        self->file, self->old_file, self->knarr_file);
     if (!has_other_disk(self->own))
         printf("warning: no backup is on another disk. Add a backup in %s.\n", self->knarr_file);
     return true;
 }
 
 static bool
-recover(struct move *self)
+recover(struct move *self, bool allows_new_index)
 {
-    const char *workspace = self->openviking->workspace;
+    const char *workspace = self->openviking->workspace, *reason;
 
     if (state_is_marked(workspace))
         return true;
     puts("Bringing back OpenViking's search index, tags, queue and snapshots.");
-    return servers_stop_openviking(self) && state_restore(self->knarr, workspace, &self->report);
+    if (!servers_stop_openviking(self))
+        return false;
+    if (state_restore(self->knarr, workspace, &self->report))
+        return true;
+    reason = move_text(self, "%.300s", self->report.text);
+    if (!allows_new_index)
+        return MOVE_FAIL(self,
+            "%s. Stop knarr, connect all backups, and run `knarr restore --whole`. If no backup "
+            "has a whole point, add --new-index to this command",
+            reason);
+    printf("warning: %s. The tags are lost, and search needs `ov reindex`.\n", reason);
+    return state_give_up(self->knarr, workspace, &self->report);
 }
 
 static bool
@@ -210,24 +219,42 @@ go_back(struct move *self)
     if (!settings_switch_back(self))
         return false;
     printf(
-        "OpenViking stores its files in %s again, and you can stop knarr.\n"
+        "OpenViking stores its files in %s again%s.\n"
         "OpenViking's own backups lack the changes since the move: see docs/users/openviking.md.\n",
-        place);
-    return state_mark(workspace, false, &self->report);
+        place, self->service.unit ? "" : ", and you can stop knarr");
+    return state_mark(workspace, false, &self->report) &&
+        (!self->service.unit || service_remove(self));
 }
 
 static bool
-run(struct move *self, const char *directory, bool goes_back)
+run(struct move *self, const struct move_options *options)
 {
-    if (!settings_read(self) || !is_owner(self))
+    if (!service_become_user(self) || !settings_read(self) || !is_owner(self))
+        return false;
+    servers_find_units(self);
+    if (!options->goes_back && !service_has_free_port(self))
         return false;
     if (settings_are_moved(self))
-        return settings_for_knarr(self, NULL) && servers_start_knarr(self) && recover(self) &&
-            (!goes_back || go_back(self));
-    if (goes_back)
+        return settings_for_knarr(self, NULL) && servers_start_knarr(self) &&
+            recover(self, options->allows_new_index) && (!options->goes_back || go_back(self));
+    if (options->goes_back && self->service.unit) /* a failed command has left the unit */
+        return service_remove(self);
+    if (options->goes_back)
         return MOVE_FAIL(self, "%s does not use knarr, so there is nothing to undo", self->file);
-    return is_movable(self) && settings_for_knarr(self, directory) && servers_start_knarr(self) &&
-        go_forward(self);
+    return is_movable(self) && settings_for_knarr(self, options->directory) &&
+        servers_start_knarr(self) && go_forward(self);
+}
+
+static void
+explain_boot(const struct move *self)
+{
+    if (self->service.unit)
+        printf("After a boot, %s starts before OpenViking.\n", self->service.unit);
+    else
+        printf("After each boot, start knarr before OpenViking:\n    knarrd --config %s\n"
+               "If OpenViking is a service of systemd, start that service and repeat this command "
+               "instead.\n",
+            self->knarr_file);
 }
 
 static bool
@@ -239,14 +266,16 @@ print_if_failed(const struct move *self, bool is_done)
 }
 
 bool
-move_openviking(const char *file, const char *directory, bool goes_back)
+move_openviking(const struct move_options *options)
 {
-    struct move self = { .file = file, .lock = -1, .texts = json_array() };
+    struct move self = { .file = options->file, .lock = -1, .texts = json_array() };
     bool is_done;
 
     setvbuf(stdout, NULL, _IOLBF, 0);
     log_setup(LEVEL_ERROR, false);
-    is_done = print_if_failed(&self, run(&self, directory, goes_back));
+    is_done = print_if_failed(&self, run(&self, options));
+    if (is_done && !options->goes_back)
+        explain_boot(&self);
     if (self.lock >= 0)
         close(self.lock);
     if (is_done || self.launch.is_stopped)

@@ -19,7 +19,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { MAP_BYTES_MAX = 64 << 20, OPEN_DIRECTORIES = 16 };
+enum { MAP_BYTES_MAX = 64 << 20 };
 
 struct copy {
     struct move *move;
@@ -340,17 +340,10 @@ files_to_knarr(struct move *move)
     return copy_all(move, move->openviking, place, true);
 }
 
-static int
-remove_entry(const char *path, const struct stat *about, int type, struct FTW *where)
-{
-    (void) about, (void) type, (void) where;
-    return remove(path);
-}
-
 bool
 files_from_knarr(struct move *move, const char *directory)
 {
-    nftw(directory, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS); /* half a copy */
+    state_remove_tree(directory); /* half a copy */
     return mkdir(directory, 0700) == 0 ? copy_all(move, move->own, directory, false)
                                        : move_errno(move, "create", directory);
 }

@@ -25,6 +25,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#define RESTORE_HINT "After a lost disk, first run: knarr restore --config %s"
+
 enum { POLL_US = 100000, POLLS_MAX = 3000, POLLS_AFTER_END = 100 };
 
 static char **
@@ -36,7 +38,7 @@ words_of(const struct bytes *texts)
     return words;
 }
 
-/* Start a program.  A launch with a log leaves the terminal. */
+/* Start a program that leaves the terminal. */
 static bool
 spawn(struct move *self, const struct launch *how, const void *arguments, char **environment,
     pid_t *child)
@@ -46,33 +48,17 @@ spawn(struct move *self, const struct launch *how, const void *arguments, char *
 
     posix_spawnattr_init(&session);
     posix_spawn_file_actions_init(&files);
-    if (how->log) {
-        posix_spawnattr_setflags(&session, POSIX_SPAWN_SETSID);
-        posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-        posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, how->log,
-            O_WRONLY | O_CREAT | O_APPEND, 0600);
-        posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
-        posix_spawn_file_actions_addchdir_np(&files, how->directory);
-    }
+    posix_spawnattr_setflags(&session, POSIX_SPAWN_SETSID);
+    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, how->log, O_WRONLY | O_CREAT | O_APPEND,
+        0600);
+    posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
+    posix_spawn_file_actions_addchdir_np(&files, how->directory);
     posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    errno = posix_spawnp(child, how->program, &files, &session, arguments, environment);
+    errno = posix_spawn(child, how->program, &files, &session, arguments, environment);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&session);
     return errno == 0 || move_errno(self, "start", how->program);
-}
-
-static bool
-systemctl(struct move *self, const char *verb)
-{
-    const char *words[] = { "systemctl", self->launch.scope, verb, self->launch.unit, NULL };
-    pid_t child;
-    int status;
-
-    return (spawn(self, &(struct launch){ .program = *words }, words, environ, &child) &&
-               waitpid(child, &status, 0) > 0 && status == 0) ||
-        MOVE_FAIL(self,
-            "run `systemctl %s %s %s` with the necessary rights, and repeat this command", words[1],
-            verb, words[3]);
 }
 
 static bool
@@ -95,36 +81,6 @@ await_port(const char *host, uint64_t port, pid_t child)
     return false;
 }
 
-bool
-servers_start_knarr(struct move *self)
-{
-    const struct conf_s3 *s3 = &self->own->s3;
-    char *program = program_beside("knarrd");
-    const struct launch how = { .program = move_text(self, "%s", program),
-        .directory = ".",
-        .log = move_text(self, "%s.log", self->knarr_file) };
-    const char *words[] = { how.program, "--config", self->knarr_file, NULL };
-    struct knarr_result result;
-    pid_t child;
-
-    free(program);
-    if (!listens(s3->host, s3->port)) {
-        if (!spawn(self, &how, words, environ, &child))
-            return false;
-        if (!await_port(s3->host, s3->port, child))
-            return MOVE_FAIL(self,
-                "knarr does not start; the reason is in %s. After a lost disk, first run: knarr "
-                "restore --config %s",
-                how.log, self->knarr_file);
-        printf("Started knarr as process %d, with the log %s.\n", (int) child, how.log);
-    }
-    self->knarr = knarr_open(self->own->endpoint, NULL, &result);
-    return self->knarr ||
-        MOVE_FAIL(self, "%s. Does another program listen at %s?", result.reason, s3->listen);
-}
-
-/* ---- OpenViking ---------------------------------------------------------------------------- */
-
 static const char *
 link_of(struct move *self, pid_t process, const char *name)
 {
@@ -137,11 +93,14 @@ link_of(struct move *self, pid_t process, const char *name)
 
 /* Return another process that has opened the file, or 0. */
 static pid_t
-find_process_with_file(const char *file)
+find_process_with_file(const char *path)
 {
+    char file[PATH_MAX];
     pid_t holder = 0;
     glob_t links = { 0 };
 
+    if (!realpath(path, file))
+        return 0;
     glob("/proc/[0-9]*/fd/*", GLOB_NOSORT, NULL, &links);
     for (size_t i = 0; i < links.gl_pathc && !holder; i++) {
         const pid_t process = (pid_t) strtol(links.gl_pathv[i] + strlen("/proc/"), NULL, 10);
@@ -155,37 +114,74 @@ find_process_with_file(const char *file)
     return holder;
 }
 
+static void
+await_end(struct move *self, pid_t process)
+{
+    for (int i = 0; i < POLLS_MAX && *link_of(self, process, "exe"); i++)
+        usleep(POLL_US);
+}
+
+/* ---- OpenViking ---------------------------------------------------------------------------- */
+
+static const char *
+lock_file(struct move *self)
+{
+    return move_text(self, "%s/.openviking.lock", self->openviking->workspace);
+}
+
+static bool
+is_openviking(struct move *self, pid_t process)
+{
+    static const char name[] = "openviking-server";
+    struct bytes arguments = { 0 };
+    const bool has_name = move_read(move_text(self, "/proc/%d/cmdline", process), &arguments) &&
+        memmem(arguments.at, arguments.length, name, sizeof name);
+
+    bytes_free(&arguments);
+    return has_name;
+}
+
 /*
- * Record the process's systemd unit. Terminals run in services, too. So only the main process of a
- * service counts.
+ * Record the process's systemd unit. Terminals run in services, too. So the main process of the
+ * service must be OpenViking, or a program that has started OpenViking by its name.
  */
 static void
 note_unit(struct move *self, pid_t process)
 {
     struct launch *how = &self->launch;
-    const char *leader = envz_get(how->environment.at, how->environment.length, "SYSTEMD_EXEC_PID");
-    struct bytes groups = { 0 };
+    struct bytes variables = { 0 }, groups = { 0 };
+    const char *leader = move_read(move_text(self, "/proc/%d/environ", process), &variables)
+        ? envz_get(variables.at, variables.length, "SYSTEMD_EXEC_PID")
+        : NULL;
 
-    if (leader && strtol(leader, NULL, 10) == process &&
-        move_read(move_text(self, "/proc/%d/cgroup", process), &groups)) {
+    if (leader && is_openviking(self, (pid_t) strtol(leader, NULL, 10)) &&
+        move_read(move_text(self, "/proc/%d/cgroup", process), &groups) &&
+        strstr(basename(groups.at), ".service\n")) {
         const char *name = basename(groups.at);
 
         how->unit = move_text(self, "%.*s", (int) strcspn(name, "\n"), name);
         how->scope = strstr(groups.at, "/user@") ? "--user" : "--system";
     }
+    bytes_free(&variables);
     bytes_free(&groups);
+}
+
+void
+servers_find_units(struct move *self)
+{
+    note_unit(self, find_process_with_file(lock_file(self)));
+    service_find(self);
 }
 
 static bool
 stop_process(struct move *self, pid_t process)
 {
-    static const char name[] = "openviking-server";
     struct launch *how = &self->launch;
     struct stat log;
 
     if (!move_read(move_text(self, "/proc/%d/cmdline", process), &how->arguments) ||
         !move_read(move_text(self, "/proc/%d/environ", process), &how->environment) ||
-        !memmem(how->arguments.at, how->arguments.length, name, sizeof name))
+        !is_openviking(self, process))
         return MOVE_FAIL(self,
             "another program uses %s. Stop that program, and repeat this command",
             self->openviking->workspace);
@@ -197,10 +193,10 @@ stop_process(struct move *self, pid_t process)
     note_unit(self, process);
     printf("Stopping OpenViking, process %d.\n", process);
     how->is_stopped = how->unit
-        ? systemctl(self, "stop")
+        ? service_systemctl(self, how->scope, "stop", how->unit)
         : kill(process, SIGTERM) == 0 || move_errno(self, "stop", "OpenViking");
-    for (int i = 0; how->is_stopped && i < POLLS_MAX && *link_of(self, process, "exe"); i++)
-        usleep(POLL_US);
+    if (how->is_stopped)
+        await_end(self, process);
     return how->is_stopped;
 }
 
@@ -208,7 +204,7 @@ bool
 servers_stop_openviking(struct move *self)
 {
     const struct conf *conf = self->openviking;
-    const char *file = move_text(self, "%s/.openviking.lock", conf->workspace);
+    const char *file = lock_file(self);
 
     if (self->lock >= 0)
         return true;
@@ -217,8 +213,7 @@ servers_stop_openviking(struct move *self)
     if (self->lock < 0)
         return move_errno(self, "open", file);
     if (flock(self->lock, LOCK_EX | LOCK_NB) != 0 &&
-        !stop_process(self,
-            find_process_with_file(link_of(self, getpid(), move_text(self, "fd/%d", self->lock)))))
+        !stop_process(self, find_process_with_file(file)))
         return false;
     for (int i = 0; i < POLLS_AFTER_END; i++) { /* an ending process closes its files last */
         if (flock(self->lock, LOCK_EX | LOCK_NB) == 0 && !listens(conf->http.host, conf->http.port))
@@ -240,7 +235,8 @@ servers_resume_openviking(struct move *self)
     uint64_t port = http->port;
     pid_t child = 0;
     const bool is_started = !how->is_stopped ||
-        (how->unit ? systemctl(self, "start") : spawn(self, how, arguments, environment, &child));
+        (how->unit ? service_systemctl(self, how->scope, "start", how->unit)
+                   : spawn(self, how, arguments, environment, &child));
 
     for (char **word = arguments; *word; word++)
         if (view_begins(view_of(*word), "--port") && (strchr(*word, '=') || word[1]))
@@ -256,4 +252,76 @@ servers_resume_openviking(struct move *self)
             (unsigned) port);
     puts(listens(http->host, port) ? "OpenViking runs." : "Now start OpenViking as usual.");
     return true;
+}
+
+/* ---- knarr --------------------------------------------------------------------------------- */
+
+static bool
+start_process(struct move *self)
+{
+    const struct conf_s3 *s3 = &self->own->s3;
+    char *program = program_beside("knarrd");
+    const struct launch how = { .program = move_text(self, "%s", program),
+        .directory = ".",
+        .log = move_text(self, "%s.log", self->knarr_file) };
+    const char *words[] = { how.program, "--config", self->knarr_file, NULL };
+    pid_t child;
+
+    free(program);
+    if (!spawn(self, &how, words, environ, &child))
+        return false;
+    if (!await_port(s3->host, s3->port, child))
+        return MOVE_FAIL(self, "knarr does not start; the reason is in %s. " RESTORE_HINT, how.log,
+            self->knarr_file);
+    printf("Started knarr as process %d, with the log %s.\n", (int) child, how.log);
+    return true;
+}
+
+static bool
+start_service(struct move *self, const char *verb)
+{
+    const struct service *service = &self->service;
+    const struct conf_s3 *s3 = &self->own->s3;
+
+    if (!service_systemctl(self, service->scope, verb, service->unit))
+        return MOVE_FAIL(self, "%s. " RESTORE_HINT, move_text(self, "%s", self->report.text),
+            self->knarr_file);
+    printf("Started knarr as the service %s.\n", service->unit);
+    return await_port(s3->host, s3->port, 0) ||
+        MOVE_FAIL(self, "knarr does not answer at %s", s3->listen);
+}
+
+/* Stop a knarr that runs without the new unit.  First stop an OpenViking that uses this knarr. */
+static bool
+stop_knarr(struct move *self)
+{
+    const pid_t process =
+        find_process_with_file(move_text(self, "%s/.knarr/lock", self->own->workspace));
+
+    if (!process)
+        return true;
+    if (settings_are_moved(self) && !servers_stop_openviking(self))
+        return false;
+    kill(process, SIGTERM);
+    await_end(self, process);
+    return true;
+}
+
+bool
+servers_start_knarr(struct move *self)
+{
+    const struct conf_s3 *s3 = &self->own->s3;
+    struct knarr_result result;
+    bool has_new_unit = false;
+
+    if (self->launch.unit &&
+        !(service_install(self, &has_new_unit) && (!has_new_unit || stop_knarr(self))))
+        return false;
+    if ((has_new_unit || !listens(s3->host, s3->port)) &&
+        !(self->service.unit ? start_service(self, has_new_unit ? "restart" : "start")
+                             : start_process(self)))
+        return false;
+    self->knarr = knarr_open(self->own->endpoint, NULL, &result);
+    return self->knarr ||
+        MOVE_FAIL(self, "%s. Does another program listen at %s?", result.reason, s3->listen);
 }

@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <sys/random.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -75,12 +76,13 @@ load_json(struct move *self, const char *file, json_t **json)
             file, error.line, error.text);
 }
 
-static bool
-save(struct move *self, const char *file, const char *text)
+bool
+settings_save(struct move *self, const char *file, const char *text, mode_t mode)
 {
     const char *stage = move_text(self, "%s.knarr-new", file);
     const int fd = open(stage, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-    const bool is_written = fd >= 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
+    const bool is_written =
+        fd >= 0 && fchmod(fd, mode) == 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
     const bool is_saved = (is_written && rename(stage, file) == 0 && syncfs(fd) == 0) ||
         move_errno(self, "write", file);
 
@@ -94,7 +96,7 @@ save_json(struct move *self, const char *file, const json_t *json)
 {
     char *text = json_dumps(json, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
     const bool is_saved = text
-        ? save(self, file, move_text(self, "%s\n", text))
+        ? settings_save(self, file, move_text(self, "%s\n", text), 0600)
         : MOVE_FAIL(self, "a path is not UTF-8, or has an unknown home directory");
 
     free(text);
@@ -110,7 +112,7 @@ settings_read(struct move *self)
         return move_errno(self, "find", self->file);
     self->file = move_text(self, "%s", real);
     self->old_file = move_text(self, "%s.before-knarr", real);
-    self->knarr_file = move_text(self, "%.*s/knarr.conf", VIEW(path_parent(view_of(real))));
+    self->knarr_file = move_text(self, "%.*s/" MOVED_CONF, VIEW(path_parent(view_of(real))));
     return load(self, self->file, &self->openviking) && load_json(self, self->file, &self->json);
 }
 
@@ -119,7 +121,7 @@ settings_are_moved(const struct move *self)
 {
     const struct bucket *bucket = self->openviking->primary.bucket;
 
-    return bucket && bucket->access_key && strcmp(bucket->access_key, MOVE_ACCESS_KEY) == 0;
+    return bucket && bucket->access_key && strcmp(bucket->access_key, MOVED_ACCESS_KEY) == 0;
 }
 
 /* ---- knarr.conf ---------------------------------------------------------------------------- */
@@ -153,7 +155,7 @@ free_port(struct move *self, unsigned port)
 
 /*
  * Put the new backup below the old place, because a place beside a mount point would be on another
- * disk.
+ * disk.  The backup keeps versions, like a backup from `knarr backup add`.
  */
 static void
 place_backup(struct move *self, json_t *item, const struct conf_backend *backup)
@@ -165,6 +167,8 @@ place_backup(struct move *self, json_t *item, const struct conf_backend *backup)
     const char *old = backup->bucket ? backup->bucket->prefix : backup->place;
     const char *place = move_text(self, "%s%s" BELOW_OLD_BACKUP, old, *old ? "/" : "");
 
+    if (backup->receives && (backup->bucket || strcmp(backup->kind, "local") == 0))
+        json_object_update_missing_new(item, json_pack("{s:i}", "keep_days", KEEP_DAYS));
     if (backup->bucket)
         json_object_set_new(section(item, key), "prefix", json_string(place));
     else if (strcmp(backup->kind, "local") == 0)
@@ -182,7 +186,7 @@ knarr_json(struct move *self, const char *workspace, const char *secret)
         json_pack("{s:{s:i, s:s}, s:{s:s, s:[{s:s, s:s, s:[s]}]}, s:{s:s, s:{s:{s:s, s:s}}}}",
             "server", "port", free_port(self, HTTP_PORT), "root_api_key", secret, "s3_api",
             "listen", move_text(self, "127.0.0.1:%d", free_port(self, S3_PORT)), "keys",
-            "access_key", MOVE_ACCESS_KEY, "secret_key", secret, "buckets", MOVE_BUCKET, "storage",
+            "access_key", MOVED_ACCESS_KEY, "secret_key", secret, "buckets", MOVE_BUCKET, "storage",
             "workspace", workspace, "agfs", "knarr", "openviking_workspace", old->workspace,
             "openviking_config", self->file);
     json_t *items;
@@ -246,8 +250,9 @@ settings_switch(struct move *self)
 {
     json_t *json = self->json, *agfs = agfs_of(json), *storage = section(json, "storage");
     struct bytes old = { 0 };
-    const bool is_saved = move_read(self->file, &old) ? save(self, self->old_file, old.at)
-                                                      : move_errno(self, "read", self->file);
+    const bool is_saved = move_read(self->file, &old)
+        ? settings_save(self, self->old_file, old.at, 0600)
+        : move_errno(self, "read", self->file);
 
     bytes_free(&old);
     json_object_set_new(storage, "workspace", json_string(self->openviking->workspace));
@@ -256,7 +261,7 @@ settings_switch(struct move *self)
     json_object_update_new(agfs,
         json_pack("{s:s, s:{s:s, s:s, s:s, s:s, s:s, s:b, s:s}}", "backend", "s3", "s3", "bucket",
             MOVE_BUCKET, "region", "us-east-1", "endpoint",
-            move_text(self, "http://%s", self->own->s3.listen), "access_key", MOVE_ACCESS_KEY,
+            move_text(self, "http://%s", self->own->s3.listen), "access_key", MOVED_ACCESS_KEY,
             "secret_key", self->own->s3.keys->secret_key, "use_ssl", false,
             "normalize_encoding_chars", ""));
     if (self->openviking->encrypts)

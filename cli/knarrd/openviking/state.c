@@ -6,6 +6,7 @@
 #include "base/disk.h"
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/names/object.h"
 #include "base/names/path.h"
 #include "base/system/nofollow.h"
 #include "client/pages.h"
@@ -13,6 +14,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <ftw.h>
 #include <jansson.h>
 #include <pthread.h>
 #include <signal.h>
@@ -21,21 +23,15 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define BUCKET "s3://openviking-state"
+#define BUCKET "s3://" SNAPSHOT_BUCKET
 #define LIST BUCKET "/list"
 #define PIECES BUCKET "/pieces/"
 #define MARK ".knarr-state"
+#define STAGE ".knarr-restore"
 #define DATABASE_COPY ".knarr-database"
 
 enum { PIECE_BYTES = 256 << 10, NAME_BYTES = 2 * CONTENT_HASH_BYTES + 1 };
-enum {
-    REPORT_S = 3,
-    PAUSE_S = 5,
-    PAUSE_FACTOR = 20,
-    BACKUPS_MS = 60000,
-    BUSY_MS = 5000,
-    ATTEMPTS = 20
-};
+enum { REPORT_S = 3, PAUSE_S = 5, PAUSE_FACTOR = 20, BUSY_MS = 5000, ATTEMPTS = 20 };
 enum { INODE, SIZE }; /* the first numbers of a stamp */
 
 /* The functions below run in the workspace. */
@@ -335,33 +331,6 @@ save_files(struct snapshot *self, bool wants_databases)
     return is_ok;
 }
 
-/*
- * Collect the names of the working backups.  An absent backup has its whole point, and must not
- * stop the snapshots.
- */
-static bool
-note_working(void *names, const struct knarr_backup_status *status)
-{
-    if (!*status->reason && strcmp(status->state, "paused") != 0)
-        json_array_append_new(names, json_string(status->backup));
-    return true;
-}
-
-static void
-wait_for_backups(struct snapshot *self)
-{
-    json_t *names = json_array();
-    struct knarr_result result;
-
-    knarr_status(self->knarr, NULL, NULL, note_working, NULL, names, &result);
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        knarr_sync_wait(self->knarr, 0, NULL, json_string_value(json_array_get(names, i)),
-            BACKUPS_MS, &result);
-        knarr_result_clear(&result);
-    }
-    json_decref(names);
-}
-
 static bool
 remove_unused(void *context, const struct knarr_entry *entry)
 {
@@ -381,12 +350,10 @@ commit(struct snapshot *self)
     const char *path;
     json_t *file;
 
-    wait_for_backups(self);
     knarr_write(self->knarr, LIST, text, strlen(text), &without_acks, &result);
     free(text);
     if (!result_is_done(&result, self->report))
         return false;
-    wait_for_backups(self);
     json_object_foreach(self->list, path, file)
     {
         const json_t *pieces = json_object_get(file, "pieces");
@@ -540,8 +507,7 @@ restore_file(struct knarr *knarr, const char *path, const json_t *pieces, struct
 
         if (knarr_get(knarr, uri, 0, PIECE_BYTES, collect, &piece, NULL, &result) != KNARR_DONE)
             is_ok = report_set(report, REFUSED, CAUSE_NOT_FOUND,
-                        "%s lacks a piece: %s. A backup that lagged needs `knarr restore --whole`",
-                        path, result.reason) == DONE;
+                        "the snapshot of %s lacks a piece: %.200s", path, result.reason) == DONE;
         else if (disk_write_all(fd, piece.at, piece.length, (off_t) i * PIECE_BYTES) != 0)
             is_ok = fail(report, "write", path);
         bytes_free(&piece);
@@ -552,19 +518,13 @@ restore_file(struct knarr *knarr, const char *path, const json_t *pieces, struct
     return is_ok;
 }
 
-bool
-state_restore(struct knarr *knarr, const char *workspace, struct report *report)
+static bool
+restore_files(struct knarr *knarr, json_t *list, struct report *report)
 {
-    json_t *list = read_list(knarr, report), *file;
-    bool is_ok = json_is_object(list) && (chdir(workspace) == 0 || fail(report, "open", workspace));
     const char *path;
+    bool is_ok = true;
+    json_t *file;
 
-    for (char *const *top = tops; *top && is_ok; top++) {
-        char *aside = memory_print("%s.old-%llu", *top, (unsigned long long) clock_wall_ns());
-
-        is_ok = rename(*top, aside) == 0 || errno == ENOENT || fail(report, "rename", *top);
-        free(aside);
-    }
     json_object_foreach(list, path, file)
     {
         const json_t *pieces = json_object_get(file, "pieces");
@@ -573,6 +533,63 @@ state_restore(struct knarr *knarr, const char *workspace, struct report *report)
             (pieces ? restore_file(knarr, path, pieces, report)
                     : mkdir(path, 0700) == 0 || fail(report, "create", path));
     }
+    return is_ok;
+}
+
+static bool
+replace_top(const char *top, struct report *report)
+{
+    char *aside = memory_print("%s.old-%llu", top, (unsigned long long) clock_wall_ns());
+    char *staged = memory_print(STAGE "/%s", top);
+    const bool is_replaced = (rename(top, aside) == 0 || errno == ENOENT) &&
+        (rename(staged, top) == 0 || errno == ENOENT);
+
+    if (!is_replaced)
+        fail(report, "replace", top);
+    free(aside);
+    free(staged);
+    return is_replaced;
+}
+
+static int
+remove_entry(const char *path, const struct stat *about, int type, struct FTW *where)
+{
+    (void) about, (void) type, (void) where;
+    return remove(path);
+}
+
+void
+state_remove_tree(const char *directory)
+{
+    nftw(directory, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS);
+}
+
+/* The files go to a stage first, so an incomplete snapshot leaves the workspace as it was. */
+bool
+state_restore(struct knarr *knarr, const char *workspace, struct report *report)
+{
+    json_t *list = read_list(knarr, report);
+    char *stage = memory_print("%s/" STAGE, workspace);
+    bool is_ok;
+
+    state_remove_tree(stage);
+    is_ok = json_is_object(list) &&
+        ((mkdir(stage, 0700) == 0 && chdir(stage) == 0) || fail(report, "create", stage)) &&
+        restore_files(knarr, list, report) &&
+        (chdir(workspace) == 0 || fail(report, "open", workspace));
+    for (char *const *top = tops; *top && is_ok; top++)
+        is_ok = replace_top(*top, report);
+    state_remove_tree(stage);
+    free(stage);
     json_decref(list);
     return is_ok && state_mark(workspace, true, report);
+}
+
+bool
+state_give_up(struct knarr *knarr, const char *workspace, struct report *report)
+{
+    struct knarr_result result;
+
+    knarr_write(knarr, LIST, "{}", 2, &without_acks, &result);
+    return result_is_done(&result, report) && state_mark(workspace, true, report);
 }

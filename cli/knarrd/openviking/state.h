@@ -11,8 +11,9 @@
  *     s3://openviking-state/pieces/SHA256   a piece of a file; an unchanged piece is sent once
  *     s3://openviking-state/list            {PATH: {"stamp": [...], "pieces": [SHA256, ...]}}
  *
- * The backups get the new pieces, then the list, then the removals of old pieces. Only a *marked*
- * workspace is saved, so the empty index on a new disk never replaces the snapshot.
+ * The primary gets the new pieces, then the list, then the removals of old pieces. So each whole point
+ * has a complete snapshot, and a restore takes the bucket from such a point (base/names/object.h).
+ * Only a *marked* workspace is saved, so the empty index on a new disk never replaces the snapshot.
  *
  * A function that returns false has written the report. The workspace becomes the working
  * directory.
@@ -22,8 +23,11 @@
 #include "client/knarr.h"
 #include "conf/conf.h"
 
+enum { OPEN_DIRECTORIES = 16 }; /* of a walk */
+
 extern const struct knarr_write_options without_acks;
 bool result_is_done(struct knarr_result *, struct report *); /* also frees the result's copies */
+void state_remove_tree(const char *directory);
 
 enum snapshot_presence state_presence(struct knarr *);
 bool state_is_marked(const char *workspace);
@@ -32,6 +36,8 @@ bool state_mark(const char *workspace, bool is_marked, struct report *);
 bool state_save(struct knarr *, const char *workspace, struct report *);
 /* Set the present state aside, and mark the workspace at the end. */
 bool state_restore(struct knarr *, const char *workspace, struct report *);
+/* Replace the snapshot by an empty snapshot, and mark the workspace. */
+bool state_give_up(struct knarr *, const char *workspace, struct report *);
 
 /*
  * Fork a process that saves `openviking_workspace` until the server ends. Call before threads. Returns

@@ -1,8 +1,10 @@
 #!/usr/bin/python3
 """docs/users/openviking.md with the real OpenViking: from PyPI, unless $KNARR_OPENVIKING_0_5_2 names its openviking-server."""
 
+import datetime
 import io
 import os
+import signal
 import zipfile
 
 import paths  # noqa: F401
@@ -81,6 +83,20 @@ def commit_sessions(installation):
         until(lambda: when_free(installation, "GET", "tasks/" + task)["status"] in ("completed", "failed"), "the commit ends")
 
 
+def deleted_resource(installation, program, word):
+    installation.knarr("sync", "wait")
+    before = datetime.datetime.now(datetime.timezone.utc).isoformat()
+    when_free(installation, "DELETE", "fs", uri=TOP + word, recursive="true")
+    await_idle(installation)
+    assert word not in listed(installation, TOP) and TOP + word + "/" not in found(installation, word)
+    installation.knarr("restore", "s3://openviking/default/resources/" + word, "--at", before)
+    installation.kill("OpenViking", how=signal.SIGTERM)  # OpenViking caches its listings
+    installation.start(program)
+    when_free(installation, "POST", "content/reindex", {"uri": TOP + word})
+    has(found(installation, word), TOP + word + "/one")
+    assert word in listed(installation, TOP)
+
+
 def journey(installation, program):
     installation.start(program)
     installation.headers = {"X-API-Key": "root"}
@@ -95,6 +111,7 @@ def journey(installation, program):
     commit_sessions(installation)
     work(installation, "heron")
     check(installation, "heron")
+    deleted_resource(installation, program, "heron")
     installation.await_snapshot()
     installation.knarr("write", "s3://openviking/default/resources/late.md", "--content", "zqlate")  # newer than the index
 
@@ -126,4 +143,4 @@ def story(site):
             raise
 
 
-main([("OpenViking moves to knarr, loses its disk, finds everything again, and moves back", story)])
+main([("OpenViking moves to knarr, gets a deleted resource back, loses its disk, finds everything again, and moves back", story)])

@@ -16,17 +16,13 @@ import paths  # noqa: F401
 from envelope import encrypt_v1, decrypt
 from moved import Installation
 from s3_endpoint import Endpoint
-from support import backup, content_of, has, main, same, tree, until
+from support import backup, content_of, has, main, replace, same, tree, until
 
 KEY = bytes(range(32))
 FILES = {"_system/accounts.json": b"{}", "default/resources/a+b@c#%41 é.md": b"odd", "default/resources/%x/empty": b"",
          "acme/system/large.bin": os.urandom(9 << 20)}
 REDIRECTED = "default/resources/book.pdf"
 INDEX = "/vectordb/context/store/000003.log"
-SYSTEMCTL = b"""#!/bin/sh
-test -e "$HOME/home/allowed" && cd "$HOME/home" || exit 1
-if [ "$2" = stop ]; then kill "$(cat pid)"; else unit >/dev/null 2>&1 & fi
-"""
 SERVER = b"""#!/usr/bin/python3
 import fcntl, http.server, json
 lock = open("data/.openviking.lock", "w")
@@ -115,21 +111,6 @@ def failed_move(site):
         assert "half.md" not in installation.knarr("ls", "s3://openviking")
 
 
-def service(site):
-    put(site.path("bin/systemctl"), SYSTEMCTL, 0o755)
-    put(site.path("bin/unit"), b'#!/bin/sh\necho $$ >pid; SYSTEMD_EXEC_PID=$$ exec ./openviking-server\n', 0o755)
-    environment = {**site.environment(), "PATH": site.path("bin") + ":/usr/bin:/bin"}
-    site.environment = lambda: environment
-    with installed(site) as installation:
-        installation.start(site.path("bin/unit"))
-        has(installation.init(code=1), "systemctl", "necessary rights")
-        put(installation.home + "/allowed", b"")
-        output = installation.init()
-        installation.started["OpenViking"] = int(content_of(installation.home + "/pid"))
-        assert "Started OpenViking" not in output, output
-        same(content_of(installation.home + "/ready"), b"s3")
-
-
 def bucket(site):
     s3 = Endpoint(site)
     s3.ask("PUT", "/far")
@@ -173,6 +154,66 @@ def lost_disk(site):
         assert not os.path.exists(installation.home + "/out")
 
 
+def finds_configuration(site):
+    with installed(site) as installation:
+        installation.init()
+        os.symlink(installation.conf, site.conf)
+        has(site.knarr("ls", "s3://"), "openviking")
+        has(installation.run("backup", "list", "--config", "ov.conf"), "_knarr")
+        conf = content_of(installation.conf)
+        site.knarr("config", "set", "backup.b.keep_days", "40")
+        same(content_of(installation.conf), conf)
+        has(content_of(installation.own).decode(), '"keep_days": 40', '"keep_days": 30')
+        os.remove(installation.own)
+        has(site.refused("status", code=2), "knarr.conf is missing")
+
+
+def slow_bucket(site):
+    def change_index():
+        replace(installation.data + INDEX, os.urandom(1 << 20).hex())
+        until(installation.is_saved, "the state is saved")
+        return content_of(installation.data + INDEX)
+
+    s3 = Endpoint(site)
+    s3.ask("PUT", "/far")
+    store = {"bucket": "far", "endpoint": s3.url, "access_key": s3.key, "secret_key": s3.secret}
+    copies = site.path("data/viking/default/buckets/far/_knarr")
+    with Installation(site, {"backups": {"items": [{"name": "far", "backend": "s3", "s3": store}]}}) as installation:
+        put(installation.data + "/viking/default/resources/a.md", b"text")
+        put(installation.data + INDEX, b"first")
+        installation.init()
+        for _ in range(3):
+            index = change_index()
+            installation.knarr("sync", "wait")
+        # The end of an hour may keep one snapshot.
+        until(lambda: sum(len(content or b"") for content in tree(copies).values()) < 2.5 * len(index), "old snapshots go")
+
+        installation.knarr("sync", "limit", "far", "50K")
+        change_index()
+        until(lambda: len(installation.knarr("ls", "s3://openviking-state/pieces").split("\n")) < 12, "the old pieces are removed")
+        installation.lose_disk()
+        installation.knarr("restore")
+        installation.init()
+        assert content_of(installation.data + INDEX) == index
+
+
+def incomplete_snapshot(site):
+    with installed(site) as installation:
+        installation.init()
+        os.rmdir(installation.data + "/.knarr-state")
+        installation.knarr("rm", "-r", "s3://openviking-state/pieces")
+        put(installation.data + INDEX, b"new")
+        index, names = content_of(installation.data + INDEX), os.listdir(installation.data)
+        has(installation.init(code=1), "lacks a piece", "--new-index")
+        same(os.listdir(installation.data), names)
+        has(installation.init("--new-index"), "ov reindex")
+        installation.await_snapshot()
+        installation.lose_disk()
+        installation.knarr("restore")
+        installation.init()
+        assert content_of(installation.data + INDEX) == index
+
+
 def crashed_saver(site):
     with installed(site) as installation, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other_move:
         with contextlib.suppress(OSError):  # a real move may have the name
@@ -192,6 +233,8 @@ if __name__ == "__main__":
     main([("a move avoids the port of another move, and a crash of the snapshots' process is a finding", crashed_saver),
           ("a running, encrypted installation with redirects moves to knarr, back, and to knarr again", there_and_back),
           ("a move that fails leaves OpenViking as it was, and the same command then succeeds", failed_move),
-          ("systemctl stops and starts a service", service),
+          ("commands find knarr's configuration through ov.conf", finds_configuration),
+          ("a slow bucket gives the earlier index after a lost disk, and keeps no other snapshots", slow_bucket),
+          ("an incomplete snapshot changes nothing, and --new-index goes on without the snapshot", incomplete_snapshot),
           ("a backup in a bucket delivers its redirected file, and gets the new copies beside the old", bucket),
           ("open databases return after a lost disk, and a new workspace does not replace them", lost_disk)])
