@@ -162,6 +162,15 @@ fill_bucket(struct move *self)
         wait_for_backups(self);
 }
 
+/* Send the new ov.conf to the backups at once. After a failure, the next write does that. */
+static void
+renew_kits(struct move *self)
+{
+    struct knarr_result ignored;
+
+    knarr_reload(self->knarr, NULL, NULL, &ignored);
+}
+
 static bool
 go_forward(struct move *self)
 {
@@ -171,10 +180,13 @@ go_forward(struct move *self)
         return false;
     if (!fill_bucket(self) || !state_mark(workspace, true, &self->report) || !settings_switch(self))
         return false;
-    printf("OpenViking now stores its files in knarr. The old files stay in %s.\n"
-           "Keep copies of these files%s on another machine:\n    %s\n    %s\n    %s\n",
-        self->openviking->primary.place, self->own->encrypts ? " and of the root key" : "",
-        self->file, self->old_file, self->knarr_file);
+    renew_kits(self);
+    printf("OpenViking now stores its files in knarr. The old files stay in %s.\n",
+        self->openviking->primary.place);
+    if (self->own->key_provider == KEY_LOCAL)
+        printf("Keep a copy of the root key on another machine:\n    %s\n"
+               "With that key, a new machine gets all settings back from a backup.\n",
+            self->own->key_file);
     if (!has_other_disk(self->own))
         printf("warning: no backup is on another disk. Add a backup in %s.\n", self->knarr_file);
     return true;

@@ -66,7 +66,7 @@ bool move_errno(struct move *, const char *verb, const char *path); /* false */
 bool move_read(const char *file, struct bytes *);                   /* sets errno, not the report */
 
 /* move_settings.c */
-bool settings_save(struct move *, const char *file, const char *text, mode_t);
+bool settings_write_file(struct move *, const char *file, const char *text, mode_t);
 bool settings_read(struct move *);
 bool settings_are_moved(const struct move *);
 bool settings_for_knarr(struct move *, const char *directory);

@@ -321,7 +321,7 @@ write_unit(struct move *self, const char *text)
     bool is_written;
 
     make_parents(service->file);
-    is_written = settings_save(self, service->file, text, 0644);
+    is_written = settings_write_file(self, service->file, text, 0644);
     leave_root(user);
     if (!is_written && needs_sudo(service->scope))
         return MOVE_FAIL(self,

@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "base/names/path.h"
 #include "base/system/listener.h"
+#include "cli/knarrd/init/draft.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,7 +25,13 @@
 #define BELOW_OLD_BACKUP "_knarr" /* no account has such a name */
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
-enum { HTTP_PORT = 1943, S3_PORT = 1946, PORT_STEP = 10, PORT_MAX = 3000, SECRET_BYTES = 20 };
+enum {
+    FIRST_HTTP_PORT = 1943,
+    FIRST_S3_PORT = 1946,
+    PORT_STEP = 10,
+    PORT_MAX = 3000,
+    SECRET_BYTES = 20
+};
 
 /* Return a section, and create the section if missing. */
 static json_t *
@@ -77,7 +84,7 @@ load_json(struct move *self, const char *file, json_t **json)
 }
 
 bool
-settings_save(struct move *self, const char *file, const char *text, mode_t mode)
+settings_write_file(struct move *self, const char *file, const char *text, mode_t mode)
 {
     const char *stage = move_text(self, "%s.knarr-new", file);
     const int fd = open(stage, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
@@ -96,7 +103,7 @@ save_json(struct move *self, const char *file, const json_t *json)
 {
     char *text = json_dumps(json, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
     const bool is_saved = text
-        ? settings_save(self, file, move_text(self, "%s\n", text), 0600)
+        ? settings_write_file(self, file, move_text(self, "%s\n", text), 0600)
         : MOVE_FAIL(self, "a path is not UTF-8, or has an unknown home directory");
 
     free(text);
@@ -184,19 +191,21 @@ knarr_json(struct move *self, const char *workspace, const char *secret)
     const struct conf *old = self->openviking;
     json_t *json =
         json_pack("{s:{s:i, s:s}, s:{s:s, s:[{s:s, s:s, s:[s]}]}, s:{s:s, s:{s:{s:s, s:s}}}}",
-            "server", "port", free_port(self, HTTP_PORT), "root_api_key", secret, "s3_api",
-            "listen", move_text(self, "127.0.0.1:%d", free_port(self, S3_PORT)), "keys",
+            "server", "port", free_port(self, FIRST_HTTP_PORT), "root_api_key", secret, "s3_api",
+            "listen", move_text(self, "127.0.0.1:%d", free_port(self, FIRST_S3_PORT)), "keys",
             "access_key", MOVED_ACCESS_KEY, "secret_key", secret, "buckets", MOVE_BUCKET, "storage",
             "workspace", workspace, "agfs", "knarr", "openviking_workspace", old->workspace,
             "openviking_config", self->file);
+    char *new_key_file = draft_key_file(self->knarr_file); /* only for the recovery kit */
     json_t *items;
 
     copy_member(json, self->json, "encryption");
     copy_member(agfs_of(json), agfs_of(self->json), "backups");
     copy_member(agfs_of(json), agfs_of(self->json), "redirects");
-    if (old->keys && old->key_provider == KEY_LOCAL)
+    if (old->key_provider == KEY_LOCAL)
         json_object_set_new(section(section(json, "encryption"), "local"), "key_file",
-            json_string(old->key_file));
+            json_string(old->keys ? old->key_file : new_key_file));
+    free(new_key_file);
     items = json_object_get(json_object_get(agfs_of(json), "backups"), "items");
     for (size_t i = 0; i < old->backup_count; i++)
         place_backup(self, json_array_get(items, i), &old->backups[i]);
@@ -251,7 +260,7 @@ settings_switch(struct move *self)
     json_t *json = self->json, *agfs = agfs_of(json), *storage = section(json, "storage");
     struct bytes old = { 0 };
     const bool is_saved = move_read(self->file, &old)
-        ? settings_save(self, self->old_file, old.at, 0600)
+        ? settings_write_file(self, self->old_file, old.at, 0600)
         : move_errno(self, "read", self->file);
 
     bytes_free(&old);

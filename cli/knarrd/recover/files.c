@@ -68,7 +68,7 @@ remove_entry(const char *path, const struct stat *found, int type, struct FTW *p
 bool
 files_remove_tree(const char *path)
 {
-    return !exists(path) || nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0;
+    return !exists(path) || nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS) == 0;
 }
 
 /* ---- the paths ----------------------------------------------------------------------------- */

@@ -190,7 +190,7 @@ give_backup(const struct recovery *self)
         found = top;
     former_owner = found.st_uid;
     next_owner = self->owner;
-    if (nftw(place, change_owner, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0)
+    if (nftw(place, change_owner, 16, FTW_DEPTH | FTW_PHYS) == 0)
         fprintf(recovery_out(self), "%s belongs to the user %s now.\n", place,
             user ? user->pw_name : "of the server");
 }

@@ -6,6 +6,8 @@ import fcntl
 import glob
 import json
 import os
+import re
+import shutil
 import signal
 import socket
 import sqlite3
@@ -154,6 +156,38 @@ def lost_disk(site):
         assert not os.path.exists(installation.home + "/out")
 
 
+def lost_machine(make):
+    def story(site):
+        with make(site) as installation:
+            output = installation.init()
+            key = re.search(r"copy of the root key.*\n +(\S+)", output)[1]
+            shutil.copy(key, site.path("copy.key"))
+            os.chmod(site.path("copy.key"), 0o644)
+            installation.await_snapshot()
+            kit, = glob.glob(site.path("b/_knarr/.knarr-kit-*"))
+            until(lambda: os.stat(kit).st_mtime_ns >= os.stat(installation.conf).st_mtime_ns, "the kit has the new ov.conf")
+            kept = {path: content_of(path) for path in (installation.conf, installation.conf + ".before-knarr", installation.data + INDEX)}
+            installation.kill()
+            for name in os.listdir(installation.home):
+                subprocess.run(["rm", "-r", installation.home + "/" + name], check=True)
+
+            has(installation.run("restore", "--from", site.path("b"), "--key", site.path("copy.key"), code=1), site.path("b/_knarr"))
+            has(installation.run("restore", "--from", site.path("b/_knarr"), "--key", site.path("copy.key"), "--config", installation.conf),
+                "knarr init --openviking '%s'" % os.path.realpath(installation.conf))
+            has(installation.init(), "search index")
+            assert {path: content_of(path) for path in kept} == kept
+            same(installation.knarr("read", "s3://openviking/_system/accounts.json"), "{}")
+            has(installation.init("--undo"), "verified")
+    return story
+
+
+def unencrypted(site):
+    installation = Installation(site, {"backups": {"items": [backup("b", site.path("b"))]}})
+    put(installation.data + "/viking/_system/accounts.json", b"{}")
+    put(installation.data + INDEX, os.urandom(1000))
+    return installation
+
+
 def finds_configuration(site):
     with installed(site) as installation:
         installation.init()
@@ -233,6 +267,8 @@ if __name__ == "__main__":
     main([("a move avoids the port of another move, and a crash of the snapshots' process is a finding", crashed_saver),
           ("a running, encrypted installation with redirects moves to knarr, back, and to knarr again", there_and_back),
           ("a move that fails leaves OpenViking as it was, and the same command then succeeds", failed_move),
+          ("a backup and the key bring back the settings, the files and the index", lost_machine(installed)),
+          ("the same holds without encryption", lost_machine(unencrypted)),
           ("commands find knarr's configuration through ov.conf", finds_configuration),
           ("a slow bucket gives the earlier index after a lost disk, and keeps no other snapshots", slow_bucket),
           ("an incomplete snapshot changes nothing, and --new-index goes on without the snapshot", incomplete_snapshot),
