@@ -156,14 +156,15 @@ digest_of(struct keys *keys, unsigned root, const struct point_files *files)
     uint64_t *shares, digest = 0;
     size_t count = 0;
 
-    for (struct view rest = bytes_view(&files->packed); rest.length > 0; count++) {
-        const struct view path = view_of(rest.at + sizeof(uint64_t));
+    for (size_t at = 0; at < files->packed.length; count++) {
+        const char *entry = files->packed.at + at;
+        const struct view path = view_of(entry + sizeof(uint64_t));
         uint64_t seq, share;
 
-        memcpy(&seq, rest.at, sizeof seq);
+        memcpy(&seq, entry, sizeof seq);
         share = share_of(keys, root, path, seq);
         bytes_add(&all, (struct view){ (const char *) &share, sizeof share });
-        rest = view_after(rest, sizeof seq + path.length + 1);
+        at += sizeof seq + path.length + 1;
     }
     shares = (void *) all.at;
     if (count > 0)

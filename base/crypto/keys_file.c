@@ -302,7 +302,7 @@ keys_print_retired(const struct keys *keys)
     return text;
 }
 
-/* Write the retired keys of both sets. So no key that lies there is lost. */
+/* Write the retired keys of both sets. So an existing key is never lost. */
 static enum outcome
 save_retired(const struct keys *keys, const char *file, struct report *report)
 {

@@ -2,11 +2,14 @@
 
 #include "base/memory.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdint.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 char *
@@ -44,4 +47,16 @@ program_spawn(pid_t *child, const char *program, char *const arguments[], struct
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&how);
     return error;
+}
+
+int
+program_run(const char *const words[])
+{
+    int status;
+    pid_t child;
+
+    errno = posix_spawnp(&child, words[0], NULL, NULL, (char **) (uintptr_t) words, environ);
+    if (errno != 0 || waitpid(child, &status, 0) != child)
+        return -1;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

@@ -2,7 +2,7 @@
 #define BASE_SYSTEM_PROGRAM_H
 
 /*
- * program - finds the other programs of knarr, which are installed in the same directory.
+ * program - finds and runs other programs. knarr's programs are installed in one directory.
  */
 
 #include <sys/types.h>
@@ -21,5 +21,11 @@ struct inheritance {
 
 /* Start a child process. Returns 0 or an errno. */
 int program_spawn(pid_t *child, const char *program, char *const arguments[], struct inheritance);
+
+/*
+ * Run a program with this process's streams, and wait. `words` ends with NULL. Returns the exit
+ * status; 128 plus the number of a fatal signal; or -1 with errno, if the program did not start.
+ */
+int program_run(const char *const words[]);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/program.h"
 #include "conf/conf.h"
 #include "conf/places.h"
 #include "transport/link.h"
@@ -11,8 +12,6 @@
 #include <jansson.h>
 #include <libgen.h>
 #include <pwd.h>
-#include <spawn.h>
-#include <sys/wait.h>
 
 struct joining {
     const struct invitation *invitation;
@@ -293,15 +292,9 @@ static enum outcome
 start_service(const char *backup, struct report *report)
 {
     char *unit = memory_print("knarr-worker@%s", backup);
-    char *const words[] = { (char[]){ "systemctl" }, (char[]){ "enable" }, (char[]){ "--now" },
-        (char[]){ "--quiet" }, unit, NULL };
     enum outcome outcome = DONE;
-    int status = 1;
-    pid_t child;
 
-    if (posix_spawnp(&child, words[0], NULL, NULL, words, environ) == 0)
-        waitpid(child, &status, 0);
-    if (status == 0)
+    if (program_run((const char *[]){ "systemctl", "enable", "--now", "--quiet", unit, NULL }) == 0)
         printf("The service %s runs now, and after each boot.\n", unit);
     else
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,

@@ -9,16 +9,15 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/system/program.h"
 #include "conf/conf.h"
 #include "conf/places.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define UNITS "/etc/systemd/system/"
@@ -52,12 +51,7 @@ unit_name(const char *directory)
 static enum exit_code
 systemctl(const char *verb, const char *option, const char *unit)
 {
-    const char *words[] = { "systemctl", "--quiet", verb, option, unit, NULL };
-    int status = 0;
-    pid_t child;
-
-    if (posix_spawnp(&child, words[0], NULL, NULL, (char **) (uintptr_t) words, environ) != 0 ||
-        waitpid(child, &status, 0) < 0 || status != 0)
+    if (program_run((const char *[]){ "systemctl", "--quiet", verb, option, unit, NULL }) != 0)
         return call_failed("systemctl %s %s has failed", verb, unit ? unit : "");
     return EXIT_DONE;
 }

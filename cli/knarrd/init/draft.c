@@ -146,22 +146,29 @@ check_empty(const char *path, struct report *report)
     return outcome;
 }
 
-/*
- * Refuse a directory that this user cannot write to.  The first start creates a missing directory,
- * so the nearest existing parent counts.
- */
-static enum outcome
-check_writable(const char *path, struct report *report)
+/* The first start creates a missing directory, so the nearest existing parent counts. */
+bool
+draft_can_create(const char *path)
 {
-    char *existing = memory_print("%s", path), *wanted = memory_print("%s/", path);
-    enum outcome outcome = DONE;
+    char *existing = memory_print("%s", path);
+    bool can;
 
     while (access(existing, F_OK) != 0 && errno == ENOENT && strlen(existing) > 1)
         existing[path_parent(view_of(existing)).length] = '\0';
-    if (access(existing, W_OK | X_OK) != 0)
-        outcome = report_errno_at(report, errno, wanted, "cannot write to %s", path);
-    free(wanted);
+    can = access(existing, W_OK | X_OK) == 0;
     free(existing);
+    return can;
+}
+
+static enum outcome
+check_writable(const char *path, struct report *report)
+{
+    char *wanted = memory_print("%s/", path);
+    const enum outcome outcome = draft_can_create(path)
+        ? DONE
+        : report_errno_at(report, errno, wanted, "cannot write to %s", path);
+
+    free(wanted);
     return outcome;
 }
 

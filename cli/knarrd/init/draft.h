@@ -33,6 +33,9 @@ struct draft {
 
 /* Return the usual key file of a configuration. The caller frees the text. */
 char *draft_key_file(const char *file);
+
+/* Return true if this user may write to the path, or to its nearest parent. Else set errno. */
+bool draft_can_create(const char *path);
 /* Give the text of the configuration, on the heap. */
 enum outcome draft_text(const struct draft *, char **text, struct report *);
 /* Parse that text. The report has the first error. */

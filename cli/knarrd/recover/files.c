@@ -27,19 +27,6 @@ exists(const char *path)
     return lstat(path, &found) == 0;
 }
 
-bool
-files_can_create(const char *path)
-{
-    char *existing = memory_print("%s", path);
-    bool can;
-
-    while (access(existing, F_OK) != 0 && errno == ENOENT && strlen(existing) > 1)
-        existing[path_parent(view_of(existing)).length] = '\0';
-    can = access(existing, W_OK | X_OK) == 0;
-    free(existing);
-    return can;
-}
-
 enum outcome
 files_make_directory(struct recovery *self, struct view path)
 {
@@ -88,7 +75,7 @@ may_create(const struct recovery *self, const char *path)
     const bool is_own = path_is_under(view_of(path), view_of(SERVICE_FILES)) ||
         path_is_under(view_of(path), view_of(self->conf->workspace));
 
-    return !self->is_service ? files_can_create(path) : is_own && !path_flaw(view_of(path));
+    return !self->is_service ? draft_can_create(path) : is_own && !path_flaw(view_of(path));
 }
 
 static char *

@@ -8,15 +8,14 @@
 
 #include "base/disk.h"
 #include "base/names/path.h"
+#include "base/system/program.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <pwd.h>
-#include <spawn.h>
 #include <sys/file.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define SERVICE_STATE SERVICE_WORKSPACE "/" INTERNAL_PREFIX
@@ -45,12 +44,7 @@ has_systemd(const struct recovery *self)
 static bool
 systemctl(const char *verb)
 {
-    const char *words[] = { "systemctl", verb, "knarr", NULL };
-    int status = 0;
-    pid_t child;
-
-    return posix_spawnp(&child, words[0], NULL, NULL, (char **) (uintptr_t) words, environ) == 0 &&
-        waitpid(child, &status, 0) == child && status == 0;
+    return program_run((const char *[]){ "systemctl", verb, "knarr", NULL }) == 0;
 }
 
 /* ---- the package's server ------------------------------------------------------------------ */
@@ -131,7 +125,7 @@ check_workspace(struct recovery *self)
     const bool has_backup =
         self->draft.disk && path_is_under(view_of(self->probe->backups->place), view_of(workspace));
 
-    if (!files_can_create(workspace))
+    if (!draft_can_create(workspace))
         return recovery_refuse(self,
             "%.200s cannot be written. Name another directory for the files with --dir", workspace);
     if (!self->keeps_file && !has_backup && !may_be_workspace(workspace))

@@ -10,8 +10,6 @@
 #include "cli/knarrd/recover/recover_internal.h"
 
 #include <errno.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
@@ -49,20 +47,17 @@ restore_files(const struct recovery *self)
         self->overwrites ? "--overwrite" : NULL, self->wants_json ? "--json" : NULL,
         self->at ? "--at" : NULL, self->at ? moment_print(self->at_ns, time) : NULL };
     size_t count = 6;
-    int status = 0;
-    pid_t child;
+    int status;
 
     for (size_t i = 0; i < sizeof options / sizeof *options; i++)
         if (options[i])
             words[count++] = options[i];
     fflush(NULL);
-    errno = posix_spawn(&child, program, NULL, NULL, (char **) (uintptr_t) words, environ);
-    if (errno != 0 || waitpid(child, &status, 0) != child) {
+    status = program_run(words);
+    if (status < 0)
         fprintf(stderr, "knarr restore: cannot run %s: %s\n", program, strerror(errno));
-        status = W_EXITCODE(EXIT_FAILED, 0);
-    }
     free(program);
-    return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILED;
+    return status < 0 ? EXIT_FAILED : status;
 }
 
 /* The operator has just shown a copy of the key, so the new server needs no reminder. */

@@ -77,7 +77,6 @@ enum outcome settings_save(struct recovery *);
 /* files.c */
 enum outcome files_choose_paths(struct recovery *); /* may change the settings */
 enum outcome files_save(struct recovery *);
-bool files_can_create(const char *path);
 /* Create the missing directories of a path. They belong to the server's user. */
 enum outcome files_make_directory(struct recovery *, struct view path);
 bool files_remove_tree(const char *path); /* false: see errno */

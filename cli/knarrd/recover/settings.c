@@ -411,7 +411,7 @@ show_backup(const struct recovery *self, const struct conf_backend *backup)
         backup->excludes ? ", with excludes" : "", is_paused ? "; paused" : "");
 }
 
-/* Print the warnings of the settings. They name each variable that is not set. */
+/* Print the warnings of the settings, among them each unset variable. */
 static void
 show_warnings(const struct recovery *self)
 {
