@@ -107,9 +107,10 @@ keyring_rotate(const struct conf *conf, struct report *report)
 
     if (outcome == DONE)
         printf("There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
-               "To give all files the new key, %s.\n",
-            name,
-            conf->cluster.name
+               "To give %s the new key, %s.\n",
+            name, conf->encrypts ? "all files" : "the recovery kits",
+            !conf->encrypts ? "run `knarr reload`, or start the server"
+                : conf->cluster.name
                 ? "copy the key files, restart all nodes, and run `knarr plan --apply --wait`"
                 : "run `knarr encrypt`");
     free(name);

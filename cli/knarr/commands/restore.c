@@ -63,6 +63,7 @@ has_place(const struct call *call)
                                                : NULL;
 
         if (strcmp(word, "--to") == 0 || strncmp(word, "--to=", 5) == 0 ||
+            strcmp(word, "--key") == 0 || strncmp(word, "--key=", 6) == 0 ||
             (from && (strchr(from, '/') || !restore_has_time(call))))
             return true;
     }

@@ -37,8 +37,8 @@ print_note(const struct restored *self, const char *kind, const json_t *note)
     for (size_t i = 0; i < json_array_size(names); i++)
         text_line(stdout, "    %s", string(json_array_get(names, i)));
     if (more > 0 && self->workspace)
-        text_line(stdout, "    and %s more: see %s%s/restore.log", text_count(more, count),
-            self->workspace, self->is_only_files ? "" : "/.knarr");
+        text_line(stdout, "    and %s more: see %s/.knarr%srestore.log", text_count(more, count),
+            self->workspace, self->is_only_files ? "-" : "/");
     else if (more > 0)
         printf("    and %s more\n", text_count(more, count));
 }

@@ -1,5 +1,6 @@
 #include "cli/knarr/output/text.h"
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/utf8.h"
@@ -69,6 +70,18 @@ text_line(FILE *out, const char *format, ...)
     text_print(out, line);
     fputc('\n', out);
     free(line);
+}
+
+char *
+text_quote(const char *text)
+{
+    struct bytes word = { NULL, 0, 0 };
+
+    bytes_add(&word, view_of("'"));
+    for (; *text; text++)
+        bytes_add(&word, *text == '\'' ? view_of("'\\''") : (struct view){ text, 1 });
+    bytes_add(&word, (struct view){ "'", 2 }); /* with the NUL */
+    return word.at;
 }
 
 const char *

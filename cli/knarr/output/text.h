@@ -23,6 +23,9 @@ void text_line(FILE *, const char *format, ...) __attribute__((format(printf, 2,
 /* Print at most `characters` characters, always escaped; for a line that is redrawn. */
 void text_print_cut(FILE *, const char *, size_t characters);
 
+/* Return the text as one quoted word of a shell. The caller frees the word. */
+char *text_quote(const char *);
+
 /*
  * Return the bytes of the UTF-8 character at the start of the text; 0 if the character is invalid
  * or not printable.

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/system/listener.h"
+#include "cli/knarr/output/text.h"
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/draft.h"
@@ -203,19 +204,11 @@ take_options(struct setup *self)
 static void
 print_command(const struct setup *self, const char *program, const char *rest)
 {
-    const char *file = self->file;
+    char *file = text_quote(self->file);
 
-    printf("    %s", program);
-    if (self->config) {
-        fputs(" --config '", stdout);
-        for (; *file; file++)
-            if (*file == '\'')
-                fputs("'\\''", stdout);
-            else
-                putchar(*file);
-        putchar('\'');
-    }
-    printf(" %s\n", rest);
+    printf("    %s%s%s %s\n", program, self->config ? " --config " : "", self->config ? file : "",
+        rest);
+    free(file);
 }
 
 static int

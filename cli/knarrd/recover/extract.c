@@ -162,17 +162,13 @@ begin_directory(struct recovery *self, const char *directory)
 static void
 take_escaping(const struct recovery *self, struct bucket *bucket)
 {
-    struct conf_problems problems;
-    const struct conf_backend *old;
-    struct conf *conf;
+    struct conf *conf = settings_of_kit(self);
+    const struct conf_backend *old = conf ? conf_find_backup(conf, self->place.marker.name) : NULL;
 
-    conf_parse(&conf, self->kit.settings, strlen(self->kit.settings), self->kit.file, &problems);
-    old = conf ? conf_find_backup(conf, self->place.marker.name) : NULL;
     if (old && old->bucket) {
         free(bucket->escaped);
         bucket->escaped = memory_print("%s", old->bucket->escaped);
     }
-    conf_problems_free(&problems);
     conf_free(&conf);
 }
 
@@ -183,11 +179,11 @@ complete_settings(struct recovery *self)
     struct conf *conf = self->conf;
 
     conf->encrypts = self->draft.encrypts || self->kit.encrypts;
-    conf->allows_plain = self->kit.allows_plain || self->is_unverified;
+    conf->allows_plain = self->is_unverified;
     conf->keys = conf->encrypts || conf->allows_plain ? keys_hold(self->keys) : NULL;
     conf->backups[0].is_read_only = true;
     conf->backups[0].is_encrypted = self->draft.encrypts;
-    if (self->kit.settings && conf->backups[0].bucket)
+    if (conf->backups[0].bucket)
         take_escaping(self, conf->backups[0].bucket);
 }
 
@@ -195,12 +191,15 @@ static enum outcome
 make_settings(struct recovery *self, char *directory)
 {
     struct draft draft = self->draft;
-    enum outcome outcome;
+    struct conf *old = settings_of_kit(self);
+    enum outcome outcome = origin_check_kit(self, old);
 
     draft.directory = directory;
     draft.port = HTTP_PORT;
     draft.vault = NULL;
-    outcome = draft_parse(&draft, &self->conf, &self->report); /* refuses an overlap */
+    conf_free(&old);
+    if (outcome == DONE)
+        outcome = draft_parse(&draft, &self->conf, &self->report); /* refuses an overlap */
     if (outcome == DONE)
         outcome = begin_directory(self, directory);
     if (outcome == DONE)
@@ -221,7 +220,7 @@ finish_directory(struct recovery *self, const char *directory)
     char *primary = memory_print("%s/viking", directory),
          *files = memory_print("%s" FILES, directory);
     char *log = memory_print("%s/" INTERNAL_PREFIX "/" RESTORE_LOG, directory);
-    char *kept_log = memory_print("%s/" RESTORE_LOG, directory);
+    char *kept_log = memory_print("%s/" INTERNAL_PREFIX "-" RESTORE_LOG, directory);
     struct stat found;
     const bool is_ok = (access(files, F_OK) == 0 || rename(primary, files) == 0) &&
         (stat(log, &found) != 0 || found.st_size == 0 || rename(log, kept_log) == 0) &&

@@ -2,8 +2,9 @@
  * files - puts the root key and the kit's other files where the settings expect them.
  *
  * A file goes to its old path if that is possible, and else to the usual path of this machine. No
- * file is ever replaced. An intruder with the root key may have written the kit. So for the service,
- * root creates files only below /etc/knarr and in the workspace.
+ * file is ever replaced. An intruder with the root key may have written the kit. So the kit's
+ * settings place files only below the directory of ov.conf; for the service, below /etc/knarr and
+ * the workspace.
  */
 #include "cli/knarrd/recover/recover_internal.h"
 
@@ -72,10 +73,15 @@ struct placing {
 static bool
 may_create(const struct recovery *self, const char *path)
 {
-    const bool is_own = path_is_under(view_of(path), view_of(SERVICE_FILES)) ||
-        path_is_under(view_of(path), view_of(self->conf->workspace));
+    const struct view wanted = view_of(path);
 
-    return !self->is_service ? draft_can_create(path) : is_own && !path_flaw(view_of(path));
+    if (self->is_service)
+        return !path_flaw(wanted) &&
+            (path_is_under(wanted, view_of(SERVICE_FILES)) ||
+                path_is_under(wanted, view_of(self->conf->workspace)));
+    return draft_can_create(path) &&
+        (self->keeps_file ||
+            (!path_flaw(wanted) && path_is_under(wanted, path_parent(view_of(self->file)))));
 }
 
 static char *

@@ -6,6 +6,8 @@
  */
 #include "cli/knarrd/recover/recover_internal.h"
 
+#include "actors/server/places/identity.h"
+#include "actors/server/places/timed_place.h"
 #include "base/disk.h"
 #include "base/names/path.h"
 #include "base/system/program.h"
@@ -118,6 +120,30 @@ may_be_workspace(const char *directory)
     return has_own || !has_others;
 }
 
+/* A primary may have survived its ov.conf. Only an ordinary restore of the same files may use it. */
+static enum outcome
+check_primary(struct recovery *self)
+{
+    const struct conf_backend *primary = &self->conf->primary;
+    struct report ignored;
+    struct place found;
+
+    if (self->keeps_file || primary->bucket ||
+        place_inspect_timed(self->conf, primary, PRIMARY_TIMEOUT_MS, &found, &ignored) != DONE ||
+        found.is_empty)
+        return DONE;
+    if (!found.marker.workspace[0] ||
+        strcmp(found.marker.workspace, self->place.marker.workspace) != 0)
+        return recovery_refuse(self,
+            "%.200s has other files. Name a new or empty directory with --dir", primary->place);
+    if (self->is_whole)
+        return recovery_refuse(self,
+            "%.200s has the server's files, and --whole would set them back. Name a new directory "
+            "with --dir, or add --to DIR",
+            primary->place);
+    return DONE;
+}
+
 static enum outcome
 check_workspace(struct recovery *self)
 {
@@ -135,7 +161,7 @@ check_workspace(struct recovery *self)
         is_locked(workspace, "/" INTERNAL_PREFIX "/lock"))
         return recovery_refuse(self, "a server runs in %.200s. To get only the files, add --to DIR",
             workspace);
-    return DONE;
+    return check_primary(self);
 }
 
 enum outcome

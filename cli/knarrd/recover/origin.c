@@ -2,7 +2,8 @@
  * origin - the backup from which a recovery starts.
  *
  * The backup may be hostile. Only the kit is trusted, because the key opens it. So a key that the
- * operator gives must fit: otherwise a backup could pose as plain, and offer any files.
+ * operator gives must fit: otherwise a backup could pose as plain, and offer any files. The backup
+ * can still offer an old kit, so a kit alone never turns the verification of rows off.
  */
 #include "cli/knarrd/recover/recover_internal.h"
 
@@ -268,7 +269,8 @@ check_guard(struct recovery *self)
         self->kit.settings
             ? "the server has changed its root key since. Give the newer key. If an intruder has "
               "changed the key, add --at with a time before the attack"
-            : "this is not the root key of the backup");
+            : "this is not the root key of the backup. A backup that has missed a rotation needs "
+              "the earlier key");
 }
 
 /* Say which settings the recovery cannot bring back. */
@@ -334,4 +336,46 @@ origin_unlock(struct recovery *self, const struct conf *present)
     outcome = unlock(self, present, place);
     place.kind->close(&place.backend);
     return outcome;
+}
+
+/* Return the name of another disk or bucket of the settings that is encrypted; or NULL. */
+static const char *
+find_encrypted_backup(const struct recovery *self, const struct conf *conf)
+{
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const struct conf_backend *backup = &conf->backups[b];
+        struct report ignored;
+        struct place place;
+
+        if (!backup_has_worker(backup) && !backup->is_volatile &&
+            strcmp(backup->name, self->draft.name) != 0 &&
+            place_inspect_timed(conf, backup, PRIMARY_TIMEOUT_MS, &place, &ignored) == DONE &&
+            place.shape == SHAPE_ENCRYPTED)
+            return backup->name;
+    }
+    return NULL;
+}
+
+enum outcome
+origin_check_kit(struct recovery *self, const struct conf *conf)
+{
+    const char *encrypted;
+
+    if (!self->kit.settings || self->is_unverified)
+        return DONE;
+    if (self->kit.allows_plain)
+        return recovery_refuse(self,
+            "the backup's settings allow plain files, so no file can be verified. If knarr encrypt "
+            "had finished, this backup is outdated or forged: name another backup. Else add "
+            "--unverified");
+    if (self->kit.encrypts)
+        return DONE;
+    encrypted = conf ? find_encrypted_backup(self, conf) : NULL;
+    if (encrypted)
+        return recovery_refuse(self,
+            "the backup's settings have no encryption, but the backup '%s' is encrypted. So these "
+            "settings are outdated or forged. Restore from that backup, or add --unverified",
+            encrypted);
+    fputs("note: the backup has no encryption, so the key cannot verify the files.\n", stderr);
+    return DONE;
 }

@@ -80,18 +80,20 @@ note_key_copy(struct recovery *self)
 static void
 advise_start(const struct recovery *self)
 {
+    const char *openviking_config = self->conf->openviking_config;
+    char *file = text_quote(openviking_config ? openviking_config : self->file);
     FILE *out = recovery_out(self);
 
-    if (self->conf->openviking_config)
+    if (openviking_config)
         text_line(out,
-            "Bring back the search index, then start OpenViking: knarr init --openviking '%s'",
-            self->conf->openviking_config);
+            "Bring back the search index, then start OpenViking: knarr init --openviking %s", file);
     else if (self->is_service)
         text_line(out, "Start the server: sudo systemctl start knarr");
     else if (self->config)
-        text_line(out, "Start the server: knarrd --config '%s'", self->file);
+        text_line(out, "Start the server: knarrd --config %s", file);
     else
         text_line(out, "Start the server: knarrd");
+    free(file);
 }
 
 static void
@@ -122,10 +124,13 @@ advise_folders(const struct recovery *self)
         text_line(out, "Put the files back into the watched folders:");
     for (size_t i = 0; i < self->conf->folder_count; i++) {
         const struct conf_folder *folder = &self->conf->folders[i];
+        char *uri = text_quote(folder->uri), *path = text_quote(folder->path);
 
-        text_line(out, "    knarr get -r '%s' '%s' --ignore-existing", folder->uri, folder->path);
+        text_line(out, "    knarr get -r %s %s --ignore-existing", uri, path);
         if (folder->is_external && self->is_service)
-            text_line(out, "    sudo knarr folder add '%s'", folder->path);
+            text_line(out, "    sudo knarr folder add %s", path);
+        free(uri);
+        free(path);
     }
 }
 

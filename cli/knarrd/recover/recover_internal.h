@@ -63,10 +63,13 @@ recovery_out(const struct recovery *self)
 enum outcome origin_open(struct recovery *);
 /* Find the key, and open the kit. `present` is the ov.conf of this machine, or NULL. */
 enum outcome origin_unlock(struct recovery *, const struct conf *present);
+/* Refuse a kit that may be a replay. `conf` has the kit's other backups, or is NULL. */
+enum outcome origin_check_kit(struct recovery *, const struct conf *);
 
 /* settings.c */
 enum outcome settings_choose_file(struct recovery *);
-struct conf *settings_load(const char *file); /* NULL: missing or invalid */
+struct conf *settings_load(const char *file);          /* NULL: missing or invalid */
+struct conf *settings_of_kit(const struct recovery *); /* NULL: no kit, or invalid here */
 enum outcome settings_prepare(struct recovery *);
 /* Change one setting of the new text; NULL removes the setting. Call settings_parse() afterwards. */
 enum outcome settings_set(struct recovery *, const char *key, const char *text);

@@ -88,6 +88,20 @@ settings_load(const char *file)
     return conf;
 }
 
+struct conf *
+settings_of_kit(const struct recovery *self)
+{
+    const char *text = self->kit.settings;
+    struct conf_problems problems;
+    struct conf *conf = NULL;
+
+    if (text) {
+        conf_parse(&conf, text, strlen(text), self->kit.file, &problems);
+        conf_problems_free(&problems);
+    }
+    return conf;
+}
+
 /* Return the backup of a configuration that lies at the place; or NULL. */
 static const struct conf_backend *
 find_place(const struct recovery *self, const struct conf *conf)
@@ -105,6 +119,20 @@ find_place(const struct recovery *self, const struct conf *conf)
     return NULL;
 }
 
+/* An attempt without the right key has left minimal settings, which would replace the kit. */
+static bool
+kit_has_more(const struct recovery *self, const struct conf *present)
+{
+    struct conf *old = settings_of_kit(self);
+    const bool has_more = old &&
+        (old->backup_count > present->backup_count ||
+            old->redirect_count > present->redirect_count ||
+            old->folder_count > present->folder_count);
+
+    conf_free(&old);
+    return has_more;
+}
+
 static enum outcome
 keep_file(struct recovery *self, const struct conf *present)
 {
@@ -118,6 +146,11 @@ keep_file(struct recovery *self, const struct conf *present)
             "%.200s has this backup, but another directory or port. Leave out --dir and --port, or "
             "name a new file with --config",
             self->file);
+    if (kit_has_more(self, present))
+        return recovery_refuse(self,
+            "%.200s has fewer backups, redirects or folders than the settings in the backup. Move "
+            "that file away, and repeat the command. To keep the file, run: knarr restore %s",
+            self->file, find_place(self, present)->name);
     self->keeps_file = true;
     self->text = memory_print("%s", present->text);
     free(self->draft.name);
@@ -364,7 +397,13 @@ make_text(struct recovery *self)
 
     if (!workspace)
         return recovery_refuse(self, "the home directory is unknown; name a directory with --dir");
-    outcome = self->kit.settings ? adapt_kit(self, workspace) : write_minimal(self, workspace);
+    if (self->is_service && !self->draft.directory && strcmp(workspace, SERVICE_WORKSPACE) != 0)
+        outcome = recovery_refuse(self, /* root would give that directory to the service */
+            "the old server had its files in %.200s. Name that directory, or another one, with "
+            "--dir",
+            workspace);
+    else
+        outcome = self->kit.settings ? adapt_kit(self, workspace) : write_minimal(self, workspace);
     free(workspace);
     return outcome;
 }
@@ -372,9 +411,16 @@ make_text(struct recovery *self)
 enum outcome
 settings_prepare(struct recovery *self)
 {
+    const bool is_openviking =
+        self->kit.settings && view_is(path_name(view_of(self->kit.file)), OPENVIKING_NAME);
     enum outcome outcome;
 
-    if (self->kit.settings && view_is(path_name(view_of(self->kit.file)), OPENVIKING_NAME))
+    if (is_openviking && geteuid() == 0 && strcmp(self->file, SERVICE_CONF) == 0 &&
+        !named_file(self))
+        return recovery_refuse(self,
+            "the backup is from an OpenViking on knarr. Run the command as OpenViking's user, or "
+            "name OpenViking's ov.conf with --config");
+    if (is_openviking)
         choose_openviking_file(self);
     self->is_service = strcmp(self->file, SERVICE_CONF) == 0;
     if (self->is_service && geteuid() != 0)
@@ -387,6 +433,8 @@ settings_prepare(struct recovery *self)
         outcome = make_text(self);
     if (outcome == DONE)
         outcome = settings_parse(self);
+    if (outcome == DONE && !self->keeps_file)
+        outcome = origin_check_kit(self, self->conf);
     if (outcome != DONE)
         return outcome;
     self->owner = owner_after_restore(self->conf);

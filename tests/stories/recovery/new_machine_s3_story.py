@@ -1,8 +1,6 @@
 #!/usr/bin/python3
 """`knarr restore --from` with a bucket of a real S3 service."""
 
-import base64
-import hashlib
 import signal
 import time
 
@@ -10,9 +8,8 @@ import paths  # noqa: F401
 from new_machine_story import RESOURCES, burn, configure, copy_key
 from services import Ceph
 from support import content_of, has, main, same, tree
+from versions_s3_story import VERSIONING, set_up
 from versions_story import moment
-
-VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 
 def cloud(service, prefix, **more):
@@ -54,8 +51,7 @@ def from_a_bucket(site):
 def after_an_intruder(site):
     """The intruder has changed the files and the settings. The bucket's versions have the earlier kit."""
     with Ceph() as service:
-        digest = base64.b64encode(hashlib.md5(VERSIONING).digest()).decode()
-        service.ask("PUT", "/" + service.bucket, "versioning=", VERSIONING, **{"content-md5": digest})
+        set_up(service, service.bucket, "versioning", VERSIONING)
         configure(site, cloud(service, "two"), encrypts=True)
         site.start()
         site.write("x", "mine")

@@ -5,6 +5,7 @@ import base64
 import contextlib
 import json
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -166,6 +167,78 @@ def refusals(site):
     shutil.copy(os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../../packaging/ov.conf"), site.conf)
     recover(site, "--key", key)
     has(content_of(site.conf).decode(), "// my own comment")
+
+
+def old_kits(site):
+    """The backup `a` is dishonest, and offers what it had before and during the encryption."""
+    items = backup("a", site.path("a")), backup("b", site.path("b"))
+    configure(site, *items)
+    site.start()
+    site.write("x", "x", "--wait")
+    same(site.stop(), 0)
+    shutil.copytree(site.path("a"), site.path("plain"))
+    configure(site, *items, encrypts=True, knarr={"legacy_plaintext": "allow"})
+    site.start()
+    site.in_sync()
+    until(lambda: kit_of(site, "a")["allows_plain"], "the kit has the change")
+    (kit,) = kits_in(site.path("a"))
+    shutil.copy(site.path("a", kit), site.path("lenient"))
+    site.knarr("encrypt")
+    key = copy_key(site)
+    burn(site)
+    shutil.copy(site.path("lenient"), site.path("a", kit))
+    for source, reason in ("a", "no file can be verified"), ("plain", "the backup 'b' is encrypted"):
+        for words in (), ("--to", "out"):
+            has(recover(site, "--key", key, *words, source=source, code=1), reason)
+            assert not os.path.exists(site.path("machine")) and not os.path.exists(site.path("out"))
+    has(recover(site, "--key", key, "--to", "out", "--unverified"), "the directory has 1 file")
+    shutil.rmtree(site.path("b"))
+    has(recover(site, "--key", key, "--to", "alone", source="plain"), "the key cannot verify the files")
+
+
+def intruders_kit(site):
+    os.makedirs(site.path("victim"))
+    os.mkdir(site.path("Ann's"))
+    site.knarr("keygen", site.path("victim/server"))
+    configure(site, knarr={"worker_curve_dir": site.path("victim"), "folders": [{"path": site.path("Ann's"), "uri": "viking://resources/p"}]})
+    site.start()
+    site.write("x", "x", "--wait")
+    key = copy_key(site)
+    burn(site)
+    shutil.rmtree(site.path("victim"))
+    (command,) = [line for line in recover(site, "--key", key).splitlines() if "get -r" in line]
+    same(shlex.split(command)[4], site.path("Ann's"))
+    same((os.path.exists(site.path("victim")), os.path.exists(site.path("machine/workers/server_secret"))), (False, True))
+
+
+def second_attempt(site):
+    configure(site, backup("a", site.path("a")), backup("b", site.path("b")))
+    site.start()
+    site.write("x", "x", "--wait")
+    key = copy_key(site)
+    burn(site)
+    has(recover(site, "--dir", "files", "--port", "0"), "they need the root key")
+    has(recover(site, "--key", key, code=1), "has fewer backups")
+    os.remove(site.conf)
+    has(recover(site, "--key", key, "--dir", "files"), "knarr sync resume b")
+
+
+def surviving_primary(site):
+    configure(site)
+    site.start()
+    site.write("x", "x", "--wait")
+    key = copy_key(site)
+    site.knarr("sync", "pause", "a")
+    site.write("later", "later")
+    same(site.stop(), 0)
+    os.remove(site.conf)
+    os.makedirs(site.path("docs/viking"))
+    replace(site.path("docs/viking/saga.txt"), "mine")
+    has(recover(site, "--key", key, "--dir", "docs", code=1), "has other files")
+    has(recover(site, "--key", key, "--whole", code=1), "would set them back")
+    recover(site, "--key", key)
+    site.start()
+    same([site.knarr("cat", name) for name in ("x", "later")], ["x", "later"])
 
 
 def retired_keys(site):
@@ -332,6 +405,10 @@ if __name__ == "__main__":
         ("paths, ports and variables differ on the new machine", another_machine),
         ("plain files need no key, and the versions keep their days", without_a_key),
         ("a wrong key, a used directory and an edited ov.conf change nothing", refusals),
+        ("an old kit does not turn the verification off", old_kits),
+        ("an intruder's kit places no file elsewhere, and adds no word to a command", intruders_kit),
+        ("the settings of an attempt without the key do not replace the kit", second_attempt),
+        ("a primary that has survived keeps its files, and other files are refused", surviving_primary),
         ("the kit has the retired keys", retired_keys),
         ("the key may be in Vault", from_vault),
         ("the kit has the present keys of the regions", with_a_region),
