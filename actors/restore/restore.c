@@ -161,14 +161,12 @@ refuse_empty(const struct restore_run *self, struct report *report)
 {
     const char *unseen = json_string_value(json_array_get(self->summary.names[NOTE_BACKUP], 0));
 
-    if (self->summary.counts[NOTE_FORGED] > 0 && unseen)
-        return report_set(report, REFUSED, CAUSE_DAMAGED,
-            "nothing can be restored: no row has a right MAC, and %.350s", unseen);
     if (self->summary.counts[NOTE_FORGED] > 0)
         return report_set(report, REFUSED, CAUSE_DAMAGED,
-            "nothing can be restored: no row has a right MAC. The rows are forged, from another "
-            "root "
-            "key, or from an earlier build. If you trust the backups: knarr restore --unverified");
+            "nothing can be restored: no row has a right MAC%s%.300s. The rows are forged, from "
+            "another root key, or from an earlier build. If you trust the backups: knarr restore "
+            "--unverified",
+            unseen ? ", and " : "", unseen ? unseen : "");
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
         "nothing can be restored: the backups that were seen have no file and no whole point");
 }
