@@ -135,10 +135,10 @@ struct rounds {
 
 /* A state of the primary: the backup has got all rows up to the end of the catalog. */
 struct moment {
-    uint64_t seq, wall_ns;      /* as in OFFERED */
-    uint64_t arrival, since_ns; /* as in a row */
-    uint64_t end_ns;            /* of the next change; 0: unknown */
-    uint64_t position, mac;     /* as in OFFERED */
+    uint64_t seq, wall_ns;             /* as in OFFERED */
+    uint64_t arrival, since_ns;        /* as in a row */
+    uint64_t end_ns;                   /* of the next change; 0: unknown */
+    uint64_t position, mac, folder_ns; /* as in OFFERED */
 };
 
 struct whole {

@@ -663,6 +663,7 @@ replay_redone(struct manifest *self, struct view items)
     self->head.whole_ns = logged.segment.whole_ns;
     self->head.whole_series = logged.segment.whole_series;
     self->head.whole_mac = logged.segment.whole_mac;
+    self->head.folder_ns = logged.segment.folder_ns;
 }
 
 enum outcome

@@ -84,7 +84,8 @@ whole_note_offered(struct backup *backup, const struct message_offered *m)
     if (!m->is_last || m->seq < self->least_seq || backup_is_volatile(backup))
         return;
     self->offered = (struct moment){ m->seq, m->wall_ns, record_arrival(backup),
-        record_since_ns(backup, m->wall_ns), .position = m->position, .mac = m->mac };
+        record_since_ns(backup, m->wall_ns), .position = m->position, .mac = m->mac,
+        .folder_ns = m->folder_ns };
     moment = self->offered;
     /* A history begins as early as possible: with the change that has led to its first point. */
     if (backup->manifest.head.point_arrival == 0 && self->newest_seq == m->seq &&
@@ -151,6 +152,7 @@ set_point(struct message_segment *head, struct moment moment)
     head->whole_ns = moment.wall_ns;
     head->whole_series = head->series;
     head->whole_mac = moment.mac;
+    head->folder_ns = moment.folder_ns;
     head->lone_seq = head->lone_ns = head->lone_mac = 0;
 }
 
@@ -266,7 +268,7 @@ whole_has_news(const struct backup *self)
     const struct message_segment *head = &self->manifest.head, *saved = &self->whole.saved;
 
     return head->whole_seq != saved->whole_seq || (head->whole_ns == 0) != (saved->whole_ns == 0) ||
-        (head->whole_mac == 0) != (saved->whole_mac == 0) ||
+        (head->whole_mac == 0) != (saved->whole_mac == 0) || head->folder_ns != saved->folder_ns ||
         self->whole.is_reached != self->whole.is_saved;
 }
 

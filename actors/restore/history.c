@@ -16,6 +16,8 @@
 #include "actors/encryption/mac.h"
 #include "actors/journal/journal.h"
 #include "actors/restore/decide.h"
+#include "base/names/moment.h"
+#include "transport/folder.h"
 
 #include <sys/param.h>
 
@@ -222,6 +224,19 @@ find_whole(const struct restore_run *self, bool needs_snapshot)
     return best;
 }
 
+/* The date of a whole point says nothing about a folder whose watcher has lagged. */
+static void
+note_folder_lag(struct restore_run *self, uint64_t folder_ns)
+{
+    char time[MOMENT_BYTES];
+    char *text = memory_print("the watcher has lagged since %s",
+        folder_ns == FOLDER_NEVER_CURRENT ? "the server's last start, or earlier"
+                                          : moment_print(folder_ns, time));
+
+    summary_note(self, NOTE_FOLDER, NULL, text);
+    free(text);
+}
+
 /*
  * Choose the base, and set the floor of each source. Until the next start, the rows that the last
  * restore has passed over still count as later.
@@ -250,6 +265,8 @@ choose_base(struct restore_run *self)
     self->summary.whole_ns = self->base ? self->base->whole_ns : 0;
     if (whole && whole->whole_ns > self->summary.moment_ns)
         self->summary.moment_ns = whole->whole_ns;
+    if (whole && whole->folder_ns > 0 && self->destination && !run_time(self))
+        note_folder_lag(self, whole->folder_ns);
 }
 
 /*

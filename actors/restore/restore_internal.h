@@ -53,6 +53,7 @@ struct restore_source {
     struct marker marker;
     uint64_t highest;             /* seq of any row */
     uint64_t whole_seq, whole_ns; /* the time 0: no whole point */
+    uint64_t folder_ns;           /* of that point */
     uint64_t excluded_seq;        /* of its newest excluded file that the named backup gets */
     uint64_t floor;               /* the base knows the changes up to this seq */
     uint64_t limit;               /* later changes belong to a fork */
@@ -148,6 +149,7 @@ enum note_kind {
     NOTE_REKEYED,
     NOTE_UNSEEN,
     NOTE_NO_POINT,
+    NOTE_FOLDER,
     NOTE_KIT,
     NOTE_KEY_ADVICE,
     NOTE_KINDS

@@ -401,6 +401,7 @@ read_manifest(struct restore_run *self, struct restore_source *source, struct fi
             ? head->whole_ns
             : 0;
         source->highest = source->whole_seq = source->whole_ns ? head->whole_seq : 0;
+        source->folder_ns = head->folder_ns;
         add_items(self, source, fiber, manifest);
     }
     if (outcome != DONE || (head->keep_days == 0 && !run_time(self)))

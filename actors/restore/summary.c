@@ -49,6 +49,7 @@ static const struct {
         "these backups had another root key, and now take the configured key" },
     [NOTE_UNSEEN] = { "unseen", "these backups may have later changes" },
     [NOTE_NO_POINT] = { "unconfirmed", "no whole point shows that these backups list every file" },
+    [NOTE_FOLDER] = { "folders", "the backups may lack changes of a watched folder" },
     [NOTE_KIT] = { "kit", "these backups lack the present settings. See knarr verify" },
     [NOTE_KEY_ADVICE] = { "recovery", "a restore on a new machine needs the root key" },
 };

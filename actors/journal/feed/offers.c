@@ -15,6 +15,7 @@
 #include "actors/journal/core/decide.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/leader.h"
+#include "actors/journal/health/health.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
@@ -387,7 +388,8 @@ send_offered(struct journal *self, unsigned b, bool is_last)
                 .wall_ns = wall_ns,
                 .pins = is_last && pins_begin(self, b),
                 .stable = leader_stable(self),
-                .mac = is_last ? macs_of_state(self, wall_ns) : 0 } },
+                .mac = is_last ? macs_of_state(self, wall_ns) : 0,
+                .folder_ns = feed->session.folder_ns } },
         NULL);
 }
 
@@ -397,6 +399,7 @@ feed_work(struct journal *self, unsigned b, bool is_disk_full)
 {
     struct feed_session *session = &self->feeds->at[b].session;
     const uint64_t head = catalog_head(self->catalog), seq = journal_done_seq(self);
+    const uint64_t folder_ns = folders_lag_ns(self);
     struct page page = { self, b,
         .is_last = session->offered >= head || has_window(self, &self->feeds->at[b]) };
 
@@ -413,6 +416,8 @@ feed_work(struct journal *self, unsigned b, bool is_disk_full)
         session->offered_seq = seq;
         session->has_batch = true;
     }
+    session->has_batch |= session->folder_ns != folder_ns;
+    session->folder_ns = folder_ns;
     if (session->has_batch)
         send_offered(self, b, page.is_last);
     session->has_batch = false;

@@ -59,6 +59,7 @@ struct feed_session {
     bool knows_disk, shares_disk;  /* with the primary */
     bool has_batch;                /* an OFFERED must follow */
     uint64_t offered, offered_seq; /* as in the last OFFERED */
+    uint64_t folder_ns;            /* the same */
     struct offer *offers;
     uint64_t in_turn, out_of_turn, bytes; /* without a result */
     uint64_t checks;                      /* offered suspects */

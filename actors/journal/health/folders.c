@@ -31,6 +31,7 @@
 #define LOST_IN "folder-lost-in:"
 
 enum { RESTART_MS = 8000 }; /* a watcher ends and starts again after a change of its settings */
+#define LAG_NS UINT64_C(60000000000) /* a shorter lag is ordinary work, and changes no manifest */
 
 struct watched_folder {
     struct watched_folder *next;
@@ -158,6 +159,17 @@ watcher_state_of(const struct watched_folder *folder)
     if (clock_ms() < folder->alive_until_ms)
         return WATCHER_ALIVE;
     return clock_ms() < folder->expected_ms ? WATCHER_STARTING : WATCHER_SILENT;
+}
+
+uint64_t
+folders_lag_ns(const struct journal *self)
+{
+    uint64_t oldest_ns = UINT64_MAX;
+
+    for (const struct watched_folder *folder = self->health->folders; folder; folder = folder->next)
+        if (folder->current_ns + LAG_NS < clock_wall_ns())
+            oldest_ns = MIN(oldest_ns, MAX(folder->current_ns, (uint64_t) FOLDER_NEVER_CURRENT));
+    return oldest_ns == UINT64_MAX ? 0 : oldest_ns;
 }
 
 /* Convert a baseline to its stored form, and back. After a restore, the result fits no folder. */

@@ -13,6 +13,7 @@ import time
 
 import paths  # noqa: F401
 import clock_story
+import manifest
 from disk_story import Mounted
 from encryption_story import configure as encrypt
 from import_story import MIB, URI, make, on, serve
@@ -263,6 +264,41 @@ def external(site):
     await_ok(site)
     site.knarr("folder", "remove", URI)
     same(watcher.wait(), 0)
+
+
+def lag_in_a_restore(site):
+    def lag():
+        return manifest.records_of(manifest.segment_files(site.path("b1"))[-1])[0][28:]
+
+    def restored():
+        same(site.stop(), 0)
+        shutil.rmtree(site.path("data"))
+        return site.knarr("restore")
+
+    if not clock_story.LIBRARIES:
+        raise LeftOut("libfaketime is missing")
+    make(site, {"a": b"a"})
+    site.server_environment = clock_story.fake_clock_environment(site, "+0")
+    serve(site, keeping(site))
+    site.knarr("folder", "add", "source", URI, "--external")
+    until(lambda: any(lag()), "the whole point has the lag")
+    has(restored(), "folders (1)", "since the server's last start")
+
+    site.start()
+    watcher = start_watcher(site)
+    site.in_sync()
+    until(lambda: not any(lag()), "the lag has ended")
+    watcher.terminate()
+    watcher.wait()
+    clock_story.set_clock(site, "+120")
+    until(lambda: any(lag()), "the whole point has the lag")
+    has(restored(), "the watcher has lagged since 2")
+
+    site.start()
+    watcher = start_watcher(site)
+    site.in_sync()
+    until(lambda: not any(lag()), "the lag has ended")
+    assert "folders" not in restored()
 
 
 def emptied(site):
@@ -773,6 +809,7 @@ slow_stories = [
     ("a folder works with encryption, a redirect and a restore", features_meet),
     ("a folder and a mount may come later, and an unmount removes nothing", mounts),
     ("an overflow, a killed server and an open file lose nothing", lost_events),
+    ("a restore says that a watcher has lagged", lag_in_a_restore),
     ("a killed watcher starts again, and unreadable paths are a finding", unreadable),
     ("after random writes, renames and removals, the backup equals the folder", random_work),
     ("too few inotify watches are a finding, and the watcher polls instead", few_watches),
