@@ -32,8 +32,7 @@ key_copy_read(const struct conf *conf, const char *file, uint64_t *id, struct re
     if (conf && belongs_to_server(conf, file))
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%.200s is the server's own file, and would be lost with the server. Give the copy "
-            "that "
-            "you keep elsewhere; with --key -, you can paste the key",
+            "that you keep elsewhere; with --key -, you can paste the key",
             file);
     if (strcmp(file, "-") == 0 && isatty(STDIN_FILENO))
         fputs("Your copy of the root key: ", stderr);

@@ -215,8 +215,7 @@ refuse_forged(const struct earlier *self, const struct restore_source *source,
         return REFUSED;
     return report_set(report, REFUSED, CAUSE_DAMAGED,
         "the versions of '%s' have no right MAC. They are forged, older than the encryption, or "
-        "from "
-        "a removed key. If you trust this backup, add --unverified",
+        "from a removed key. If you trust this backup, add --unverified",
         source->name);
 }
 

@@ -172,8 +172,7 @@ machine_check(struct recovery *self)
     if (self->draft.disk && is_locked(place, ""))
         return recovery_refuse(self,
             "a server still writes to %.200s. Stop that server, and repeat the command. To get "
-            "only "
-            "the files, add --to DIR",
+            "only the files, add --to DIR",
             place);
     if (replaces_server(self) && check_unused(self) != DONE)
         return REFUSED;

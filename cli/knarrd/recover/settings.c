@@ -426,8 +426,7 @@ settings_prepare(struct recovery *self)
     if (self->is_service && geteuid() != 0)
         return recovery_refuse(self,
             "this machine has the service knarr, so run the command with sudo. For a server of "
-            "your "
-            "own, add --config " USER_CONF ". To get only the files, add --to DIR");
+            "your own, add --config " USER_CONF ". To get only the files, add --to DIR");
     outcome = examine_file(self);
     if (outcome == DONE && !self->keeps_file)
         outcome = make_text(self);
