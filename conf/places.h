@@ -47,6 +47,7 @@ bool resolved_path_shares_disk(const struct resolved_path *, const struct resolv
 char *places_absolute(const char *path);
 
 #define SERVICE_CONF "/etc/openviking/ov.conf"
+#define SERVICE_KEY_FILE "/etc/knarr/root/master.key"
 
 /*
  * Return the same for a path in the configuration `file`. In the configuration of the system

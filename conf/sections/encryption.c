@@ -5,6 +5,8 @@
 #include "conf/sections/sections.h"
 #include "conf/text/expand.h"
 
+#include <unistd.h>
+
 static const char *const provider_words[] = { "local", "vault", "volcengine_kms", NULL };
 
 static const struct key local_keys[] = {
@@ -100,6 +102,18 @@ read_unused_key(struct conf_reader *self, const struct json_path *where)
         warn_about(self, where, "%s. So the backups get no recovery kit", report.text);
 }
 
+/* The service keeps its key if an edit of ov.conf drops the setting. A key at the usual path counts. */
+static char *
+choose_key_file(const struct conf *conf, const char *given)
+{
+    char *path = *given ? places_given(conf->file, given) : NULL;
+
+    if (conf->names_key_file || strcmp(conf->file, SERVICE_CONF) != 0 || access(path, F_OK) == 0)
+        return path;
+    free(path);
+    return memory_print(SERVICE_KEY_FILE);
+}
+
 /*
  * Make the key file's path absolute, and read the key.  Files also need the key after encryption
  * was turned off with legacy_plaintext: some files may still be encrypted.
@@ -114,7 +128,7 @@ resolve_key(struct conf_reader *self)
     char *given = conf->key_file;
     struct shown shown;
 
-    conf->key_file = *given ? places_given(conf->file, given) : NULL;
+    conf->key_file = choose_key_file(conf, given);
     if (conf->key_provider == KEY_LOCAL && conf->key_file)
         (is_needed ? read_key : read_unused_key)(self, &at_file);
     else if (conf->key_provider == KEY_LOCAL && is_needed)

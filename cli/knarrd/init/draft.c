@@ -53,7 +53,7 @@ char *
 draft_key_file(const char *file)
 {
     if (strcmp(file, SERVICE_CONF) == 0)
-        return memory_print(SERVICE_FILES "/root/master.key");
+        return memory_print(SERVICE_KEY_FILE);
     return memory_print("%.*s/master.key", (int) (strrchr(file, '/') - file), file);
 }
 

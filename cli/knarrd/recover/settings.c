@@ -30,8 +30,8 @@
 
 /* The settings in packaging/ov.conf. */
 static const char package_settings[] =
-    "{\"encryption\": {\"enabled\": false, \"local\": {\"key_file\": \"" SERVICE_FILES
-    "/root/master.key\"}}, \"storage\": {\"workspace\": \"" SERVICE_WORKSPACE "\", \"agfs\": "
+    "{\"encryption\": {\"enabled\": false, \"local\": {\"key_file\": \"" SERVICE_KEY_FILE
+    "\"}}, \"storage\": {\"workspace\": \"" SERVICE_WORKSPACE "\", \"agfs\": "
     "{\"backups\": {\"sync_type\": \"async\", \"items\": []}, \"knarr\": {}}}}";
 
 static bool

@@ -175,7 +175,7 @@ def reference(site):
         open(site.path(name), "w").close()
     site.knarr("config", "set", "knarr.worker_endpoint", "tcp://127.0.0.1:%d" % free_ports(1)[0])
     mistakes = {}
-    for command in commands:
+    for command in sorted(commands, key=lambda words: words[1:3] == ("backup", "remove")):  # the others need the backups
         mistakes[" ".join(command)] = mistake_in(site, *command)
         if "pause" in command or "limit" in command:  # a later command may wait for the backup
             site.knarr("sync", "resume", "b")
