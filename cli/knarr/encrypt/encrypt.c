@@ -83,6 +83,11 @@ print_end(const struct conversion *self, bool is_complete)
         return call_failed("not finished: new files are encrypted, but the server still accepts "
                            "plain files. Resume or attach each backup, or follow its advice above, "
                            "and run knarr encrypt again. If a disk is gone for good, add --force");
+    if (self->is_rotation) { /* the new key is in use; `key audit` decides about the old key */
+        call_notice("some places still have the old key, so keep that key. When these places are "
+                    "back, run knarr encrypt");
+        return EXIT_DONE;
+    }
     call_notice("the server accepts only encrypted files, but some places are not finished. When "
                 "these places are back, run knarr encrypt again");
     return is_forced ? EXIT_DONE : EXIT_FAILED;
@@ -184,7 +189,7 @@ rotate(struct conversion *self)
 enum exit_code
 run_key_rotate(struct call *call)
 {
-    struct conversion self = { call, .conf = call_conf(false) };
+    struct conversion self = { call, .conf = call_conf(false), .is_rotation = true };
     const bool converts =
         self.conf && self.conf->encrypts && !self.conf->cluster.name && call_has_server();
     const enum exit_code code = converts ? rotate(&self) : exec_server(call);

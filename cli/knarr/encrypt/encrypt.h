@@ -26,6 +26,7 @@ struct conversion {
     struct call *call;
     struct conf *conf;    /* the present ov.conf */
     bool is_stopped;      /* no server ran at the beginning */
+    bool is_rotation;     /* the command is `key rotate` */
     pid_t private_server; /* or 0 */
 };
 

@@ -107,6 +107,10 @@ def rotation(site):
     has(site.knarr("key", "rotate"), "The new root key is in", DONE)
     assert "retired" not in site.knarr("key", "audit")
     is_encrypted(site, "b1")
+    site.knarr("sync", "pause", "b1")
+    done = site.run("key", "rotate")
+    same((done.returncode, b"still have the old key" in done.stderr), (0, True))
+    site.knarr("key", "audit", code=1)
 
 
 # ---- slow --------------------------------------------------------------------------------------
