@@ -12,6 +12,7 @@
 #include "actors/restore/restore_internal.h"
 
 #include "actors/encryption/form.h"
+#include "actors/encryption/mac.h"
 #include "actors/past/past.h"
 #include "base/names/moment.h"
 #include "conf/gateway/key_list.h"
@@ -155,9 +156,16 @@ earlier_span(const struct restore_run *run, struct restore_source *source)
     return span;
 }
 
+static bool
+has_right_mac(void *keys, const struct message_item *row)
+{
+    return mac_fits_row(keys, row);
+}
+
 static void
 add_versions(struct earlier *self, const char *path, enum history_scope scope)
 {
+    const struct conf *conf = self->run->conf;
     struct history_query query = query_of(self->time, path, scope);
     char after[PATH_BYTES_MAX + 1] = "";
 
@@ -170,7 +178,10 @@ add_versions(struct earlier *self, const char *path, enum history_scope scope)
             if (!source_tells_past(self->run, source) ||
                 (source->lacks_snapshot && path_is_in_snapshot(view_of(path))))
                 continue;
-            history_page(&(struct history){ .manifest = &source->manifest }, &query, page);
+            history_page(&(struct history){ .manifest = &source->manifest,
+                             .is_authentic = mac_is_required(conf) ? has_right_mac : NULL,
+                             .context = conf->keys },
+                &query, page);
             page->span.reached_ns = MAX(page->span.reached_ns, source->idle_until_ns);
             if (!authenticate_page(self->run, source, page, &query))
                 history_page_fini(page);

@@ -203,21 +203,52 @@ find_removed_row(const struct history *self, const char *path, struct item *last
         item_fini(last);
 }
 
+/*
+ * A new key gives a version a second row with the same dates. If the reader cannot verify that row,
+ * take the values of an earlier row of the same change. The row then points into `earlier`.
+ */
+static void
+choose_form(const struct history *self, const char *path, struct message_item *row,
+    struct item *earlier)
+{
+    uint64_t arrival = row->arrival;
+
+    if (!self->is_authentic || row->kind != PUT || self->is_authentic(self->context, row))
+        return;
+    while (arrival > 1 && old_row(self, ITEMS_EARLIER, path, arrival, earlier) &&
+        history_is_same_change(&earlier->row, row)) {
+        if (self->is_authentic(self->context, &earlier->row)) {
+            row->changed_ns = earlier->row.changed_ns;
+            row->hash = earlier->row.hash;
+            row->attributes = earlier->row.attributes;
+            row->label = earlier->row.label;
+            row->excluded = earlier->row.excluded;
+            row->content_id = earlier->row.content_id;
+            row->mac = earlier->row.mac;
+            return;
+        }
+        arrival = earlier->row.arrival;
+    }
+}
+
 static void
 add_rows(const struct history *self, const struct history_query *query, const char *path,
     struct history_page *page)
 {
-    struct item last = { .path = NULL }, next = { .row.kind = NO_ROW };
+    struct item last = { .path = NULL }, next = { .row.kind = NO_ROW }, earlier = { .path = NULL };
 
     if (query->scope == SCOPE_REMOVED)
         find_removed_row(self, path, &last);
     else
         find_rows_around(self, query, path, &page->span.point, &last, &next);
+    if (last.path)
+        choose_form(self, path, &last.row, &earlier);
     if (last.path || next.path) {
         last.row.path = next.row.path = view_of(path);
         item_pack(&(struct item){ .row = last.row }, &page->rows);
         item_pack(&(struct item){ .row = next.row }, &page->rows);
     }
+    item_fini(&earlier);
     item_fini(&last);
     item_fini(&next);
 }

@@ -45,6 +45,9 @@ struct history {
     struct manifest *manifest;
     const struct item **pending; /* in path order */
     size_t pending_count;
+    /* May be NULL. With the root key, a reader chooses among the forms of a version. */
+    bool (*is_authentic)(void *context, const struct message_item *row);
+    void *context;
 };
 
 /* The texts are copies of the message's fields. A list of versions has the query of its path. */

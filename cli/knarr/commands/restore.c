@@ -62,8 +62,9 @@ has_place(const struct call *call)
             : strncmp(word, "--from=", 7) == 0 ? word + 7
                                                : NULL;
 
-        if (strcmp(word, "--to") == 0 || strncmp(word, "--to=", 5) == 0 ||
-            strcmp(word, "--key") == 0 || strncmp(word, "--key=", 6) == 0 ||
+        if (strcmp(word, "--to") == 0 || (strcmp(word, "--from") == 0 && !from) ||
+            strncmp(word, "--to=", 5) == 0 || strcmp(word, "--key") == 0 ||
+            strncmp(word, "--key=", 6) == 0 ||
             (from && (strchr(from, '/') || !restore_has_time(call))))
             return true;
     }

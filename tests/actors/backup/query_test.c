@@ -106,7 +106,8 @@ a_pending_row_replaces_the_row_of_the_index(void)
     put("/d/a", PUT, 10, 0);
     put("/d/a", PUT, 10, 20);
     removed.row.kind = REMOVE;
-    history = (struct history){ &manifest, (const struct item *[]){ &removed, &new }, 2 };
+    history = (struct history){ &manifest, (const struct item *[]){ &removed, &new },
+        .pending_count = 2 };
     check(lists("/d", 19, "/d/a "));
     check(lists("/d", 20, "/d/b "));
 }

@@ -216,6 +216,25 @@ def stolen_key(site):
     backups_go_on(site, BEFORE)
 
 
+def stolen_key_after_last_change(site):
+    """No point lies between the two forms of the file, and both have the same date."""
+    encrypt(site, FAR)
+    Worker(site, backup=disk(site, "far"))
+    site.start()
+    site.write(ROOT + "last", "mine", "--wait")
+    site.in_sync()
+    before = moment(site)
+    shutil.copytree(site.path("keys"), site.path("saved"))
+    site.knarr("key", "rotate")
+    site.stop()
+    lose_primary(site, catalog=True)
+    shutil.rmtree(site.path("keys"))
+    os.rename(site.path("saved"), site.path("keys"))
+    has(site.knarr("restore", "--at", before), "rekeyed (1)")
+    site.start()
+    same(site.knarr("read", ROOT + "last"), "mine")
+
+
 def suffixed_prior(site):
     site.configure([disk(site)])
     site.start()
@@ -289,6 +308,7 @@ stories = [
     ("lost content, an unseen version and a late time are named", doubts),
     ("a revoked key does not return", access_keys),
     ("the old key is enough after an intruder's rotation", stolen_key),
+    ("also for the last change before the rotation", stolen_key_after_last_change),
     ("a version comes back if other bytes had the name of its prior", suffixed_prior),
     ("an earlier version of a redirected file comes back", redirected),
     ("a script reads versions and redirected files without knarr", independent_reader),
