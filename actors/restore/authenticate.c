@@ -90,6 +90,7 @@ authenticate_page(struct restore_run *self, struct restore_source *source,
     if (!mac_is_required(self->conf) || past_is_authentic(page, query, false, self->conf->keys, 0))
         return true;
     source->has_forged_past = true;
-    note_forgery(self, source, NULL, "the versions of");
+    if (!source->guard_refusal.text[0]) /* else the backup has an intruder's key, and is named */
+        note_forgery(self, source, NULL, "the versions of");
     return false;
 }
