@@ -31,13 +31,14 @@
 #define LOST_IN "folder-lost-in:"
 
 enum { RESTART_MS = 8000 }; /* a watcher ends and starts again after a change of its settings */
-#define LAG_NS UINT64_C(60000000000) /* a shorter lag is ordinary work, and changes no manifest */
+enum { LAG_MS = 60000 };    /* a shorter lag is ordinary work, and changes no manifest */
 
 struct watched_folder {
     struct watched_folder *next;
     const struct conf_folder *conf;
     char *baseline_key, *lost_key, *lost_in_key;
     uint64_t expected_ms; /* the watcher should have reported by then */
+    uint64_t lags_ms;     /* without a report of a current copy, the folder lags from then on */
     uint64_t flushes, accepts, accepted_hash;
 
     /* From the last report. */
@@ -167,7 +168,7 @@ folders_lag_ns(const struct journal *self)
     uint64_t oldest_ns = UINT64_MAX;
 
     for (const struct watched_folder *folder = self->health->folders; folder; folder = folder->next)
-        if (folder->current_ns + LAG_NS < clock_wall_ns())
+        if (clock_ms() >= folder->lags_ms || watcher_state_of(folder) == WATCHER_SILENT)
             oldest_ns = MIN(oldest_ns, MAX(folder->current_ns, (uint64_t) FOLDER_NEVER_CURRENT));
     return oldest_ns == UINT64_MAX ? 0 : oldest_ns;
 }
@@ -311,8 +312,10 @@ take_report(struct journal *self, struct watched_folder *folder,
         return;
     add_lines(folder->held_paths, m->held_paths);
     folder->flushed = MIN(m->flushed, folder->flushes);
-    if (m->is_current)
+    if (m->is_current) {
         folder->current_ns = clock_wall_ns();
+        folder->lags_ms = clock_ms() + LAG_MS;
+    }
     if (m->lost > 0 && m->accepted == folder->accepts)
         note_loss(self, folder, m);
     if (m->sets_baseline) {

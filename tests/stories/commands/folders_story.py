@@ -275,10 +275,7 @@ def lag_in_a_restore(site):
         shutil.rmtree(site.path("data"))
         return site.knarr("restore")
 
-    if not clock_story.LIBRARIES:
-        raise LeftOut("libfaketime is missing")
     make(site, {"a": b"a"})
-    site.server_environment = clock_story.fake_clock_environment(site, "+0")
     serve(site, keeping(site))
     site.knarr("folder", "add", "source", URI, "--external")
     until(lambda: any(lag()), "the whole point has the lag")
@@ -290,7 +287,7 @@ def lag_in_a_restore(site):
     until(lambda: not any(lag()), "the lag has ended")
     watcher.terminate()
     watcher.wait()
-    clock_story.set_clock(site, "+120")
+    await_finding(site, "the watcher has ended")
     until(lambda: any(lag()), "the whole point has the lag")
     has(restored(), "the watcher has lagged since 2")
 
