@@ -23,6 +23,7 @@ mkdir /mnt/upper /mnt/work /mnt/root /mnt/cgroups
 mount -t overlay -o "lowerdir=$1,upperdir=/mnt/upper,workdir=/mnt/work" none /mnt/root
 cp "$2" /mnt/root/knarr.deb
 cp /etc/resolv.conf /mnt/root/etc/
+ln -s /dev/null /mnt/root/etc/systemd/system/systemd-modules-load.service # fails in a namespace on Debian 13
 mount -t proc none /mnt/root/proc
 chroot /mnt/root apt-get -q -y --no-install-recommends install /knarr.deb $5
 umount /mnt/root/proc

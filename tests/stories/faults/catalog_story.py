@@ -112,7 +112,12 @@ def tombstones(site):
     site.knarr("sync", "resume", "b2")
     site.in_sync()
     put(site, "later", b"")
-    until(lambda: not after_a_stop(), "the manifests have passed the tombstones")
+
+    def are_gone():
+        site.in_sync()  # a worker must connect again
+        return not after_a_stop()
+
+    until(are_gone, "the manifests have passed the tombstones")
 
 
 def every_change(site, key=None):

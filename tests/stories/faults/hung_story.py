@@ -37,7 +37,8 @@ class Hanging:
 
     def __exit__(self, *unused):
         self.answer()
-        self.server.terminate()  # it unmounts the disk
+        subprocess.run(["umount", "--lazy", self.disk])  # bindfs can miss a signal
+        self.server.terminate()
         self.server.wait()
 
 
