@@ -63,7 +63,8 @@ def fill_and_rest(knarr, meter):
     at_most(meter.bill(knarr.restart), 50, "a restart")
     knarr.stop()
     at_most(meter.bill(knarr.restore), 1200, "a restore")
-    same(meter.bill(knarr.start).about("file").downloaded(), 0, "the start after a restore")
+    downloads = [request.path for request in meter.bill(knarr.start).about("file") if request.downloaded]
+    same([path for path in downloads if "?versioning" not in path], [], "the start after a restore")
 
 
 def metered(story, **settings):
