@@ -10,15 +10,19 @@ struct merge {
 
 /* ---- the view of one backup ---------------------------------------------------------------- */
 
+bool
+past_has_ended(const struct message_item *row, const struct history_span *span)
+{
+    return row->end_arrival > 0 && row->end_arrival <= span->point.arrival;
+}
+
 /* Return the backup's file or directory of that time; NULL for an absence. */
 static const struct message_item *
 live_row(const struct past_rows *rows)
 {
     const struct message_item *last = rows->last;
 
-    if (!last || last->kind == REMOVE)
-        return NULL;
-    return last->end_arrival > 0 && last->end_arrival <= rows->span->point.arrival ? NULL : last;
+    return !last || last->kind == REMOVE || past_has_ended(last, rows->span) ? NULL : last;
 }
 
 /* Return the latest time at which the backup's view was right; 0: the backup has no view. */

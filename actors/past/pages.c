@@ -29,7 +29,10 @@ past_is_covered(const struct history_page *pages, size_t count, const struct his
     return false;
 }
 
-/* A list has single rows. Other pages have pairs, whose second row only ends the first row. */
+/*
+ * A list has single rows. Other pages have pairs, whose second row only ends the first row. A row that
+ * has ended before the point means an absence, and needs no MAC.
+ */
 bool
 past_is_authentic(const struct history_page *page, const struct history_query *query, bool is_list,
     struct keys *keys, uint64_t plain_ns)
@@ -41,9 +44,10 @@ past_is_authentic(const struct history_page *page, const struct history_query *q
 
     for (size_t i = 0; is_authentic && item_next(&rest, &item); i++) {
         const uint64_t at_ns = has_one_time ? query->at_ns : history_since_ns(&item.row);
+        const bool is_absence = has_one_time && past_has_ended(&item.row, &page->span);
 
         item.row.origin = view_of(""); /* the merge uses the path */
-        if (item.row.kind == PUT && (is_list || i % 2 == 0) && at_ns >= plain_ns)
+        if (item.row.kind == PUT && (is_list || i % 2 == 0) && !is_absence && at_ns >= plain_ns)
             is_authentic = mac_fits_row(keys, &item.row);
     }
     item_fini(&item);

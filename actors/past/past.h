@@ -39,6 +39,9 @@ size_t past_base(const struct history_page *, size_t count);
 /* True if the history of one backup begins before the time, and reaches the time. */
 bool past_is_covered(const struct history_page *, size_t count, const struct history_query *);
 
+/* Return true if the row has ended before the span's point, also without a successor. */
+bool past_has_ended(const struct message_item *, const struct history_span *);
+
 /*
  * Return true if each file of the page has a right MAC (actors/encryption/mac.h). A file needs no
  * MAC for a time before `plain_ns`.

@@ -15,7 +15,7 @@ import paths  # noqa: F401
 from encryption_story import configure, key_of
 from envelope import account_key
 from manifest import FILE, NO_ROW, SEGMENT, TOMBSTONE, head_of, items_of, records_of, segment_files
-from support import backup, content_of, has, main, replace, same
+from support import backup, content_of, has, main, replace, same, until
 from versions_story import moment
 
 TOP, ROOT = "/default/resources/", "viking://resources"
@@ -198,6 +198,27 @@ def with_changed_past(site, change):
     return then
 
 
+def ended_plain_row(site):
+    """A file was lost with the catalog before the encryption. Its last row has neither a MAC nor a successor."""
+    configure(site, backup("a", site.path("a"), keep_days=9), on=False)
+    site.start()
+    for name in "one", "lost":
+        site.write(name, name)
+    site.in_sync()
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    os.remove(site.path("data/viking") + TOP + "lost")
+    site.start()
+    site.knarr("sync", "wait")
+    site.knarr("accept", "a")
+    until(lambda: site.run("prune", "a", "--yes") and site.run("status", "--check").returncode == 0, "the file is given up")
+    site.knarr("encrypt")
+    site.in_sync()
+    then = moment(site)
+    site.write("two", "two", "--wait")
+    same(site.knarr("ls", ROOT, "--at", then).split(), ["one"])
+
+
 def forged_version(site):
     def change(then_ns):
         items = last_items(site)
@@ -243,5 +264,6 @@ if __name__ == "__main__":
         ("--unverified takes the rows of a removed key", removed_key),
         ("a restore of an earlier time takes no forged version", forged_version),
         ("nor does a running server", forged_version_beside_server),
+        ("a row from before the encryption does not count as forged after its end", ended_plain_row),
         ("a backup cannot hide a version that another backup is certain of", hidden_version),
     ])
