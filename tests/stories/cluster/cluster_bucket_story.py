@@ -109,7 +109,7 @@ def late_requests(rig, service, proxies):
     until(lambda: "removed" in objects(service) and content(service, "replaced") == b"new", "the leader repairs the files")
     same(content(service, "removed"), b"new")
     leader = await_bucket(rig)
-    same(json.loads(rig.knarr("drill", "--all", "--json"))["notes"], {})
+    same(list(json.loads(rig.knarr("drill", "--all", "--json"))["notes"]), ["recovery"])  # the rig has no root key
     same(late[".knarr-place"]()[0], 200)  # only now, because a replaced marker also causes a check of the manifest
     until(lambda: rig.path(leader).encode() in content(service, ".knarr-place", "openviking/"), "the leader repairs the marker")
     rig.knarr("write", "last", "--content", "x", "--wait")
