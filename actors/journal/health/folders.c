@@ -279,8 +279,10 @@ note_loss(struct journal *self, const struct watched_folder *folder,
         catalog_note_bytes(self->catalog, folder->lost_in_key, view_of(directories));
         findings_mark_unsaved(self);
     }
-    if (lost == 0)
+    if (lost == 0) {
+        journal_commit_soon(self);
         tune_backups(self);
+    }
     free(known);
 }
 
@@ -321,7 +323,7 @@ take_report(struct journal *self, struct watched_folder *folder,
     if (m->sets_baseline) {
         catalog_note_number(self->catalog, folder->baseline_key,
             bind_to_restores(self, m->baseline));
-        findings_mark_unsaved(self);
+        journal_commit_soon(self); /* else a crash would hold the folder's next changes */
     }
 }
 
