@@ -15,7 +15,6 @@
 #include "actors/journal/core/decide.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/leader.h"
-#include "actors/journal/health/health.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
@@ -395,11 +394,10 @@ send_offered(struct journal *self, unsigned b, bool is_last)
 
 /* Offer the suspects and the next page of rows, and end the batch with an OFFERED. */
 static void
-feed_work(struct journal *self, unsigned b, bool is_disk_full)
+feed_work(struct journal *self, unsigned b, bool is_disk_full, uint64_t folder_ns)
 {
     struct feed_session *session = &self->feeds->at[b].session;
     const uint64_t head = catalog_head(self->catalog), seq = journal_done_seq(self);
-    const uint64_t folder_ns = folders_lag_ns(self);
     struct page page = { self, b,
         .is_last = session->offered >= head || has_window(self, &self->feeds->at[b]) };
 
@@ -424,9 +422,9 @@ feed_work(struct journal *self, unsigned b, bool is_disk_full)
 }
 
 void
-feeds_work(struct journal *self, bool is_disk_full)
+feeds_work(struct journal *self, bool is_disk_full, uint64_t folder_ns)
 {
     for (unsigned b = 0; b < self->backup_count && !self->is_broken; b++)
         if (self->feeds->at[b].session.is_open)
-            feed_work(self, b, is_disk_full);
+            feed_work(self, b, is_disk_full, folder_ns);
 }
