@@ -374,6 +374,7 @@ def as_another_user(site):
 def drill(site):
     site.configure()
     site.start()
+    site.write("x", "x", "--wait")
     has(site.knarr("drill"), "knarr key init")
     same(site.stop(), 0)
     configure(site, backup("a", site.path("a")), backup("b", site.path("b")))
