@@ -50,6 +50,7 @@ struct cluster {
     unsigned leader;                           /* NO_NODE: none, or not in this configuration */
     uint64_t leader_lease;                     /* 0: no node leads */
     uint64_t record_revision, leader_revision; /* of etcd; 0: no such key */
+    uint64_t revision;                         /* of etcd at the read */
 };
 
 /* ---- role.c: pure functions ---- */
@@ -85,6 +86,7 @@ void cluster_explain(const struct cluster *, const struct conf_cluster *, unsign
 
 struct etcd;
 
+void cluster_watch(struct etcd *, const struct conf_cluster *); /* for etcd_is_quiet() */
 enum outcome cluster_read(struct etcd *, const struct conf_cluster *, struct cluster *,
     struct report *);
 /*

@@ -8,8 +8,18 @@
  *
  *     renew the lease ──▶ read the keys ──▶ publish the facts ──▶ cluster_move() ──▶ at most one write
  *
- * Each round begins with a new read. So a write with an unknown result needs no remedy. The actor
- * touches no disk, and can thus give the lead away while the journal hangs.
+ * A round asks etcd only if the lease is due, or the last read is stale:
+ *
+ *     after                           because
+ *     -----------------------------   ---------------------------------------------------------
+ *     news of the watch, or no watch  a key may have changed
+ *     a write, or a failed call       a write with an unknown result then needs no remedy
+ *     a renewal by the leader         a member without a majority may renew; only a read makes
+ *                                     the renewal count
+ *     a renewal with a new revision   the watch may hang
+ *
+ * So the watch only saves time and requests, and no promise depends on the watch. The actor touches
+ * no disk, and can thus give the lead away while the journal hangs.
  */
 #include "actors/cluster/cluster.h"
 
@@ -23,9 +33,10 @@
 #include <inttypes.h>
 
 enum {
-    LEASE_S = 2,     /* the least that etcd grants with its default settings */
-    VALID_MS = 1900, /* of a lease by this node's clock, which may be slow */
-    RENEW_MS = 300,
+    LEASE_S = 2,           /* the least that etcd grants with its default settings */
+    VALID_MS = 1900,       /* of a lease by this node's clock, which may be slow */
+    LEADER_RENEW_MS = 500, /* leaves time for two members that hang */
+    STANDBY_RENEW_MS = 1000,
     ROUND_MS = 100,
     BUSY_MS = 1500,        /* a standby whose journal is silent for this time is no successor */
     HUNG_MS = 3000,        /* the same for a leader whose journal also uses no processor time */
@@ -38,6 +49,8 @@ struct election {
     struct conf *held;
     const struct conf_cluster *conf;
     struct etcd *etcd;
+    struct cluster known; /* the last read */
+    bool is_stale;
     struct local_state own;
     uint64_t renewed_ms; /* clock_boot_ms() before the last renewal */
     bool is_published;   /* with this lease */
@@ -87,18 +100,25 @@ renew(struct election *self, struct report *report)
     const uint64_t now_ms = clock_boot_ms();
     json_t *answer;
 
-    if (self->own.lease != 0 && now_ms < self->renewed_ms + RENEW_MS)
-        return DONE;
     self->is_published &= self->own.lease != 0;
     answer = self->own.lease != 0
         ? etcd_call(self->etcd, "lease/keepalive", pack_lease(self), report)
         : etcd_call(self->etcd, "lease/grant", json_pack("{si}", "TTL", LEASE_S), report);
+    self->is_stale |= !answer || self->own.leads || etcd_revision(answer) != self->known.revision;
     if (!answer)
         return RETRY;
     self->own.lease = etcd_number(answer, "TTL") > 0 ? etcd_number(answer, "ID") : 0;
     self->renewed_ms = now_ms;
     json_decref(answer);
     return DONE;
+}
+
+static bool
+is_renewal_due(const struct election *self)
+{
+    const uint64_t period_ms = self->own.leads ? LEADER_RENEW_MS : STANDBY_RENEW_MS;
+
+    return self->own.lease == 0 || clock_boot_ms() >= self->renewed_ms + period_ms;
 }
 
 /* Revoke the lease. After a failure, the lease ends by itself. */
@@ -164,9 +184,11 @@ publish(struct election *self, struct cluster *cluster)
     struct report ignored;
 
     if (self->facts.is_running && self->own.lease != 0 &&
-        !(self->is_published && are_equal(known, &self->facts)))
+        !(self->is_published && are_equal(known, &self->facts))) {
+        self->is_stale = true;
         self->is_published = cluster_publish(self->etcd, self->conf, &self->facts, self->own.lease,
                                  &ignored) == DONE;
+    }
     *known = self->facts;
 }
 
@@ -177,23 +199,26 @@ write_record(struct election *self, const struct cluster *cluster, uint64_t leas
 {
     struct report report;
 
+    self->is_stale = true;
     if (cluster_write(self->etcd, self->conf, cluster, lease, &report) == DONE)
         self->round_ms = 0;
     else if (report.cause != CAUSE_CONFLICT)
         explain(self, &report);
 }
 
+/* Try to become the leader. The lease is renewed first, because it must outlast the next start. */
 static void
 campaign(struct election *self, struct cluster *cluster)
 {
     struct record *record = &cluster->record;
+    struct report ignored;
 
     if (record->id == 0)
         record->id = record->members[self->own.node] = self->facts.token;
     record->term++;
     record->since_s = clock_wall_ns() / 1000000000;
     record->successor = NO_NODE;
-    if (self->own.lease != 0)
+    if (renew(self, &ignored) == DONE && self->own.lease != 0)
         write_record(self, cluster, self->own.lease);
 }
 
@@ -283,6 +308,19 @@ inform(struct election *self, const struct cluster *cluster, enum move move)
     explain(self, &report);
 }
 
+/* Renew the lease and read the keys, as far as necessary. */
+static enum outcome
+refresh(struct election *self, struct report *report)
+{
+    if (is_renewal_due(self) && renew(self, report) != DONE)
+        return RETRY;
+    self->is_stale |= !etcd_is_quiet(self->etcd);
+    if (self->is_stale && cluster_read(self->etcd, self->conf, &self->known, report) != DONE)
+        return RETRY;
+    self->is_stale = false;
+    return DONE;
+}
+
 static void
 run_round(struct election *self)
 {
@@ -291,12 +329,12 @@ run_round(struct election *self)
     enum move move;
 
     watch_journal(self);
-    if (renew(self, &report) != DONE ||
-        cluster_read(self->etcd, self->conf, &cluster, &report) != DONE) {
+    if (refresh(self, &report) != DONE) {
         explain(self, &report);
         self->unchallenged_ms = clock_ms();
         return;
     }
+    cluster = self->known;
     if (cluster.leader_lease != 0)
         self->led_ms = clock_ms();
     self->own.vacant_ms = clock_ms() - self->led_ms;
@@ -331,6 +369,7 @@ election_open(void *arg, struct host *host, const void *election_args, struct re
     *self = (struct election){ host, conf_hold(args->conf), conf, etcd_new(conf),
         .own = { conf->own, args->lease, .leads = conf->role == AS_LEADER }, .led_ms = clock_ms(),
         .unchallenged_ms = clock_ms(), .silent_ms = clock_ms() + START_MS };
+    cluster_watch(self->etcd, conf);
     host_wake_at(host, 0);
     return DONE;
 }

@@ -14,8 +14,9 @@
 #include "conf/conf.h"
 
 enum {
-    TURN_MS = 1000,   /* each turn asks the next member */
-    FAILURES_MAX = 3, /* in a row; an election among the members causes fewer */
+    TURN_MS = 3000,       /* each turn asks the next member */
+    DOUBT_TURN_MS = 1000, /* while a member fails */
+    FAILURES_MAX = 3,     /* in a row; an election among the members causes fewer */
 };
 
 struct etcd_monitor {
@@ -26,6 +27,15 @@ struct etcd_monitor {
     unsigned failures[ETCD_WATCHED_MAX];
     uint64_t silent; /* as in ETCD_STATE */
 };
+
+static bool
+has_doubt(const struct etcd_monitor *self)
+{
+    for (size_t member = 0; member < ETCD_WATCHED_MAX; member++)
+        if (self->failures[member] > 0)
+            return true;
+    return false;
+}
 
 static void
 monitor_woken(void *arg)
@@ -44,7 +54,7 @@ monitor_woken(void *arg)
             &(struct message){ .tag = ETCD_STATE, .etcd_state = { self->silent } }, NULL);
     if (++self->member == ETCD_WATCHED_MAX || !self->conf->cluster.etcd[self->member])
         self->member = 0;
-    host_wake_at(self->host, clock_ms() + TURN_MS);
+    host_wake_at(self->host, clock_ms() + (has_doubt(self) ? DOUBT_TURN_MS : TURN_MS));
 }
 
 static enum outcome

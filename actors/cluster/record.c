@@ -80,22 +80,31 @@ read_pair(const struct conf_cluster *conf, const json_t *pair, struct cluster *s
     free(path);
 }
 
-/*
- * Read all keys of the cluster. A range is linearizable: only a majority of etcd can answer. '0'
- * follows '/'.
- */
+/* Return the range of all keys of the cluster. '0' follows '/'. */
+static json_t *
+pack_range(const struct conf_cluster *conf)
+{
+    return json_pack("{so so}", "key", key_of(conf, "/", ""), "range_end", key_of(conf, "0", ""));
+}
+
+void
+cluster_watch(struct etcd *etcd, const struct conf_cluster *conf)
+{
+    etcd_watch(etcd, pack_range(conf));
+}
+
+/* A read is linearizable: only a majority of etcd can answer. */
 enum outcome
 cluster_read(struct etcd *etcd, const struct conf_cluster *conf, struct cluster *self,
     struct report *report)
 {
-    json_t *answer = etcd_call(etcd, "kv/range",
-        json_pack("{so so}", "key", key_of(conf, "/", ""), "range_end", key_of(conf, "0", "")),
-        report);
+    json_t *answer = etcd_call(etcd, "kv/range", pack_range(conf), report);
     const json_t *pairs = json_object_get(answer, "kvs");
 
     if (!answer)
         return RETRY;
-    *self = (struct cluster){ conf->node_count, .record.successor = NO_NODE, .leader = NO_NODE };
+    *self = (struct cluster){ conf->node_count, .record.successor = NO_NODE, .leader = NO_NODE,
+        .revision = etcd_revision(answer) };
     for (size_t i = 0; i < json_array_size(pairs); i++)
         read_pair(conf, json_array_get(pairs, i), self);
     json_decref(answer);

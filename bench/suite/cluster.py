@@ -1,4 +1,4 @@
-"""N1 and N2: three nodes and three members of etcd, with their default settings."""
+"""N1 to N3: three nodes and three members of etcd, with their default settings."""
 
 import contextlib
 import json
@@ -125,3 +125,51 @@ def n2(bench):
                 yield seconds('the longest of these', [max(pauses)], 5)
             yield seconds('a node returns after 1,000 changes, until it is complete', returns, 10)
             yield seconds('the longest write during `cluster switch`', [switch(nodes) for _ in range(bench.rounds(7))], 1)
+
+
+class Neighbour(Nodes):
+    """A further cluster on the etcd of `first`."""
+
+    def __init__(self, bench, first, index):
+        super().__init__(bench)
+        self.first, self.first_port = first, first.first_port + 40 * index
+
+    def conf_of(self, name):
+        conf = super().conf_of(name)
+        conf['storage']['agfs']['knarr']['cluster'].update(
+            name=str(self.first_port), etcd=['http://' + self.first.address(member, 'etcd') for member in NAMES])
+        return conf
+
+    def start_etcd(self, name):
+        pass
+
+
+def etcd_load(nodes, seconds):
+    """The percent of a core and the requests in a second, of all members together."""
+    def processor_seconds(name):
+        with open(f'/proc/{nodes.processes["etcd", name].pid}/stat') as stat:
+            return sum(map(int, stat.read().split()[13:15])) / os.sysconf('SC_CLK_TCK')
+
+    requests = sum(map(nodes.etcd_requests, NAMES))
+    used, started = sum(map(processor_seconds, NAMES)), time.monotonic()
+    time.sleep(seconds)
+    used, took = sum(map(processor_seconds, NAMES)) - used, time.monotonic() - started
+    return 100 * used / took, (sum(map(nodes.etcd_requests, NAMES)) - requests) / took
+
+
+def n3(bench):
+    def measure(what):
+        time.sleep(3)  # the leases of stopped nodes end, and new nodes begin to watch
+        percents, requests = zip(*(etcd_load(nodes, 10) for _ in range(bench.rounds(3))))
+        for name, values, unit in ('processor time', percents, ' % of a core'), ('requests', requests, '/s'):
+            yield Row('N3', f'{name} of etcd, {what}', values, None, unit=unit, ours=statistics.median(values))
+
+    with Nodes(bench) as nodes:
+        yield from measure('1 idle cluster')
+        with contextlib.ExitStack() as stack:
+            for index in range(1, 10):
+                stack.enter_context(Neighbour(bench, nodes, index))
+            yield from measure('10 idle clusters')
+        for name in NAMES:
+            nodes.stop(name)
+        yield from measure('no cluster')

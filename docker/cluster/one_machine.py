@@ -17,6 +17,7 @@ import signal
 import subprocess
 import sys
 import time
+import urllib.request
 
 NAMES = "abc"
 PORTS = {"etcd": 0, "peer": 1, "node": 2, "http": 4, "s3": 5, "workers": 6}  # ten for each node
@@ -81,6 +82,12 @@ class Cluster:
                           "--listen-client-urls", client, "--advertise-client-urls", client,
                           "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster",
                           ",".join("%s=http://%s" % (node, self.address(node, "peer")) for node in NAMES)])
+
+    def etcd_requests(self, name):
+        """Return how many requests of clients this member has got."""
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open("http://%s/metrics" % self.address(name, "etcd"), timeout=10) as metrics:
+            return sum(float(line.split()[-1]) for line in metrics if line.startswith(b"grpc_server_msg_received_total"))
 
     def start_node(self, name):
         self.spawn(name, [os.path.join(self.programs, "knarrd"), "--config", self.path(name, "ov.conf"), "--node", name])

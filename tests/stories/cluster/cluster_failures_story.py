@@ -6,6 +6,7 @@ import glob
 import io
 import os
 import shutil
+import signal
 import subprocess
 import threading
 import time
@@ -166,6 +167,46 @@ def etcd_member(rig):
     same((load.check(), rig.state()["term"]), (leader, 1))
 
 
+def etcd_requests(rig, name):
+    with rig.net.inside(name):
+        return rig.etcd_requests(name)
+
+
+@in_cluster()
+def idle_cluster(rig):
+    """A busy machine only lowers the number. Three nodes that poll make 40 requests in a second."""
+    def is_quiet():
+        started, before = time.monotonic(), sum(etcd_requests(rig, name) for name in NAMES)
+        time.sleep(2)
+        return sum(etcd_requests(rig, name) for name in NAMES) - before < 9 * (time.monotonic() - started)
+
+    rig.await_complete()
+    until(is_quiet, "the nodes only renew their leases")
+    restart_etcd(rig, lambda directory: None)
+    rig.await_complete()
+    until(is_quiet, "the nodes watch again")
+
+
+@contextlib.contextmanager
+def hung_member(rig, name):
+    rig.signal(name, signal.SIGSTOP, "etcd")
+    yield
+    rig.signal(name, signal.SIGCONT, "etcd")
+
+
+@in_cluster()
+def silent_watch(rig):
+    """The standbys watch at the member that gets their calls. That member reports no change."""
+    for fault in hung_member, partition:
+        leader = rig.await_complete()
+        before = {name: etcd_requests(rig, name) for name in NAMES}
+        until(lambda: any(etcd_requests(rig, name) > before[name] + 8 for name in NAMES), "the nodes renew their leases")
+        with fault(rig, max(NAMES, key=lambda name: etcd_requests(rig, name) - before[name])):
+            rig.stop(leader)
+            until(lambda: rig.leader() in rig.others(leader), "%s: a standby leads" % fault.__name__)
+        rig.start_node(leader)
+
+
 @in_cluster()
 def no_majority(rig):
     leader = rig.await_complete()
@@ -275,6 +316,8 @@ if __name__ == "__main__":
         ("only one node is left", one_node),
         ("a repeated removal waits for a second node, too", repeated_removal),
         ("one member of etcd dies", etcd_member),
+        ("the member of etcd with the watches hangs or is cut off", silent_watch),
+        ("an idle cluster does not poll etcd", idle_cluster),
         ("etcd has no majority", no_majority),
         ("all nodes lose power", blackout),
         ("only incomplete nodes are left", only_incomplete),
