@@ -42,7 +42,8 @@
 #include <stdint.h>
 
 #define BACKEND_TEMPORARY ".knarr~"     /* begins the backend's own names, which listings skip */
-#define STAGE_DIRECTORY "/.knarr-stage" /* see actors/journal/primary/staging.c */
+#define STAGE_DIRECTORY "/.knarr-stage" /* see actors/journal/changes/staging.c */
+#define PARTIAL_DIRECTORY "/.knarr-partial" /* see actors/backup/transfer/partials.h */
 #define SIZE_UNKNOWN UINT64_MAX
 
 /* An open handle, and the job that waits for the handle. */

@@ -92,6 +92,7 @@ enum result_kind {
     RESULT_TASK,
     RESULT_EXTRA_FILE, /* a file that is set aside */
     RESULT_REDIRECTED, /* a row of the manifest whose content is here */
+    RESULT_STAGE,      /* of a COPY_STAGE */
 };
 
 enum task_kind {

@@ -37,6 +37,8 @@ own_work(struct journal *self)
 {
     uint64_t due = earlier(waits_answer(self), limits_answer(self));
 
+    due = earlier(due, stagings_work(self));
+    due = earlier(due, space_work(self));
     due = earlier(due, offload_work(self));
     due = earlier(due, migrate_work(self));
     due = earlier(due, inspection_work(self));
@@ -115,8 +117,9 @@ journal_close(void *arg)
     struct journal *self = arg;
     struct report report;
 
-    /* The jobs of these two parts use the other parts until the jobs are cancelled. */
+    /* The jobs of these three parts use the other parts until the jobs are cancelled. */
     node_close(self);
+    stagings_cancel(self);
     primary_close(self);
 
     recovery_close(self);
@@ -213,6 +216,7 @@ static const struct handler handlers[] = {
     { SHARED, on_leader_message },
     { OFFER, on_leader_message },
     { OFFERED, on_leader_message },
+    { COPY_STAGE, on_leader_message },
     { PIECE, on_leader_message },
     { TASK, on_leader_message },
     { SCAN, on_leader_message },

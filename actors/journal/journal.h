@@ -49,7 +49,7 @@
  *     cluster/       a node of a cluster; the standby
  *     sessions.c     passes the events of a backup to the parts below
  *     scans/         looks for faults, and orders their remedies
- *     changes/       examines, logs and applies each change
+ *     changes/       stages, examines, logs and applies each change
  *     redirect/      moves content to backups and back
  *     feed/          offers rows to backups; their cursors; waiting clients
  *     primary/       runs steps on the primary's files

@@ -1,5 +1,6 @@
 #include "actors/journal/sessions.h"
 
+#include "actors/journal/changes/changes.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/redirect/redirect.h"
@@ -70,6 +71,8 @@ take_result(struct journal *self, unsigned b, const char *path, const struct mes
 
     if (m->kind == RESULT_TASK)
         offload_answered(self, 1 + b, m);
+    else if (m->kind == RESULT_STAGE)
+        stagings_take_result(self, b, m);
     else if (m->kind == RESULT_EXTRA_FILE)
         extras_found(self, b, path, m->size, EXTRA_FILE);
     else if (m->kind == RESULT_REDIRECTED)

@@ -28,6 +28,7 @@ struct supply {
     struct form form;
     struct keys *old_keys; /* owns the keys of the form of an old row; or NULL */
     struct item wanted;
+    char *stage; /* has the wanted version; or NULL */
     enum pull_kind kind;
     struct fiber *fiber;
     uint64_t offset, end; /* in the bytes that are read */
@@ -138,6 +139,19 @@ read_in_turn(struct supply *self, struct reading *reading, struct report *report
     return outcome;
 }
 
+/* Read the wanted version under another name. */
+static enum outcome
+read_at(struct supply *self, const char *path, struct reading *reading, struct report *report)
+{
+    enum outcome outcome;
+
+    reading->owner = self->wanted.path;
+    reading->path = path;
+    outcome = blocking_read(source_primary(self->all->sources, self->fiber), reading, report);
+    reading->path = self->wanted.path;
+    return outcome;
+}
+
 /*
  * Read the wanted version at its path, or else from its pin. The pin is there before the path
  * changes, so this order misses no version.
@@ -161,11 +175,7 @@ read_wanted(struct supply *self, struct reading *reading, struct report *report)
             &(struct report){ CAUSE_NONE, "" }) != DONE)
         return outcome;
     self->is_pinned = true;
-    reading->owner = self->wanted.path;
-    reading->path = pin;
-    outcome = blocking_read(primary, reading, report);
-    reading->path = self->wanted.path;
-    return outcome;
+    return read_at(self, pin, reading, report);
 }
 
 /*
@@ -202,7 +212,8 @@ read_next(struct supply *self, struct reading *reading, struct bytes *into, stru
     reading->length = left < CHUNK_BYTES ? (size_t) left : CHUNK_BYTES;
     into->length = 0;
     reading->into = bytes_more(into, reading->length + 1);
-    outcome = (self->is_old ? read_old : read_wanted)(self, reading, report);
+    outcome = self->stage ? read_at(self, self->stage, reading, report)
+                          : (self->is_old ? read_old : read_wanted)(self, reading, report);
     into->length = outcome == DONE ? reading->got : 0;
     if (is_absent(outcome, report) || (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
@@ -282,7 +293,8 @@ has_wanted_hash(const struct supply *self)
     if (self->is_old)
         return form_recognizes(self->form.keys, self->wanted.path, found.hash,
             self->wanted.row.hash);
-    form_hash(&self->form, self->wanted.path, &found);
+    if (!self->conf->backups[self->backup].is_standby)
+        form_hash(&self->form, self->wanted.path, &found);
     return view_equal(content_hash_view(found.hash), self->wanted.row.hash);
 }
 
@@ -471,12 +483,23 @@ supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     stream_free(&self->stream);
     form_free_keys(&self->old_keys);
     item_fini(&self->wanted);
+    free(self->stage);
     conf_free(&self->conf);
     free(self);
     return outcome;
 }
 
 /* ---- all transfers ------------------------------------------------------------------------- */
+
+/* Take the fields that only a standby may use. A standby has the keys, and gets every file. */
+static void
+take_standby_fields(struct supply *self, const struct message_pull *m)
+{
+    if (m->encrypted)
+        self->form = form_keyed(self->conf);
+    if (!path_flaw(m->stage) && path_is_under(m->stage, view_of(STAGE_DIRECTORY)))
+        self->stage = view_dup(m->stage);
+}
 
 static void
 begin(struct supplies *all, const struct message_pull *m)
@@ -506,6 +529,8 @@ begin(struct supplies *all, const struct message_pull *m)
         content_hash_from(self->head.claimed, m->head);
     }
     self->form = form_of(conf, self->backup);
+    if (conf->backups[self->backup].is_standby)
+        take_standby_fields(self, m);
     item_next(&item, &self->wanted);
     all->counts[m->backup % BACKUPS_MAX]++;
     HASH_ADD(hh, all->by_key, key, sizeof self->key, self);

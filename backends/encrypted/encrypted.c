@@ -143,6 +143,13 @@ encrypted_lookup(struct backend *self, struct fiber *fiber, struct lookup *looku
     return lookup_plain(self, fiber, lookup, NULL, report);
 }
 
+struct blocking
+encrypted_unwrap(struct blocking place)
+{
+    return place.kind->lookup == encrypted_lookup ? encrypted_inner(place.backend, place.fiber)
+                                                  : place;
+}
+
 enum outcome
 encrypted_examine(struct blocking place, struct lookup *lookup, bool *is_outdated,
     struct report *report)

@@ -36,6 +36,8 @@ enum { SEGMENTS_MIN = 1 << 20 };
 /* Return the wrapper for a kind, with the same name and traits. */
 const struct backend_kind *encrypted_kind(const struct backend_kind *);
 
+/* Return the place that has the stored bytes: the wrapped place, or else the place itself. */
+struct blocking encrypted_unwrap(struct blocking);
 /* Look up in any place. `is_outdated`: a new file would get another form or another key. */
 enum outcome encrypted_examine(struct blocking, struct lookup *, bool *is_outdated,
     struct report *);

@@ -148,6 +148,7 @@ needs_sums(const struct backend *self, const struct change *change)
     const struct view path = view_of(change->path);
     const bool is_content = !path_is_internal(path) ||
         path_is_under(path, view_of(STAGE_DIRECTORY)) ||
+        path_is_under(path, view_of(PARTIAL_DIRECTORY)) ||
         path_is_under(path, view_of(REDIRECTED_DIRECTORY));
 
     return self->makes_sums && change->whole == 0 && is_content;

@@ -28,7 +28,7 @@ import traceback
 # How long one step may take.
 TIMEOUT_SECONDS = int(os.environ.get("KNARR_STORY_TIMEOUT", 240))
 SEED = int(os.environ.get("KNARR_SEED", 1))  # ./check --long sets a fresh seed
-LINK_PROTOCOL = 15  # as in transport/link.h
+LINK_PROTOCOL = 16  # as in transport/link.h
 AT_WORKERS = bool(os.environ.get("KNARR_STORY_WORKERS"))
 END_SECONDS = 20
 CLONE_NEWNS = 0x20000

@@ -1,5 +1,6 @@
 #include "actors/backup/transfer/partials.h"
 
+#include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/memory.h"
@@ -15,16 +16,28 @@
 
 enum { PAGE_NAMES = 256 };
 
-void
+static bool
+is_in_use(const struct partials *all, const char *path)
+{
+    for (const struct partial *partial = all->in_use; partial; partial = partial->next)
+        if (strcmp(partial->path, path) == 0)
+            return true;
+    return false;
+}
+
+bool
 partial_hold(struct partials *all, struct partial *self, const char *path, uint64_t offset)
 {
     uint8_t hash[CONTENT_HASH_BYTES];
     char digits[2 * CONTENT_HASH_BYTES + 1];
+    bool is_free;
 
     content_hash_of(view_of(path), hash);
     hex_write(digits, hash, sizeof hash);
     snprintf(self->path, sizeof self->path, PARTIAL_DIRECTORY "/%s-%" PRIx64, digits, offset);
+    is_free = !is_in_use(all, self->path);
     DL_APPEND(all->in_use, self);
+    return is_free;
 }
 
 void
@@ -54,15 +67,6 @@ partials_abandoned_before_ns(struct sweep_facts facts, uint64_t now_ns)
     return facts.has_failed_paths ? now_ns - MIN(now_ns, KEEP_NS) : UINT64_MAX;
 }
 
-static bool
-is_in_use(const struct partials *all, const char *path)
-{
-    for (const struct partial *partial = all->in_use; partial; partial = partial->next)
-        if (strcmp(partial->path, path) == 0)
-            return true;
-    return false;
-}
-
 static void
 sweep_file(struct partials *all, struct blocking place, const struct name *file, uint64_t before_ns)
 {
@@ -86,6 +90,7 @@ partials_sweep(struct partials *all, struct blocking place, struct sweep_facts f
     if (before_ns <= all->swept_ns || !(place.kind->traits & HAS_NO_NETWORK))
         return;
     all->swept_ns = UINT64_MAX;
+    place = encrypted_unwrap(place); /* half a file has no plain size */
     while (names.has_more && blocking_list(place, &listing, &names, &ignored) == DONE)
         for (size_t i = 0; i < names.count; i++)
             sweep_file(all, place, &names.at[i], before_ns);

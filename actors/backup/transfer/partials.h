@@ -11,8 +11,6 @@
  */
 #include "backends/backend.h"
 
-#define PARTIAL_DIRECTORY "/" INTERNAL_PREFIX "-partial"
-
 /* Start each session with zeros. */
 struct partials {
     struct partial *in_use;
@@ -24,8 +22,11 @@ struct partial {
     char path[sizeof PARTIAL_DIRECTORY + 2 * CONTENT_HASH_BYTES + 18];
 };
 
-/* Name the partial file for a path, and protect the file from sweeps until the release. */
-void partial_hold(struct partials *, struct partial *, const char *path, uint64_t offset);
+/*
+ * Name the partial file for a path, and protect the file from sweeps until the release. False:
+ * another job holds the same file.
+ */
+bool partial_hold(struct partials *, struct partial *, const char *path, uint64_t offset);
 void partial_release(struct partials *, struct partial *, bool may_remain);
 void partial_remove(struct blocking, const char *partial_path);
 

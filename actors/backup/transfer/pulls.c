@@ -82,6 +82,8 @@ send_pull(struct pull *pull, enum pull_kind kind, uint64_t credit)
         m.item = bytes_view(&item);
         m.offset = pull->request.offset;
         m.is_old = pull->request.is_old;
+        m.encrypted = pull->request.is_encrypted;
+        m.stage = view_of(pull->request.stage ? pull->request.stage : "");
         m.resumable = pull->request.is_resumable;
         m.head = content_hash_view(pull->request.head);
     }

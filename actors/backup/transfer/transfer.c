@@ -37,6 +37,8 @@ attempt_begin(struct transfer *self, bool is_resumable, uint64_t kept)
         .offset = self->offset + kept,
         .is_resumable = is_resumable,
         .is_old = self->is_old,
+        .is_encrypted = self->is_encrypted,
+        .stage = self->stage,
         .is_awaited = self->is_awaited };
     const uint64_t compared = kept > 0 ? request.offset : 0;
     const uint64_t previewed = is_resumable && self->is_encrypted ? row->size : 0;
@@ -190,15 +192,14 @@ write_partial(struct transfer *self, struct upload *upload, struct report *repor
 
 /* Resume the transfer. If the old bytes may have caused a failure, try once without those bytes. */
 static enum outcome
-write_resumable(struct transfer *self, struct change change, struct report *report)
+write_resumable(struct transfer *self, struct change change, const char *partial,
+    struct report *report)
 {
     struct content_hash *head = content_hash_new();
-    struct partial partial;
     struct upload upload;
     enum outcome outcome;
 
-    partial_hold(self->partials, &partial, self->item->path, self->offset);
-    change.partial = partial.path;
+    change.partial = partial;
     change.size = SIZE_UNKNOWN;
     change.expected = self->item->row.size - self->offset;
     upload = (struct upload){ .change = change };
@@ -208,7 +209,6 @@ write_resumable(struct transfer *self, struct change change, struct report *repo
         content_hash_copy(self->hash, head);
         outcome = write_partial(self, &(struct upload){ .change = change }, report);
     }
-    partial_release(self->partials, &partial, outcome != DONE);
     content_hash_free(&head);
     return outcome;
 }
@@ -220,10 +220,16 @@ transfer_to_file(struct transfer *self, struct change change, struct report *rep
 {
     const bool can_resume =
         self->partials && self->hash && !self->is_old && (self->place.kind->traits & RESUMES);
+    struct partial partial;
+    enum outcome outcome;
 
-    if (can_resume && self->item->row.size - self->offset > RESUMABLE_MIN_BYTES)
-        return write_resumable(self, change, report);
-    return write_once(self, change, report);
+    if (!can_resume || self->item->row.size - self->offset <= RESUMABLE_MIN_BYTES)
+        return write_once(self, change, report);
+    outcome = partial_hold(self->partials, &partial, self->item->path, self->offset)
+        ? write_resumable(self, change, partial.path, report)
+        : write_once(self, change, report);
+    partial_release(self->partials, &partial, outcome != DONE);
+    return outcome;
 }
 
 enum outcome

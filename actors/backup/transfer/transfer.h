@@ -26,7 +26,8 @@ struct transfer {
     struct partials *partials; /* NULL: never resume */
     struct blocking place;
     const struct item *item;
-    uint64_t offset; /* of a plain tail; else 0 */
+    const char *stage; /* as in PULL; or NULL */
+    uint64_t offset;   /* of a plain tail; else 0 */
     /* Has seen the bytes before `offset`, and gets the rest. NULL: a tail without a check. */
     struct content_hash *hash;
     bool is_encrypted; /* the bytes on the way */

@@ -30,6 +30,7 @@ void
 changes_open(struct journal *self)
 {
     self->changes = memory_new(sizeof *self->changes);
+    self->changes->stage_jobs = (struct fibers){ .owner = self, .limit = SIZE_MAX };
 }
 
 void
@@ -128,6 +129,16 @@ changes_drop_stages(struct journal *self)
         primary_remove(self, left->path);
         free(left);
     }
+}
+
+bool
+changes_drop_stages_soon(struct journal *self, uint64_t seq)
+{
+    const bool has_stages = self->changes->stages && self->changes->stages->seq <= seq;
+
+    if (has_stages)
+        journal_commit_soon(self);
+    return has_stages;
 }
 
 /* ---- a reload -------------------------------------------------------------------------------- */

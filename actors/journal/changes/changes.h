@@ -8,13 +8,15 @@
  *                   examine.c                              group.c     apply.c
  *                       └──▶ refused                                      └──▶ aborted
  *
- * pipeline.c leads from each step to the next step. Only this part appends records to the log.
+ * Large content comes first, and gets a stage (staging.c). pipeline.c leads from each step to the
+ * next step. Only this part appends records to the log.
  */
 
 #include "actors/journal/primary/primary.h"
 #include "actors/runtime/durations.h"
 
 enum { RESERVED_BYTES = 1 << 20 }; /* new content leaves this on the disk of the workspace */
+enum { SPACE_CHECK_MS = 100 };     /* while content waits for space */
 
 /* changes.c */
 void changes_open(struct journal *);
@@ -30,6 +32,8 @@ const struct durations *changes_sync_times(const struct journal *);
 /* Keep a stage until a checkpoint has its change. Recovery needs the stage until then. */
 void changes_keep_stage(struct journal *, uint64_t seq, const char *path);
 void changes_drop_stages(struct journal *); /* after a checkpoint */
+/* Make a checkpoint due and return true, if a change up to this seq still has its stage. */
+bool changes_drop_stages_soon(struct journal *, uint64_t seq);
 void change_replan(struct journal *, const unsigned old_index[], struct op *);
 void changes_replan(struct journal *, const unsigned old_index[]); /* all changes */
 
@@ -38,6 +42,18 @@ void changes_submit(struct journal *, struct op *); /* takes the op */
 void changes_resume(struct journal *);              /* deferred changes may get their records now */
 void changes_refuse_deferred(struct journal *, const struct report *);
 void changes_flush_for_rename(struct journal *); /* after group_commit() */
+
+/* staging.c */
+void on_stage(void *, struct envelope *);
+void on_stage_data(void *, struct envelope *);
+void on_unstage(void *, struct envelope *);
+void stagings_take_result(struct journal *, unsigned backup, const struct message_result *);
+uint64_t stagings_work(struct journal *); /* returns the next due time */
+void stagings_cancel(struct journal *);   /* before the primary closes */
+
+/* space.c */
+uint64_t space_reserve_bytes(struct space); /* that stages leave to the log and the catalog */
+uint64_t space_work(struct journal *);      /* returns the next due time */
 
 /* group.c */
 void group_commit(struct journal *);

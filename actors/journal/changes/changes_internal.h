@@ -15,12 +15,27 @@ struct changes {
     struct op *group;          /* the PROMISE is appended, not yet durable; also in journal.ops */
     struct op *aborted;        /* the ABORT is appended, not yet durable */
     struct stage_left *stages; /* in seq order */
+    struct staging *stagings;  /* by request, in the order of arrival */
+    struct fibers stage_jobs;
 
-    uint64_t full_until_ms; /* the next attempt after no space for a segment; 0: not full */
-    bool lacks_space;       /* for new content, when the group began */
+    uint64_t full_until_ms;  /* the next attempt after no space for a segment; 0: not full */
+    bool lacks_space;        /* for new content, when the group began */
+    uint64_t space_check_ms; /* of the deferred changes that wait for space; or 0 */
     uint64_t disk_failed_ms;
     struct durations sync_times;
 };
+
+/* space.c */
+struct space_wait {
+    uint64_t since_ms,
+        seq; /* the last time at which content was leaving, and the last change then */
+};
+
+bool space_is_short(const struct journal *, uint64_t bytes); /* for new content of this size */
+struct space_wait space_wait_begin(const struct journal *);
+/* Return true if waiting may help. Otherwise write the refusal. `has_writers`: of other stages. */
+bool space_may_come(struct journal *, struct space_wait *, bool has_writers, struct report *);
+bool space_defers(struct journal *, const struct op *); /* the change must wait for space */
 
 /* examine.c */
 bool op_needs_examination(const struct journal *, const struct op *);

@@ -71,14 +71,15 @@ checkpoint_is_overdue(const struct journal *self)
 
 /* Return true if the change may not get its record now. */
 static bool
-must_defer(const struct journal *self, const struct op *op)
+must_defer(struct journal *self, const struct op *op)
 {
     /* A standby that catches up may lower a position. See rows_have(). */
     const bool catches_up = op->stamp.position > 0 && !op->stamp.is_awaited;
     const bool awaits_checkpoint =
         checkpoint_is_overdue(self) || (self->is_checkpointing && catches_up);
 
-    return self->changes->renaming || awaits_checkpoint || leader_defers(self);
+    return self->changes->renaming || awaits_checkpoint || leader_defers(self) ||
+        space_defers(self, op);
 }
 
 /* Log a checked change, or let the change wait. */

@@ -6,6 +6,7 @@
  *     any row                     the same row                  none
  *     a client's move or rm -r                                  the same, as one record
  *     a file                      the content at the path       CHMOD
+ *                                 the staged content            PUT of a link
  *                                 the content at a former path  PUT of a link
  *                                 the head of an append         PUT of the tail
  *                                 anything else                 PUT
@@ -56,9 +57,7 @@ static enum outcome
 fetch(struct mirror *self, uint64_t offset, const struct change *put, struct bytes *content,
     struct report *report)
 {
-    struct transfer transfer = { .pulls = self->pulls,
-        .partials = self->partials,
-        .place = self->place,
+    struct transfer transfer = { .place = self->place,
         .item = &self->item,
         .offset = offset,
         .is_awaited = self->offer.awaited,
@@ -69,10 +68,8 @@ fetch(struct mirror *self, uint64_t offset, const struct change *put, struct byt
     if (self->item.row.hash.length == 0)
         return report_set(&self->failure, DONE, CAUSE_DAMAGED, "%s is damaged at the leader",
             path_excerpt(self->item.path).text);
-    transfer.hash = offset == 0 ? content_hash_new() : NULL;
-    outcome = put ? transfer_to_file(&transfer, *put, report)
-                  : transfer_to_memory(&transfer, content, report);
-    content_hash_free(&transfer.hash);
+    outcome = put ? download_to_file(self->downloads, &transfer, *put, report)
+                  : download_to_memory(self->downloads, &transfer, content, report);
     if (!transfer.has_source_failed)
         return outcome;
     is_lasting = outcome == REFUSED || report->cause == CAUSE_IO;
@@ -90,18 +87,35 @@ take_body(struct mirror *self, struct op *op)
     body_clear(&self->body);
 }
 
+static char *
+stage_path(const struct mirror *self)
+{
+    return memory_print(STAGE_DIRECTORY "/%" PRIx64, self->number);
+}
+
+/* Make a stage of the content that has come before the row. False: no such content. */
+static bool
+take_staged(struct mirror *self, struct op *op, uint64_t head)
+{
+    char *path = stage_path(self);
+
+    if (download_take_staged(self->downloads, self->place, op, head, path))
+        op->stage = path;
+    else
+        free(path);
+    return op->stage != NULL;
+}
+
 /* Make a stage: a link to `source`; or, without a source, the leader's bytes from the offset on. */
 static enum outcome
 stage(struct mirror *self, struct op *op, const char *source, uint64_t offset,
     struct report *report)
 {
-    char *path = memory_print(STAGE_DIRECTORY "/%" PRIx64, self->number);
-    const struct change change = { source ? LINK : PUT, source ? source : path,
-        source ? path : NULL, .seq = self->number, .size = SIZE_UNKNOWN, .expected = op->size,
-        .is_durable = true, .owner = op->path, .mode = op->mode,
-        .mtime_ns = source ? 0 : op->mtime_ns };
-    const enum outcome outcome = source ? blocking_change(self->place, &change, NULL, report)
-                                        : fetch(self, offset, &change, NULL, report);
+    char *path = stage_path(self);
+    const struct change link = { LINK, source, path, self->number, .is_durable = true };
+    const struct change put = { PUT, path, .mode = op->mode, .mtime_ns = op->mtime_ns };
+    const enum outcome outcome = source ? blocking_change(self->place, &link, NULL, report)
+                                        : fetch(self, offset, &put, NULL, report);
 
     if (outcome == DONE && !self->failure.text[0])
         op->stage = path;
@@ -145,6 +159,19 @@ check_own_file(struct mirror *self, struct own_file *own)
             !is_wrong_copy(verify_copy(self->place, &own->file, &wanted, &report), &report);
     verification_fini(&own->file);
     own->file.entry = found.entry;
+}
+
+bool
+mirror_has_content(struct journal *journal, struct blocking place, const char *path,
+    struct view hash)
+{
+    struct mirror mirror = { .journal = journal, .item.row.hash = hash, .place = place };
+    struct own_file own;
+
+    read_own_row(&mirror, path, &own);
+    if (own.has_content)
+        check_own_file(&mirror, &own);
+    return own.has_content && own.is_intact;
 }
 
 static enum outcome
@@ -229,7 +256,28 @@ prepare_move(struct mirror *self, struct op *op, struct report *report)
     op->to = view_dup(view_of(self->other));
     if (self->offer.inlined)
         take_body(self, op);
-    return self->offer.inlined || op->is_directory ? DONE : stage(self, op, op->path, 0, report);
+    if (self->offer.inlined || op->is_directory || take_staged(self, op, 0))
+        return DONE;
+    return stage(self, op, op->path, 0, report);
+}
+
+/*
+ * Make the stage from the cheapest source. No hash checks a tail that is fetched now. So the leader
+ * must hold the lock of the path.
+ */
+static enum outcome
+stage_large(struct mirror *self, struct op *op, const struct own_file *own, struct report *report)
+{
+    op->is_tail = self->offer.appended && own->is_intact &&
+        own->row.seq == self->offer.previous_seq && (self->place.kind->traits & EXTENDS);
+    if (op->is_tail && take_staged(self, op, own->row.size))
+        return DONE;
+    if (op->is_tail && self->offer.awaited)
+        return stage(self, op, NULL, own->row.size, report);
+    op->is_tail = false;
+    if (take_staged(self, op, 0))
+        return DONE;
+    return stage(self, op, has_former(self) ? self->other : NULL, 0, report);
 }
 
 static enum outcome
@@ -243,14 +291,10 @@ prepare_file(struct mirror *self, struct op *op, const struct own_file *own, str
             own->has_attributes && !self->offer.checks ? 0 : copy_mtime_ns(own->row.mtime_ns);
         return DONE;
     }
-    if (!self->offer.inlined && op->size > self->journal->conf->settings.journal_body_bytes) {
-        const bool has_head = own->is_intact && own->row.seq == self->offer.previous_seq;
-
-        op->is_tail = self->offer.awaited && self->offer.appended && has_head &&
-            (self->place.kind->traits & EXTENDS);
-        return stage(self, op, has_former(self) ? self->other : NULL,
-            op->is_tail ? own->row.size : 0, report);
-    }
+    if (!self->offer.inlined && op->size > self->journal->conf->settings.journal_body_bytes)
+        return stage_large(self, op, own, report);
+    if (!self->offer.inlined && take_staged(self, op, 0)) /* an upload of an unknown size */
+        return DONE;
     if (!self->offer.inlined) {
         fetch(self, 0, NULL, &content, report);
         body_clear(&self->body);

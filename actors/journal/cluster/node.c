@@ -125,15 +125,15 @@ static void
 steer_changes(struct journal *self)
 {
     const bool has_deferred = leader_defers(self);
+    struct report report;
 
     leader_review_writable(self);
-    if (leader_is_alone(self->leader))
-        changes_refuse_deferred(self,
-            &(struct report){ CAUSE_QUORUM,
-                "a change needs two complete nodes, and only the leader is complete now. Nothing "
-                "was changed. See knarr cluster" });
-    else if (has_deferred && !leader_defers(self))
+    if (leader_is_alone(self->leader)) {
+        leader_refuse_alone(&report);
+        changes_refuse_deferred(self, &report);
+    } else if (has_deferred && !leader_defers(self)) {
         changes_resume(self);
+    }
 }
 
 /* Answer the FOLLOW of each standby that may begin to catch up. */
@@ -180,6 +180,14 @@ node_save(struct journal *self)
 
 /* ---- each turn ------------------------------------------------------------------------------- */
 
+/* Unfinished and staged content stays for a day, because a client may repeat its upload. */
+static void
+sweep_partials(struct journal *self)
+{
+    partials_sweep(&self->node->partials, primary_place(self, NULL),
+        (struct sweep_facts){ .has_caught_up = true, .has_failed_paths = true });
+}
+
 uint64_t
 node_work(struct journal *self)
 {
@@ -191,6 +199,7 @@ node_work(struct journal *self)
     if (clock_ms() >= node->beat_ms) {
         node->beat_ms = clock_ms() + BEAT_MS;
         send_facts(self);
+        sweep_partials(self);
     }
     return node->beat_ms;
 }

@@ -8,6 +8,7 @@
  *     shared.c    the state of the backups that all nodes share
  *     standby.c   a session with the leader: rows arrive, and the cursor goes back
  *     mirror.c    one row becomes a change of this journal
+ *     downloads.c content from the leader, with a row or before its row
  *
  * For the leader, a standby is a backup at a worker. But the standby passes each row through its
  * own journal, with the leader's numbers. So every node always has the files and the catalog of a

@@ -14,6 +14,7 @@ enum { BEAT_MS = 200 };
 struct node {
     uint64_t beat_ms; /* of the next NODE */
     uint64_t left;    /* of the last SHARED */
+    struct partials partials;
 };
 
 /* One OFFER at a standby, until its RESULT. */
@@ -33,8 +34,7 @@ struct mirror {
     struct report failure;         /* why the row must come again; or an empty text */
 
     struct blocking place;
-    struct pulls *pulls; /* of the standby */
-    struct partials *partials;
+    struct downloads *downloads; /* of the standby */
 };
 
 /* shared.c */
@@ -45,9 +45,30 @@ void shared_take(struct journal *, const struct message_shared *, struct view fa
 struct standby *standby_new(struct journal *);
 void standby_free(struct standby **);
 void standby_work(struct journal *, bool is_beat);
+void standby_add_result(struct journal *, struct message_result);
 void standby_note_aside(struct journal *, const char *path, uint64_t size);
 
+/* downloads.c */
+struct downloads *downloads_new(struct journal *);
+void downloads_free(struct downloads **);
+void downloads_begin(struct downloads *, bool leader_has_keys); /* with a session */
+void downloads_cancel(struct downloads *);                      /* with the end of the session */
+void downloads_work(struct downloads *, bool is_beat);
+bool downloads_hang(const struct downloads *, uint64_t since_ms); /* on this node's disk */
+void downloads_take_piece(struct downloads *, struct envelope *);
+void downloads_take_request(struct downloads *, const struct message_copy_stage *);
+/* These two complete the transfer, which needs its place and its item. */
+enum outcome download_to_file(struct downloads *, struct transfer *, struct change,
+    struct report *);
+enum outcome download_to_memory(struct downloads *, struct transfer *, struct bytes *,
+    struct report *);
+/* Move staged content of the op's file, from `head` on, to the path. False: no such content. */
+bool download_take_staged(struct downloads *, struct blocking, const struct op *, uint64_t head,
+    const char *path);
+
 /* mirror.c */
+/* Return true if this node has an intact file with this hash at the path. */
+bool mirror_has_content(struct journal *, struct blocking, const char *path, struct view hash);
 fiber_job mirror_row; /* leads to standby_end_row() */
 
 #endif

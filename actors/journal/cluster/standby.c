@@ -56,8 +56,7 @@ struct standby {
     struct mirror *mirrors, *granted;
     struct path_locks *locks;
     struct fibers small, large;
-    struct pulls pulls;
-    struct partials partials;
+    struct downloads *downloads;
     bool is_full; /* the session has failed for lack of space, and no sweep has followed yet */
 
     struct retry *retries;
@@ -75,12 +74,6 @@ standby_post(struct journal *self, struct message message, struct body *take)
     host_post(self->host, "leader", &message, take);
 }
 
-static void
-post_pull(void *journal, struct message message)
-{
-    standby_post(journal, message, NULL);
-}
-
 /* ---- reports ------------------------------------------------------------------------------- */
 
 static void
@@ -94,8 +87,8 @@ send_progress(struct journal *journal)
         &results);
 }
 
-static void
-add_result(struct journal *journal, struct message_result result)
+void
+standby_add_result(struct journal *journal, struct message_result result)
 {
     struct standby *self = journal->standby;
 
@@ -108,7 +101,8 @@ void
 standby_note_aside(struct journal *self, const char *path, uint64_t size)
 {
     finding_note(self, 0, path, FINDING_ASIDE, size);
-    add_result(self, (struct message_result){ RESULT_EXTRA_FILE, view_of(path), .size = size });
+    standby_add_result(self,
+        (struct message_result){ RESULT_EXTRA_FILE, view_of(path), .size = size });
 }
 
 /* Move the cursor up to the oldest unfinished row. True: the leader must get a PROGRESS. */
@@ -300,8 +294,7 @@ take_offer(struct journal *journal, const struct message_offer *m, struct body *
     *mirror = (struct mirror){ .lock.granted = on_granted,
         .number = primary_number(journal),
         .journal = journal,
-        .pulls = &self->pulls,
-        .partials = &self->partials,
+        .downloads = self->downloads,
         .item = item,
         .offer = *m,
         .floor = self->read,
@@ -357,7 +350,7 @@ standby_end_row(struct journal *journal, uint64_t number, enum outcome outcome,
     retry_free(self, retry_at(self, mirror->item.path));
     if (mirror->failure.text[0])
         add_retry(self, mirror->item.path, mirror->item.row.position, attempts);
-    add_result(journal,
+    standby_add_result(journal,
         (struct message_result){ RESULT_ROW, mirror->item.row.path, mirror->item.row.position,
             .outcome = mirror->failure.text[0] ? RETRY : DONE, .cause = mirror->failure.cause,
             .reason = view_of(mirror->failure.text), .failures = attempts });
@@ -380,7 +373,7 @@ take_task(struct journal *self, const struct message_task *m)
         primary_remove(self, item.path);
         finding_clear(self, 0, item.path);
     }
-    add_result(self,
+    standby_add_result(self,
         (struct message_result){ RESULT_TASK, item.row.path, .position = item.row.position });
     item_fini(&item);
 }
@@ -394,6 +387,7 @@ close_session(struct standby *self)
     self->phase = CLOSED;
     fibers_cancel(&self->small);
     fibers_cancel(&self->large);
+    downloads_cancel(self->downloads);
     for (self->granted = NULL; self->mirrors; self->granted = NULL)
         mirror_free(self, self->mirrors);
     while (self->retries)
@@ -503,7 +497,7 @@ on_leader_message(void *arg, struct envelope *envelope)
     if (m->tag == ASSIGN)
         take_assign(journal, &m->assign);
     if (m->tag == PIECE)
-        pulls_receive(&self->pulls, envelope);
+        downloads_take_piece(self->downloads, envelope);
     /* Without the leader's key, this node could not go on with the backups. */
     if (m->tag == SHARED && !root_keys_include(journal->conf->keys, m->shared.key))
         fail(journal,
@@ -512,8 +506,10 @@ on_leader_message(void *arg, struct envelope *envelope)
                 "node" });
     if (self->phase == CLOSED || m->feed.session != self->session)
         return;
-    if (m->tag == SHARED && self->phase == ASKING)
+    if (m->tag == SHARED && self->phase == ASKING) {
+        downloads_begin(self->downloads, m->shared.key != 0);
         begin_saving(journal);
+    }
     if (m->tag == FEED)
         self->feed = m->feed;
     else if (m->tag == SHARED)
@@ -522,30 +518,22 @@ on_leader_message(void *arg, struct envelope *envelope)
         take_offer(journal, &m->offer, body);
     else if (m->tag == OFFERED)
         take_offered(self, &m->offered);
+    else if (m->tag == COPY_STAGE)
+        downloads_take_request(self->downloads, &m->copy_stage);
     else if (m->tag == TASK)
         take_task(journal, &m->task);
     else if (m->tag == SCAN)
         host_post(journal->host, "reader", m, NULL);
 }
 
-/* Return true if the oldest row has made no progress on the disk for a long time. */
+/* Return true if the oldest row, or a download, has made no progress on the disk for a long time. */
 static bool
 is_stuck(const struct standby *self)
 {
-    return self->mirrors && self->mirrors->moved_ms > 0 &&
-        clock_ms() >= self->mirrors->moved_ms + STUCK_MS;
-}
+    const uint64_t since_ms = clock_ms() > STUCK_MS ? clock_ms() - STUCK_MS : 0;
 
-static void
-sweep_partials(struct journal *journal)
-{
-    struct standby *self = journal->standby;
-
-    partials_sweep(&self->partials, primary_place(journal, NULL),
-        (struct sweep_facts){ .is_place_full = self->is_full,
-            .has_caught_up = self->phase == OPEN && self->reported.complete > 0,
-            .has_failed_paths = self->retries != NULL });
-    self->is_full = false;
+    return (self->mirrors && self->mirrors->moved_ms > 0 && self->mirrors->moved_ms <= since_ms) ||
+        downloads_hang(self->downloads, since_ms);
 }
 
 void
@@ -557,11 +545,13 @@ standby_work(struct journal *journal, bool is_beat)
         close_session(self);
         send_follow(journal);
     }
-    sweep_partials(journal);
+    if (self->is_full)
+        partials_sweep(&journal->node->partials, primary_place(journal, NULL),
+            (struct sweep_facts){ .is_place_full = true });
+    self->is_full = false;
     if (self->phase != OPEN)
         return;
-    self->pulls.window_bytes = journal->conf->settings.transfer_window_bytes;
-    host_wake_at(journal->host, pulls_work(&self->pulls));
+    downloads_work(self->downloads, is_beat);
     if (self->asked == 0)
         ask_again(journal);
     if ((advance(self) || self->results.length > 0 || is_beat) && !is_stuck(self))
@@ -581,7 +571,7 @@ standby_new(struct journal *journal)
     struct standby *self = memory_new(sizeof *self);
 
     self->locks = path_locks_new();
-    self->pulls = (struct pulls){ .owner = journal, .post = post_pull, .ticket = clock_wall_ns() };
+    self->downloads = downloads_new(journal);
     self->small = (struct fibers){ .owner = journal, .limit = SMALL_JOBS };
     self->large = (struct fibers){ .owner = journal, .limit = LARGE_JOBS };
     return self;
@@ -593,6 +583,7 @@ standby_free(struct standby **self)
     if (!*self)
         return;
     close_session(*self);
+    downloads_free(&(*self)->downloads);
     path_locks_free(&(*self)->locks);
     bytes_free(&(*self)->marker);
     free(*self);

@@ -18,6 +18,7 @@
  *     away.c       a disk that travels
  *     waits.h      clients that wait until a path is not pending
  *     leader.h     the standbys of a cluster, which are backups with further duties
+ *     stage_copies.h  large content reaches the standbys before its row
  *
  * The journal remembers only the last report. The journal repeats no row by itself, and has no
  * timer for a backup (actors/backup/backup.h).
@@ -93,6 +94,11 @@ bool feed_lacks(struct journal *, unsigned backup, const struct catalog_row *);
 bool feed_is_pending(struct journal *, unsigned backup, const char *path);
 bool feed_is_filling(const struct journal *, unsigned backup);
 bool feed_is_idle(struct journal *, unsigned backup);
+/*
+ * Return true if a target is taking redirected content from the primary's disk. Otherwise the report
+ * says why such content stays, or has an empty text.
+ */
+bool feeds_take_content(struct journal *, struct report *);
 void feed_begin_prune(struct journal *, unsigned backup); /* not idle until feed_end_prune() */
 void feed_end_prune(struct journal *, unsigned backup);
 uint64_t feed_count_prunes(const struct journal *, unsigned backup);

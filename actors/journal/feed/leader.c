@@ -133,6 +133,14 @@ leader_lacks(const struct journal *self, unsigned b)
         !(leader_awaits(self, b) && self->leader->members[node_of(self, b)] != 0);
 }
 
+bool
+leader_sees_catch_up(const struct journal *self, unsigned b)
+{
+    const struct peer *peer = peer_of(self, b);
+
+    return peer->state == CATCHING_UP && clock_ms() < peer->received_ms + SILENT_MS;
+}
+
 void
 leader_take_follow(struct journal *self, unsigned b, const struct message_follow *m)
 {
@@ -197,7 +205,7 @@ leader_take_progress(struct journal *self, unsigned b, const struct message_prog
     peer->received_ms = clock_ms();
     if (peer->state != CATCHING_UP)
         return;
-    if (m->complete_ms > 0 && m->complete >= catalog_head(self->catalog))
+    if (m->complete_ms > 0 && m->complete >= catalog_head(self->catalog) && !self->ops)
         peer->state = IN_STEP;
     else
         consider_pause(self, peer, m->cursor);
@@ -300,6 +308,14 @@ bool
 leader_is_alone(const struct leader *self)
 {
     return clock_ms() >= self->writable_ms + MEMBER_TIMEOUT_MS;
+}
+
+enum outcome
+leader_refuse_alone(struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_QUORUM,
+        "a change needs two complete nodes, and only the leader is complete now. Nothing was "
+        "changed. See knarr cluster");
 }
 
 bool

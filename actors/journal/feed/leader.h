@@ -12,8 +12,8 @@
  * leaves the members first. A standby in step gets each change whole, and the change waits for the
  * standby. Only then does the standby enter the members.
  *
- * The router keeps the lock of a path during that wait. So the content stays until the standbys
- * have fetched the content, and a large file delays no other path.
+ * The router keeps the lock of a path during that wait, so the content stays. Large content goes to
+ * the standbys before the change (stage_copies.h).
  *
  * An absent member stops all changes. That member leaves as soon as another standby is in step, and
  * not earlier: if the leader is the node in trouble, the member must be able to take over.
@@ -39,7 +39,8 @@ void leader_take_members(struct journal *, const uint64_t tokens[NODES_MAX]); /*
 const uint64_t *leader_wanted_members(const struct leader *);                 /* for etcd */
 bool leader_is_cut_off(const struct leader *); /* no standby in step answers */
 bool leader_is_alone(const struct leader *);   /* for so long that changes are refused */
-void leader_save_stable(struct journal *);     /* before a checkpoint commits */
+enum outcome leader_refuse_alone(struct report *);
+void leader_save_stable(struct journal *); /* before a checkpoint commits */
 
 /* The steps of each turn, in this order (cluster/node.c). */
 uint64_t leader_find_silent(struct journal *); /* the set of standbys that do not answer */

@@ -18,6 +18,25 @@ primary_place(const struct journal *self, struct fiber *fiber)
     return (struct blocking){ self->primary_kind, self->primary->backend, fiber };
 }
 
+struct prefixes *
+primary_prefixes(const struct journal *self)
+{
+    return &self->primary->prefixes;
+}
+
+struct space
+primary_space(const struct journal *self)
+{
+    const unsigned disk_traits = HAS_NO_NETWORK | IS_PERSISTENT;
+    struct report ignored;
+    struct space space;
+
+    if ((self->primary_kind->traits & disk_traits) == disk_traits &&
+        self->primary_kind->space(self->primary->backend, &space, &ignored) == DONE)
+        return space;
+    return (struct space){ UINT64_MAX, UINT64_MAX, UINT64_MAX };
+}
+
 void
 primary_begin_epoch(struct journal *self)
 {
@@ -162,7 +181,6 @@ primary_resume(struct journal *self)
     bool has_more = fibers_resume(&primary->jobs);
 
     has_more |= fibers_resume(&primary->long_jobs);
-    has_more |= fibers_resume(&primary->stage_jobs);
     return has_more || primary->due;
 }
 
@@ -272,7 +290,6 @@ primary_open(struct journal *self, struct report *report)
     primary->locks = path_locks_new();
     primary->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     primary->long_jobs = (struct fibers){ .owner = self, .limit = LONG_JOBS_MAX };
-    primary->stage_jobs = (struct fibers){ .owner = self, .limit = SIZE_MAX };
     if (self->primary_kind->traits & IS_PERSISTENT)
         primary_start(self, (struct step){ .run = step_list_asides, .path = ASIDE_DIRECTORY });
     return DONE;
@@ -283,7 +300,6 @@ primary_close(struct journal *self)
 {
     struct primary *primary = self->primary;
 
-    fibers_cancel(&primary->stage_jobs);
     fibers_cancel(&primary->long_jobs);
     fibers_cancel(&primary->jobs);
     self->primary_kind->close(&primary->backend);

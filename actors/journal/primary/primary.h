@@ -53,8 +53,10 @@ struct write_failure {
 enum outcome primary_open(struct journal *, struct report *);
 void primary_close(struct journal *);
 struct blocking primary_place(const struct journal *, struct fiber *);
-void primary_begin_epoch(struct journal *); /* at a start, before primary_number() */
-uint64_t primary_number(struct journal *);  /* differs from every seq and content id */
+struct prefixes *primary_prefixes(const struct journal *);
+struct space primary_space(const struct journal *); /* unknown unless the primary is a disk */
+void primary_begin_epoch(struct journal *);         /* at a start, before primary_number() */
+uint64_t primary_number(struct journal *);          /* differs from every seq and content id */
 void primary_start(struct journal *, struct step);
 void primary_work(struct journal *);
 bool primary_has_steps(const struct journal *); /* long steps do not count */
@@ -85,11 +87,6 @@ enum outcome step_repair(struct journal *, struct step *);
 enum outcome step_rewrite(struct journal *, struct step *); /* with the current encryption */
 void on_aside_request(void *, struct envelope *);
 void on_fetched(void *, struct envelope *);
-
-/* staging.c */
-void on_stage(void *, struct envelope *);
-void on_stage_data(void *, struct envelope *);
-void on_unstage(void *, struct envelope *);
 
 /* probe.c */
 void primary_note_failure(struct journal *, const char *path, const struct report *);

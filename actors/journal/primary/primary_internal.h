@@ -18,11 +18,10 @@ struct rollback {
 struct primary {
     struct backend *backend;
     struct path_locks *locks;
-    struct fibers jobs, long_jobs, stage_jobs;
+    struct fibers jobs, long_jobs;
     struct step *steps, *long_steps; /* oldest first */
     struct step *due;                /* to begin, or to end */
     uint64_t next_number;
-    struct staging *stagings;
     struct fetch *fetches;
     struct prefixes prefixes;
     struct write_failure failure;

@@ -330,13 +330,13 @@ send_serving(struct journal *self, struct step *step)
 
 /*
  * Remove all stages before the first client comes. A stage without a record was never committed, or
- * is published and durable. Only a standby continues partial files.
+ * is published and durable. Only a node of a cluster keeps partial files.
  */
 static void
 on_checkpointed(struct journal *self)
 {
     partials_sweep(&(struct partials){ .in_use = NULL }, primary_place(self, NULL),
-        (struct sweep_facts){ .has_caught_up = !self->standby });
+        (struct sweep_facts){ .has_caught_up = !self->standby && !self->leader });
     primary_start(self,
         (struct step){ .run = step_remove, .ended = send_serving, .path = STAGE_DIRECTORY });
 }

@@ -1,19 +1,26 @@
 /*
  * staging - writes a new version of a file to a stage, a temporary file outside the tree.
  *
- *     head of base ──▶ new bytes, as they come ──▶ tail of base ──▶ durable ──▶ STAGED
+ *     space ──▶ head of base ──▶ new bytes ──▶ tail of base ──▶ durable ──▶ standbys ──▶ STAGED
  *
  * The log cannot hold large content. So the content is durable in a stage before the change gets
  * its record. A link publishes the stage, and the next checkpoint removes the stage's own name.
  *
  * The stage of an append may have only the new bytes, the tail. The base is then only hashed.
+ *
+ * With redirects, the disk is only a buffer for the targets. Stages then get their space in the order
+ * of their arrival, and wait while content leaves the disk (space.c).
  */
 
-#include "actors/journal/primary/primary_internal.h"
+#include "actors/journal/changes/changes_internal.h"
 
+#include "actors/journal/feed/stage_copies.h"
+#include "backends/place/prefixes.h"
+#include "base/clock.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 enum { SLICE_BYTES = 1 << 20 }; /* of the base; other work may follow each slice */
@@ -35,13 +42,26 @@ struct staging {
     bool has_failed; /* upload_end() tells the reason */
     uint64_t size;   /* so far */
     struct content_hash *hash;
+    struct content_hash *tail_hash; /* only in a cluster, for a tail; else NULL */
     uint8_t head_hash[CONTENT_HASH_BYTES];
+
+    uint64_t wanted_bytes; /* of space; 0: the job does not wait for space */
+    struct space_wait space_wait;
+    struct report refusal;       /* of that space; or an empty text */
+    struct stage_copies *copies; /* after the end of the job; else NULL */
 };
 
 static bool
 goes_on(const struct staging *self)
 {
     return !self->is_dropped && !self->has_failed && !fiber_is_cancelled(self->place.fiber);
+}
+
+static void
+wake(struct staging *self)
+{
+    self->is_woken = true;
+    fiber_wake_later(self->place.fiber);
 }
 
 static void
@@ -54,6 +74,61 @@ send_credit(const struct staging *self, uint64_t bytes)
             NULL);
 }
 
+/* ---- space ---------------------------------------------------------------------------------- */
+
+/* Return the bytes that the stage will still take; 0 if the size is unknown. */
+static uint64_t
+bytes_to_come(const struct staging *self)
+{
+    const uint64_t written = MAX(self->size, self->asked.is_tail ? self->asked.head : 0);
+
+    return self->asked.whole > written ? self->asked.whole - written : 0;
+}
+
+static enum outcome
+await_space(struct staging *self, uint64_t bytes, struct report *report)
+{
+    self->wanted_bytes = self->journal->conf->redirects ? bytes : 0;
+    self->space_wait = space_wait_begin(self->journal);
+    while (self->wanted_bytes > 0 && goes_on(self)) {
+        host_wake_at(self->journal->host, 0);
+        self->is_woken = false;
+        fiber_wait(self->place.fiber, &self->is_woken);
+    }
+    if (!self->refusal.text[0])
+        return DONE;
+    *report = self->refusal;
+    return RETRY;
+}
+
+/* Give space to the waiting jobs, the oldest job first. True: a job goes on waiting. */
+static bool
+grant_space(struct journal *journal)
+{
+    uint64_t promised_bytes = 0;
+    bool has_writers = false;
+
+    for (const struct staging *self = journal->changes->stagings; self; self = self->hh.next)
+        if (self->wanted_bytes == 0 && (self->asked.whole > 0 || self->copies)) {
+            promised_bytes += bytes_to_come(self);
+            has_writers = true;
+        }
+    for (struct staging *self = journal->changes->stagings; self; self = self->hh.next) {
+        if (self->wanted_bytes == 0)
+            continue;
+        if (space_is_short(journal, promised_bytes + self->wanted_bytes) &&
+            space_may_come(journal, &self->space_wait, has_writers, &self->refusal))
+            return true;
+        if (!self->refusal.text[0]) {
+            promised_bytes += self->wanted_bytes;
+            has_writers = true;
+        }
+        self->wanted_bytes = 0;
+        wake(self);
+    }
+    return false;
+}
+
 /* ---- the content ---------------------------------------------------------------------------- */
 
 static void
@@ -62,6 +137,8 @@ add(struct staging *self, struct body *take, bool is_written)
     const struct view bytes = body_view(take);
 
     content_hash_add(self->hash, bytes.at, bytes.length);
+    if (self->tail_hash && is_written)
+        content_hash_add(self->tail_hash, bytes.at, bytes.length);
     self->size += bytes.length;
     self->has_failed |= is_written && !upload_write(&self->upload, bytes);
     body_clear(take);
@@ -106,7 +183,7 @@ skip_known_head(struct staging *self)
 
     if (blocking_lookup(self->place, &base, &ignored) == DONE &&
         base.entry.size == self->asked.head &&
-        prefixes_get(&self->journal->primary->prefixes, self->base, &base.entry, self->hash))
+        prefixes_get(primary_prefixes(self->journal), self->base, &base.entry, self->hash))
         self->size = self->asked.head;
 }
 
@@ -124,8 +201,8 @@ drop_piece(struct staging *self)
  * Write the new bytes as they arrive. The client may send as many further bytes as the primary has
  * taken.
  */
-static void
-copy_pieces(struct staging *self)
+static enum outcome
+copy_pieces(struct staging *self, struct report *report)
 {
     while (goes_on(self) && (self->pieces || !self->has_all_pieces)) {
         const uint64_t before = self->size;
@@ -133,6 +210,9 @@ copy_pieces(struct staging *self)
         self->is_woken = self->pieces != NULL;
         if (!fiber_wait(self->place.fiber, &self->is_woken) || !self->pieces)
             continue;
+        if (self->asked.whole == 0 &&
+            await_space(self, body_view(&self->pieces->body).length, report) != DONE)
+            return RETRY;
         add(self, &self->pieces->body, true);
         drop_piece(self);
         if (!self->has_all_pieces && self->size > before)
@@ -140,13 +220,16 @@ copy_pieces(struct staging *self)
         if (self->pieces)
             fiber_pause(self->place.fiber);
     }
+    return DONE;
 }
 
 static enum outcome
 write_stage(struct staging *self, struct report *report)
 {
-    enum outcome outcome;
+    enum outcome outcome = await_space(self, bytes_to_come(self), report);
 
+    if (outcome != DONE)
+        return outcome;
     upload_start(&self->upload, self->place);
     if (self->asked.is_tail)
         skip_known_head(self);
@@ -155,7 +238,7 @@ write_stage(struct staging *self, struct report *report)
     if (outcome == DONE && self->asked.head > 0)
         send_credit(self, 0);
     if (outcome == DONE)
-        copy_pieces(self);
+        outcome = copy_pieces(self, report);
     if (outcome == DONE && self->asked.tail)
         outcome = copy_base(self, UINT64_MAX, report);
     return upload_end(&self->upload, goes_on(self) || self->has_failed ? outcome : RETRY, report);
@@ -169,8 +252,8 @@ send_staged(struct staging *self, enum outcome outcome, const struct report *rep
     uint8_t hash[CONTENT_HASH_BYTES] = { 0 };
 
     if (outcome == DONE && self->asked.is_tail)
-        prefixes_put(&self->journal->primary->prefixes, self->base, self->size,
-            self->asked.mtime_ns, self->hash);
+        prefixes_put(primary_prefixes(self->journal), self->base, self->size, self->asked.mtime_ns,
+            self->hash);
     if (self->upload.change.kind == PUT)
         content_hash_result(self->hash, hash);
     host_post(self->journal->host, "router",
@@ -188,7 +271,9 @@ send_staged(struct staging *self, enum outcome outcome, const struct report *rep
 static void
 staging_free(struct staging *self)
 {
-    HASH_DEL(self->journal->primary->stagings, self);
+    HASH_DEL(self->journal->changes->stagings, self);
+    stage_copies_free(&self->copies);
+    content_hash_free(&self->tail_hash);
     while (self->pieces)
         drop_piece(self);
     content_hash_free(&self->hash);
@@ -196,6 +281,34 @@ staging_free(struct staging *self)
     free(self->base);
     free(self->owner);
     free(self);
+}
+
+/*
+ * Begin to copy the stage to the standbys. NULL: the standbys have the content. A move brings new
+ * content only after a recall.
+ */
+static struct stage_copies *
+begin_copies(const struct staging *self)
+{
+    struct catalog *catalog = self->journal->catalog;
+    struct stage stage = { self->asked.request, self->path, self->owner, .size = self->size };
+    struct catalog_row row;
+
+    if (self->asked.links) {
+        if (!catalog_redirected_get(catalog, self->base, &(struct catalog_redirected){ 0 }) ||
+            !catalog_row_get(catalog, self->base, &row) || content_hash_view(row.hash).length == 0)
+            return NULL;
+        stage.former_path = self->base;
+        stage.size = row.size;
+        memcpy(stage.hash, row.hash, sizeof row.hash);
+    } else {
+        content_hash_result(self->hash, stage.hash);
+    }
+    if (self->tail_hash) {
+        stage.head = self->asked.head;
+        content_hash_result(self->tail_hash, stage.tail_hash);
+    }
+    return stage_copies_new(&stage);
 }
 
 static enum outcome
@@ -210,14 +323,62 @@ stage_job(struct fiber *fiber, void *journal, void *arg, struct report *report)
         : write_stage(self, report);
     if (outcome != DONE)
         journal_touch(journal); /* a checkpoint shows whether the primary can still flush */
-    if (outcome != DONE && !self->is_dropped && !fiber_is_cancelled(fiber))
+    if (self->is_dropped || fiber_is_cancelled(fiber)) {
+        if (outcome == DONE && self->is_dropped)
+            primary_remove(journal, self->path);
+        staging_free(self);
+        return outcome;
+    }
+    if (outcome != DONE && !self->refusal.text[0])
         primary_note_failure(journal, self->path, report);
-    if (outcome == DONE && self->is_dropped)
-        primary_remove(journal, self->path);
-    if (!self->is_dropped && !fiber_is_cancelled(fiber))
-        send_staged(self, outcome, report);
+    self->copies = outcome == DONE && self->journal->leader ? begin_copies(self) : NULL;
+    if (self->copies) {
+        host_wake_at(self->journal->host, 0);
+        return DONE;
+    }
+    send_staged(self, outcome, report);
     staging_free(self);
     return outcome;
+}
+
+/* Answer the router if the standbys have the stage, or cannot get the stage. */
+static void
+review_copies(struct staging *self)
+{
+    struct report report;
+    const enum outcome outcome = stage_copies_work(self->journal, self->copies, &report);
+
+    if (outcome == RETRY)
+        return;
+    if (outcome == REFUSED) {
+        stage_copies_drop(self->journal, self->asked.request);
+        primary_remove(self->journal, self->path);
+    }
+    send_staged(self, outcome == DONE ? DONE : RETRY, &report);
+    staging_free(self);
+}
+
+uint64_t
+stagings_work(struct journal *journal)
+{
+    const bool lacks_space = journal->conf->redirects && grant_space(journal);
+    const bool has_more = fibers_resume(&journal->changes->stage_jobs);
+    struct staging *self, *next;
+
+    HASH_ITER(hh, journal->changes->stagings, self, next)
+    {
+        if (self->copies)
+            review_copies(self);
+    }
+    return has_more ? 0 : lacks_space ? clock_ms() + SPACE_CHECK_MS : UINT64_MAX;
+}
+
+void
+stagings_cancel(struct journal *journal)
+{
+    fibers_cancel(&journal->changes->stage_jobs);
+    while (journal->changes->stagings)
+        staging_free(journal->changes->stagings);
 }
 
 /* ---- messages ------------------------------------------------------------------------------- */
@@ -236,7 +397,8 @@ on_stage(void *arg, struct envelope *envelope)
         .base = view_dup(m->base),
         .owner = view_dup(m->owner),
         .has_all_pieces = m->size == 0,
-        .hash = content_hash_new() };
+        .hash = content_hash_new(),
+        .tail_hash = m->is_tail && journal->leader ? content_hash_new() : NULL };
     self->upload.change = (struct change){ .kind = links ? LINK : PUT,
         .path = links ? self->base : self->path,
         .to = links ? self->path : NULL,
@@ -247,33 +409,39 @@ on_stage(void *arg, struct envelope *envelope)
         .expected = m->whole,
         .mode = (uint32_t) m->mode,
         .mtime_ns = links ? 0 : m->mtime_ns };
-    HASH_ADD(hh, journal->primary->stagings, asked.request, sizeof m->request, self);
-    fiber_start(&journal->primary->stage_jobs, stage_job, NULL, self);
+    HASH_ADD(hh, journal->changes->stagings, asked.request, sizeof m->request, self);
+    fiber_start(&journal->changes->stage_jobs, stage_job, NULL, self);
 }
 
-/* Find and wake the job of a request. NULL: the job has ended, and has sent its result. */
+/* Find the staging of a request. NULL: the router has got the result. */
 static struct staging *
-wake(struct journal *journal, uint64_t request)
+find(const struct journal *journal, uint64_t request)
 {
     struct staging *self;
 
-    HASH_FIND(hh, journal->primary->stagings, &request, sizeof request, self);
-    if (self) {
-        self->is_woken = true;
-        fiber_wake_later(self->place.fiber);
-    }
+    HASH_FIND(hh, journal->changes->stagings, &request, sizeof request, self);
     return self;
+}
+
+void
+stagings_take_result(struct journal *journal, unsigned backup, const struct message_result *m)
+{
+    const struct staging *self = find(journal, m->position);
+
+    if (self && self->copies)
+        stage_copies_take_result(journal, self->copies, backup, m);
 }
 
 void
 on_stage_data(void *journal, struct envelope *envelope)
 {
     const struct message_data *m = &envelope_message(envelope)->data;
-    struct staging *self = wake(journal, m->id);
+    struct staging *self = find(journal, m->id);
     struct piece *piece;
 
-    if (!self)
+    if (!self || self->copies)
         return;
+    wake(self);
     piece = memory_new(sizeof *piece);
     body_move(&piece->body, envelope_body(envelope));
     DL_APPEND(self->pieces, piece);
@@ -285,12 +453,18 @@ void
 on_unstage(void *journal, struct envelope *envelope)
 {
     const struct message_unstage *m = &envelope_message(envelope)->unstage;
-    struct staging *self = wake(journal, m->request);
-    char *path = view_dup(m->path);
+    struct staging *self = find(journal, m->request);
+    char *path;
 
-    if (self)
+    if (self && !self->copies) {
         self->is_dropped = true;
-    else
-        primary_remove(journal, path);
+        wake(self);
+        return;
+    }
+    if (self)
+        staging_free(self);
+    stage_copies_drop(journal, m->request);
+    path = view_dup(m->path);
+    primary_remove(journal, path);
     free(path);
 }
