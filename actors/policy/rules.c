@@ -47,7 +47,8 @@ rules_exclusion(const struct conf *conf, unsigned backup, const char *path, uint
     const struct conf_targets *targets;
     const struct policy *redirect = rules_redirect(conf, path, size, &targets);
 
-    if (rule)
+    if (rule ||
+        conf->backups[backup].is_standby) /* which keeps the content as long as the leader */
         return rule;
     return redirect && !(targets->set >> backup & 1) ? redirect->text : NULL;
 }

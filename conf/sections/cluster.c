@@ -89,6 +89,22 @@ static const struct key cluster_keys[] = {
 };
 const struct object cluster_object = OBJECT("a cluster", cluster_keys);
 
+/* Refuse a redirect to a worker. The only copy would be on one machine again. */
+static void
+check_redirect_targets(struct conf_reader *self, const struct json_path *where)
+{
+    const struct conf *conf = self->conf;
+    uint64_t targets = 0;
+
+    for (size_t i = 0; i < conf->redirect_count; i++)
+        targets |= conf->redirect_targets[i].set;
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if ((targets >> b & 1) && conf->backups[b].kind && !conf->backups[b].bucket)
+            complain(self, where,
+                "in a cluster, each target of a redirect must be a bucket, and '%s' is no bucket",
+                conf->backups[b].name);
+}
+
 /* Refuse the settings that the next leader could not serve. */
 static void
 check_places(struct conf_reader *self, const struct json_path *where)
@@ -97,8 +113,7 @@ check_places(struct conf_reader *self, const struct json_path *where)
 
     if (strcmp(conf->primary.kind, "local") != 0)
         complain(self, where, "each node needs its own disk: set storage.agfs.backend to 'local'");
-    if (conf->redirect_count > 0)
-        complain(self, where, "a cluster cannot have redirects; remove storage.agfs.redirects");
+    check_redirect_targets(self, where);
     for (size_t i = 0; i < conf->folder_count; i++)
         if (!conf->folders[i].is_external)
             complain(self, where,

@@ -44,7 +44,7 @@ log_change(struct journal *self, struct op *op)
     struct report report;
 
     assert(op->seq == 0 && !self->changes->renaming);
-    assert(op->kind != RELEASE || body_view(&op->body).length > 0); /* names a holder */
+    assert(op->kind != RELEASE || self->standby || body_view(&op->body).length > 0); /* a holder */
     op->seq = self->next_seq++;
     if (op_append_promise(self, op, &report) != DONE) {
         change_answer(self, op, REFUSED, &report);
@@ -177,6 +177,8 @@ check(struct journal *self, struct op *op, struct report *report)
     if (hides_from_standbys(self, op))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "in a cluster, a mode must let the owner read: 400 for a file, 500 for a directory");
+    if (self->standby) /* the leader has made the other checks */
+        return DONE;
     if (op->kind == RENAME && crossing_check(self, op, report) != DONE)
         return RETRY;
     if (op->kind == RELEASE)

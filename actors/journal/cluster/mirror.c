@@ -10,6 +10,7 @@
  *                                 the content at a former path  PUT of a link
  *                                 the head of an append         PUT of the tail
  *                                 anything else                 PUT
+ *     a released file                                           RELEASE
  *     a directory                                               MKDIR
  *     a tombstone, or no row                                    REMOVE_TREE
  *
@@ -204,6 +205,31 @@ has_former(struct mirror *self)
 
 /* ---- the change ---------------------------------------------------------------------------- */
 
+/*
+ * Take the leader's state of a redirected file. After a recall at the leader, the holders still have
+ * the content. So this node's file stays released, until the row names no holder.
+ */
+static void
+take_redirect(const struct mirror *self, struct op *op)
+{
+    struct catalog_redirected own;
+    struct message message = { .tag = REDIRECT };
+
+    bytes_add(&op->stamp.redirect, bytes_view(&self->redirect));
+    message.redirect = op_redirect(op);
+    if (message.redirect.holders.length > 0 && !message.redirect.released && !self->offer.inlined &&
+        catalog_redirected_get(self->journal->catalog, op->path, &own) && own.is_released &&
+        own.content_id == message.redirect.content_id) {
+        struct bytes packed = { NULL, 0, 0 };
+
+        message.redirect.released = true;
+        message_append(&message, &packed);
+        bytes_free(&op->stamp.redirect);
+        op->stamp.redirect = packed;
+    }
+    op->content_id = message.redirect.released ? message.redirect.content_id : 0;
+}
+
 static struct op *
 op_new(const struct mirror *self)
 {
@@ -221,11 +247,13 @@ op_new(const struct mirror *self)
         .mode = (uint32_t) row->mode,
         .mtime_ns = row->mtime_ns,
         .stamp = { row->excluded || row->position == 0 ? UINT64_MAX : row->position,
-            row->excluded ? 0 : row->seq, row->changed_ns, kind, self->offer.awaited } };
+            row->excluded ? 0 : row->seq, row->changed_ns, kind,
+            .is_awaited = self->offer.awaited } };
     body_init(&op->body);
     content_hash_from(op->hash, row->hash);
     form_attributes(&form, op->path, row->attributes, &attributes);
     op_set_attributes(op, attributes_view(&attributes));
+    take_redirect(self, op);
     return op;
 }
 
@@ -256,7 +284,7 @@ prepare_move(struct mirror *self, struct op *op, struct report *report)
     op->to = view_dup(view_of(self->other));
     if (self->offer.inlined)
         take_body(self, op);
-    if (self->offer.inlined || op->is_directory || take_staged(self, op, 0))
+    if (self->offer.inlined || op->is_directory || op->content_id != 0 || take_staged(self, op, 0))
         return DONE;
     return stage(self, op, op->path, 0, report);
 }
@@ -305,6 +333,20 @@ prepare_file(struct mirror *self, struct op *op, const struct own_file *own, str
     return DONE;
 }
 
+/* The holders of a file count only after its release. */
+static bool
+has_redirect(struct catalog *catalog, const struct op *op)
+{
+    const struct message_redirect wanted = op_redirect(op);
+    struct catalog_redirected own;
+
+    if (!catalog_redirected_get(catalog, op->path, &own))
+        return wanted.content_id == 0;
+    return own.content_id == wanted.content_id && own.is_released == wanted.released &&
+        (!own.is_released ||
+            (view_equal(own.holders, wanted.holders) && own.is_moved == wanted.moved));
+}
+
 static bool
 has_row(const struct own_file *own, const struct op *op)
 {
@@ -325,7 +367,8 @@ must_set_aside(const struct mirror *self, const struct op *op, const struct own_
         .is_intact = own->is_intact,
         .has_same_content = own->has_content,
         .is_older = own->row.seq < op->stamp.seq,
-        .is_removed = op->kind == REMOVE_TREE,
+        .is_removed =
+            op->kind == REMOVE_TREE || (op->kind == RELEASE && op_redirect(op).holders.length == 0),
         .lacks_new_content = self->failure.text[0] != '\0',
     });
 }
@@ -341,7 +384,8 @@ prepare(struct mirror *self, struct op *op, bool *is_needed, struct report *repo
     struct own_file own;
 
     read_own_row(self, op->path, &own);
-    *is_needed = !has_row(&own, op) || self->offer.checks;
+    *is_needed =
+        !has_row(&own, op) || !has_redirect(self->journal->catalog, op) || self->offer.checks;
     if (*is_needed && !self->offer.awaited && must_wait(self->journal->catalog, op)) {
         *is_needed = false;
         return report_set(&self->failure, DONE, CAUSE_NONE, "waits for the row of another path");
@@ -349,6 +393,8 @@ prepare(struct mirror *self, struct op *op, bool *is_needed, struct report *repo
     if (!*is_needed)
         return DONE;
     check_own_file(self, &own);
+    if (op->content_id != 0)
+        op->kind = RELEASE;
     if (op->kind == PUT)
         outcome = prepare_file(self, op, &own, report);
     if (self->failure.text[0]) {

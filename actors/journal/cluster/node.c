@@ -26,10 +26,6 @@ node_open(struct journal *self, bool is_forced, struct report *report)
     const bool has_token = catalog_number(self->catalog, NODE_TOKEN) != 0;
     const bool leaves = role == AS_SINGLE && has_token;
 
-    if (role != AS_SINGLE && catalog_has_redirected(self->catalog))
-        return report_set(report, REFUSED, CAUSE_CONFIG,
-            "a cluster cannot have redirected files. First bring them back with knarr plan "
-            "--apply, on a single server");
     if (leaves || (role != AS_SINGLE && (!has_token || journal_passed_seq(self->catalog) > 0))) {
         catalog_note_number(self->catalog, NODE_TOKEN, leaves ? 0 : leader_draw_token());
         catalog_note_number(self->catalog, NODE_BASE, 0);

@@ -27,6 +27,7 @@ struct mirror {
     struct item item;
     struct message_offer offer; /* without its views */
     char *other;                /* `moves_to` or `former_path` of the OFFER; or NULL */
+    struct bytes redirect;      /* of the OFFER */
     struct body body;
     struct message_progress floor; /* the cursor stays here until the end */
     uint64_t moved_ms;             /* the last progress on the disk; 0: the disk has no work */

@@ -241,6 +241,7 @@ mirror_free(struct standby *self, struct mirror *mirror)
     path_lock_release(self->locks, &mirror->lock);
     item_fini(&mirror->item);
     body_clear(&mirror->body);
+    bytes_free(&mirror->redirect);
     free(mirror->other);
     free(mirror);
 }
@@ -299,6 +300,7 @@ take_offer(struct journal *journal, const struct message_offer *m, struct body *
         .offer = *m,
         .floor = self->read,
         .other = other.length > 0 ? view_dup(other) : NULL };
+    bytes_add(&mirror->redirect, m->redirect);
     body_move(&mirror->body, take);
     HASH_ADD(hh, self->mirrors, number, sizeof mirror->number, mirror);
     path_lock_request(self->locks, &mirror->lock, item.path, mirror->other);

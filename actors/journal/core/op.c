@@ -16,6 +16,7 @@ op_free(struct op **op)
     free((*op)->to);
     free((*op)->stage);
     free((*op)->attributes);
+    bytes_free(&(*op)->stamp.redirect);
     body_clear(&(*op)->body);
     free(*op);
     *op = NULL;
@@ -46,6 +47,17 @@ op_decrypt_attributes(const struct journal *self, const struct op *op, struct at
     const struct form form = form_plain(self->primary_args.encrypted.keys);
 
     form_attributes(&form, op->path, op_attributes(op), plain);
+}
+
+struct message_redirect
+op_redirect(const struct op *op)
+{
+    struct view packed = bytes_view(&op->stamp.redirect);
+    struct message message;
+
+    if (packed.length > 0 && message_next(&packed, &message) && message.tag == REDIRECT)
+        return message.redirect;
+    return (struct message_redirect){ .content_id = 0 };
 }
 
 bool
@@ -133,6 +145,7 @@ op_append_promise(struct journal *self, const struct op *op, struct report *repo
             .changed_ns = op_changed_ns(op),
             .row_kind = op->stamp.kind,
             .awaited = op->stamp.is_awaited,
+            .redirect = bytes_view(&op->stamp.redirect),
         },
     };
     struct attributes hash;
@@ -170,7 +183,8 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
     content_hash_from(op->hash, attributes_view(&hash));
     op->old_mtime_ns = m->old_mtime_ns;
     op->stamp = (struct stamp){ m->position, m->row_seq, m->changed_ns,
-        (enum change_kind) m->row_kind, m->awaited };
+        (enum change_kind) m->row_kind, .is_awaited = m->awaited };
+    bytes_add(&op->stamp.redirect, m->redirect);
     op_set_attributes(op, m->attributes);
     body_copy(&op->body, body);
     return op;

@@ -24,6 +24,7 @@ struct stamp {
     uint64_t seq, changed_ns;
     enum change_kind kind; /* of the row; the change may have another kind */
     bool is_awaited;       /* a client's change, in its order for the path */
+    struct bytes redirect; /* a packed REDIRECT; or empty */
 };
 
 /* A change between its COMMIT and the primary's answer. */
@@ -61,6 +62,7 @@ void op_free(struct op **);
 void op_set_attributes(struct op *, struct view attributes);
 struct view op_attributes(const struct op *);
 void op_decrypt_attributes(const struct journal *, const struct op *, struct attributes *plain);
+struct message_redirect op_redirect(const struct op *); /* of the stamp; or zeros */
 bool op_renames_directory(const struct op *);
 uint64_t op_changed_ns(const struct op *); /* now; but a replayed change keeps its time */
 

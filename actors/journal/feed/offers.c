@@ -40,7 +40,7 @@ feed_is_named(const struct journal *self, unsigned b, const struct catalog_redir
     const uint64_t holders = journal_set_of_ids(self, file->holders);
 
     if (holders == 0 && file->is_released)
-        return !self->backups[b].is_fresh;
+        return !self->backups[b].is_fresh && !self->conf->backups[b].is_standby;
     return (holders | rules_redirect_targets(self->conf, file->path, file->size)) >> b & 1;
 }
 
@@ -132,6 +132,28 @@ may_evict(const struct journal *self, unsigned b, const struct catalog_row *row)
 }
 
 /*
+ * Pack what a standby must know of a redirected file. The mark `is_moved` ends without a new row, so
+ * the mark counts only while the file has a former target.
+ */
+static void
+pack_redirect(struct journal *self, struct view path, struct bytes *packed)
+{
+    char *text = view_dup(path);
+    struct catalog_redirected file;
+
+    if (catalog_redirected_get(self->catalog, text, &file)) {
+        const uint64_t former = journal_set_of_ids(self, file.holders) &
+            ~rules_redirect_targets(self->conf, text, file.size);
+
+        message_append(&(struct message){ .tag = REDIRECT,
+                           .redirect = { file.content_id, file.holders, file.is_released,
+                               file.is_moved && former != 0 } },
+            packed);
+    }
+    free(text);
+}
+
+/*
  * Send one row with its hints. A failed row may still wait for the content of any earlier rename.
  */
 static void
@@ -139,7 +161,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     bool is_in_turn, struct body *take)
 {
     struct feed *feed = &self->feeds->at[b];
-    struct bytes item = { NULL, 0, 0 };
+    struct bytes item = { NULL, 0, 0 }, redirect = { NULL, 0, 0 };
     struct catalog_redirected file;
     char former[PATH_BYTES_MAX + 1];
 
@@ -162,7 +184,11 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     m.salvaged = m.released && row->seq < catalog_number(self->catalog, CATALOG_LOST);
     m.lost = row_is_file(row) && row->position <= self->lost_position;
     m.evicts = may_evict(self, b, row);
+    if (self->conf->backups[b].is_standby && row_is_file(row) && !m.lost)
+        pack_redirect(self, m.moves_to.length > 0 ? m.moves_to : view_of(row->path), &redirect);
+    m.redirect = bytes_view(&redirect);
     feed_post(self, b, (struct message){ .tag = OFFER, .offer = m }, take);
+    bytes_free(&redirect);
     bytes_free(&item);
 }
 
@@ -286,7 +312,7 @@ static void
 send_to_standbys(struct journal *self, const struct catalog_row *row, const struct op *op)
 {
     const bool writes_file = op && (op->kind == PUT || op->kind == RENAME) && !op->is_directory;
-    const bool has_content = writes_file && !op->stage;
+    const bool has_content = writes_file && !op->stage && op->content_id == 0;
 
     for (unsigned b = 0; b < self->backup_count; b++) {
         const struct form form = form_of(self->conf, b);

@@ -139,6 +139,7 @@ holders_take_result(struct journal *self, unsigned backup, const char *path,
     const struct message_result *m)
 {
     const bool is_hashed = m->hashed && m->outcome == DONE;
+    bool was_holder;
     char content_path[REDIRECTED_PATH_BYTES];
     struct redirected_copy copy;
     struct catalog_row row;
@@ -150,7 +151,8 @@ holders_take_result(struct journal *self, unsigned backup, const char *path,
         redirected_renew_row(self, path);
         return;
     }
-    if (!is_hashed && catalog_is_holder(copy.file.holders, self->ids[backup]))
+    was_holder = catalog_is_holder(copy.file.holders, self->ids[backup]);
+    if (!is_hashed && was_holder)
         return;
     if (is_hashed) {
         struct handover *handover = handover_begin(self, m->content_id);
@@ -167,6 +169,9 @@ holders_take_result(struct journal *self, unsigned backup, const char *path,
     }
     copy.file.is_open = true;
     redirected_put(self, &copy.file);
+    if (copy.file.is_released && !was_holder &&
+        catalog_is_holder(copy.file.holders, self->ids[backup]))
+        redirected_replicate(self, path);
 }
 
 /* ---- a new session ---------------------------------------------------------------------------- */
@@ -209,7 +214,8 @@ holders_search(struct journal *self)
     for (unsigned b = 0; b < self->backup_count; b++) {
         uint64_t *after = &self->redirects->searched[b];
 
-        if (self->backups[b].is_fresh || !holders_may_ask(self, b))
+        if (self->backups[b].is_fresh || self->conf->backups[b].is_standby ||
+            !holders_may_ask(self, b))
             continue;
         for (int i = 0; i < BATCH && *after != UINT64_MAX; i++) {
             *after =

@@ -116,10 +116,13 @@ list_others(struct journal *self, const struct catalog_redirected *file, uint64_
     size_t count = 0;
 
     catalog_row_get(self->catalog, file->path, &row);
-    for (unsigned b = 0; b < self->backup_count; b++)
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (self->conf->backups[b].is_standby)
+            continue;
         if (holders == 0 ||
             (!(holders >> b & 1) && !feed_excludes(self, b, &row) && !feed_lacks(self, b, &row)))
             serials[count++] = self->conf->backups[b].serial;
+    }
     return count;
 }
 

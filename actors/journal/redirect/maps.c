@@ -202,21 +202,33 @@ struct map_text {
     json_t *entries;
 };
 
+/* The holder that one name of a map stands for. */
+struct named_holder {
+    struct view id;
+    json_t *names;
+};
+
+static void
+add_name(void *context, const struct catalog_backup *backup)
+{
+    const struct named_holder *holder = context;
+
+    if (!backup->retired && catalog_is_holder(holder->id, backup->id))
+        json_array_append_new(holder->names, json_string(backup->name));
+}
+
+/* The names come from the catalog, because a standby has no backups. */
 static void
 add_entry(void *context, const struct catalog_redirected *redirected)
 {
     struct map_text *map_text = context;
-    struct journal *self = map_text->journal;
-    struct view name = path_name(view_of(redirected->path));
-    json_t *targets = json_array();
+    struct named_holder holder = { .names = json_array() };
 
     for (size_t i = 0; i + 4 <= redirected->holders.length; i += 4) {
-        uint64_t set = journal_set_of_ids(self, (struct view){ redirected->holders.at + i, 4 });
-
-        if (set)
-            json_array_append_new(targets, json_string(self->backups[__builtin_ctzll(set)].name));
+        holder.id = (struct view){ redirected->holders.at + i, 4 };
+        catalog_backups(map_text->journal->catalog, add_name, &holder);
     }
-    json_object_set_new(map_text->entries, name.at, targets);
+    json_object_set_new(map_text->entries, path_name(view_of(redirected->path)).at, holder.names);
 }
 
 /* Return the text of a directory's map. NULL: the map has no entries. */

@@ -16,6 +16,8 @@
  *     maps.c        the same table in OpenViking's form
  *     tasks.c       unanswered requests to places
  *
+ * Only a leader moves content. A standby gets the result with the rows (cluster/mirror.c).
+ *
  * A rule names the *targets* of a file. A backup that has the content now is a *holder*.
  */
 

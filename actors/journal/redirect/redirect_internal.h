@@ -85,6 +85,8 @@ bool redirected_next(struct journal *, bool is_open, uint64_t after, struct redi
 bool redirected_find(struct journal *, uint64_t content_id, struct redirected_copy *);
 /* Send the row to the backups again, because the row has another id or names other backups. */
 void redirected_renew_row(struct journal *, const char *path);
+/* In a cluster, send the row again, because the file is released or has a further holder. */
+void redirected_replicate(struct journal *, const char *path);
 
 /* holders.c */
 struct offload_facts holders_facts(struct journal *, const struct catalog_redirected *);

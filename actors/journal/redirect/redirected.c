@@ -15,6 +15,9 @@
  *
  * The content id is the seq of the change that wrote the content. So the name of
  * the content does not depend on the file name, and ids are unique.
+ *
+ * A standby takes each row of this table from its leader, together with the file's row. So in a
+ * cluster, a RELEASE and each later change of the holders give the file's row a new position.
  */
 
 #include "actors/journal/redirect/redirect_internal.h"
@@ -77,6 +80,7 @@ note_released(struct journal *self, const struct op *op)
             .is_open = true,
             .is_moved = true });
     map_changes(self, op->path);
+    redirected_replicate(self, op->path);
 }
 
 /* Record a released file that only the log knows, after the loss of the catalog. */
@@ -149,12 +153,42 @@ note_rename(struct journal *self, const struct op *op)
     crossing_note(self, op);
 }
 
+/* Take the leader's row of a file. Only a leader closes a row, so a new leader checks each row. */
+static void
+note_stamped(struct journal *self, const struct op *op)
+{
+    const struct message_redirect m = op_redirect(op);
+    const char *path = op->to ? op->to : op->path;
+
+    forget(self, op->path, op->kind == REMOVE_TREE);
+    if (op->to)
+        forget(self, op->to, false);
+    if (m.content_id == 0)
+        return;
+    redirected_put(self,
+        &(struct catalog_redirected){ .path = path,
+            .content_id = m.content_id,
+            .holders = m.holders,
+            .size = op->size,
+            .mtime_ns = op->mtime_ns,
+            .mode = op->mode,
+            .is_released = m.released,
+            .is_open = true,
+            .is_moved = m.moved });
+    if (m.released)
+        map_changes(self, path);
+}
+
 void
 redirected_note(struct journal *self, const struct op *op)
 {
-    self->redirects->are_used |= op->content_id != 0;
+    self->redirects->are_used |= op->content_id != 0 || op->stamp.redirect.length > 0;
     if (!self->redirects->are_used)
         return;
+    if (op->stamp.position > 0 && !op_renames_directory(op)) {
+        note_stamped(self, op);
+        return;
+    }
     if (op->content_id != 0 && op->seq > self->redirects->released_seq)
         self->redirects->released_seq = op->seq;
     switch (op->kind) {

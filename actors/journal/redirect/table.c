@@ -67,6 +67,13 @@ redirected_renew_row(struct journal *self, const char *path)
     journal_touch(self);
 }
 
+void
+redirected_replicate(struct journal *self, const char *path)
+{
+    if (self->conf->cluster.name)
+        redirected_renew_row(self, path);
+}
+
 struct fingerprint
 redirected_fingerprint(struct journal *self, const struct catalog_redirected *redirected)
 {

@@ -233,7 +233,7 @@ def refused_settings(site):
             ([backup("b1", site.path("b1"))], {}, {}, "only one node can reach"),
             ([], {"durability": "process"}, {}, "durability 'power'"),
             ([], {}, {"backend": "memory"}, "its own disk"),
-            (remote, {}, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["a"], "target": ["far"]}]}, "redirects"),
+            (remote, {}, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["a"], "target": ["far"]}]}, "must be a bucket"),
             (remote, {"cluster": {**cluster, "nodes": ["a", "far"]}}, {}, "'far' is taken"),
             ([], {"cluster": {**cluster, "nodes": ["a", "b:port", 3]}}, {}, "NAME=HOST:PORT"),
             ([], {"cluster": {**cluster, "nodes": list("abcdefghi")}}, {}, "at most 7"),
