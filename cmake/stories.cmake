@@ -74,8 +74,13 @@ story(cluster_gateways quick)
 story(cluster_clients cluster)
 busy_story(cluster_bucket cluster)
 story(cluster_failures cluster)
+story(cluster_ahead cluster)
+story(cluster_large cluster)
+busy_story(cluster_redirect cluster)
 story(cluster_faults quick)
 story(cluster_faults_often failovers ${CMAKE_COMMAND} -E env KNARR_FAULTS=200
+      /usr/bin/python3 ${stories}/cluster/cluster_faults_story.py ${programs})
+story(cluster_faults_redirected failovers ${CMAKE_COMMAND} -E env KNARR_FAULTS=200 KNARR_REDIRECTS=1
       /usr/bin/python3 ${stories}/cluster/cluster_faults_story.py ${programs})
 story(http quick)
 story(http_answers quick)

@@ -16,6 +16,9 @@
  *
  * A member is a name and a token. The token is a random number in the node's catalog. So a new disk
  * or a lost catalog does not inherit the membership.
+ *
+ * Among the members, the node with the most changes leads. The other nodes then only go forward, and
+ * fetch no file that an unacknowledged change has replaced.
  */
 #include "base/outcome.h"
 #include "conf/cluster.h"
@@ -29,6 +32,8 @@ struct record {
     uint64_t members[NODES_MAX]; /* the tokens; 0: no member */
     unsigned successor;          /* should lead next; or NO_NODE */
     bool is_forced;              /* the operator has chosen the only member */
+    bool is_first;               /* that member acknowledges alone, until the members change */
+    uint64_t promotion;          /* as in MEMBERS */
 };
 
 struct node_facts {
@@ -40,6 +45,8 @@ struct node_facts {
     bool has_files;
     uint64_t left; /* changes that the node lacks, as the leader has last counted them */
     char fault[REPORT_TEXT_BYTES]; /* why another node should lead; or "" */
+    bool served_alone, is_ahead;   /* as in NODE */
+    uint64_t rank;                 /* the higher rank leads; 0 while the node sees a leader */
 };
 
 /* The keys of a cluster at one moment. Nodes are in the order of the configuration. */
@@ -78,6 +85,8 @@ bool cluster_is_complete(const struct cluster *, unsigned node); /* runs, and ma
 bool cluster_is_foreign(const struct cluster *, unsigned node);  /* has other files */
 bool cluster_is_set_back(const struct cluster *);                /* etcd knows less than a node */
 unsigned cluster_successor(const struct cluster *);              /* NO_NODE: the leader stays */
+/* Make the node the only member. A node whose files no other node has will acknowledge alone. */
+void cluster_keep_only(struct cluster *, unsigned node);
 /* Explain why the node answers no client, with the remedy. NO_NODE: the whole cluster. */
 void cluster_explain(const struct cluster *, const struct conf_cluster *, unsigned node,
     struct report *);

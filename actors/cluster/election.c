@@ -61,6 +61,7 @@ struct election {
 
     /* From the journal. */
     struct node_facts facts;
+    uint64_t rank;              /* for the facts, while no node leads */
     uint64_t wanted[NODES_MAX]; /* the members; zeros: no request */
     uint64_t silent_ms;         /* from this time on */
     uint64_t thread_clock, thread_ns;
@@ -144,7 +145,8 @@ on_node(void *arg, struct envelope *envelope)
     if (!self->facts.is_running || memcmp(self->wanted, m->members.at, sizeof self->wanted) != 0)
         self->round_ms = 0;
     self->facts = (struct node_facts){ true, m->cluster, m->version, m->was_member, m->token,
-        m->has_files, m->left, "" };
+        m->has_files, m->left, .served_alone = m->served_alone, .is_ahead = m->is_ahead };
+    self->rank = m->served_alone ? UINT64_MAX : 1 + m->head;
     snprintf(self->facts.fault, sizeof self->facts.fault, "%.*s", VIEW(m->fault));
     memcpy(self->wanted, m->members.at, sizeof self->wanted);
     self->thread_clock = m->thread_clock;
@@ -174,7 +176,8 @@ are_equal(const struct node_facts *one, const struct node_facts *other)
     return one->cluster == other->cluster && one->version == other->version &&
         one->token == other->token && one->was_member == other->was_member &&
         one->has_files == other->has_files && one->left == other->left &&
-        strcmp(one->fault, other->fault) == 0;
+        one->served_alone == other->served_alone && one->is_ahead == other->is_ahead &&
+        one->rank == other->rank && strcmp(one->fault, other->fault) == 0;
 }
 
 static void
@@ -183,6 +186,7 @@ publish(struct election *self, struct cluster *cluster)
     struct node_facts *known = &cluster->nodes[self->own.node];
     struct report ignored;
 
+    self->facts.rank = cluster->leader_lease == 0 ? self->rank : 0;
     if (self->facts.is_running && self->own.lease != 0 &&
         !(self->is_published && are_equal(known, &self->facts))) {
         self->is_stale = true;
@@ -213,8 +217,8 @@ campaign(struct election *self, struct cluster *cluster)
     struct record *record = &cluster->record;
     struct report ignored;
 
-    if (record->id == 0)
-        record->id = record->members[self->own.node] = self->facts.token;
+    if (record->id == 0 || self->facts.served_alone)
+        cluster_keep_only(cluster, self->own.node);
     record->term++;
     record->since_s = clock_wall_ns() / 1000000000;
     record->successor = NO_NODE;
@@ -233,7 +237,7 @@ lead(struct election *self, struct cluster *cluster)
         return;
     memcpy(record->members, self->wanted, sizeof self->wanted);
     record->version++;
-    record->is_forced = false;
+    record->is_forced = record->is_first = false;
     write_record(self, cluster, 0);
 }
 
@@ -297,7 +301,8 @@ inform(struct election *self, const struct cluster *cluster, enum move move)
         post(self, "journal",
             (struct message){ .tag = MEMBERS,
                 .members = { record->id, record->version,
-                    { (const char *) record->members, sizeof record->members } } });
+                    { (const char *) record->members, sizeof record->members }, record->promotion,
+                    record->is_first } });
     if (!self->own.leads)
         post(self, "leader",
             (struct message){ .tag = LEADER,

@@ -38,7 +38,9 @@ read_record(const struct conf_cluster *conf, const json_t *value, struct record 
         .term = etcd_number(value, "term"),
         .since_s = etcd_number(value, "since"),
         .successor = conf_find_node(conf, text_in(value, "successor")),
-        .is_forced = json_is_true(json_object_get(value, "forced")) };
+        .is_forced = json_is_true(json_object_get(value, "forced")),
+        .is_first = json_is_true(json_object_get(value, "first")),
+        .promotion = etcd_number(value, "promotion") };
     for (unsigned node = 0; node < conf->node_count; node++)
         record->members[node] =
             etcd_number(json_object_get(value, "members"), conf->nodes[node].name);
@@ -52,7 +54,10 @@ read_facts(const json_t *value, struct node_facts *facts)
         .token = etcd_number(value, "token"),
         .left = etcd_number(value, "left"),
         .was_member = json_is_true(json_object_get(value, "was_member")),
-        .has_files = json_is_true(json_object_get(value, "has_files")) };
+        .has_files = json_is_true(json_object_get(value, "has_files")),
+        .served_alone = json_is_true(json_object_get(value, "served_alone")),
+        .is_ahead = json_is_true(json_object_get(value, "ahead")),
+        .rank = etcd_number(value, "rank") };
     facts->is_running = facts->token != 0;
     snprintf(facts->fault, sizeof facts->fault, "%s", text_in(value, "fault"));
 }
@@ -158,11 +163,12 @@ pack_record(const struct conf_cluster *conf, const struct record *record)
         if (record->members[node] != 0)
             json_object_set_new(members, conf->nodes[node].name,
                 etcd_pack_number(record->members[node]));
-    return json_pack("{so so so so so ss sb}", "id", etcd_pack_number(record->id), "version",
+    return json_pack("{so so so so so ss sb sb so}", "id", etcd_pack_number(record->id), "version",
         etcd_pack_number(record->version), "term", etcd_pack_number(record->term), "since",
         etcd_pack_number(record->since_s), "members", members, "successor",
         record->successor == NO_NODE ? "" : conf->nodes[record->successor].name, "forced",
-        record->is_forced);
+        record->is_forced, "first", record->is_first, "promotion",
+        etcd_pack_number(record->promotion));
 }
 
 enum outcome
@@ -186,10 +192,11 @@ enum outcome
 cluster_publish(struct etcd *etcd, const struct conf_cluster *conf, const struct node_facts *facts,
     uint64_t lease, struct report *report)
 {
-    json_t *value = json_pack("{so so so so sb sb ss}", "left", etcd_pack_number(facts->left),
-        "cluster", etcd_pack_number(facts->cluster), "version", etcd_pack_number(facts->version),
-        "token", etcd_pack_number(facts->token), "was_member", facts->was_member, "has_files",
-        facts->has_files, "fault", facts->fault);
+    json_t *value = json_pack("{so so so so sb sb ss sb sb so}", "left",
+        etcd_pack_number(facts->left), "cluster", etcd_pack_number(facts->cluster), "version",
+        etcd_pack_number(facts->version), "token", etcd_pack_number(facts->token), "was_member",
+        facts->was_member, "has_files", facts->has_files, "fault", facts->fault, "served_alone",
+        facts->served_alone, "ahead", facts->is_ahead, "rank", etcd_pack_number(facts->rank));
 
     return transact(etcd, json_array(),
         json_pack("[o]",

@@ -4,6 +4,7 @@
 #include "actors/cluster/cluster.h"
 
 #include <stdio.h>
+#include <string.h>
 
 enum { CAMPAIGN_DELAY_MS = 1000 }; /* a better candidate may campaign first */
 
@@ -65,6 +66,31 @@ first_leader(const struct cluster *self)
     return filled == 1 || (filled == 0 && running == self->count) ? found : NO_NODE;
 }
 
+void
+cluster_keep_only(struct cluster *self, unsigned node)
+{
+    const struct node_facts *facts = &self->nodes[node];
+    struct record *record = &self->record;
+
+    if (record->id == 0)
+        record->id = facts->cluster != 0 ? facts->cluster : facts->token;
+    memset(record->members, 0, sizeof record->members);
+    record->members[node] = facts->token;
+    record->version++;
+    record->is_first = facts->served_alone || (facts->has_files && facts->cluster == 0);
+}
+
+/* Return true if another member has more changes, or has not yet said how many. */
+static bool
+has_better_candidate(const struct cluster *self, unsigned own)
+{
+    for (unsigned node = 0; node < self->count; node++)
+        if (node != own && is_healthy(self, node) &&
+            (self->nodes[node].rank == 0 || self->nodes[node].rank > self->nodes[own].rank))
+            return true;
+    return false;
+}
+
 static bool
 may_campaign(const struct cluster *self, const struct local_state *own)
 {
@@ -72,15 +98,18 @@ may_campaign(const struct cluster *self, const struct local_state *own)
 
     if (own->vacant_ms >= CAMPAIGN_DELAY_MS)
         return cluster_is_complete(self, own->node);
-    return is_healthy(self, own->node) && (successor == own->node || !is_healthy(self, successor));
+    if (is_healthy(self, successor))
+        return successor == own->node;
+    return is_healthy(self, own->node) && !has_better_candidate(self, own->node);
 }
 
 enum move
 cluster_move(const struct cluster *self, const struct local_state *own)
 {
     const bool has_key = self->leader == own->node && self->leader_lease == own->lease;
+    const bool is_deposed = has_key ? self->record.members[own->node] == 0 : own->leads;
 
-    if (cluster_is_set_back(self) || (own->leads && !has_key))
+    if (cluster_is_set_back(self) || is_deposed)
         return own->leads || has_key ? MOVE_STEP_DOWN : MOVE_WAIT;
     if (has_key)
         return own->leads && cluster_successor(self) != NO_NODE ? MOVE_HAND_OVER : MOVE_LEAD;
@@ -135,6 +164,9 @@ cluster_explain(const struct cluster *self, const struct conf_cluster *conf, uns
         NOT_LEADER(
             "'%s' has files that are not from this cluster. Give the node an empty workspace",
             conf->nodes[node].name);
+    else if (node != NO_NODE && self->nodes[node].is_ahead && self->leader != NO_NODE)
+        NOT_LEADER("'%s' is the leader, and '%s' is ahead. See knarr sync status",
+            conf->nodes[self->leader].name, conf->nodes[node].name);
     else if (self->leader != NO_NODE && self->leader != node)
         NOT_LEADER("'%s' is the leader", conf->nodes[self->leader].name);
     else if (self->leader == NO_NODE && self->leader_lease != 0)

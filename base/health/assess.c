@@ -84,6 +84,9 @@ assess_server(const struct health_facts *facts, struct health *health)
     if (facts->is_leader_alone)
         add(health, HEALTH_LEADER_ALONE, "", NULL,
             "writes are refused: only the leader is complete");
+    if (facts->is_first_leader)
+        add(health, HEALTH_NO_STANDBY_YET, "", NULL,
+            "writes are on one node only, until the first standby is complete");
     for (size_t i = 0; i < facts->silent_etcd_count; i++)
         add(health, HEALTH_ETCD_MEMBER_DOWN, facts->silent_etcd[i], NULL,
             "the member %s of etcd does not answer", facts->silent_etcd[i]);
@@ -196,6 +199,10 @@ assess_failures(const struct backup_facts *backup, struct health *health)
     if (backup->is_promoted)
         add(health, HEALTH_SERVER_REPLACED, backup->name, NULL,
             "writes are refused: %s was promoted to replace this server", backup->name);
+    else if (backup->is_ahead)
+        add(health, HEALTH_NODE_AHEAD, backup->name, NULL,
+            "the node '%s' is ahead: the leader lacks some of its acknowledged changes",
+            backup->name);
     else if (backup->purpose == PURPOSE_STANDBY && (backup->is_incomplete || is_down))
         add(health, HEALTH_NODE_INCOMPLETE, backup->name, NULL, "the node '%s' is incomplete%s",
             backup->name, is_down ? ", and does not answer" : "");

@@ -57,6 +57,7 @@ struct backup_facts {
     bool is_paused;       /* also in the states down and away */
     bool is_promoted;     /* the backup has become the primary of a new server */
     bool is_incomplete;   /* a backup that is not filled yet; a standby that cannot lead */
+    bool is_ahead;        /* a standby with acknowledged changes that the leader lacks */
     bool shares_disk;     /* with the primary */
 };
 
@@ -112,6 +113,7 @@ struct health_facts {
     const char *snapshot_failure; /* or "" */
 
     bool is_leader_alone;
+    bool is_first_leader;           /* and acknowledges alone */
     const char *const *silent_etcd; /* URLs */
     size_t silent_etcd_count;
 };

@@ -18,8 +18,27 @@ struct run {
     struct etcd *etcd;
     struct cluster cluster;
     unsigned node; /* that should lead */
-    bool accepts_loss;
+    bool is_named; /* by the operator */
+    bool overrules, accepts_loss;
 };
+
+/* Return a node that waits for the operator's choice; or NO_NODE. */
+static unsigned
+find_ahead(const struct cluster *self)
+{
+    for (unsigned node = 0; node < self->count; node++)
+        if (self->nodes[node].is_ahead && node != self->leader)
+            return node;
+    return NO_NODE;
+}
+
+/* Return true if the chosen node leads, and a promotion has no other node left to overrule. */
+static bool
+has_result(const struct run *self)
+{
+    return self->node != NO_NODE && self->cluster.leader == self->node &&
+        !(self->overrules && find_ahead(&self->cluster) != NO_NODE);
+}
 
 /* Read, let `change` edit the record, and write. Without `change`, only read. */
 static enum outcome
@@ -29,8 +48,7 @@ ask_etcd(struct run *self, enum outcome (*change)(struct run *, struct report *)
     for (const uint64_t end_ms = clock_ms() + ETCD_MS;; poll(NULL, 0, POLL_MS)) {
         enum outcome outcome = cluster_read(self->etcd, self->conf, &self->cluster, report);
 
-        if (outcome == DONE && change &&
-            (self->node == NO_NODE || self->cluster.leader != self->node))
+        if (outcome == DONE && change && !has_result(self))
             outcome = change(self, report) == DONE
                 ? cluster_write(self->etcd, self->conf, &self->cluster, 0, report)
                 : REFUSED;
@@ -53,8 +71,12 @@ describe_state(const struct cluster *self, unsigned node)
         return json_string(self->record.members[node] ? "missing; has every change" : "missing");
     if (cluster_is_foreign(self, node))
         return json_string("has files that are not from this cluster; needs an empty workspace");
+    if (self->nodes[node].is_ahead && self->leader != NO_NODE)
+        return json_string("ahead: has acknowledged changes that the leader lacks");
     if (cluster_is_complete(self, node))
         return json_string("complete");
+    if (self->nodes[node].served_alone)
+        return json_string("ahead: has answered changes as a single server");
     if (self->leader == NO_NODE)
         return json_string("incomplete; cannot lead");
     return self->nodes[node].left == 0
@@ -192,16 +214,39 @@ check_promotion(const struct run *self, struct report *report)
         name);
 }
 
+/* Let the nodes that are ahead set their changes aside. The leader stays. */
+static enum outcome
+overrule(struct run *self, struct report *report)
+{
+    struct record *record = &self->cluster.record;
+    const char *ahead = self->conf->nodes[find_ahead(&self->cluster)].name;
+
+    if (!self->accepts_loss)
+        return REFUSE("'%s' has acknowledged changes that the leader lacks, and would set these "
+                      "changes aside. Add --accept-loss, or promote '%s'",
+            ahead, ahead);
+    fprintf(stderr, "'%s' sets its own changes aside.\n", ahead);
+    record->promotion = ++record->version;
+    record->successor = self->node == self->cluster.leader ? NO_NODE : self->node;
+    return DONE;
+}
+
 static enum outcome
 promote(struct run *self, struct report *report)
 {
     struct cluster *cluster = &self->cluster;
-    const struct node_facts *facts;
+    const bool has_leader = cluster->leader_lease != 0;
+    const bool is_ahead = self->node != NO_NODE && cluster->nodes[self->node].is_ahead;
 
-    if (cluster->leader_lease != 0)
+    if (has_leader && find_ahead(cluster) == NO_NODE)
         return REFUSE("the cluster has a leader. For another leader: knarr cluster switch NODE");
-    for (unsigned node = 0; node < cluster->count && self->node == NO_NODE; node++)
-        if (cluster_is_set_back(cluster) && loses_nothing(cluster, node))
+    if (has_leader && !is_ahead)
+        return self->node != NO_NODE && cluster_is_complete(cluster, self->node)
+            ? overrule(self, report)
+            : REFUSE("name the leader or the node that is ahead: knarr cluster promote NODE");
+    for (unsigned node = 0; node < cluster->count && !self->is_named; node++)
+        if (cluster_is_set_back(cluster) && loses_nothing(cluster, node) &&
+            (self->node == NO_NODE || cluster->nodes[node].served_alone))
             self->node = node;
     if (self->node == NO_NODE)
         return REFUSE("no node is known to have every change. Start all nodes, or name a node: "
@@ -212,15 +257,12 @@ promote(struct run *self, struct report *report)
         fputs("Changes since this node was last complete may be lost. Other nodes and backups set "
               "such files aside.\n",
             stderr);
-    facts = &cluster->nodes[self->node];
-    cluster->record = (struct record){ .id = cluster->record.id ? cluster->record.id
-            : facts->cluster                                    ? facts->cluster
-                                                                : facts->token,
-        .version = newest_version(cluster) + 1,
-        .term = cluster->record.term,
-        .successor = self->node,
-        .is_forced = true };
-    cluster->record.members[self->node] = facts->token;
+    cluster->record.version = newest_version(cluster);
+    cluster_keep_only(cluster, self->node);
+    cluster->record.successor = self->node;
+    cluster->record.is_forced = true;
+    if (self->accepts_loss)
+        cluster->record.promotion = cluster->record.version;
     return DONE;
 }
 
@@ -238,7 +280,7 @@ await_leader(struct run *self, bool needs_standby, struct report *report)
          poll(NULL, 0, POLL_MS)) {
         if (ask_etcd(self, NULL, report) != DONE)
             return RETRY;
-        for (unsigned node = 0; node < now->count && now->leader == self->node; node++)
+        for (unsigned node = 0; node < now->count && has_result(self); node++)
             if (!needs_standby || now->record.term == before.term ||
                 (cluster_is_complete(now, node) &&
                     now->record.members[node] != before.members[node]))
@@ -256,6 +298,7 @@ cluster_command(const struct conf *conf, const char **words, bool accepts_loss, 
     const bool switches = words[0] && strcmp(words[0], "switch") == 0;
     const char *name = words[0] ? words[1] : NULL;
     struct run self = { &conf->cluster, .node = conf_find_node(&conf->cluster, name ? name : ""),
+        .is_named = name != NULL, .overrules = words[0] && !switches,
         .accepts_loss = accepts_loss };
     enum outcome outcome;
 
@@ -267,6 +310,7 @@ cluster_command(const struct conf *conf, const char **words, bool accepts_loss, 
         return REFUSE("'%.100s' is not among the nodes in %.200s", name, conf->file);
     self.etcd = etcd_new(self.conf);
     outcome = ask_etcd(&self, switches ? name_successor : words[0] ? promote : NULL, report);
+    self.overrules &= accepts_loss;
     if (outcome == DONE && words[0])
         outcome = await_leader(&self, switches, report);
     etcd_free(&self.etcd);

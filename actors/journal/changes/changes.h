@@ -59,6 +59,7 @@ uint64_t space_work(struct journal *);      /* returns the next due time */
 void group_commit(struct journal *);
 uint64_t group_due_ms(const struct journal *);
 enum outcome group_reserve_seq(struct journal *, struct report *);
+enum outcome group_log_acknowledged(struct journal *, struct message_acknowledged, struct report *);
 /* Return true if the log has only lacked space for its next segment. The journal can continue. */
 bool changes_can_wait_for_space(const struct journal *, const struct report *);
 

@@ -108,17 +108,35 @@ group_commit(struct journal *self)
     }
 }
 
+static enum outcome
+commit_now(struct journal *self, struct report *report)
+{
+    if (wal_commit(self->wal, report) == DONE)
+        return DONE;
+    if (!changes_can_wait_for_space(self, report))
+        journal_break(self, report);
+    return RETRY;
+}
+
 /* Use up one seq. An ABORT makes the seq durable, and has no other effect. */
 enum outcome
 group_reserve_seq(struct journal *self, struct report *report)
 {
     group_commit(self);
     op_append_abort(self, &(struct op){ .seq = self->next_seq++ });
-    if (wal_commit(self->wal, report) != DONE) {
-        if (!changes_can_wait_for_space(self, report))
-            journal_break(self, report);
+    if (commit_now(self, report) != DONE)
         return RETRY;
-    }
     self->durable_seq = self->next_seq - 1;
     return DONE;
+}
+
+enum outcome
+group_log_acknowledged(struct journal *self, struct message_acknowledged m, struct report *report)
+{
+    if (self->changes->group ||
+        self->changes->aborted) /* a failed commit would lose their records */
+        return RETRY;
+    op_append_record(self, RECORD_ACKNOWLEDGED,
+        &(struct message){ .tag = ACKNOWLEDGED, .acknowledged = m });
+    return commit_now(self, report);
 }

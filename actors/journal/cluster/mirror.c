@@ -15,7 +15,7 @@
  *     a tombstone, or no row                                    REMOVE_TREE
  *
  * A file that no later change explains is set aside first. Such a file is damaged, or is from a
- * change that its leader never acknowledged.
+ * change that its leader never acknowledged, or that the operator has given up.
  */
 #include "actors/journal/cluster/node_internal.h"
 
@@ -23,6 +23,7 @@
 #include "actors/encryption/form.h"
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/core/decide.h"
+#include "actors/journal/core/numbers.h"
 #include "actors/journal/core/upward.h"
 #include "actors/journal/rows/rows.h"
 #include "backends/encrypted/encrypted.h"
@@ -360,13 +361,22 @@ has_row(const struct own_file *own, const struct op *op)
     return has_stamp && has_state && own->is_intact;
 }
 
+/* Return true if the row is from a change that the operator has given up. */
+static bool
+is_given_up(struct catalog *catalog, const struct catalog_row *row)
+{
+    return row->seq <= catalog_number(catalog, NODE_GIVEN_UP_SEQ) &&
+        row->seq > catalog_number(catalog, NODE_COMMON_SEQ);
+}
+
 static bool
 must_set_aside(const struct mirror *self, const struct op *op, const struct own_file *own)
 {
     return decide_standby_sets_aside((struct standby_file_facts){
         .is_intact = own->is_intact,
         .has_same_content = own->has_content,
-        .is_older = own->row.seq < op->stamp.seq,
+        .is_older = own->row.seq < op->stamp.seq &&
+            (self->offer.awaited || !is_given_up(self->journal->catalog, &own->row)),
         .is_removed =
             op->kind == REMOVE_TREE || (op->kind == RELEASE && op_redirect(op).holders.length == 0),
         .lacks_new_content = self->failure.text[0] != '\0',

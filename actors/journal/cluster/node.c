@@ -2,6 +2,7 @@
 
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/core/terms.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/scans/scans.h"
@@ -13,24 +14,41 @@
 #include <string.h>
 
 enum { FAILED_MS = 5000, LEADER_FREE_BYTES = 1 << 20, SUCCESSOR_FREE_BYTES = 16 << 20 };
+enum { LOG_MS = 500 }; /* between two ACKNOWLEDGEDs; with two beats, still less than a second */
+
+#define NO_PROMOTION_SEEN INT64_MAX /* since the node has served alone */
+
+/* End the node's membership. */
+static void
+renew_token(struct catalog *catalog)
+{
+    catalog_note_number(catalog, NODE_TOKEN, leader_draw_token());
+    catalog_note_number(catalog, NODE_BASE, 0);
+    catalog_note_number(catalog, NODE_WAS_MEMBER, 0);
+}
+
+/* Return true if a node starts as a single server for the first time. */
+static bool
+leaves_cluster(struct journal *self)
+{
+    return self->conf->cluster.role == AS_SINGLE &&
+        catalog_number(self->catalog, NODE_TOKEN) != 0 &&
+        catalog_number(self->catalog, NODE_ALONE) == 0;
+}
 
 /*
- * Take the node's role. A node that has served alone, or was restored, has another past than its
- * cluster. A node that serves without an election may lack changes that the backups have, as after
- * a restore.
+ * Take the node's role. A restored node has another past than its cluster. A node that serves without
+ * an election may lack changes that the backups have, as after a restore.
  */
 enum outcome
 node_open(struct journal *self, bool is_forced, struct report *report)
 {
     const enum node_role role = self->conf->cluster.role;
     const bool has_token = catalog_number(self->catalog, NODE_TOKEN) != 0;
-    const bool leaves = role == AS_SINGLE && has_token;
 
-    if (leaves || (role != AS_SINGLE && (!has_token || journal_passed_seq(self->catalog) > 0))) {
-        catalog_note_number(self->catalog, NODE_TOKEN, leaves ? 0 : leader_draw_token());
-        catalog_note_number(self->catalog, NODE_BASE, 0);
-        catalog_note_number(self->catalog, NODE_WAS_MEMBER, 0);
-    }
+    if (has_token ? journal_passed_seq(self->catalog) > 0 : role != AS_SINGLE)
+        renew_token(self->catalog);
+    self->newest_seq = catalog_number(self->catalog, NEWEST_SEQ);
     self->node = memory_new(sizeof *self->node);
     self->leader = role == AS_LEADER ? leader_new() : NULL;
     self->standby = role == AS_STANDBY ? standby_new(self) : NULL;
@@ -40,10 +58,60 @@ node_open(struct journal *self, bool is_forced, struct report *report)
         feeds_number_from(self, first);
         scans_number_from(self, first);
     }
-    if (!leaves && !is_forced)
+    if (!leaves_cluster(self) && !is_forced)
         return DONE;
     journal_note_restore(self->catalog);
     return journal_expect_scan(self->catalog, SCAN_REPLACES, report);
+}
+
+bool
+node_join_term(struct journal *self)
+{
+    const struct message_acknowledged none = { 0, 0 };
+    struct report ignored;
+
+    catalog_note_number(self->catalog, NODE_ALONE, 0);
+    self->node->acknowledged_seq = 0;
+    self->node->is_ahead = false;
+    if (!terms_lack(self, terms_acknowledged(self->catalog)))
+        return false;
+    terms_note_acknowledged(self->catalog, none);
+    group_log_acknowledged(self, none, &ignored);
+    return true;
+}
+
+/*
+ * Return to the cluster. A node with changes keeps its token. If that token is still a member, the
+ * cluster has acknowledged nothing meanwhile, and the node may lead.
+ */
+static void
+return_to_cluster(struct journal *self)
+{
+    if (terms_has_changes(self)) {
+        terms_note_acknowledged(self->catalog,
+            (struct message_acknowledged){ catalog_number(self->catalog, TERM), self->newest_seq });
+        return;
+    }
+    renew_token(self->catalog);
+    catalog_note_number(self->catalog, NODE_ALONE, 0);
+}
+
+void
+node_recovered(struct journal *self)
+{
+    const bool was_alone = catalog_number(self->catalog, NODE_ALONE) != 0;
+
+    if (self->leader || leaves_cluster(self))
+        terms_begin(self, leader_draw_token());
+    if (self->leader) {
+        node_join_term(self);
+    } else if (self->standby && was_alone) {
+        return_to_cluster(self);
+    } else if (!self->standby && catalog_number(self->catalog, NODE_TOKEN) != 0) {
+        catalog_note_number(self->catalog, NODE_ALONE, 1);
+        catalog_note_number(self->catalog, NODE_BASE, 0);
+        catalog_note_number(self->catalog, PROMOTION, NO_PROMOTION_SEEN);
+    }
 }
 
 void
@@ -83,11 +151,26 @@ send_facts(struct journal *self)
                 .was_member = catalog_number(self->catalog, NODE_WAS_MEMBER),
                 .token = catalog_number(self->catalog, NODE_TOKEN),
                 .has_files = catalog_head(self->catalog) > 0,
+                .served_alone = catalog_number(self->catalog, NODE_ALONE) != 0,
+                .is_ahead = self->node->is_ahead,
+                .head = catalog_head(self->catalog),
                 .left = self->node->left,
                 .fault = view_of(fault_of(self)),
                 .thread_clock = clock_of_thread(),
                 .members = { (const char *) members, sizeof no_members } } },
         NULL);
+}
+
+/* Record a promotion. No earlier promotion has given up the changes of a node that has served alone. */
+static void
+take_promotion(struct journal *self, uint64_t promotion)
+{
+    const uint64_t known = catalog_number(self->catalog, PROMOTION);
+
+    if (known != promotion && (self->leader || known == NO_PROMOTION_SEEN)) {
+        catalog_note_number(self->catalog, PROMOTION, promotion);
+        journal_commit_soon(self);
+    }
 }
 
 /*
@@ -104,7 +187,8 @@ on_members(void *arg, struct envelope *envelope)
 
     memcpy(tokens, m->tokens.at, sizeof tokens);
     if (self->leader)
-        leader_take_members(self, tokens);
+        leader_take_members(self, tokens, m->is_first);
+    take_promotion(self, m->promotion);
     if (is_known ? m->version <= catalog_number(self->catalog, NODE_VERSION) : !self->leader)
         return;
     catalog_note_number(self->catalog, CLUSTER_ID, m->cluster);
@@ -132,7 +216,7 @@ steer_changes(struct journal *self)
     }
 }
 
-/* Answer the FOLLOW of each standby that may begin to catch up. */
+/* Answer the FOLLOW of each standby that may begin to catch up, or is ahead. */
 static void
 admit_standbys(struct journal *self)
 {
@@ -141,7 +225,8 @@ admit_standbys(struct journal *self)
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
         if (leader_admit(self, b, &message.feed)) {
             feed_post(self, b, message, NULL);
-            shared_send(self, b);
+            if (!message.feed.is_ahead)
+                shared_send(self, b);
         }
 }
 
@@ -161,11 +246,23 @@ leader_work(struct journal *self, bool is_beat)
         leader_announce_stable(self);
     steer_changes(self);
     leader_send_stable(self);
+    self->node->acknowledged_seq = leader_acknowledged_seq(self);
+}
+
+struct message_acknowledged
+node_acknowledged(struct journal *self)
+{
+    if (self->node->acknowledged_seq == 0)
+        return terms_acknowledged(self->catalog);
+    return (struct message_acknowledged){ catalog_number(self->catalog, TERM),
+        self->node->acknowledged_seq };
 }
 
 void
 node_save(struct journal *self)
 {
+    catalog_note_number(self->catalog, NEWEST_SEQ, self->newest_seq);
+    terms_note_acknowledged(self->catalog, node_acknowledged(self));
     if (!self->leader)
         return;
     leader_save_stable(self);
@@ -175,6 +272,24 @@ node_save(struct journal *self)
 }
 
 /* ---- each turn ------------------------------------------------------------------------------- */
+
+/* Make the newest acknowledged change known to the next start. */
+static void
+log_acknowledged(struct journal *self)
+{
+    const struct message_acknowledged known = terms_acknowledged(self->catalog);
+    const struct message_acknowledged newest = node_acknowledged(self);
+    struct report ignored;
+
+    if ((known.term == newest.term && known.seq == newest.seq) ||
+        clock_ms() < self->node->logged_ms + LOG_MS || self->is_finishing)
+        return;
+    if (group_log_acknowledged(self, newest, &ignored) != DONE)
+        return;
+    self->node->logged_ms = clock_ms();
+    terms_note_acknowledged(self->catalog, newest);
+    journal_touch(self);
+}
 
 /* Unfinished and staged content stays for a day, because a client may repeat its upload. */
 static void
@@ -195,6 +310,7 @@ node_work(struct journal *self)
     if (clock_ms() >= node->beat_ms) {
         node->beat_ms = clock_ms() + BEAT_MS;
         send_facts(self);
+        log_acknowledged(self);
         sweep_partials(self);
     }
     return node->beat_ms;

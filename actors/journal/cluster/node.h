@@ -19,12 +19,14 @@
  *
  * The **base** of a node is the last stable position that the node has reached itself. A session
  * begins there: the standby gets the leader's later rows, and asks about its own later rows.
+ * The standby sets those rows aside, unless the node is ahead (core/terms.h).
  */
 
 #include "actors/journal/core/context.h"
 
 /* node.c */
 enum outcome node_open(struct journal *, bool is_forced, struct report *); /* before the recovery */
+void node_recovered(struct journal *); /* before the first checkpoint */
 void node_close(struct journal *);
 uint64_t node_work(struct journal *); /* returns the next due time */
 void node_save(struct journal *);     /* before a checkpoint commits */

@@ -15,6 +15,9 @@ struct node {
     uint64_t beat_ms; /* of the next NODE */
     uint64_t left;    /* of the last SHARED */
     struct partials partials;
+    bool is_ahead;             /* as in the last FEED */
+    uint64_t acknowledged_seq; /* the newest acknowledged change of the present term; or 0 */
+    uint64_t logged_ms;        /* of the last ACKNOWLEDGED */
 };
 
 /* One OFFER at a standby, until its RESULT. */
@@ -38,8 +41,14 @@ struct mirror {
     struct downloads *downloads; /* of the standby */
 };
 
+/* node.c */
+struct message_acknowledged node_acknowledged(struct journal *); /* also if not durable yet */
+/* Call when the terms have changed. True: the operator has given up acknowledged changes. */
+bool node_join_term(struct journal *);
+
 /* shared.c */
 void shared_send(struct journal *, unsigned backup);
+uint64_t shared_common_seq(struct journal *, struct view facts); /* the last change of both nodes */
 void shared_take(struct journal *, const struct message_shared *, struct view facts);
 
 /* standby.c */

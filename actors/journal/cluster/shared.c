@@ -8,6 +8,7 @@
 #include "actors/journal/cluster/node_internal.h"
 
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/core/terms.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/rows/rows.h"
@@ -15,10 +16,12 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* The numbers whose names begin so describe the backups and the rows, not one node. */
-static const char *const shared_names[] = { CLUSTER_ID, LINEAGE, "place/", "limit/", "accepted/",
-    "unplaced/", "restores", "lost", "forgotten", "arrange", "folder:", PLAIN_UNTIL, NULL };
+static const char *const shared_names[] = { CLUSTER_ID, LINEAGE, TERM, PROMOTION, "place/",
+    "limit/", "accepted/", "unplaced/", "restores", "lost", "forgotten", "arrange",
+    "folder:", PLAIN_UNTIL, NULL };
 
 struct sharing_numbers {
     struct catalog *catalog;
@@ -106,6 +109,21 @@ take_shared_backup(struct catalog *catalog, const struct message_shared_backup *
     snprintf(row.place_id, sizeof row.place_id, "%.*s", VIEW(m->place));
     catalog_backup_put(catalog, &row);
     catalog_failed_keep(catalog, row.id, 0); /* from a time as the leader */
+}
+
+uint64_t
+shared_common_seq(struct journal *self, struct view facts)
+{
+    struct message message;
+    uint64_t common = 0;
+
+    while (message_next(&facts, &message) && message.tag == SHARED_NUMBER) {
+        char *name = view_dup(message.shared_number.name);
+
+        common = MAX(common, MIN(terms_end_of(self, name), message.shared_number.value));
+        free(name);
+    }
+    return common;
 }
 
 void

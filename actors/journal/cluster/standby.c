@@ -3,7 +3,7 @@
  *
  *     CLOSED ──FOLLOW──▶ ASKING ──FEED, SHARED──▶ SAVING ──a checkpoint──▶ OPEN
  *
- * The checkpoint has the new token and the leader's marker, before any row changes. Rows with
+ * A node that is ahead stays in ASKING. The checkpoint has the new token and the leader's marker, before any row changes. Rows with
  * overlapping paths keep their order. Any failure of this node ends the session.
  *
  * While the standby catches up, a row may not fit yet, or its content may be gone already. The
@@ -16,6 +16,7 @@
 #include "actors/encryption/root_keys.h"
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/core/terms.h"
 #include "actors/journal/core/upward.h"
 #include "actors/journal/rows/findings.h"
 #include "base/clock.h"
@@ -133,6 +134,7 @@ advance_base(struct journal *journal)
         return;
     self->base = base;
     catalog_note_number(journal->catalog, NODE_BASE, base);
+    catalog_note_number(journal->catalog, NODE_GIVEN_UP_SEQ, 0);
     journal_touch(journal);
 }
 
@@ -307,8 +309,11 @@ take_offer(struct journal *journal, const struct message_offer *m, struct body *
 }
 
 static void
-take_offered(struct standby *self, const struct message_offered *m)
+take_offered(struct journal *journal, const struct message_offered *m)
 {
+    struct standby *self = journal->standby;
+
+    journal->node->acknowledged_seq = m->acknowledged;
     self->read.cursor = m->position;
     self->stable = m->stable;
     if (!m->is_last)
@@ -402,25 +407,57 @@ static void
 send_follow(struct journal *journal)
 {
     struct standby *self = journal->standby;
+    struct message_acknowledged known;
 
     if (self->session == 0 || clock_ms() < self->open_ms || !changes_are_idle(journal) ||
         journal->is_finishing)
         return;
     assert(self->phase == CLOSED && !self->mirrors);
     self->phase = ASKING;
+    known = node_acknowledged(journal);
     standby_post(journal,
         (struct message){ .tag = FOLLOW,
             .follow = { .session = ++self->session,
                 .series = catalog_number(journal->catalog, LINEAGE),
-                .cursor = catalog_number(journal->catalog, NODE_BASE) } },
+                .cursor = catalog_number(journal->catalog, NODE_BASE),
+                .term = known.term,
+                .seq = known.seq,
+                .promotion = catalog_number(journal->catalog, PROMOTION) } },
         NULL);
 }
 
 static void
-begin_saving(struct journal *journal)
+take_feed(struct journal *journal, const struct message_feed *m)
+{
+    if (m->is_ahead && !journal->node->is_ahead)
+        LOG(WARN, "node_ahead", "reason=%s",
+            log_quote("the leader lacks acknowledged changes of this node; see knarr cluster"));
+    journal->standby->feed = *m;
+    journal->node->is_ahead = m->is_ahead;
+}
+
+/* Take the leader's past. Remember which of this node's rows must be set aside. */
+static void
+take_terms(struct journal *journal, const struct message_shared *m, struct view facts)
+{
+    const uint64_t common_seq = shared_common_seq(journal, facts);
+
+    terms_note_acknowledged(journal->catalog, node_acknowledged(journal));
+    shared_take(journal, m, facts);
+    if (node_join_term(journal)) {
+        catalog_note_number(journal->catalog, NODE_COMMON_SEQ, common_seq);
+        catalog_note_number(journal->catalog, NODE_GIVEN_UP_SEQ, journal->newest_seq);
+    }
+    journal->newest_seq = journal->standby->feed.newest_seq;
+}
+
+static void
+begin_saving(struct journal *journal, const struct message_shared *m, struct view facts)
 {
     struct standby *self = journal->standby;
 
+    take_terms(journal, m, facts);
+    downloads_begin(self->downloads, m->key != 0);
     self->phase = SAVING;
     self->base = self->feed.cursor;
     catalog_note_number(journal->catalog, NODE_BASE, self->base);
@@ -508,18 +545,16 @@ on_leader_message(void *arg, struct envelope *envelope)
                 "node" });
     if (self->phase == CLOSED || m->feed.session != self->session)
         return;
-    if (m->tag == SHARED && self->phase == ASKING) {
-        downloads_begin(self->downloads, m->shared.key != 0);
-        begin_saving(journal);
-    }
     if (m->tag == FEED)
-        self->feed = m->feed;
+        take_feed(journal, &m->feed);
+    else if (m->tag == SHARED && self->phase == ASKING)
+        begin_saving(journal, &m->shared, body_view(body));
     else if (m->tag == SHARED)
         shared_take(journal, &m->shared, body_view(body));
     else if (m->tag == OFFER)
         take_offer(journal, &m->offer, body);
     else if (m->tag == OFFERED)
-        take_offered(self, &m->offered);
+        take_offered(journal, &m->offered);
     else if (m->tag == COPY_STAGE)
         downloads_take_request(self->downloads, &m->copy_stage);
     else if (m->tag == TASK)

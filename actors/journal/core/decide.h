@@ -181,7 +181,7 @@ enum remedy_action decide_remedy(struct remedy_facts f);
 struct standby_file_facts {
     bool is_intact;         /* the file fits the standby's row, and has no finding */
     bool has_same_content;  /* as the leader's row */
-    bool is_older;          /* the leader's row has a higher seq */
+    bool is_older;          /* the leader's row is from a later change */
     bool is_removed;        /* by the change */
     bool lacks_new_content; /* the leader could not send its file */
 };

@@ -26,9 +26,13 @@
 /* In a cluster; see cluster/node.h, and the message NODE. */
 #define CLUSTER_ID "cluster"
 #define NODE_BASE "node/base"
+#define NODE_ALONE "node/alone"               /* 1: the present term is that of a single server */
+#define NODE_COMMON_SEQ "node/common_seq"     /* the node's changes after this seq are given up, */
+#define NODE_GIVEN_UP_SEQ "node/given_up_seq" /* up to this seq; 0 once the node has caught up */
 #define NODE_TOKEN "node/token"
 #define NODE_VERSION "node/version"
 #define NODE_WAS_MEMBER "node/was_member"
+#define PROMOTION "promotion" /* as in FOLLOW */
 
 uint64_t journal_count_restores(struct catalog *);
 /* Return true if a watched folder has a large loss that nobody has accepted. */

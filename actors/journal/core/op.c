@@ -191,14 +191,19 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
 }
 
 void
-op_append_abort(struct journal *self, const struct op *op)
+op_append_record(struct journal *self, enum record_type type, const struct message *message)
 {
     char header[RECORD_HEADER_BYTES];
-    const size_t length = message_pack(&(struct message){ .tag = ABORT, .abort = { op->seq } },
-        header, sizeof header);
+    const size_t length = message_pack(message, header, sizeof header);
     struct report report;
 
-    if (wal_append(self->wal, RECORD_ABORT, self->next_seq - 1, (struct view){ header, length },
+    if (wal_append(self->wal, (uint8_t) type, self->next_seq - 1, (struct view){ header, length },
             view_of(""), &report) != DONE)
         journal_break(self, &report);
+}
+
+void
+op_append_abort(struct journal *self, const struct op *op)
+{
+    op_append_record(self, RECORD_ABORT, &(struct message){ .tag = ABORT, .abort = { op->seq } });
 }

@@ -6,6 +6,8 @@
  *
  *     PROMISE   the whole change; a start repeats the change
  *     ABORT     the primary has refused that change; a start skips the change
+ *
+ * A node of a cluster has a third kind of record, ACKNOWLEDGED (terms.h).
  */
 
 #include "actors/catalog/catalog.h"
@@ -16,7 +18,7 @@
 
 struct journal;
 
-enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2 };
+enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2, RECORD_ACKNOWLEDGED = 3 };
 
 /* The leader's numbers for the row of a change at a standby. */
 struct stamp {
@@ -68,6 +70,8 @@ uint64_t op_changed_ns(const struct op *); /* now; but a replayed change keeps i
 
 /* Append a record. The next wal_commit() makes the record durable. */
 enum outcome op_append_promise(struct journal *, const struct op *, struct report *);
-void op_append_abort(struct journal *, const struct op *); /* a failure breaks the journal */
+/* The same for other records. A failure breaks the journal. */
+void op_append_abort(struct journal *, const struct op *);
+void op_append_record(struct journal *, enum record_type, const struct message *);
 
 #endif

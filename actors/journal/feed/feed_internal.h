@@ -48,6 +48,7 @@ feed_offer_at(const struct feed *feed, uint64_t position)
 void leader_take_progress(struct journal *, unsigned backup, const struct message_progress *);
 enum outcome leader_confirm(struct journal *, uint64_t position, bool with_all_earlier,
     struct report *);
+void leader_note_acknowledged(struct journal *, uint64_t seq);
 bool leader_sees_catch_up(const struct journal *, unsigned backup); /* of a standby that answers */
 /* 0 without a cluster. */
 uint64_t leader_stable(const struct journal *);

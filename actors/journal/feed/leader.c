@@ -1,6 +1,7 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/core/terms.h"
 #include "actors/journal/feed/leader.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -24,6 +25,8 @@ enum {
 struct peer {
     enum { ABSENT, ASKING, CATCHING_UP, IN_STEP } state;
     uint64_t session, token, base;
+    bool has_other_changes, is_told; /* which this leader lacks; the standby has got that answer */
+    uint64_t promotion;              /* as in FOLLOW */
     uint64_t received_ms;
     uint64_t goal, goal_ms; /* a recent end of the catalog */
     uint64_t paused_ms;     /* the end of the last pause for this standby */
@@ -42,8 +45,10 @@ struct leader {
     /* The tokens in etcd, and the next tokens. While the two differ, etcd may have either. */
     uint64_t members[NODES_MAX], wanted[NODES_MAX];
     bool has_members, has_stable;
+    bool is_first; /* as in MEMBERS */
     bool is_writable, is_paused;
     uint64_t stable, announced_stable;
+    uint64_t acknowledged_seq, announced_seq;
     uint64_t writable_ms, received_ms, released_ms; /* the last times */
     struct queued *queued;
 };
@@ -133,6 +138,16 @@ leader_lacks(const struct journal *self, unsigned b)
         !(leader_awaits(self, b) && self->leader->members[node_of(self, b)] != 0);
 }
 
+/* Return true if the standby has acknowledged changes that the operator has not given up. */
+bool
+leader_is_behind(const struct journal *self, unsigned b)
+{
+    const struct peer *peer = self->conf->backups[b].is_standby ? peer_of(self, b) : NULL;
+
+    return peer && peer->state == ASKING && peer->has_other_changes &&
+        peer->promotion >= catalog_number(self->catalog, PROMOTION);
+}
+
 bool
 leader_sees_catch_up(const struct journal *self, unsigned b)
 {
@@ -150,7 +165,9 @@ leader_take_follow(struct journal *self, unsigned b, const struct message_follow
         m->cursor >= catalog_forgotten(self->catalog);
 
     *peer =
-        (struct peer){ ASKING, m->session, leader_draw_token(), .base = is_valid ? m->cursor : 0 };
+        (struct peer){ ASKING, m->session, leader_draw_token(), .base = is_valid ? m->cursor : 0,
+            .has_other_changes = terms_lack(self, (struct message_acknowledged){ m->term, m->seq }),
+            .promotion = m->promotion };
     *record = (struct place_record){ .series = record->series,
         .listed = record->series,
         .cursor = peer->base };
@@ -163,13 +180,19 @@ leader_admit(struct journal *self, unsigned b, struct message_feed *feed)
 {
     struct peer *peer = peer_of(self, b);
 
-    if (peer->state != ASKING || may_be_member(self, b))
+    if (leader_is_behind(self, b) && self->leader->has_members && !peer->is_told) {
+        peer->is_told = true;
+        *feed = (struct message_feed){ .session = peer->session, .is_ahead = true };
+        return true;
+    }
+    if (peer->state != ASKING || may_be_member(self, b) || leader_is_behind(self, b))
         return false;
     peer->state = CATCHING_UP;
     *feed = (struct message_feed){ .session = peer->session,
         .series = peer->token,
         .since = catalog_head(self->catalog),
-        .cursor = peer->base };
+        .cursor = peer->base,
+        .newest_seq = self->newest_seq };
     return true;
 }
 
@@ -241,7 +264,7 @@ leader_is_cut_off(const struct leader *self)
 /* ---- the members --------------------------------------------------------------------------- */
 
 void
-leader_take_members(struct journal *self, const uint64_t tokens[NODES_MAX])
+leader_take_members(struct journal *self, const uint64_t tokens[NODES_MAX], bool is_first)
 {
     struct leader *leader = self->leader;
 
@@ -253,6 +276,7 @@ leader_take_members(struct journal *self, const uint64_t tokens[NODES_MAX])
                 self->conf->cluster.nodes[node].name);
     memcpy(leader->members, tokens, sizeof leader->members);
     leader->has_members = true;
+    leader->is_first = is_first;
 }
 
 const uint64_t *
@@ -278,7 +302,7 @@ leader_choose_members(struct journal *self)
 
         if (has_standby) {
             *token = peer->state == IN_STEP ? peer->token : 0;
-        } else if (peer->state == ASKING && *token &&
+        } else if (peer->state == ASKING && *token && !leader_is_behind(self, b) &&
             clock_ms() >= leader->released_ms + RELEASE_MS) {
             *token = 0;
             leader->released_ms = clock_ms();
@@ -290,11 +314,17 @@ leader_choose_members(struct journal *self)
 
 /* ---- changes ------------------------------------------------------------------------------- */
 
-/* Return true if some standby is a member, and every possible member is in step. */
+bool
+leader_is_first(const struct leader *self)
+{
+    return self->is_first;
+}
+
+/* Return true if some standby is a member or the leader is the first node, and every possible member is in step. */
 static bool
 is_writable(const struct journal *self)
 {
-    bool has_member = false;
+    bool has_member = self->leader->is_first;
 
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {
         if (may_be_member(self, b) && !leader_awaits(self, b))
@@ -345,6 +375,19 @@ leader_confirm(struct journal *self, uint64_t position, bool with_all_earlier,
             return RETRY;
     }
     return DONE;
+}
+
+void
+leader_note_acknowledged(struct journal *self, uint64_t seq)
+{
+    if (seq > self->leader->acknowledged_seq)
+        self->leader->acknowledged_seq = seq;
+}
+
+uint64_t
+leader_acknowledged_seq(const struct journal *self)
+{
+    return self->leader ? self->leader->acknowledged_seq : 0;
 }
 
 void
@@ -411,10 +454,13 @@ void
 leader_announce_stable(struct journal *self)
 {
     struct leader *leader = self->leader;
+    const bool has_news = leader->announced_stable != leader->stable ||
+        leader->announced_seq != leader->acknowledged_seq;
 
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
-        self->feeds->at[b].session.has_batch |= leader->announced_stable != leader->stable;
+        self->feeds->at[b].session.has_batch |= has_news;
     leader->announced_stable = leader->stable;
+    leader->announced_seq = leader->acknowledged_seq;
 }
 
 void

@@ -18,16 +18,21 @@
  * An absent member stops all changes. That member leaves as soon as another standby is in step, and
  * not earlier: if the leader is the node in trouble, the member must be able to take over.
  *
+ * A standby that is ahead (core/terms.h) stays in ASKING, and leaves the members only like an absent
+ * member. The first node of a cluster has no other member yet, and so waits for no standby.
+ *
  * cluster/node.h explains the stable position.
  */
 
 #include "actors/journal/core/context.h"
 
 /* For any journal. */
-uint64_t leader_draw_token(void);                            /* random, and not 0 */
-bool leader_defers(const struct journal *);                  /* new changes must wait */
-bool leader_awaits(const struct journal *, unsigned backup); /* a standby in step */
-bool leader_lacks(const struct journal *, unsigned backup);  /* a standby that is no member */
+uint64_t leader_draw_token(void);                               /* random, and not 0 */
+bool leader_defers(const struct journal *);                     /* new changes must wait */
+bool leader_awaits(const struct journal *, unsigned backup);    /* a standby in step */
+bool leader_lacks(const struct journal *, unsigned backup);     /* a standby that is no member */
+bool leader_is_behind(const struct journal *, unsigned backup); /* a standby that is ahead */
+uint64_t leader_acknowledged_seq(const struct journal *);       /* the newest of this term; or 0 */
 
 /* Only for a leader. */
 struct leader *leader_new(void);
@@ -35,10 +40,11 @@ void leader_free(struct leader **);
 unsigned leader_first_standby(const struct journal *);
 void leader_take_follow(struct journal *, unsigned backup, const struct message_follow *);
 bool leader_has_admitted(const struct journal *, unsigned backup); /* the standby gets rows */
-void leader_take_members(struct journal *, const uint64_t tokens[NODES_MAX]); /* from etcd */
-const uint64_t *leader_wanted_members(const struct leader *);                 /* for etcd */
-bool leader_is_cut_off(const struct leader *); /* no standby in step answers */
-bool leader_is_alone(const struct leader *);   /* for so long that changes are refused */
+void leader_take_members(struct journal *, const uint64_t tokens[NODES_MAX], bool is_first);
+const uint64_t *leader_wanted_members(const struct leader *); /* for etcd */
+bool leader_is_cut_off(const struct leader *);                /* no standby in step answers */
+bool leader_is_first(const struct leader *);                  /* and acknowledges alone */
+bool leader_is_alone(const struct leader *); /* for so long that changes are refused */
 enum outcome leader_refuse_alone(struct report *);
 void leader_save_stable(struct journal *); /* before a checkpoint commits */
 
@@ -46,7 +52,7 @@ void leader_save_stable(struct journal *); /* before a checkpoint commits */
 uint64_t leader_find_silent(struct journal *); /* the set of standbys that do not answer */
 bool leader_choose_members(struct journal *);  /* true: etcd must get other members */
 void leader_advance_stable(struct journal *);
-/* Let an asking standby catch up, if it is no member. True: the caller sends this FEED. */
+/* Answer an asking standby that is no member, or is ahead. True: the caller sends this FEED. */
 bool leader_admit(struct journal *, unsigned backup, struct message_feed *);
 void leader_announce_stable(struct journal *); /* with the next OFFERED */
 void leader_review_writable(struct journal *); /* for leader_defers() */

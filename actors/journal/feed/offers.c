@@ -414,7 +414,9 @@ send_offered(struct journal *self, unsigned b, bool is_last)
                 .pins = is_last && pins_begin(self, b),
                 .stable = leader_stable(self),
                 .mac = is_last ? macs_of_state(self, wall_ns) : 0,
-                .folder_ns = feed->session.folder_ns } },
+                .folder_ns = feed->session.folder_ns,
+                .acknowledged =
+                    self->conf->backups[b].is_standby ? leader_acknowledged_seq(self) : 0 } },
         NULL);
 }
 

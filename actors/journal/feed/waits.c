@@ -35,6 +35,7 @@ struct wait {
     struct awaited_path *rows, *trees;
     size_t row_count, tree_count;
     bool is_wide, removes_directory;
+    bool is_release;                             /* no row has its seq */
     enum { OF_CHANGE, OF_NUMBER, OF_TREE } kind; /* a COMMIT, or an AWAIT with or without a seq */
     uint64_t after, position; /* the end of the catalog before the change, and after it */
 };
@@ -375,6 +376,8 @@ confirm(struct journal *self, struct wait *wait)
     if (outcome != DONE)
         return false;
     wait->unconfirmed = 0;
+    if (!wait->is_release)
+        leader_note_acknowledged(self, wait->seq);
     if (wait->required > 0)
         send_unlock(self, wait);
     return true;
@@ -471,6 +474,7 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
         wait->awaited &= conf_durable_receivers(self->conf);
     wait->required = required_of(op->acks, wait->awaited);
     wait->after = position;
+    wait->is_release = op->kind == RELEASE;
     wait->size = op->size;
     if (!op->is_directory && op->kind != MKDIR && op->kind != REMOVE_TREE && op->kind != RELEASE)
         wait->file = view_dup(view_of(op->to ? op->to : op->path));

@@ -67,6 +67,7 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     backup->is_paused = limits_is_paused(self, b);
     backup->is_promoted = feed_is_promoted(self, b);
     backup->is_incomplete = feed_is_filling(self, b) || leader_lacks(self, b);
+    backup->is_ahead = leader_is_behind(self, b);
     backup->shares_disk = feed_shares_disk(self, b);
 }
 
@@ -115,6 +116,7 @@ collect_cluster(const struct journal *self, struct collection *all)
     char *const *members = self->conf->cluster.etcd;
 
     all->facts.is_leader_alone = leader_is_alone(self->leader);
+    all->facts.is_first_leader = leader_is_first(self->leader);
     all->facts.silent_etcd = all->silent_etcd;
     for (unsigned i = 0; i < ETCD_WATCHED_MAX && members[i]; i++)
         if (self->health->silent_etcd >> i & 1)

@@ -31,6 +31,8 @@
 #include "actors/encryption/form.h"
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/checkpoint.h"
+#include "actors/journal/cluster/node.h"
+#include "actors/journal/core/terms.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/health/health.h"
 #include "actors/journal/primary/primary.h"
@@ -125,6 +127,7 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
         if (logged)
             logged->is_aborted = true;
         return DONE;
+    case RECORD_ACKNOWLEDGED: terms_note_acknowledged(self->catalog, message.acknowledged); break;
     }
     return DONE;
 }
@@ -354,6 +357,7 @@ end_replay(struct journal *self, struct step *step)
     outcome = rebuild_rows(self, &report);
     redirects_upgrade(self);
     macs_follow_settings(self);
+    node_recovered(self);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         outcome = feed_load(self, b, self->recovery->has_lost_catalog, &report);
     if (outcome == DONE && feeds_retire_others(self, &report) == DONE)

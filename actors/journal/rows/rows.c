@@ -23,6 +23,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 void
 rows_load(struct journal *self)
@@ -209,6 +210,8 @@ rows_note(struct journal *self, const struct op *op)
     struct catalog_row row;
 
     findings_follow(self, op);
+    if (op->kind != RELEASE || op->stamp.position > 0)
+        self->newest_seq = MAX(self->newest_seq, op->stamp.position > 0 ? op->stamp.seq : op->seq);
     if (op->stamp.position > 0) {
         rows_note_stamped(self, op);
         return;

@@ -2,7 +2,6 @@
 """A cluster with a backup in a bucket. Each node reaches Ceph through a proxy of its own."""
 
 import collections
-import contextlib
 import json
 import os
 import signal
@@ -10,33 +9,12 @@ import threading
 import time
 
 import paths  # noqa: F401
-from cluster_support import NAMES, in_cluster
-from proxy import Proxy
-from s3_story import content, objects, store
-from services import Ceph
+from cluster_support import with_bucket
+from s3_story import content, objects
 from support import main, replace, same, until
 
 FILES, REMOVALS, REQUESTS_MAX = 20000, 50, 500
 READS = "GET", "HEAD"
-
-
-def with_bucket(story, **settings):
-    def run(rig):
-        def amend(_, name, conf):
-            conf["storage"]["agfs"]["backups"] = {"items": [store(proxies[name])]}
-            conf["storage"]["agfs"]["knarr"].update(settings)
-
-        with Ceph() as service, contextlib.ExitStack() as stack:
-            proxies = {}
-            for name in NAMES:
-                with rig.net.inside(name):
-                    proxies[name] = Proxy(service)
-                stack.enter_context(proxies[name])
-            rig.amendments = [amend]
-            rig.start()
-            story(rig, service, proxies)
-
-    return in_cluster(starts=False)(run)
 
 
 def await_bucket(rig, seconds=240):

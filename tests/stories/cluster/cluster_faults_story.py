@@ -2,8 +2,10 @@
 """Random faults under load lose no acknowledged change, and tear no move.
 
 KNARR_FAULTS is the number of faults, and KNARR_SEED chooses the faults. An even seed turns encryption on.
+With KNARR_REDIRECTS=1, the backup is a bucket of Ceph, large files are redirected, and the leader's requests come late.
 """
 
+import collections
 import contextlib
 import os
 import random
@@ -11,11 +13,12 @@ import signal
 import time
 
 import paths  # noqa: F401
-from cluster_support import NAMES, Load, in_cluster, with_encryption, with_worker
+from cluster_support import NAMES, Load, in_cluster, with_bucket, with_encryption, with_worker
 from support import has, main, same
 
 FAULTS = int(os.environ.get("KNARR_FAULTS", 4))
 SEED = int(os.environ.get("KNARR_SEED", 1))
+ENCRYPTION = [with_encryption] * (SEED % 2 == 0)
 
 
 @contextlib.contextmanager
@@ -80,7 +83,7 @@ def inject_faults(rig, load, chance, leader):
     return ["%s %s" % (fault.__name__, "leader" if name == leader else "standby") for fault, name in faults]
 
 
-@in_cluster(with_worker, *[with_encryption] * (SEED % 2 == 0), disks=True)
+@in_cluster(with_worker, *ENCRYPTION, disks=True)
 def faults(rig):
     chance = random.Random(SEED)
     count = changes = 0
@@ -107,5 +110,56 @@ def faults(rig):
     print("    %d faults, %d acknowledged changes" % (count, changes))
 
 
+def hold_requests(proxy, held):
+    """Keep the next PUTs and DELETEs in the network, and close their connections."""
+    def hold(ask):
+        held.append(ask)
+        raise ConnectionError
+
+    def choose_fault(method, _):
+        if method in ("PUT", "DELETE") and counts[method] < 4:
+            counts[method] += 1
+            return hold
+
+    counts = collections.Counter()
+    proxy.choose_fault = choose_fault
+    return counts
+
+
+def faults_with_redirects(rig, service, proxies):
+    """The late requests may harm the bucket's other copies, so these are repaired. Redirected files have no other copy."""
+    chance = random.Random(SEED)
+    count = changes = 0
+    late = collections.Counter()
+    leader = rig.await_complete()
+    rig.knarr("sync", "wait")
+    while count < FAULTS:
+        rig.net.link(*chance.sample(NAMES, 2), delay_ms=chance.choice([0, 0, 10]))
+        load, held = Load(rig, chance.random(), pause=0.03, more_sizes=[1100000, 2500000]), []
+        load.await_changes(60)
+        counts = hold_requests(proxies[leader], held)
+        time.sleep(chance.uniform(0, 0.5))
+        injected = inject_faults(rig, load, chance, leader)
+        proxies[leader].choose_fault = lambda *_: None
+        print("   ", ", then ".join(injected), end=": ", flush=True)
+        load.await_changes()
+        rig.await_complete()
+        load.stop()
+        rig.await_rest()
+        for ask in held:
+            ask()
+        rig.run("verify", "--content", "--repair")
+        leader = load.check()
+        print("a pause of %.1f s" % load.longest_pause(), flush=True)
+        rig.knarr("rm", "-r", "load", at=leader)
+        late += counts
+        count += len(injected)
+        changes += len(load.acknowledged)
+    print("    %d faults, %d acknowledged changes, late requests: %s" % (count, changes, dict(late)))
+
+
 if __name__ == "__main__":
-    main([("faults under load lose nothing", faults)])
+    if os.environ.get("KNARR_REDIRECTS"):
+        main([("faults and late requests lose no redirected file", with_bucket(faults_with_redirects, *ENCRYPTION, redirects=True, disks="512M"))])
+    else:
+        main([("faults under load lose nothing", faults)])

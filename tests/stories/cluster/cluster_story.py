@@ -23,20 +23,10 @@ from support import LINK_PROTOCOL, backup, content_of, has, main, replace, same,
 LARGE = 3 << 20
 
 
-def alone(rig, name):
-    """Start a single server on the node's workspace."""
-    conf = rig.conf_of(name)
-    del conf["storage"]["agfs"]["knarr"]["cluster"]
-    rig.site.conf = rig.path("single.conf")
-    rig.site.write_conf(json.dumps(conf))
-    rig.site.start()
-    return rig.site
-
-
 @in_cluster(starts=False)
 def from_a_single_server(rig):
     for name in "ab":
-        site = alone(rig, name)
+        site = rig.start_alone(name)
         site.write("of-" + name, name)
         same(site.stop(), 0)
     inode = os.stat(rig.file("b", "of-b")).st_ino
@@ -62,7 +52,7 @@ def from_a_single_server(rig):
     has(rig.knarr("sync", "pause", "a", code=1), "no backup 'a'")
     rig.write("last", b"!")
     rig.close()
-    same(alone(rig, "a").knarr("cat", "of-b", "last"), "b!")
+    same(rig.start_alone("a").knarr("cat", "of-b", "last"), "b!")
     rig.site.knarr("verify", "--content")
 
 

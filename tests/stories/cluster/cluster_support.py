@@ -20,7 +20,10 @@ import time
 
 import knarr
 from one_machine import NAMES, Cluster
+from proxy import Proxy
 from regions import Regions
+from s3_story import store
+from services import Ceph
 from support import LeftOut, backup, content_of, needs_private_mounts, replace, tree, until
 
 SHUTDOWN, WITHOUT_LOG_FLUSH = 0x8004587D, 2  # an ioctl of ext4
@@ -63,6 +66,16 @@ class Rig(Cluster):
         for name in self.running():
             if self.processes["knarrd", name].poll() is not None:
                 self.start_node(name)
+
+    def start_alone(self, name):
+        """Start a single server on the node's workspace. Return its site."""
+        conf = self.conf_of(name)
+        del conf["storage"]["agfs"]["knarr"]["cluster"]
+        self.site.conf = self.path("single.conf")
+        self.site.write_conf(json.dumps(conf))
+        with self.net.inside(name):
+            self.site.start()
+        return self.site
 
     def log(self, name):
         return content_of(self.path(name, "knarrd.log")).decode(errors="replace")
@@ -158,6 +171,24 @@ class Rig(Cluster):
         with self.client(name).open(path) as file:
             return file.read()
 
+    def large_files(self, name):
+        """Return the node's files that with_bucket() would redirect."""
+        found = subprocess.run(["find", self.path(name, "data/viking/default"), "-size", "+1024k", "-type", "f"], capture_output=True)
+        return found.stdout.decode().split()
+
+    def await_rest(self, leader="a"):
+        """Wait until the backups have all changes, and no node keeps redirected content."""
+        self.knarr("sync", "wait", "--timeout", "120", at=leader)
+        if "redirects" in self.conf_of(leader)["storage"]["agfs"]:
+            until(lambda: not any(self.large_files(name) for name in self.running()), "no node keeps redirected content")
+            self.knarr("sync", "wait", at=leader)
+
+    def partials(self, name):
+        """Return the sizes of the node's unfinished and staged files, by inode."""
+        with contextlib.suppress(FileNotFoundError):
+            return {entry.inode(): entry.stat().st_size for entry in os.scandir(self.path(name, "data/viking/.knarr-partial"))}
+        return {}
+
     def start_worker(self):
         """Start the worker for the configuration of with_worker()."""
         os.makedirs(self.path("out"), exist_ok=True)
@@ -209,20 +240,45 @@ def in_cluster(*amendments, disks=False, starts=True):
     return lambda story: lambda site: run(story, site)
 
 
+def with_bucket(story, *amendments, redirects=False, disks=None, **settings):
+    """Turns story(rig, service, proxies) into story(site). Each node reaches the backup "store" through a proxy of its own."""
+    def run(rig):
+        def amend(_, name, conf):
+            agfs = conf["storage"]["agfs"]
+            agfs["backups"] = {"items": agfs.get("backups", {}).get("items", []) + [store(proxies[name])]}
+            agfs["knarr"].update(settings)
+            if redirects:
+                agfs["redirects"] = [{"type": "FileOverSizePolicy", "max_size_mb": 1, "target": ["store"]}]
+
+        with Ceph() as service, contextlib.ExitStack() as stack:
+            proxies = {}
+            for name in NAMES:
+                with rig.net.inside(name):
+                    proxies[name] = Proxy(service)
+                stack.enter_context(proxies[name])
+                if disks:
+                    rig.mount(name, disks)
+            rig.amendments = [*amendments, amend]
+            rig.start()
+            story(rig, service, proxies)
+
+    return in_cluster(starts=False)(run)
+
+
 class Load:
     """Each client changes a tree of its own. After a change without an answer, two states of that tree are right.
     The client then leaves the tree, because the change may still happen."""
 
-    def __init__(self, rig, seed, clients=4, pause=0.01):
+    def __init__(self, rig, seed, clients=4, pause=0.01, more_sizes=()):
         self.rig, self.seed, self.pause = rig, seed, pause
+        self.sizes = [0, 10, 10, 10, 3000, 3000, 70000, 300000, *more_sizes]
         self.trees, self.acknowledged, self.errors = {}, [], []
         self.is_on = True
         self.threads = [threading.Thread(target=self.work, args=(number,), daemon=True) for number in range(clients)]
         for thread in self.threads:
             thread.start()
 
-    @staticmethod
-    def draw(chance, top, old):
+    def draw(self, chance, top, old):
         """A change, and the files after the change."""
         def fresh():
             return "%s/d%d/f%d" % (top, chance.randrange(4), chance.randrange(6))
@@ -232,7 +288,7 @@ class Load:
                 file.write(content)
 
         kind = chance.choice(["put"] * 6 + ["append", "append", "rm", "mv", "mv", "mv tree", "mv tree", "rm tree"]) if old else "put"
-        content = chance.randbytes(chance.choice([0, 10, 10, 10, 3000, 3000, 70000, 300000]))
+        content = chance.randbytes(chance.choice(self.sizes))
         path = fresh() if kind == "put" else chance.choice(sorted(old))
         if kind == "put":
             return lambda client: write(client, "wb"), {**old, path: content}
@@ -274,11 +330,14 @@ class Load:
     def longest_pause(self):
         return max(later - earlier for earlier, later in zip(self.acknowledged, self.acknowledged[1:]))
 
-    def check(self):
-        """End the clients. Assert that the leader serves every acknowledged change, and all nodes have the same files."""
+    def stop(self):
         self.is_on = False
         for thread in self.threads:
             thread.join()
+
+    def check(self):
+        """End the clients. Assert that the leader serves every acknowledged change, and all nodes have the same files."""
+        self.stop()
         assert not self.errors, "a change was lost: %r" % self.errors
         leader = self.rig.await_complete()
         shutil.rmtree(self.rig.path("served"), ignore_errors=True)
@@ -288,7 +347,7 @@ class Load:
             found = {path: data for path, data in served.items() if path.startswith(top + "/")}
             assert found in states, "a change was lost or torn: %s" % [
                 sorted({path for path, _ in found.items() ^ state.items()}) for state in states]
-        self.rig.knarr("sync", "wait", at=leader)
+        self.rig.await_rest(leader)
         for name in self.rig.running() + ["far"] * (with_worker in self.rig.amendments):
             different = {path for path, _ in self.rig.files(name).items() ^ self.rig.files(leader).items()}
             assert not different, "%s and the leader %s differ: %s" % (name, leader, sorted(different)[:9])

@@ -1,0 +1,200 @@
+#!/usr/bin/python3
+"""No acknowledged change is given up unasked: the way out of a cluster and back, and disks that are set back."""
+
+import glob
+import os
+import shutil
+import signal
+import subprocess
+import time
+
+import paths  # noqa: F401
+from cluster_support import NAMES, in_cluster, with_worker
+from health_support import problems
+from support import content_of, has, main, same, until
+
+
+def serve_alone(rig, name, **files):
+    site = rig.start_alone(name)
+    for path, text in files.items():
+        site.write(path, text)
+    site.stop(signal.SIGKILL)
+
+
+def set_aside(rig, name, path):
+    return [content_of(found) for found in glob.glob(rig.path(name, "data/viking/.knarr-aside/*/default/resources", path))]
+
+
+def await_ahead(rig, name):
+    until(lambda: "ahead: has acknowledged" in rig.run("cluster").stdout.decode(), "the table names the node")
+    has(rig.knarr("sync", "status", "--check", code=1), "the node '%s' is ahead" % name, "promote %s --accept-loss" % name)
+
+
+@in_cluster()
+def out_and_back(rig):
+    """The other nodes have acknowledged nothing meanwhile, so the node with the writes leads."""
+    rig.await_complete()
+    rig.write("doc", b"old")
+    for name in NAMES:
+        rig.stop(name)
+    serve_alone(rig, "c", doc="new", alone="1")
+    rig.start_node("c")
+    same(rig.write("first", b"2"), "c")
+    has(problems(rig), "no_standby_yet")
+    for name in "ab":
+        rig.start_node(name)
+    same(rig.await_complete(), "c")
+    same(problems(rig), ["no_backup"])
+    rig.stop("c")
+    rig.await_complete()
+    same(rig.knarr("cat", "doc", "alone", "first"), "new12")
+
+
+def diverge(rig):
+    """The node 'c' and the cluster each acknowledge changes. Return the leader."""
+    rig.start_worker()
+    rig.await_complete()
+    rig.write("doc", b"old")
+    rig.stop("c")
+    serve_alone(rig, "c", doc="of c", only_c="1")
+    rig.write("doc", b"of the cluster")
+    rig.knarr("sync", "wait")
+    before = rig.files("c")
+    for _ in range(2):
+        rig.start_node("c")
+        await_ahead(rig, "c")
+        leader = rig.write("meanwhile", b"2")
+        rig.stop("c")
+    same(rig.files("c"), before)
+    rig.start_node("c")
+    await_ahead(rig, "c")
+    return leader
+
+
+@in_cluster(with_worker)
+def cluster_stays(rig):
+    leader = diverge(rig)
+    has(rig.knarr("cluster", "promote", code=1), "name the leader or the node that is ahead")
+    has(rig.knarr("cluster", "promote", leader, code=1), "'c' has acknowledged changes", "--accept-loss")
+    has(rig.knarr("cluster", "promote", leader, "--accept-loss"), "'c' sets its own changes aside")
+    same(rig.await_complete(), leader)
+    same(rig.files("c"), rig.files(leader))
+    same(set_aside(rig, "c", "doc") + set_aside(rig, "c", "only_c"), [b"of c", b"1"])
+    rig.stop("c")
+    serve_alone(rig, "c", again="3")
+    rig.write("doc", b"later")
+    rig.start_node("c")
+    await_ahead(rig, "c")  # the first choice does not cover these changes
+
+
+@in_cluster(with_worker)
+def node_stays(rig):
+    leader = diverge(rig)
+    has(rig.knarr("cluster", "promote", "c", code=1), "may lack acknowledged changes")
+    rig.knarr("cluster", "promote", "c", "--accept-loss")
+    same(rig.await_complete(), "c")
+    same(rig.knarr("cat", "doc", "only_c"), "of c1")
+    same(set_aside(rig, leader, "doc") + set_aside(rig, leader, "meanwhile"), [b"of the cluster", b"2"])
+    rig.knarr("sync", "wait")
+    same(content_of(rig.path("far/default/resources/only_c")), b"1")
+    rig.stop("c")
+    rig.await_complete()
+    assert "node_ahead" not in problems(rig)
+
+
+@in_cluster()
+def only_reads(rig):
+    rig.await_complete()
+    rig.stop("c")
+    serve_alone(rig, "c")
+    rig.write("later", b"1")
+    rig.start_node("c")
+    rig.await_complete()
+
+
+def take_snapshots(rig, names):
+    """Return a function that sets the nodes back. The snapshots have the tokens of members."""
+    def set_back():
+        for name in names:
+            shutil.rmtree(rig.path(name, "data"))
+            os.rename(rig.path(name, "snapshot"), rig.path(name, "data"))
+
+    for name in names:
+        rig.signal(name, signal.SIGSTOP)
+    for name in names:
+        subprocess.run(["cp", "-a", rig.path(name, "data"), rig.path(name, "snapshot")], check=True)
+    for name in names:
+        rig.signal(name, signal.SIGCONT)
+    return set_back
+
+
+def write_and_kill_all(rig):
+    rig.write("late", b"acknowledged")
+    time.sleep(2)  # the promise is one second
+    for name in NAMES:
+        rig.signal(name, signal.SIGSTOP)
+    for name in NAMES:
+        rig.stop(name)
+
+
+@in_cluster()
+def one_snapshot(rig):
+    """The node that was set back leads first. The other nodes do not follow, and so get the lead."""
+    same(rig.await_complete(), "a")
+    set_back = take_snapshots(rig, "b")
+    write_and_kill_all(rig)
+    set_back()
+    rig.start_node("b")
+    until(lambda: rig.leader() == "b", "the node leads")
+    for name in "ac":
+        rig.start_node(name)
+    rig.await_complete()
+    same([content_of(rig.file(name, "late")) for name in NAMES], [b"acknowledged"] * 3)
+
+
+@in_cluster()
+def two_snapshots(rig):
+    """The two nodes go on, and pass the third node's numbers."""
+    same(rig.await_complete(), "a")
+    set_back = take_snapshots(rig, "ab")
+    write_and_kill_all(rig)
+    set_back()
+    for name in "ab":
+        rig.start_node(name)
+    for number in range(20):
+        rig.write("other%d" % number, b"")
+    rig.start_node("c")
+    await_ahead(rig, "c")
+    same(content_of(rig.file("c", "late")), b"acknowledged")
+
+
+@in_cluster(starts=False)
+def first_node(rig):
+    """The standbys are out of reach, so their first copy takes as long as the story wants."""
+    serve_alone(rig, "a", old="1")
+    rig.configure()
+    for name in NAMES:
+        rig.start_etcd(name)
+    for _ in range(2):
+        rig.start_node("a")
+        rig.write("large", bytes(1 << 20))
+        has(problems(rig), "no_standby_yet")
+        rig.stop("a")
+    for name in "ab":
+        rig.start_node(name)
+    rig.await_complete()
+    assert "no_standby_yet" not in problems(rig)
+    rig.stop("b")
+    has(rig.knarr("write", "refused", "--content", "x", code=1), "See knarr cluster")
+
+
+if __name__ == "__main__":
+    main([
+        ("a node serves alone, and returns with its writes", out_and_back),
+        ("a node that is ahead stays untouched until the operator keeps the cluster's files", cluster_stays),
+        ("or until the operator keeps the node's files", node_stays),
+        ("a node that has only answered reads is not ahead", only_reads),
+        ("a node that was set back to a snapshot undoes no write", one_snapshot),
+        ("two such nodes leave the third node ahead", two_snapshots),
+        ("the first node acknowledges alone, but only until its first standby is complete", first_node),
+    ])

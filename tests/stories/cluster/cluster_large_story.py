@@ -1,0 +1,175 @@
+#!/usr/bin/python3
+"""Large content reaches the standbys before its row. A slow link makes a few MiB large."""
+
+import contextlib
+import io
+import os
+import signal
+import threading
+import time
+
+import paths  # noqa: F401
+from cluster_faults_story import cut
+from cluster_support import in_cluster, with_encryption
+from support import has, main, same, until
+
+LARGE = 8 << 20
+SLOW_MBIT = 1  # a whole copy takes longer than any wait of a story
+
+
+class Upload(threading.Thread):
+    """Writes to one node only, and does not repeat."""
+
+    def __init__(self, rig, name, path, content, mode="wb"):
+        super().__init__(daemon=True)
+        self.client, self.path, self.content, self.mode = rig.client(name, 300), path, content, mode
+        self.is_acknowledged = False
+        self.start()
+
+    def run(self):
+        with contextlib.suppress(OSError):
+            with self.client.open(self.path, self.mode) as file:
+                file.write(self.content)
+            self.is_acknowledged = True
+
+
+def staged_bytes(rig, name):
+    return sum(rig.partials(name).values())
+
+
+def open_partial(rig, name):
+    """While the file is open, no new file gets its inode."""
+    directory = rig.path(name, "data/viking/.knarr-partial")
+    return open(os.path.join(directory, os.listdir(directory)[0]), "rb")
+
+
+def begin_upload(rig, content):
+    """Return the leader, a standby with the whole content, a standby with a part, and the upload."""
+    leader = rig.await_complete()
+    quick, slow = rig.others(leader)
+    for name in leader, quick:
+        rig.net.link(name, slow, rate_mbit=SLOW_MBIT)
+    upload = Upload(rig, leader, "d/large", content)
+    until(lambda: staged_bytes(rig, quick) >= len(content) and staged_bytes(rig, slow) > 0, "the content is on its way")
+    return leader, quick, slow, upload
+
+
+def end_delays(rig):
+    for link in "ab", "bc", "ca":
+        rig.net.link(*link, rate_mbit=0)
+
+
+@in_cluster()
+def unseen(rig):
+    rig.write("d/large", b"old")
+    leader, _, slow, upload = begin_upload(rig, bytes(LARGE))
+    same(rig.read(leader, "d/large"), b"old")
+    rig.write("d/large", b"small")
+    rig.client(leader).mv("d", "e")
+    assert upload.is_alive() and rig.is_complete(slow)
+    end_delays(rig)
+    upload.join()
+    same((upload.is_acknowledged, rig.read(leader, "e/large")), (True, b"small"))
+    same([(os.path.getsize(rig.file(name, "d/large")), rig.partials(name)) for name in "abc"], [(LARGE, {})] * 3)
+
+
+def failover(*amendments):
+    """The files keep their inodes, so no standby begins again. But each upload encrypts anew, so a part is then of no use."""
+    @in_cluster(*amendments)
+    def story(rig):
+        content = os.urandom(LARGE)
+        leader, quick, slow, upload = begin_upload(rig, content)
+        rig.stop(leader)
+        rig.write("small", b"1")
+        upload.join()
+        same((upload.is_acknowledged, os.path.exists(rig.file(rig.leader(), "d/large"))), (False, False))
+        rig.start_node(leader)
+        rig.await_complete()
+        rig.knarr("cluster", "switch", leader)
+        rig.await_complete()
+        with contextlib.ExitStack() as stack:
+            files = {name: stack.enter_context(open_partial(rig, name)) for name in ([quick] if amendments else [quick, slow])}
+            end_delays(rig)
+            rig.write("d/large", content)
+            assert all(os.path.samestat(os.fstat(file.fileno()), os.stat(rig.file(name, "d/large"))) for name, file in files.items())
+        rig.knarr("cluster", "switch", slow)
+        same(rig.read(slow, "d/large") == content, True)
+        rig.knarr("verify", "--content")
+    return story
+
+
+@in_cluster(with_encryption)
+def reconnections(rig):
+    leader = rig.await_complete()
+    for name in rig.others(leader):
+        rig.net.link(leader, name, rate_mbit=SLOW_MBIT)
+    upload = Upload(rig, leader, "large", bytes(LARGE))
+    for name in rig.others(leader):
+        until(lambda: staged_bytes(rig, name) > 0, "the content is on its way")
+        with open_partial(rig, name) as partial:
+            rig.stop(name)
+            until(lambda: "node_incomplete node=" + name in rig.log(leader), "the node leaves the members")
+            size = os.fstat(partial.fileno()).st_size
+            rig.start_node(name)
+            until(lambda: rig.is_complete(name), "the node is complete again")
+            until(lambda: os.fstat(partial.fileno()).st_size > size, "the transfer resumes")
+    assert upload.is_alive()
+    rig.stop(leader)
+    rig.write("small", b"1")
+
+
+def half_arrived(change):
+    """Only one standby gets the row. That standby leads, and the other standby needs no copy."""
+    @in_cluster()
+    def story(rig):
+        leader = rig.await_complete()
+        quick, slow = rig.others(leader)[::-1]
+        rig.write("file", bytes(LARGE))
+        with rig.client(leader).open("file", "ab") as file:
+            file.write(b"head")
+        rig.net.link(quick, slow, rate_mbit=SLOW_MBIT)
+        rig.net.link(leader, quick, rate_mbit=8)
+        upload = Upload(rig, leader, "file", *change)
+        until(lambda: staged_bytes(rig, slow) == len(change[0]), "a standby has the content")
+        time.sleep(0.3)  # for its answer
+        with cut(rig, [(leader, slow)]):
+            until(lambda: os.path.getsize(rig.file(quick, "file")) != LARGE + 4, "the other standby has the row")
+            rig.stop(leader)
+        upload.join()
+        rig.write("small", b"1")
+        same(rig.files(slow) == rig.files(quick), True)
+    return story
+
+
+@in_cluster(disks=True)
+def no_space(rig):
+    """A file that no standby can store fails, and costs no member."""
+    leader = rig.await_complete()
+    for name in rig.others(leader):
+        with open(rig.path(name, "data/fill"), "wb") as file:
+            space = os.fstatvfs(file.fileno())
+            os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - 4 * LARGE)
+    has(rig.knarr("put", "-", "large", stdin=os.urandom(4 * LARGE), code=1), "cannot store the file", "no space")
+    assert "node_incomplete" not in rig.log(leader) and not os.path.exists(rig.file(leader, "large"))
+    rig.client(leader).put(io.BytesIO(bytes(LARGE // 8)), "smaller")
+
+
+@in_cluster()
+def hung_standby(rig):
+    leader, quick, slow, upload = begin_upload(rig, bytes(LARGE))
+    rig.signal(slow, signal.SIGSTOP)
+    upload.join()
+    same((upload.is_acknowledged, os.path.getsize(rig.file(quick, "d/large"))), (True, LARGE))
+
+
+if __name__ == "__main__":
+    main([
+        ("no client sees a file on its way, and no other change waits", unseen),
+        ("a failover waits for no upload, and the next upload uses the staged content", failover()),
+        ("the same with encryption", failover(with_encryption)),
+        ("standbys that reconnect during an upload are complete at once, and resume", reconnections),
+        ("a failover fetches no file that only one standby has replaced", half_arrived((b"x" * (1 << 20), "wb"))),
+        ("nor a file to which only one standby has appended", half_arrived((b"x" * (1 << 20), "ab"))),
+        ("a standby without space refuses the file, and stays", no_space),
+        ("an upload outlasts a standby that hangs", hung_standby),
+    ])

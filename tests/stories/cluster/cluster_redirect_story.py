@@ -1,0 +1,166 @@
+#!/usr/bin/python3
+"""Names in the cluster, bytes in a bucket of Ceph.
+
+KNARR_DISKS is the content of the story about capacity, in disks of one node.
+"""
+
+import concurrent.futures
+import io
+import os
+import random
+import shutil
+import threading
+import time
+
+import paths  # noqa: F401
+from cluster_support import NAMES, with_bucket, with_encryption
+from health_support import problems
+from support import content_of, has, main, same, until
+
+MIB = 1 << 20
+DISK_MIB, FILE_BYTES = 96, 6 * MIB
+DISKS = int(os.environ.get("KNARR_DISKS", 10))
+
+
+def content(name, size=2 * MIB):
+    return random.Random(name).randbytes(size)
+
+
+def stored(service):
+    """Return the sizes of the redirected content in the bucket."""
+    return sorted(size for size in service.objects("openviking/.knarr-kept/").values() if size)
+
+
+def content_requests(proxies):
+    return [request for proxy in proxies.values() for request in proxy.count()
+            if "/.knarr-kept/" in request.split("?")[0] and request.startswith(("GET", "PUT"))]
+
+
+def replace_node(rig, name):
+    rig.stop(name)
+    shutil.rmtree(rig.path(name, "data"))
+    rig.start_node(name)
+    rig.await_complete()
+
+
+def changes(rig, service, proxies):
+    """Each kind of change meets a released file. Then each node leads, and serves alone."""
+    files = {name: content(name) for name in ("d/kept", "d/moved", "appended", "removed", "replaced", "mode")}
+    rig.await_complete()
+    for name, data in files.items():
+        rig.write(name, data)
+    rig.await_rest()
+    rig.stop("c")
+    for change in ("mv d/moved d/renamed", "mv d e", "write appended --append --content x", "rm removed",
+                   "write replaced --content small", "chmod 600 mode"):
+        rig.knarr(*change.split())
+    files = {"e/kept": files["d/kept"], "e/renamed": files["d/moved"], "appended": files["appended"] + b"x",
+             "replaced": b"small", "mode": files["mode"]}
+    rig.await_rest()
+    until(lambda: len(stored(service)) == 4, "the bucket has each content once")
+    content_requests(proxies)
+    rig.start_node("c")
+    rig.await_complete()
+    replace_node(rig, "b")
+    for name in "bc":
+        rig.stop(rig.leader())
+        rig.await_complete()
+        rig.knarr("sync", "wait")
+        rig.start_node(next(name for name in NAMES if name not in rig.running()))
+        rig.await_complete()
+    same(content_requests(proxies), [])
+    for leader in NAMES:
+        rig.knarr("cluster", "switch", leader)
+        rig.await_complete()
+        same([name for name, data in files.items() if rig.read(leader, name) != data], [], leader)
+        same((rig.large_files(leader), rig.run("cat", "removed").returncode), ([], 1))
+    rig.knarr("verify", "--content")
+    rig.knarr("drill", "--all")
+    same(problems(rig), [])
+    rig.close()
+    same(rig.start_alone("b").run("cat", "e/renamed").stdout == files["e/renamed"], True)
+
+
+def leaving_the_rule(rig, service, proxies):
+    """The bucket frees the content only after all nodes have the content again."""
+    rig.await_complete()
+    for name in "file", "d/below":
+        rig.write(name, content(name))
+    rig.await_rest()
+    rig.amendments.append(lambda rig, name, conf: conf["storage"]["agfs"].pop("redirects"))
+    rig.configure()
+    for name in NAMES:
+        rig.knarr("reload", at=name)
+    rig.knarr("cluster", "switch", "b")
+    rig.await_complete()
+    rig.knarr("mv", "file", "renamed")
+    same([content_of(rig.file(name, "renamed")) == content("file") for name in NAMES], [True] * 3)
+    same([len(rig.large_files(name)) for name in NAMES], [1] * 3, "a failover recalls no file")
+    rig.knarr("plan", "--apply")
+    until(lambda: not stored(service), "the bucket frees the redirected content")
+    same([content_of(rig.file(name, "d/below")) == content("d/below") for name in NAMES], [True] * 3)
+
+
+def no_early_release(rig, service, proxies):
+    """The bucket takes each object, but returns other bytes."""
+    for proxy in proxies.values():
+        proxy.choose_fault = lambda method, path: "corrupt" if method == "GET" and "/.knarr-kept/" in path else None
+    old = rig.await_complete()
+    rig.write("file", content("file"))
+    until(lambda: proxies[old].failed["corrupt"] >= 2, "the leader tries again")
+    same([len(rig.large_files(name)) for name in NAMES], [1] * 3)
+    rig.stop(old)
+    same(rig.read(rig.await_complete(), "file") == content("file"), True)
+    for proxy in proxies.values():
+        proxy.choose_fault = lambda *_: None
+    rig.start_node(old)
+    rig.await_complete()
+    rig.await_rest()
+
+
+def capacity(rig, service, proxies):
+    def put(name):
+        rig.client(leader, 120).put(io.BytesIO(content(name, FILE_BYTES)), name)
+        names.append(name)
+
+    def slow_down(method, path):
+        if method == "PUT" and "/.knarr-kept/" in path:
+            with one_at_a_time:
+                time.sleep(0.25)
+
+    leader, names, one_at_a_time = rig.await_complete(), [], threading.Lock()
+    count = DISKS * DISK_MIB * MIB // FILE_BYTES
+    proxies[leader].choose_fault = slow_down
+    with concurrent.futures.ThreadPoolExecutor(4) as clients:
+        list(clients.map(put, ["files/%d" % number for number in range(count)]))
+    rig.await_rest()
+    ratio = sum(service.objects("").values()) / (count * FILE_BYTES)
+    print("    %d MiB on disks of %d MiB; the bucket has %.4f times the bytes" % (count * FILE_BYTES // MIB, DISK_MIB, ratio))
+    assert 1 <= ratio <= 1.05
+
+    proxies[leader].choose_fault = lambda *_: "cut"
+    try:
+        for number in range(count):
+            put("away/%d" % number)
+        raise AssertionError("the disks take any amount")
+    except OSError as error:
+        has(str(error), "no space left", "wait for the backup store")
+    rig.client(leader).put(io.BytesIO(b"1"), "small")
+    same((rig.state()["term"], rig.log(leader).count("node_incomplete")), (1, 0))
+    rig.stop(leader)
+    leader = rig.await_complete()
+    put("back")
+    rig.await_rest()
+    same([name for name in names if rig.read(leader, name) != content(name, FILE_BYTES)], [])
+
+
+if __name__ == "__main__":
+    main([
+        ("redirected files follow each change, and neither a failover nor a new node fetches content",
+         with_bucket(changes, redirects=True)),
+        ("the same with encryption", with_bucket(changes, with_encryption, redirects=True)),
+        ("a file that leaves its rule returns to all nodes", with_bucket(leaving_the_rule, redirects=True)),
+        ("no node releases content that the bucket has not returned", with_bucket(no_early_release, redirects=True)),
+        ("three nodes store ten times a disk; a slow bucket fails no client, and an absent bucket loses no file",
+         with_bucket(capacity, redirects=True, disks="%dM" % DISK_MIB)),
+    ])
