@@ -34,14 +34,6 @@ print_option(const struct poptOption *row)
     printf("  --%-20s %s\n", option, row->descrip);
 }
 
-void
-help_print_all(const struct poptOption *row)
-{
-    puts("\nOptions:");
-    for (; row->longName; row++)
-        print_option(row);
-}
-
 static void
 print_options(const struct poptOption *row, const char **words)
 {
@@ -73,10 +65,39 @@ help_refuse(const struct poptOption *row, poptContext context, int problem)
     struct guess guess = guess_begin(given);
 
     snprintf(given, sizeof given, "%.*s", (int) strcspn(name, "="), name);
-    for (; row->longName && problem == POPT_ERROR_BADOPT; row++)
+    guess_try(&guess, "help");
+    for (; row->longName; row++)
         guess_try(&guess, row->longName);
     fprintf(stderr, "knarrd: %s: %s", word, poptStrerror(problem));
-    if (guess.best)
+    if (guess.best && problem == POPT_ERROR_BADOPT)
         fprintf(stderr, "; did you mean '--%s'?", guess.best);
     fputc('\n', stderr);
+}
+
+int
+help_run(const struct poptOption *table, int argc, const char **argv,
+    int (*run)(void *command, const char *surplus), void *command)
+{
+    int wants_help = 0, status = EXIT_DONE;
+    const struct poptOption all[] = {
+        { "help", '?', POPT_ARG_NONE, &wants_help, 0, "print this text", NULL },
+        { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) table, 0, NULL, NULL },
+        POPT_TABLEEND,
+    };
+    poptContext context = poptGetContext(NULL, argc, argv, all, 0);
+    const int problem = poptGetNextOpt(context);
+
+    if (problem < -1) {
+        help_refuse(table, context, problem);
+        status = EXIT_USAGE;
+    } else if (wants_help) {
+        puts("\nOptions:");
+        for (const struct poptOption *row = table; row->longName; row++)
+            print_option(row);
+        print_option(&all[0]);
+    } else {
+        status = run(command, poptGetArg(context));
+    }
+    poptFreeContext(context);
+    return status;
 }

@@ -10,13 +10,19 @@
 
 #include <popt.h>
 
+enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
+
 /* Print the options of the command in the context; without a command, the whole help. */
 void help_print(const struct poptOption *table, poptContext);
 
-/* Print all options, for a command with its own table. */
-void help_print_all(const struct poptOption *table);
-
 /* Print the error `problem` of popt, with the most similar option of the table. */
 void help_refuse(const struct poptOption *table, poptContext, int problem);
+
+/*
+ * Parse the options of a command with its own table, and call `run` with the first other word, or
+ * NULL. --help and a wrong option end the command instead. Returns the exit status.
+ */
+int help_run(const struct poptOption *table, int argc, const char **argv,
+    int (*run)(void *command, const char *surplus), void *command);
 
 #endif

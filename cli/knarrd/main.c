@@ -58,7 +58,6 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 enum { SHOW_USAGE = -1 }; /* of a command: print the usage, and end with EXIT_USAGE */
 
 struct options {

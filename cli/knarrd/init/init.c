@@ -19,7 +19,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 enum { ATTEMPTS_MAX = 10 }; /* for each question */
 
 struct setup {
@@ -259,8 +258,9 @@ usage_mistake(const struct setup *self)
 }
 
 static int
-run(struct setup *self, const char *surplus)
+run(void *command, const char *surplus)
 {
+    struct setup *self = command;
     enum outcome outcome;
 
     self->asks =
@@ -299,7 +299,6 @@ init(int argc, const char **argv)
 {
     struct setup self = { .draft = { .port = -1, .keep_days = KEEP_DAYS } };
     struct draft *draft = &self.draft;
-    int wants_help = 0, status = EXIT_DONE;
     const struct poptOption table[] = {
         { "dir", 0, POPT_ARG_STRING, &draft->directory, 0,
             "the new or empty directory for the files; default: " USER_WORKSPACE, "DIR" },
@@ -321,21 +320,10 @@ init(int argc, const char **argv)
             "go on if OpenViking's search index cannot come back", NULL },
         { "config", 'c', POPT_ARG_STRING, &self.config, 0,
             "the new file; default: $OPENVIKING_CONFIG_FILE, or " USER_CONF, "FILE" },
-        { "help", '?', POPT_ARG_NONE, &wants_help, 0, "print this text", NULL },
         POPT_TABLEEND,
     };
-    poptContext context = poptGetContext(NULL, argc, argv, table, 0);
-    const int problem = poptGetNextOpt(context);
+    const int status = help_run(table, argc, argv, run, &self);
 
-    if (problem < -1) {
-        help_refuse(table, context, problem);
-        status = EXIT_USAGE;
-    } else if (wants_help) {
-        help_print_all(table);
-    } else {
-        status = run(&self, poptGetArg(context));
-    }
-    poptFreeContext(context);
     draft_fini(draft);
     free(self.config);
     free(self.openviking);

@@ -12,7 +12,6 @@
 #include <errno.h>
 #include <unistd.h>
 
-enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 enum { WORDS_MAX = 16 };
 
 static bool
@@ -221,8 +220,9 @@ usage_mistake(struct recovery *self, const char *surplus)
 }
 
 static int
-run(struct recovery *self, const char *surplus)
+run(void *command, const char *surplus)
 {
+    struct recovery *self = command;
     const char *mistake = usage_mistake(self, surplus);
     enum outcome outcome;
     int status;
@@ -261,7 +261,6 @@ recovery_fini(struct recovery *self)
 }
 
 static struct recovery given = { .draft.port = -1 };
-static int wants_help;
 static const struct poptOption table[] = {
     { "from", 0, POPT_ARG_STRING, &given.from, 0,
         "a backup: DIR, s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX", "PLACE" },
@@ -291,26 +290,14 @@ static const struct poptOption table[] = {
     { "unverified", 0, POPT_ARG_NONE, &given.is_unverified, 0,
         "also take rows without a right MAC, and plain copies", NULL },
     { "json", 0, POPT_ARG_NONE, &given.wants_json, 0, "print the result in JSON", NULL },
-    { "help", '?', POPT_ARG_NONE, &wants_help, 0, "print this text", NULL },
     POPT_TABLEEND,
 };
 
 int
 recover(int argc, const char **argv)
 {
-    poptContext context = poptGetContext(NULL, argc, argv, table, 0);
-    const int problem = poptGetNextOpt(context);
-    int status = EXIT_DONE;
+    const int status = help_run(table, argc, argv, run, &given);
 
-    if (problem < -1) {
-        help_refuse(table, context, problem);
-        status = EXIT_USAGE;
-    } else if (wants_help) {
-        help_print_all(table);
-    } else {
-        status = run(&given, poptGetArg(context));
-    }
-    poptFreeContext(context);
     recovery_fini(&given);
     return status;
 }
