@@ -325,6 +325,7 @@ static enum turn_result
 read_copy(struct job *job, struct read_source *source, struct reading *reading, struct view wanted)
 {
     const uint64_t ticket = ++job->all->next_ticket;
+    const uint64_t due_ms = clock_ms() + job->order->conf->settings.read_patience_ms;
     const struct message_backup_response *m;
     struct envelope *answer;
     enum turn_result result;
@@ -339,7 +340,7 @@ read_copy(struct job *job, struct read_source *source, struct reading *reading, 
                 .length = reading->length,
                 .wanted = wanted } },
         NULL);
-    answer = job_await(job, 0, clock_ms() + job->order->conf->settings.read_patience_ms);
+    answer = job_await(job, 0, due_ms);
     if (!answer) {
         source->late_ticket = ticket;
         report_set(job->report, RETRY, CAUSE_TIMEOUT, "the backup does not answer");
