@@ -9,6 +9,7 @@
 #include "actors/backup/manifest.h"
 
 #include "actors/backup/backup.h"
+#include "actors/backup/intake/intake.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -245,7 +246,8 @@ drop_ready(struct manifest *self, size_t length)
 }
 
 enum outcome
-manifest_write(struct manifest *self, struct blocking place, uint64_t seq, struct report *report)
+manifest_write(struct manifest *self, struct blocking place, struct intake *log, uint64_t seq,
+    struct report *report)
 {
     const bool ends_sweep = is_sweep_complete(self);
     const size_t written = self->ready.length; /* jobs may add items during the PUT */
@@ -275,6 +277,9 @@ manifest_write(struct manifest *self, struct blocking place, uint64_t seq, struc
             .size = file.length,
             .mode = 0600 },
         file.at, report);
+    if (outcome != DONE && report->cause == CAUSE_NO_SPACE && log &&
+        !fiber_is_cancelled(place.fiber))
+        outcome = intake_save_segment(log, path, bytes_view(&file), report);
     if (outcome == DONE && ends_sweep) {
         self->bytes = self->swept_bytes = self->sweep.bytes;
         end_sweep(self, false);

@@ -31,6 +31,8 @@ cause_withholds(enum cause cause)
     return cause == CAUSE_PERMISSION_DENIED || cause == CAUSE_ARCHIVED;
 }
 
+struct intake;
+
 struct manifest {
     struct catalog *index; /* NULL: closed */
     /* Of the last segment. The owner sets the series, the cursor and the whole point. */
@@ -139,8 +141,9 @@ bool manifest_has_news(const struct manifest *); /* that a segment could take no
 bool manifest_begin_sweep(struct manifest *, bool is_idle);
 /* Call between a write and the seal: the next segment repeats some items of the index. */
 void manifest_sweep(struct manifest *, bool is_idle);
-/* Write the next segment. `seq` is as in a change. */
-enum outcome manifest_write(struct manifest *, struct blocking, uint64_t seq, struct report *);
+/* Write the next segment. `log` has rows of the segment, or is NULL. `seq` is as in a change. */
+enum outcome manifest_write(struct manifest *, struct blocking, struct intake *log, uint64_t seq,
+    struct report *);
 
 /* Read one segment, a different segment each time. Damage begins a sweep. */
 void manifest_check(struct manifest *, struct blocking);

@@ -17,7 +17,8 @@
  * also has the old rows and the old content.
  *
  * If the place has no space for a segment, the rows go on without the segment. Otherwise no removal
- * could free space. With keep_days, files wait for their segment.
+ * could free space. With keep_days, files wait for their segment. Logged files cannot wait, so the
+ * log has reserved the space for their segment.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -36,6 +37,7 @@ enum {
     RESULTS_BYTES = 64 << 10, /* in one PROGRESS */
     LOGGED_BYTES_MAX = 64 << 10, /* of a file; for a larger file, a flush is cheaper */
     GROUP_BYTES_MAX = 2 << 20,
+    LOGGED_ITEMS_BYTES_MAX = INTAKE_RESERVE_BYTES / 2, /* the rest is for new rows and a sweep */
     ITEM_BYTES = 512, /* in the log, without its path and its attributes */
 };
 
@@ -208,6 +210,12 @@ segment_due_ms(const struct backup *self)
         backup_has(self, HAS_NO_NETWORK) ? 0 : bucket_segment_due_ms(self));
 }
 
+static bool
+has_logged_changes(const struct backup *self)
+{
+    return self->intake && !intake_is_empty(self->intake);
+}
+
 static enum outcome
 write_segment(struct backup *self, struct fiber *fiber, struct report *report)
 {
@@ -224,7 +232,8 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
     jobs_announce(self);
     whole_find_lone_overwrite(self);
     record_point(self);
-    outcome = manifest_write(&self->manifest, backup_place(self, fiber), ++self->number, report);
+    outcome = manifest_write(&self->manifest, backup_place(self, fiber),
+        has_logged_changes(self) ? self->intake : NULL, ++self->number, report);
     rounds->written_ms = clock_ms();
     rounds->is_full = outcome != DONE && report->cause == CAUSE_NO_SPACE;
     if (rounds->is_full)
@@ -246,12 +255,6 @@ flush(struct backup *self, struct fiber *fiber, struct report *report)
     if (outcome == DONE && self->intake)
         outcome = intake_flushed(self->intake, report);
     return outcome == DONE && catalog_is_broken(self->manifest.index, report) ? RETRY : outcome;
-}
-
-static bool
-has_logged_changes(const struct backup *self)
-{
-    return self->intake && !intake_is_empty(self->intake);
 }
 
 /* Return true if a new job must wait for a segment. A task builds on the earlier results. */
@@ -434,8 +437,8 @@ log_versions(struct backup *self, struct report *report)
 static bool
 may_log(struct backup *self)
 {
-    const bool needs_round =
-        self->rounds.is_urgent || self->rounds.is_full || self->rounds.results.length > 0;
+    const bool needs_round = self->rounds.is_urgent || self->rounds.is_full ||
+        self->rounds.results.length > 0 || self->manifest.ready.length > LOGGED_ITEMS_BYTES_MAX;
     size_t bytes = 0;
 
     if (!self->intake || !self->jobs.unannounced || !intake_accepts_changes(self->intake) ||

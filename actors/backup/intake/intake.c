@@ -1,5 +1,6 @@
 #include "actors/backup/intake/intake_internal.h"
 
+#include "actors/backup/manifest.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -11,6 +12,8 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+
+#define RESERVE_NAME "reserve"
 
 enum {
     SEGMENT_BYTES = 4 << 20, /* logged between two flushes; up to four on disk */
@@ -121,11 +124,30 @@ refuse(void *context, const struct wal_record *record, struct report *report)
     return report_set(report, REFUSED, CAUSE_CONFLICT, "another process writes to the log");
 }
 
+/* Allocate the reserve. Some file systems cannot, and the log must work there, too. */
+static enum outcome
+make_reserve(struct intake *intake, struct report *report)
+{
+    const int fd = disk->openat(intake->directory, RESERVE_NAME, O_WRONLY | O_CREAT | O_CLOEXEC,
+        S_IRUSR | S_IWUSR);
+    enum outcome outcome = DONE;
+
+    if (fd < 0 ||
+        (disk->allocate(fd, 0, INTAKE_RESERVE_BYTES) != 0 && errno != EOPNOTSUPP &&
+            errno != ENOSYS))
+        outcome = report_errno(report, errno, "%s: cannot reserve space in the log %s",
+            intake->name, INTAKE_NAME);
+    if (fd >= 0)
+        disk->close(fd);
+    return outcome;
+}
+
 static enum outcome
 open_log(struct intake *intake, struct report *report)
 {
     struct wal_args args = { .segment_bytes = SEGMENT_BYTES, .epoch = FIRST_EPOCH };
     struct wal_found found;
+    enum outcome outcome;
 
     if (disk->mkdirat(intake->root, INTAKE_NAME, S_IRWXU) != 0 && errno != EEXIST)
         return report_errno(report, errno, "%s: cannot make the log %s", intake->name, INTAKE_NAME);
@@ -134,7 +156,12 @@ open_log(struct intake *intake, struct report *report)
         disk->sync(intake->root) != 0)
         return report_errno(report, errno, "%s: cannot open the log %s", intake->name, INTAKE_NAME);
     args.directory = intake->directory;
-    return wal_open(&intake->wal, &args, refuse, NULL, &found, report);
+    outcome = make_reserve(intake, report);
+    if (outcome == DONE)
+        outcome = wal_open(&intake->wal, &args, refuse, NULL, &found, report);
+    if (outcome != DONE)
+        disk->unlinkat(intake->directory, RESERVE_NAME, 0);
+    return outcome;
 }
 
 /* Turn the log off for a while. Every group is then flushed, which is only slower. */
@@ -196,6 +223,28 @@ intake_commit(struct intake *intake, const struct message_segment *head, struct 
         wal_commit(intake->wal, report) == DONE)
         return DONE;
     return give_up(intake, report);
+}
+
+enum outcome
+intake_save_segment(struct intake *intake, const char *path, struct view segment,
+    struct report *report)
+{
+    const int manifest =
+        disk->openat(intake->root, &MANIFEST_DIRECTORY[1], O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    const int fd = disk->openat(intake->directory, RESERVE_NAME, O_WRONLY | O_CLOEXEC, 0);
+    enum outcome outcome = DONE;
+
+    give_up(intake, report);
+    if (manifest < 0 || fd < 0 || disk_write_all(fd, segment.at, segment.length, 0) != 0 ||
+        disk->truncate(fd, (off_t) segment.length) != 0 || disk->sync(fd) != 0 ||
+        disk_rename(intake->directory, RESERVE_NAME, manifest, strrchr(path, '/') + 1) != 0 ||
+        disk->sync(manifest) != 0)
+        outcome = report_errno(report, errno, "%s: cannot write %s", intake->name, path);
+    if (fd >= 0)
+        disk->close(fd);
+    if (manifest >= 0)
+        disk->close(manifest);
+    return outcome;
 }
 
 /* Release the earlier segments, which are obsolete. A failure only wastes space. */

@@ -29,6 +29,9 @@
  *   - Only rows that one PUT, MKDIR or REMOVE applies are logged. With keep_days, so are the
  *     priors that these rows make.
  *
+ * The manifest gets the logged rows only in the round that empties the log. The place may be full by
+ * then. So the directory also has the file "reserve", whose space serves for that segment.
+ *
  * A log that fails is removed after the next flush. Changes are then flushed group by group, as
  * without a log. If the log is unreadable when the place is opened, the place stays closed, because
  * the changes in the log were acknowledged.
@@ -38,6 +41,8 @@
 #include "transport/message.h"
 
 #define INTAKE_NAME INTERNAL_PREFIX "-intake"
+
+enum { INTAKE_RESERVE_BYTES = 4 << 20 };
 
 struct intake;
 
@@ -68,6 +73,13 @@ uint64_t intake_due_ms(const struct intake *);
 enum outcome intake_add(struct intake *, const struct message_item *, struct view content,
     struct report *);
 enum outcome intake_commit(struct intake *, const struct message_segment *head, struct report *);
+
+/*
+ * Write a segment into the reserve, and move the reserve to `path`. Call if the place has no space
+ * for the segment, and the log is not empty; the report says so. The log then accepts no changes for a while.
+ */
+enum outcome intake_save_segment(struct intake *, const char *path, struct view segment,
+    struct report *);
 
 /*
  * Call when every applied change is durable in the place. DONE: the log has recorded the flush, or

@@ -3,6 +3,7 @@
 #include "actors/backup/history/history.h"
 #include "actors/backup/history/thinning.h"
 #include "base/clock.h"
+#include "base/fault/fault.h"
 #include "base/memory.h"
 #include "tests/actors/support/backup_fixture.h"
 #include "tests/check.h"
@@ -275,6 +276,26 @@ the_intake_log_keeps_the_versions_of_awaited_changes(void)
     end_backup();
 }
 
+/* The place fills up between the acknowledgement and the next segment. */
+static void
+a_full_place_keeps_the_rows_of_its_intake_log(void)
+{
+    begin();
+    while (reported.saved < 1)
+        receive_report();
+    frozen_ns = monotonic_ns(); /* no round empties the log */
+    offer_file(2, "/b", "new", (struct message_offer){ .inlined = true, .awaited = true });
+    check(result_of(2) == DONE && !manifest_says("/b", 2, ITEM_APPLIED));
+    fault_plan("call=write path=/.knarr-manifest do=ENOSPC");
+    stop_backup();
+    check(fault_count("fired") > 0);
+    fault_plan(NULL);
+    frozen_ns = 0;
+    check(in_place("test ! -e .knarr-intake") && manifest_says("/b", 2, ITEM_APPLIED));
+    start_backup();
+    end_backup();
+}
+
 /* The server names the worker as a former target, and later as no target. No change follows. */
 static void
 redirected_content_stays_for_the_term(void)
@@ -346,6 +367,8 @@ static const struct test tests[] = {
         redirected_content_stays_for_the_term },
     { "the intake log keeps the versions of awaited changes",
         the_intake_log_keeps_the_versions_of_awaited_changes },
+    { "a full place keeps the rows of its intake log",
+        a_full_place_keeps_the_rows_of_its_intake_log },
     { "a busy path keeps its first and last versions and an hourly point",
         a_busy_path_keeps_its_first_and_last_versions_and_an_hourly_point },
     { "a jump of the clock and a lower setting end no version",

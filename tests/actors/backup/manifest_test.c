@@ -91,7 +91,7 @@ run_round(void)
     const uint64_t before = manifest.unsaved_bytes;
 
     manifest_begin_sweep(&manifest, false);
-    check(manifest_write(&manifest, place, 1, &report) == DONE);
+    check(manifest_write(&manifest, place, NULL, 1, &report) == DONE);
     manifest_sweep(&manifest, false);
     manifest_seal(&manifest);
     manifest_flushed(&manifest);

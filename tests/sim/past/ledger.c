@@ -110,12 +110,14 @@ note_head(struct ledger *self, const struct message_segment *next)
 }
 
 /* The linker leads each write of a segment through this wrapper (cmake/sim.cmake). */
-enum outcome __real_manifest_write(struct manifest *, struct blocking, uint64_t, struct report *);
-enum outcome __wrap_manifest_write(struct manifest *, struct blocking, uint64_t, struct report *);
+enum outcome __real_manifest_write(struct manifest *, struct blocking, struct intake *, uint64_t,
+    struct report *);
+enum outcome __wrap_manifest_write(struct manifest *, struct blocking, struct intake *, uint64_t,
+    struct report *);
 
 enum outcome
-__wrap_manifest_write(struct manifest *manifest, struct blocking place, uint64_t seq,
-    struct report *report)
+__wrap_manifest_write(struct manifest *manifest, struct blocking place, struct intake *log,
+    uint64_t seq, struct report *report)
 {
     const struct backup *owner = (void *) ((char *) manifest - offsetof(struct backup, manifest));
     struct ledger *self = &ledgers[owner->args.backend.name[1] - '0'];
@@ -126,7 +128,7 @@ __wrap_manifest_write(struct manifest *manifest, struct blocking place, uint64_t
         for (struct view rest = bytes_view(&manifest->ready); item_next(&rest, &item);)
             note_item(self, &item);
     }
-    return __real_manifest_write(manifest, place, seq, report);
+    return __real_manifest_write(manifest, place, log, seq, report);
 }
 
 /* ---- what must stay ------------------------------------------------------------------------- */
