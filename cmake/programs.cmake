@@ -14,6 +14,8 @@ function(program name alias parts)
 endfunction()
 
 program(knarrd openviking-server knarr_server knarr_actors knarr_client PkgConfig::POPT)
+set_source_files_properties(cli/knarrd/recover/settings.c PROPERTIES
+                            OBJECT_DEPENDS ${CMAKE_SOURCE_DIR}/packaging/ov.conf) # base/system/embed.h
 program(knarr-worker "" knarr_worker knarr_actors PkgConfig::POPT)
 program(knarr openviking knarr_commands knarr_client knarr_conf PkgConfig::POPT)
 target_sources(knarr_server PRIVATE cli/knarr/output/json.c cli/knarr/output/restored.c

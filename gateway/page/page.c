@@ -5,29 +5,24 @@
  * builds page.c again.
  */
 
+#include "base/system/embed.h"
 #include "gateway/answer.h"
 #include "gateway/routes.h"
 
 #include <string.h>
 
-/* The assembler puts the file between two symbols. */
-#define FILE_IN_PROGRAM(symbol, name)                                                              \
-    __asm__(".pushsection .rodata\n" #symbol "_begin: .incbin \"gateway/page/" name "\"\n" #symbol \
-            "_end: .byte 0\n.popsection\n");                                                       \
-    extern const char symbol##_begin[], symbol##_end[]
-
-FILE_IN_PROGRAM(page_index, "index.html");
-FILE_IN_PROGRAM(page_icon, "icon.svg");
-FILE_IN_PROGRAM(page_style, "page.css");
-FILE_IN_PROGRAM(page_page, "page.js");
-FILE_IN_PROGRAM(page_backups, "backups.js");
-FILE_IN_PROGRAM(page_files, "files.js");
-FILE_IN_PROGRAM(page_hour, "hour.js");
-FILE_IN_PROGRAM(page_server, "server.js");
-FILE_IN_PROGRAM(page_actions, "actions.js");
-FILE_IN_PROGRAM(page_dialog, "dialog.js");
-FILE_IN_PROGRAM(page_uris, "uris.js");
-FILE_IN_PROGRAM(page_words, "words.js");
+EMBED_FILE(page_index, "gateway/page/index.html");
+EMBED_FILE(page_icon, "gateway/page/icon.svg");
+EMBED_FILE(page_style, "gateway/page/page.css");
+EMBED_FILE(page_page, "gateway/page/page.js");
+EMBED_FILE(page_backups, "gateway/page/backups.js");
+EMBED_FILE(page_files, "gateway/page/files.js");
+EMBED_FILE(page_hour, "gateway/page/hour.js");
+EMBED_FILE(page_server, "gateway/page/server.js");
+EMBED_FILE(page_actions, "gateway/page/actions.js");
+EMBED_FILE(page_dialog, "gateway/page/dialog.js");
+EMBED_FILE(page_uris, "gateway/page/uris.js");
+EMBED_FILE(page_words, "gateway/page/words.js");
 
 static const char script[] = "text/javascript; charset=utf-8";
 

@@ -13,6 +13,7 @@
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "base/names/path.h"
+#include "base/system/embed.h"
 #include "base/system/listener.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/owner.h"
@@ -28,11 +29,7 @@
 
 #define OPENVIKING_NAME "knarr.conf" /* beside the ov.conf of an OpenViking on knarr */
 
-/* The settings in packaging/ov.conf. */
-static const char package_settings[] =
-    "{\"encryption\": {\"enabled\": false, \"local\": {\"key_file\": \"" SERVICE_KEY_FILE
-    "\"}}, \"storage\": {\"workspace\": \"" SERVICE_WORKSPACE "\", \"agfs\": "
-    "{\"backups\": {\"sync_type\": \"async\", \"items\": []}, \"knarr\": {}}}}";
+EMBED_FILE(package_conf, "packaging/ov.conf");
 
 static bool
 exists(const char *path)
@@ -88,18 +85,22 @@ settings_load(const char *file)
     return conf;
 }
 
-struct conf *
-settings_of_kit(const struct recovery *self)
+/* Return NULL if the text is invalid. */
+static struct conf *
+parse_quietly(const char *text, const char *file)
 {
-    const char *text = self->kit.settings;
     struct conf_problems problems;
     struct conf *conf = NULL;
 
-    if (text) {
-        conf_parse(&conf, text, strlen(text), self->kit.file, &problems);
-        conf_problems_free(&problems);
-    }
+    conf_parse(&conf, text, strlen(text), file, &problems);
+    conf_problems_free(&problems);
     return conf;
+}
+
+struct conf *
+settings_of_kit(const struct recovery *self)
+{
+    return self->kit.settings ? parse_quietly(self->kit.settings, self->kit.file) : NULL;
 }
 
 /* Return the backup of a configuration that lies at the place; or NULL. */
@@ -163,10 +164,10 @@ static enum outcome
 examine_file(struct recovery *self)
 {
     struct conf *present = exists(self->file) ? settings_load(self->file) : NULL;
-    json_t *package = json_loads(package_settings, 0, NULL);
+    struct conf *package = parse_quietly(package_conf_begin, self->file);
     enum outcome outcome = DONE;
 
-    self->replaces_package = present && json_equal(present->json, package);
+    self->replaces_package = present && package && json_equal(present->json, package->json);
     if (present && find_place(self, present))
         outcome = keep_file(self, present);
     else if (exists(self->file) && !self->replaces_package)
@@ -174,7 +175,7 @@ examine_file(struct recovery *self)
             "%.200s has other settings, and stays. Move that file away, or name a new file with "
             "--config. To get only the files, add --to DIR",
             self->file);
-    json_decref(package);
+    conf_free(&package);
     conf_free(&present);
     return outcome;
 }
