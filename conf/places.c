@@ -234,6 +234,14 @@ places_given(const char *file, const char *path)
     return absolute;
 }
 
+bool
+places_exists(const char *path)
+{
+    struct stat about;
+
+    return lstat(path, &about) == 0;
+}
+
 char *
 places_below(const char *directory, const char *path)
 {

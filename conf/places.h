@@ -46,6 +46,8 @@ bool resolved_path_shares_disk(const struct resolved_path *, const struct resolv
  */
 char *places_absolute(const char *path);
 
+bool places_exists(const char *path); /* does not follow a link; false: see errno */
+
 #define SERVICE_CONF "/etc/openviking/ov.conf"
 #define SERVICE_KEY_FILE "/etc/knarr/root/master.key"
 

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/outcome.h"
+#include "conf/places.h"
 
 #include <dirent.h>
 #include <signal.h>
@@ -78,19 +79,11 @@ local_is_link(const char *path)
 }
 
 bool
-local_exists(const char *path)
-{
-    struct stat about;
-
-    return lstat(path, &about) == 0;
-}
-
-bool
 local_is_alias(const char *path)
 {
     const char *name = local_name(path);
     char *parent = memory_print("%.*s.", (int) (name - path), path);
-    DIR *stream = local_exists(path) ? opendir(parent) : NULL;
+    DIR *stream = places_exists(path) ? opendir(parent) : NULL;
     const struct dirent *entry;
     bool is_alias;
 

@@ -32,7 +32,6 @@ bool local_set_mode(const char *path, uint32_t mode);
 
 bool local_is_directory(const char *path); /* follows links */
 bool local_is_link(const char *path);
-bool local_exists(const char *path); /* does not follow a link */
 /* Return true if the path leads to an entry with another name: "a" for "A" on exFAT. */
 bool local_is_alias(const char *path);
 #define LOCAL_ALIAS "%s is not fetched: the local disk cannot tell %s from another name"

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/local.h"
+#include "conf/places.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -300,7 +301,7 @@ target_store_batch(const struct knarr_file *files, char *const targets[], const 
         temporaries[i] = temporary_write(&files[i], targets[i]);
     is_synced = temporaries_sync(temporaries, count);
     for (size_t i = 0; i < count; i++) {
-        const bool is_alias = is_new[i] && local_exists(targets[i]); /* see local_is_alias() */
+        const bool is_alias = is_new[i] && places_exists(targets[i]); /* see local_is_alias() */
 
         is_stored[i] = temporary_publish(&temporaries[i], targets[i], is_synced && !is_alias);
     }

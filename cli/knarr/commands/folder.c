@@ -12,6 +12,7 @@
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/text.h"
+#include "conf/places.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -333,7 +334,7 @@ static const struct direction upload = { "sent", "to send", put_directory, put_f
 static bool
 refuses_alias(struct folder *self, bool is_new, const char *path, const char *uri)
 {
-    if (!is_new || !local_exists(path))
+    if (!is_new || !places_exists(path))
         return false;
     progress_end(&self->plan.progress);
     self->plan.code = call_failed(LOCAL_ALIAS, uri, path);

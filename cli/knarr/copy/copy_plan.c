@@ -10,6 +10,7 @@
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/overwrite.h"
+#include "conf/places.h"
 #include "transport/folder.h"
 
 #include <dirent.h>
@@ -286,7 +287,7 @@ static bool
 is_place(struct view directory)
 {
     char *marker = memory_print("%.*s/" INTERNAL_PREFIX "-place", VIEW(directory));
-    const bool has_marker = local_exists(marker);
+    const bool has_marker = places_exists(marker);
 
     free(marker);
     return has_marker;

@@ -37,14 +37,6 @@ refuse(struct setup *self, const char *sentence)
     return report_set(&self->report, REFUSED, CAUSE_CONFIG, "%s", sentence);
 }
 
-static bool
-exists(const char *path)
-{
-    struct stat about;
-
-    return lstat(path, &about) == 0;
-}
-
 /* ---- the file ------------------------------------------------------------------------------ */
 
 /*
@@ -57,7 +49,7 @@ check_service(struct setup *self)
     char *answer = NULL;
     bool is_wanted;
 
-    if (!exists(SERVICE_CONF) && errno != EACCES) /* only the group may look */
+    if (!places_exists(SERVICE_CONF) && errno != EACCES) /* only the group may look */
         return DONE;
     if (self->asks) {
         puts("The service knarr has the configuration " SERVICE_CONF ".\n"
@@ -84,7 +76,7 @@ choose_file(struct setup *self)
     self->file = places_absolute(named ? named : USER_CONF);
     if (!self->file)
         return refuse(self, "the home directory is unknown; name a file with --config");
-    if (exists(self->file))
+    if (places_exists(self->file))
         return report_set(&self->report, REFUSED, CAUSE_ALREADY_EXISTS,
             "%.300s exists, and init replaces no configuration. Edit the file, or name a new file "
             "with --config",

@@ -11,6 +11,7 @@
 #include "base/names/path.h"
 #include "conf/invitation.h"
 #include "conf/named_files.h"
+#include "conf/places.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,14 +20,6 @@
 #include <unistd.h>
 
 #define LAST_ENTRY "server_secret" /* a directory with this file is complete */
-
-static bool
-exists(const char *path)
-{
-    struct stat found;
-
-    return lstat(path, &found) == 0;
-}
 
 enum outcome
 files_make_directory(struct recovery *self, struct view path)
@@ -56,7 +49,7 @@ remove_entry(const char *path, const struct stat *found, int type, struct FTW *p
 bool
 files_remove_tree(const char *path)
 {
-    return !exists(path) || nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS) == 0;
+    return !places_exists(path) || nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS) == 0;
 }
 
 /* ---- the paths ----------------------------------------------------------------------------- */
@@ -112,8 +105,8 @@ note_content(void *context, const char *entry, struct view content)
 {
     struct placing *self = context;
     char *path = memory_print("%s/" LAST_ENTRY, self->path);
-    const bool is_foreign =
-        entry && strcmp(entry, LAST_ENTRY) == 0 && exists(path) && !has_content(path, content);
+    const bool is_foreign = entry && strcmp(entry, LAST_ENTRY) == 0 && places_exists(path) &&
+        !has_content(path, content);
 
     self->has_content = true;
     free(path);
@@ -124,7 +117,7 @@ static bool
 is_complete(const struct named_file *named, const char *path)
 {
     char *last = memory_print("%s%s", path, named->is_directory ? "/" LAST_ENTRY : "");
-    const bool is_there = exists(last);
+    const bool is_there = places_exists(last);
 
     free(last);
     return is_there;
@@ -172,8 +165,9 @@ can_hold_key(const struct recovery *self, const char *path)
     struct keys *found = NULL;
     struct report ignored;
     const bool is_unused = self->replaces_package && self->is_service && strcmp(path, usual) == 0;
-    const bool can = !exists(path) || is_unused ? may_create(self, path)
-                                                : keys_read_copy(path, &found, &ignored) == DONE &&
+    const bool can = !places_exists(path) || is_unused
+        ? may_create(self, path)
+        : keys_read_copy(path, &found, &ignored) == DONE &&
             keys_id(found, 0) == keys_id(self->keys, 0);
 
     keys_free(&found);
@@ -212,7 +206,7 @@ save_content(void *context, const char *entry, struct view content)
     char *path = memory_print("%s%s%s", self->path, entry ? "/" : "", entry ? entry : "");
     char *text = view_dup(content);
 
-    if (is_last == self->saves_last && !exists(path)) {
+    if (is_last == self->saves_last && !places_exists(path)) {
         self->outcome = files_make_directory(self->recovery, path_parent(view_of(path)));
         if (self->outcome == DONE) /* members of the group need the public keys */
             self->outcome =
@@ -270,7 +264,7 @@ save_key(struct recovery *self)
         outcome = keys_save(self->keys, path, &self->report);
     if (outcome == DONE && geteuid() == 0 &&
         (lchown(path, self->owner, (gid_t) -1) != 0 ||
-            (exists(retired) && lchown(retired, self->owner, (gid_t) -1) != 0)))
+            (places_exists(retired) && lchown(retired, self->owner, (gid_t) -1) != 0)))
         outcome = report_errno(&self->report, errno, "cannot change the owner of %.200s", path);
     free(retired);
     return outcome;

@@ -31,10 +31,11 @@
 
 EMBED_FILE(package_conf, "packaging/ov.conf");
 
+/* Return true also if this user may not look. */
 static bool
-exists(const char *path)
+may_exist(const char *path)
 {
-    return access(path, F_OK) == 0 || errno != ENOENT;
+    return places_exists(path) || errno != ENOENT;
 }
 
 /* ---- the file ------------------------------------------------------------------------------ */
@@ -53,7 +54,7 @@ settings_choose_file(struct recovery *self)
     self->file = places_absolute(named_file(self) ? named_file(self) : USER_CONF);
     if (!self->file)
         return recovery_refuse(self, "the home directory is unknown; name a file with --config");
-    if (!named_file(self) && !exists(self->file) && exists(SERVICE_CONF)) {
+    if (!named_file(self) && !may_exist(self->file) && may_exist(SERVICE_CONF)) {
         free(self->file);
         self->file = memory_print(SERVICE_CONF);
     }
@@ -163,14 +164,14 @@ keep_file(struct recovery *self, const struct conf *present)
 static enum outcome
 examine_file(struct recovery *self)
 {
-    struct conf *present = exists(self->file) ? settings_load(self->file) : NULL;
+    struct conf *present = may_exist(self->file) ? settings_load(self->file) : NULL;
     struct conf *package = parse_quietly(package_conf_begin, self->file);
     enum outcome outcome = DONE;
 
     self->replaces_package = present && package && json_equal(present->json, package->json);
     if (present && find_place(self, present))
         outcome = keep_file(self, present);
-    else if (exists(self->file) && !self->replaces_package)
+    else if (may_exist(self->file) && !self->replaces_package)
         outcome = recovery_refuse(self,
             "%.200s has other settings, and stays. Move that file away, or name a new file with "
             "--config. To get only the files, add --to DIR",
