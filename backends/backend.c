@@ -138,6 +138,25 @@ blocking_read(struct blocking place, struct reading *reading, struct report *rep
         report);
 }
 
+enum outcome
+blocking_read_file(struct blocking place, struct reading reading, size_t most_bytes,
+    struct bytes *file, struct report *report)
+{
+    enum { PIECE_BYTES = 1 << 20 };
+    enum outcome outcome;
+
+    file->length = 0;
+    reading.length = PIECE_BYTES;
+    do {
+        reading.offset = file->length;
+        reading.into = bytes_more(file, reading.length);
+        outcome = blocking_read(place, &reading, report);
+        file->length += outcome == DONE ? reading.got : 0;
+    } while (outcome == DONE && reading.got > 0 && file->length < reading.entry.size &&
+        file->length < most_bytes);
+    return outcome;
+}
+
 uint64_t
 ahead_key_new(void)
 {

@@ -203,6 +203,9 @@ struct reading {
 };
 
 enum outcome blocking_read(struct blocking, struct reading *, struct report *);
+/* Read the whole file into `file`, in pieces of 1 MiB. A long file is cut after `most_bytes`. */
+enum outcome blocking_read_file(struct blocking, struct reading, size_t most_bytes,
+    struct bytes *file, struct report *);
 uint64_t ahead_key_new(void); /* for one pass through a file; above every row's position */
 
 struct listing {

@@ -21,7 +21,6 @@
 enum {
     FORMAT = 2,
     NAME_BYTES = sizeof MANIFEST_DIRECTORY + 17,
-    FIRST_READ_BYTES = 1 << 20,
     SEGMENT_BYTES_MAX = 256 << 20,
     UNWRITTEN_BYTES_MAX = 8 << 20,   /* of items that wait for space in the place */
     FORGOTTEN_BYTES_MAX = 256 << 10, /* of items that wait for news */
@@ -363,17 +362,10 @@ struct segment {
 static enum outcome
 read_file(struct blocking place, const char *path, struct bytes *file, struct report *report)
 {
-    struct reading reading = { .path = path, .length = FIRST_READ_BYTES, .shows_damage = true };
-    enum outcome outcome;
+    const struct reading reading = { .path = path, .shows_damage = true };
+    const enum outcome outcome =
+        blocking_read_file(place, reading, SEGMENT_BYTES_MAX, file, report);
 
-    file->length = 0;
-    do {
-        reading.offset = file->length;
-        reading.into = bytes_more(file, reading.length);
-        outcome = blocking_read(place, &reading, report);
-        file->length += outcome == DONE ? reading.got : 0;
-    } while (outcome == DONE && reading.got > 0 && file->length < reading.entry.size &&
-        file->length < SEGMENT_BYTES_MAX);
     return is_absent(outcome, report) || (outcome != DONE && report->cause == CAUSE_DAMAGED)
         ? DONE
         : outcome;

@@ -178,16 +178,9 @@ static enum outcome
 read_sealed(struct blocking place, uint64_t key_id, struct bytes *sealed, struct report *report)
 {
     char path[KIT_PATH_BYTES];
-    struct reading reading = { .path = kit_path(path, key_id), .length = 1 << 20 };
-    enum outcome outcome;
+    const struct reading reading = { .path = kit_path(path, key_id) };
+    const enum outcome outcome = blocking_read_file(place, reading, KIT_BYTES_MAX, sealed, report);
 
-    do {
-        reading.offset = sealed->length;
-        reading.into = bytes_more(sealed, reading.length);
-        outcome = blocking_read(place, &reading, report);
-        sealed->length += outcome == DONE ? reading.got : 0;
-    } while (outcome == DONE && reading.got > 0 && sealed->length < reading.entry.size &&
-        sealed->length < KIT_BYTES_MAX);
     return is_absent(outcome, report)
         ? report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no recovery kit for this key")
         : outcome;
