@@ -231,7 +231,7 @@ print_place(struct verify *self, const struct message_verified *m)
         text_line(stdout, "%.*s: not scanned: %.*s", VIEW(m->place), VIEW(m->skipped));
     if (m->unseen.length > 0)
         text_line(stdout, "%.*s: not seen: %.*s", VIEW(m->place), VIEW(m->unseen));
-    else if (m->findings.length + m->advice.length == 0 && (m->files > 0 || m->skipped.length == 0))
+    else if (m->findings.length == 0 && (m->files > 0 || m->skipped.length == 0))
         text_line(stdout, "%.*s: %" PRIu64 " file%s, no findings", VIEW(m->place), m->files,
             m->files == 1 ? "" : "s");
 }

@@ -238,6 +238,7 @@ def plain_versions(site):
     for command in ("key", "audit"), ("verify", "--content"):
         has(site.knarr(*command), *(("b1: 2 kept versions are not encrypted", "knarr-worker --config") if AT_WORKERS else
                                     ("b1: 1 kept version is not encrypted", "knarr prune b1 --versions-before")))
+    has(site.knarr("verify", "--content"), "not encrypted", "b1: 1 file, no findings")
     if not AT_WORKERS:
         site.knarr("prune", "b1", "--versions-before", "0s", "--yes")
         has(site.knarr("key", "audit"), "b1: 1 file, no findings")
