@@ -20,8 +20,7 @@ sys.dont_write_bytecode = True
 sys.path += [os.path.join(HERE, "../stories"), os.path.join(HERE, "../stories/commands")]
 
 from documents_story import document, services_for
-from machine import Machine, Unable, bare_root, check_host, with_sources
-from service_story import package_of
+from machine import Machine, Unable, bare_root, check_host, package_of, with_sources
 from support import has, same, until
 from transcript import Shell, steps_of
 

@@ -7,11 +7,14 @@ The files are an overlay in memory over a bare root, which is made once and kept
 this machine has its own.  All that runs inside ends with this program, however that ends.
 """
 
+import contextlib
 import ctypes
 import itertools
 import os
 import shutil
 import subprocess
+import sys
+import tempfile
 
 TIMEOUT_SECONDS = 240
 
@@ -194,3 +197,37 @@ class Machine:
 
     def shell(self, script, **more):
         return self.output_of("sh", "-euc", script, **more)
+
+
+def package_of(build, directory):
+    done = subprocess.run(["cpack", "-G", "DEB", "-B", directory], cwd=build, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return next(os.path.join(directory, name) for name in os.listdir(directory) if name.endswith(".deb"))
+
+
+@contextlib.contextmanager
+def machine_of(build, *more, check_package=lambda package: None):
+    """Start a machine with the package of this build. If this host is unable, exit with status 77."""
+    cache = os.path.join(os.path.abspath(build), "machine")
+    os.makedirs(cache, exist_ok=True)
+    try:
+        with tempfile.TemporaryDirectory(prefix="knarr-package-") as directory:
+            package = package_of(build, directory)
+            check_package(package)
+            with Machine(cache, package, *more) as machine:
+                yield machine
+    except Unable as why:
+        print("left out:", why)
+        sys.exit(77)
+
+
+def run_in_order(machine, sentences, *arguments):
+    """Run stories that build on each other. The first failure prints the machine's log, and ends the run."""
+    for sentence, story in sentences:
+        try:
+            story(*arguments)
+        except Exception:
+            print("FAILED", sentence)
+            print(machine.run("journalctl", "-n", "80", "--no-pager").stdout)
+            raise
+        print("ok", sentence, flush=True)

@@ -9,13 +9,11 @@ One machine for all sentences, in this order.  Exit status 77: this machine cann
 import json
 import os
 import sys
-import tempfile
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../stories"))
 
-from service_story import package_of
-from machine import Machine, Unable
+from machine import machine_of, run_in_order
 from support import has, same, until
 
 KNARR = "knarr-for-openviking.service"
@@ -154,30 +152,10 @@ SENTENCES = [
 ]
 
 
-def run_stories(machine):
-    until(machine.has_booted, "the boot")
-    installations = Installation(machine, "ann", 1933, "--system"), Installation(machine, "bob", 2933, "--user")
-    for sentence, story in SENTENCES:
-        try:
-            story(*installations)
-        except Exception:
-            print("FAILED", sentence)
-            print(machine.run("journalctl", "-n", "40", "--no-pager").stdout)
-            raise
-        print("ok", sentence, flush=True)
-
-
 def main():
-    build = os.path.abspath(sys.argv[1])
-    cache = os.path.join(build, "machine")
-    os.makedirs(cache, exist_ok=True)
-    try:
-        with tempfile.TemporaryDirectory(prefix="knarr-package-") as directory:
-            with Machine(cache, package_of(build, directory), "python3 libpam-systemd") as machine:
-                run_stories(machine)
-    except Unable as why:
-        print("left out:", why)
-        sys.exit(77)
+    with machine_of(sys.argv[1], "python3 libpam-systemd") as machine:
+        until(machine.has_booted, "the boot")
+        run_in_order(machine, SENTENCES, Installation(machine, "ann", 1933, "--system"), Installation(machine, "bob", 2933, "--user"))
 
 
 if __name__ == "__main__":

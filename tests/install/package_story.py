@@ -10,7 +10,6 @@ cannot start another one.
 import os
 import re
 import sys
-import tempfile
 import traceback
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -18,8 +17,7 @@ sys.dont_write_bytecode = True
 sys.path += [os.path.join(HERE, "../stories"), os.path.join(HERE, "../stories/commands")]
 
 from documents_story import beginning, document, recipes, services_for
-from machine import Machine, Unable
-from service_story import package_of
+from machine import machine_of
 from support import has, same, until
 from transcript import Shell
 
@@ -205,20 +203,12 @@ def run_story(machine, sentence, story, text):
 
 
 def main():
-    build = os.path.abspath(sys.argv[1])
     parts = [word for word in sys.argv[2:] if word != "--record"] or [""]
-    cache = os.path.join(build, "machine")
-    os.makedirs(cache, exist_ok=True)
-    try:
-        with (tempfile.TemporaryDirectory(prefix="knarr-package-") as directory,
-              Machine(cache, package_of(build, directory), "sudo curl rclone") as machine):
-            until(machine.has_booted, "the boot")
-            machine.shell(USERS)
-            machine.share_network()
-            results = [run_story(machine, *row) for row in SENTENCES if any(part in row[0] for part in parts)]
-    except Unable as why:
-        print("left out:", why)
-        sys.exit(77)
+    with machine_of(sys.argv[1], "sudo curl rclone") as machine:
+        until(machine.has_booted, "the boot")
+        machine.shell(USERS)
+        machine.share_network()
+        results = [run_story(machine, *row) for row in SENTENCES if any(part in row[0] for part in parts)]
     sys.exit(0 if results and all(results) else 1)
 
 

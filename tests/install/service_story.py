@@ -12,13 +12,12 @@ import os
 import re
 import subprocess
 import sys
-import tempfile
 
 sys.dont_write_bytecode = True
 sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
                 os.path.join(os.path.dirname(os.path.abspath(__file__)), "../stories")]
 
-from machine import Machine, Unable
+from machine import machine_of, run_in_order
 from support import has, same, until
 
 MEMBER, NON_MEMBER = "ann", "bob"
@@ -201,12 +200,6 @@ SENTENCES = [
 ]
 
 
-def package_of(build, directory):
-    done = subprocess.run(["cpack", "-G", "DEB", "-B", directory], cwd=build, capture_output=True, text=True)
-    same(done.returncode, 0, done.stdout + done.stderr)
-    return next(os.path.join(directory, name) for name in os.listdir(directory) if name.endswith(".deb"))
-
-
 def passes_lintian(package):
     of_builder = "bogus-mail-host,bogus-mail-host-in-debian-changelog,root-in-contact"
     done = subprocess.run(["lintian", "--fail-on", "error", "--suppress-tags", of_builder, package], capture_output=True, text=True)
@@ -214,34 +207,13 @@ def passes_lintian(package):
     print("ok lintian finds no error", flush=True)
 
 
-def run_stories(machine):
-    until(machine.has_booted, "the boot")
-    for user in (MEMBER, NON_MEMBER):
-        machine.output_of("useradd", "--create-home", user)
-    machine.output_of("usermod", "-aG", "knarr", MEMBER)
-    for sentence, story in SENTENCES:
-        try:
-            story(machine)
-        except Exception:
-            print("FAILED", sentence)
-            print(machine.run("journalctl", "-u", "knarr*", "-n", "40", "--no-pager").stdout)
-            raise
-        print("ok", sentence, flush=True)
-
-
 def main():
-    build = os.path.abspath(sys.argv[1])
-    cache = os.path.join(build, "machine")
-    os.makedirs(cache, exist_ok=True)
-    try:
-        with tempfile.TemporaryDirectory(prefix="knarr-package-") as directory:
-            package = package_of(build, directory)
-            passes_lintian(package)
-            with Machine(cache, package) as machine:
-                run_stories(machine)
-    except Unable as why:
-        print("left out:", why)
-        sys.exit(77)
+    with machine_of(sys.argv[1], check_package=passes_lintian) as machine:
+        until(machine.has_booted, "the boot")
+        for user in (MEMBER, NON_MEMBER):
+            machine.output_of("useradd", "--create-home", user)
+        machine.output_of("usermod", "-aG", "knarr", MEMBER)
+        run_in_order(machine, SENTENCES, machine)
 
 
 if __name__ == "__main__":
