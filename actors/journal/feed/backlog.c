@@ -32,14 +32,13 @@ is_following(const struct journal *self, unsigned b)
 
 /*
  * Return true if a rename has taken the file from a backup, and the backup `b` may lack that
- * rename. Released content stays on its old target.
+ * rename.
  */
 static bool
 has_left_a_backup(struct journal *self, unsigned b, const struct catalog_row *row)
 {
     const uint64_t applied_seq = self->feeds->at[b].record.complete_seq;
     char path[PATH_BYTES_MAX + 1];
-    struct catalog_redirected redirected;
     uint64_t others, seq = row->seq + 1;
 
     if (catalog_renamed_seq(self->catalog) <= applied_seq)
@@ -50,8 +49,7 @@ has_left_a_backup(struct journal *self, unsigned b, const struct catalog_row *ro
         if (!catalog_former_path(self->catalog, path, &seq) || seq <= applied_seq)
             return false;
         if (rules_backups(self->conf, path, row->size) & others)
-            return !catalog_redirected_get(self->catalog, row->path, &redirected) ||
-                !redirected.is_released;
+            return true;
     }
     return false;
 }
@@ -66,6 +64,15 @@ misses_quorum(const struct journal *self, const struct catalog_row *row)
     for (unsigned b = 0; b < self->backup_count; b++)
         open += (targets >> b & 1) && self->feeds->at[b].session.is_open;
     return open < rules_quorum(self->conf, targets);
+}
+
+/* Return true if the primary has released the content. So some backup has the content already. */
+static bool
+is_released(struct journal *self, const struct catalog_row *row)
+{
+    struct catalog_redirected file;
+
+    return catalog_redirected_get(self->catalog, row->path, &file) && file.is_released;
 }
 
 static void
@@ -98,6 +105,8 @@ count_if_unprotected(struct journal *self, unsigned b, const struct catalog_row 
     }
     if (is_on_its_way && !is_following(self, b))
         return; /* the backup at work counts the file */
+    if (is_released(self, row))
+        return;
     if (!is_excused)
         add_file(&backlog->unprotected, row->path);
     if (has_left_a_backup(self, b, row))

@@ -92,6 +92,8 @@ def all_settings(site, encrypts):
     site.start()
     site.write("new", "new", "--acks", "1")
     same((site.status("b")["state"], everything(site.path("b"))), ("paused", other))
+    said = site.knarr("status")
+    assert "y.zip" not in said, said  # only `b` has that file
     has(recover(site, "--key", key, code=1), "a server still writes to")
     site.knarr("sync", "resume", "b")
     site.knarr("get", "-r", "photos", "photos", "--ignore-existing")
