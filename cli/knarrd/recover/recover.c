@@ -8,6 +8,7 @@
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/recover/recover_internal.h"
+#include "conf/places.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -133,19 +134,30 @@ advise_folders(const struct recovery *self)
     }
 }
 
-/* Start the service only after a complete restore. Else the operator may want another attempt. */
-static void
-conclude(struct recovery *self, int status)
+static bool
+can_start(const struct recovery *self)
 {
     char *state = memory_print("%s/" INTERNAL_PREFIX "/catalog.db", self->conf->workspace);
     char *restoring = memory_print("%s/" INTERNAL_PREFIX "/" RESTORING, self->conf->workspace);
-    const bool can_start = access(state, F_OK) == 0 && access(restoring, F_OK) != 0;
+    const bool can = places_exists(state) && !places_exists(restoring);
 
     free(state);
     free(restoring);
-    if (!can_start)
+    return can;
+}
+
+/*
+ * Start the service only after a complete restore. Else the operator may want another attempt. After
+ * a failure, a workspace that `could_start` before may have got no file.
+ */
+static void
+conclude(struct recovery *self, int status, bool could_start)
+{
+    if (!can_start(self))
         return;
     note_key_copy(self);
+    if (status != EXIT_DONE && could_start)
+        return;
     fputc('\n', recovery_out(self));
     if (status == EXIT_DONE && machine_start_service(self))
         text_line(recovery_out(self), "The service runs, and uses the backup '%s'.",
@@ -225,6 +237,7 @@ run(void *command, const char *surplus)
     struct recovery *self = command;
     const char *mistake = usage_mistake(self, surplus);
     enum outcome outcome;
+    bool could_start;
     int status;
 
     if (mistake) {
@@ -240,8 +253,9 @@ run(void *command, const char *surplus)
         fprintf(stderr, "knarr restore: %s\n", self->report.text);
     if (outcome != DONE || self->to)
         return outcome == DONE ? EXIT_DONE : EXIT_FAILED;
+    could_start = can_start(self);
     status = restore_files(self);
-    conclude(self, status);
+    conclude(self, status, could_start);
     return status;
 }
 

@@ -238,7 +238,9 @@ def surviving_primary(site):
     replace(site.path("docs/viking/saga.txt"), "mine")
     has(recover(site, "--key", key, "--dir", "docs", code=1), "has other files")
     has(recover(site, "--key", key, "--whole", code=1), "would set them back")
-    recover(site, "--key", key)
+    has(recover(site, "--key", key), "Start the server:")
+    said = recover(site, "--key", key, "--at", "2020-01-01", code=1)
+    assert "stays as it is" in said and "Start the server:" not in said, said
     site.start()
     same([site.knarr("cat", name) for name in ("x", "later")], ["x", "later"])
 
