@@ -64,6 +64,20 @@ list_of(struct job *job)
     return lists[job->state];
 }
 
+/*
+ * Put a ready job that a client waits for at the front. A large file stays behind earlier awaited
+ * files: few large files run at once, so busy clients could overtake that file forever.
+ */
+static void
+insert_awaited(struct job **list, struct job *job)
+{
+    struct job *behind = *list;
+
+    while (job->reserved > 0 && behind && behind->offer.awaited)
+        behind = behind->next;
+    DL_PREPEND_ELEM(*list, behind, job); /* NULL: at the end */
+}
+
 void
 job_move(struct job *job, enum job_state state)
 {
@@ -74,7 +88,7 @@ job_move(struct job *job, enum job_state state)
     job->state = state;
     list = list_of(job);
     if (state == JOB_READY && job->offer.awaited)
-        DL_PREPEND(*list, job);
+        insert_awaited(list, job);
     else
         DL_APPEND(*list, job);
 }

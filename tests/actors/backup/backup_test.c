@@ -446,6 +446,43 @@ a_repeated_failure_causes_no_segment_but_a_newer_row_does(void)
     end_backup();
 }
 
+static void
+refuse_pull(uint64_t ticket)
+{
+    send_to_backup(
+        (struct message){ .tag = PIECE,
+            .piece = { .ticket = ticket, .outcome = REFUSED, .cause = CAUSE_NOT_FOUND } },
+        view_of(""));
+}
+
+/* Four large files use all memory, and two files wait. Each job takes the next ticket. */
+static void
+large_awaited_files_begin_in_their_order(void)
+{
+    static const char *const paths[] = { "/2", "/3", "/4", "/5", "/6", "/7" };
+    static const char hash[CONTENT_HASH_BYTES] = "hash";
+    uint64_t first = 0;
+
+    begin_backup();
+    for (uint64_t position = 2; position < 8; position++) {
+        struct message_item row = row_at(position, paths[position - 2], PUT);
+
+        row.size = 16 << 20;
+        row.hash = (struct view){ hash, sizeof hash };
+        offer_row(row, NULL, (struct message_offer){ .awaited = true });
+        while (!reported.pull)
+            receive_report();
+        first = first ? first : reported.pull;
+    }
+    offer_file(8, "/small", "x", inlined);
+    check(result_of(8) == DONE);
+    refuse_pull(first);
+    check(result_of(2) != DONE);
+    refuse_pull(first + 4);
+    check(result_of(6) != DONE && !reported.rows[7].has_ended);
+    end_backup();
+}
+
 static const struct test tests[] = {
     { "a freed prior causes no segment", a_freed_prior_causes_no_segment },
     { "a repeated failure causes no segment, but a newer row does",
@@ -486,6 +523,7 @@ static const struct test tests[] = {
         a_file_without_a_row_is_reported_with_each_offer },
     { "an append with other attributes brings the whole file",
         an_append_with_other_attributes_brings_the_whole_file },
+    { "large awaited files begin in their order", large_awaited_files_begin_in_their_order },
 };
 
 TEST_MAIN(tests)
