@@ -126,6 +126,7 @@ end_session(struct backup *self)
     intake_free(&self->intake);
     fibers_cancel(&self->rounds.fibers);
     jobs_drop(self);
+    self->pulls.window = (struct window){ .bytes = 0 }; /* the next link may differ */
     prune_drop(self);
     close_handle(self);
     prefixes_forget(&self->prefixes, NULL);
@@ -471,7 +472,10 @@ backup_open(void *arg, struct host *host, const void *backup_args, struct report
     backend_args_copy(&self->args.backend, &args->backend);
     self->args.backend.never_tears = true;
     self->number = clock_wall_ns() >> 2;
-    self->pulls = (struct pulls){ .owner = self, .post = post_pull, .ticket = self->number };
+    self->pulls = (struct pulls){ .owner = self,
+        .post = post_pull,
+        .ticket = self->number,
+        .fits_link = self->args.relay != NULL };
     self->jobs.locks = path_locks_new();
     self->jobs.fibers = (struct fibers){ .owner = self, .limit = FIBERS_MAX };
     self->rounds.fibers = (struct fibers){ .owner = self, .limit = 1 };

@@ -100,6 +100,7 @@ stop(struct pull *pull)
     if (pull->wanted > 0)
         DL_DELETE(*queue_of(pull), pull);
     assert(pulls->under_way >= pull->granted);
+    window_note_end(&pulls->window, pull->ticket, pull->granted);
     pulls->under_way -= pull->granted;
     pull->wanted = pull->granted = 0;
     pull->is_over = true;
@@ -206,6 +207,7 @@ add_piece(struct pull *pull, const struct message_piece *m, struct body *take)
     content_hash_from(piece->whole.hash, m->hash);
     body_move(&piece->body, take);
     DL_APPEND(pull->pieces, piece);
+    window_note_arrival(&pull->all->window, pull->ticket, length, clock_ms());
     pull->all->under_way -= length;
     pull->granted -= length;
     pull->buffered += length;
@@ -241,6 +243,18 @@ pulls_count(const struct pulls *all)
     return HASH_COUNT(all->by_ticket);
 }
 
+static uint64_t
+usable_window(const struct pulls *all)
+{
+    return all->fits_link ? window_size(&all->window, all->window_bytes) : all->window_bytes;
+}
+
+static bool
+awaits_late_start(const struct pull *pull)
+{
+    return pull->request.may_start_late && pull->offset == pull->request.offset;
+}
+
 /*
  * Return the credit for the pull's next turn; 0: skip the turn. A slow place leaves the window to
  * other files. So does a late start: a single byte shows when the reader is ready.
@@ -248,10 +262,10 @@ pulls_count(const struct pulls *all)
 static uint64_t
 credit_for(const struct pull *pull)
 {
-    const uint64_t window = pull->all->window_bytes, rate = pull->all->rate.bytes_per_s;
+    const uint64_t window = usable_window(pull->all), rate = pull->all->rate.bytes_per_s;
     const uint64_t part = MIN(window / GRANT_PARTS, rate > 0 ? 1 + rate / RATE_PARTS : UINT64_MAX);
 
-    if (pull->request.may_start_late && pull->offset == pull->request.offset)
+    if (awaits_late_start(pull))
         return pull->is_sent ? 0 : 1;
     return pull->granted + pull->buffered < window ? MIN(pull->wanted, part) : 0;
 }
@@ -267,34 +281,53 @@ end_turn(struct pull **queue, struct pull *pull)
         DL_APPEND(*queue, pull);
 }
 
-/* Give credit to the pulls of a queue. False: the window or the rate is used up. */
-static bool
-grant(struct pulls *all, struct pull **queue)
+static struct pull *
+first_with_turn(struct pull *queue)
 {
-    for (struct pull *pull = *queue; pull;) {
-        const uint64_t credit = credit_for(pull);
+    while (queue && credit_for(queue) == 0)
+        queue = queue->next;
+    return queue;
+}
 
-        if (credit == 0) {
-            pull = pull->next;
-            continue;
-        }
-        if (all->under_way + credit > all->window_bytes || rate_due_ms(&all->rate) > clock_ms())
-            return false;
-        send_pull(pull, pull->is_sent ? PULL_MORE : PULL_CONTENT, credit);
-        rate_charge(&all->rate, credit, clock_ms());
-        all->under_way += credit;
-        pull->granted += credit;
-        pull->wanted -= credit;
-        end_turn(queue, pull);
-        pull = *queue;
-    }
+/* Return the pull that has the next turn; or NULL. */
+static struct pull *
+next_turn(const struct pulls *all)
+{
+    const bool is_large_due = all->small_bytes >= usable_window(all);
+    struct pull *pull = first_with_turn(is_large_due ? all->large : all->small);
+
+    return pull ? pull : first_with_turn(is_large_due ? all->small : all->large);
+}
+
+/* Give the credit of one turn. False: the window or the rate is used up. */
+static bool
+grant(struct pulls *all, struct pull *pull)
+{
+    const uint64_t credit = credit_for(pull), now_ms = clock_ms();
+    struct pull **queue = queue_of(pull);
+
+    if (all->under_way + credit > usable_window(all) || rate_due_ms(&all->rate) > now_ms)
+        return false;
+    send_pull(pull, pull->is_sent ? PULL_MORE : PULL_CONTENT, credit);
+    if (!awaits_late_start(pull))
+        window_note_credit(&all->window, pull->ticket, pull->granted, now_ms);
+    rate_charge(&all->rate, credit, now_ms);
+    all->under_way += credit;
+    all->small_bytes = queue == &all->small && all->large ? all->small_bytes + credit : 0;
+    pull->granted += credit;
+    pull->wanted -= credit;
+    end_turn(queue, pull);
     return true;
 }
 
 uint64_t
 pulls_work(struct pulls *all)
 {
-    if (grant(all, &all->small) && grant(all, &all->large))
+    struct pull *pull = next_turn(all);
+
+    while (pull && grant(all, pull))
+        pull = next_turn(all);
+    if (!pull)
         return UINT64_MAX;
     return all->under_way == 0 || rate_due_ms(&all->rate) > clock_ms() ? rate_due_ms(&all->rate)
                                                                        : UINT64_MAX;

@@ -6,26 +6,31 @@
  *     PULL with credit ──▶ PIECE, PIECE ... ──▶ PULL for more ──▶ ... the last PIECE
  *
  * All pulls share one window of bytes on the way, and one rate. So the window also bounds the
- * delay of any other message on a worker's connection. Small files get their credit first. The
- * other files take turns, with a part of the window in each turn.
+ * delay of any other message on a worker's connection, and shrinks on a slow link (window.h). Small
+ * files get their credit first. The other files take turns, with a part of the window in each turn.
+ * After a whole window of small files, a large file has the next turn.
  */
 #include "actors/backup/backup.h"
 #include "actors/backup/item.h"
+#include "actors/backup/transfer/window.h"
 #include "base/rate.h"
 
 enum { SMALL_FILE_BYTES = 64 << 10 };
 
-/* Start with the first four fields, and zeros. The window and the rate may change at any time. */
+/* Start with the first block of fields, and zeros. The window and the rate may change at any time. */
 struct pulls {
     void *owner;
     void (*post)(void *owner, struct message); /* sends a request */
     uint64_t ticket;                           /* the last; unique also across restarts */
     uint64_t window_bytes;
     struct rate rate;
+    bool fits_link; /* use only the part of the window that the link needs */
 
+    struct window window;
     struct pull *by_ticket;
     struct pull *small, *large; /* lack credit; in the order of their turns */
     uint64_t under_way;         /* bytes */
+    uint64_t small_bytes;       /* of credit since the last turn of a large file */
 };
 
 void pulls_receive(struct pulls *, struct envelope *); /* a PIECE */

@@ -2,7 +2,10 @@
 
 #include "actors/backup/transfer/transfer.h"
 
+#include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
+
+#include <sys/param.h>
 
 enum { MIB = 1 << 20 };
 
@@ -49,6 +52,131 @@ pulls_take_turns(void)
         (struct pull_request){ .is_awaited = true, .may_start_late = true }));
 }
 
+/* ---- a link ---------------------------------------------------------------------------------- */
+
+enum { CREDITS_MAX = 1024, PIECE_MAX = 128 << 10 };
+
+/* A server that answers each credit at once, in order, through a link with a rate and a delay. */
+static struct test_link {
+    uint64_t bytes_per_ms, round_trip_ms;
+    uint64_t now_ms, free_ms; /* the link is busy until then */
+    struct arrival {
+        uint64_t ticket, bytes, at_ms;
+    } queue[CREDITS_MAX];
+    size_t first, end;
+} line;
+
+static struct fibers fibers = { .limit = 1 };
+static struct fiber *idle; /* stands for the jobs that pieces wake */
+
+static enum outcome
+wait_forever(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    (void) owner, (void) arg, (void) report;
+    idle = fiber;
+    fiber_wait(fiber, &(bool){ false });
+    return DONE;
+}
+
+static void
+queue_credit(void *owner, struct message message)
+{
+    (void) owner;
+    for (uint64_t left = message.pull.credit; left > 0;) {
+        const uint64_t bytes = MIN(left, PIECE_MAX);
+
+        line.free_ms =
+            MAX(line.free_ms, line.now_ms + line.round_trip_ms) + bytes / line.bytes_per_ms;
+        line.queue[line.end++ % CREDITS_MAX] =
+            (struct arrival){ message.pull.ticket, bytes, line.free_ms };
+        left -= bytes;
+    }
+}
+
+/* Give credit, and let the next piece arrive. */
+static struct arrival
+deliver(struct pulls *all, uint64_t size)
+{
+    static const char zeros[PIECE_MAX];
+    struct envelope *envelope;
+    struct arrival next;
+    struct body body;
+
+    pulls_work(all);
+    check(line.first < line.end);
+    next = line.queue[line.first++ % CREDITS_MAX];
+    still_clock_pass_ms(next.at_ms - line.now_ms);
+    line.now_ms = next.at_ms;
+    body_copy(&body, (struct view){ zeros, next.bytes });
+    envelope = envelope_make(
+        &(struct message){ .tag = PIECE, .piece = { .ticket = next.ticket, .size = size } }, &body);
+    pulls_receive(all, envelope);
+    envelope_close(&envelope);
+    return next;
+}
+
+/* Transfer for ten seconds. The link must be in use, and its queue must be short. */
+static void
+check_transfer(struct pulls *all, struct pull *pull, uint64_t bytes_per_ms)
+{
+    const uint64_t end_ms = line.now_ms + 10000;
+    uint64_t bytes = 0;
+    struct piece piece;
+
+    line.bytes_per_ms = bytes_per_ms;
+    while (line.now_ms < end_ms) {
+        bytes += deliver(all, UINT64_MAX).bytes;
+        check(pull_next(pull, &piece, &(struct report){ CAUSE_NONE, "" }) == DONE);
+        body_clear(&piece.body);
+    }
+    check(bytes > 7000 * bytes_per_ms);
+    check(line.free_ms - line.now_ms < 1000 + 2 * line.round_trip_ms);
+}
+
+static void
+the_window_follows_the_link(void)
+{
+    const struct item large = { .row = { .path = view_of("/a"), .size = UINT64_C(1) << 40 } };
+
+    still_clock_begin();
+    fiber_start(&fibers, wait_forever, NULL, NULL);
+    for (uint64_t round_trip_ms = 1; round_trip_ms < 500; round_trip_ms *= 7) {
+        struct pulls all = { .post = queue_credit, .window_bytes = 4 * MIB, .fits_link = true };
+        struct pull *pull = pull_begin(&all, idle, &(struct pull_request){ .item = &large });
+
+        line = (struct test_link){ .round_trip_ms = round_trip_ms };
+        check_transfer(&all, pull, 250);
+        check_transfer(&all, pull, 8000);
+        check_transfer(&all, pull, 1000);
+        pull_end(&pull);
+    }
+    fibers_cancel(&fibers);
+}
+
+static void
+small_files_leave_turns_to_a_large_file(void)
+{
+    const struct item large = { .row = { .path = view_of("/a"), .size = 100 * MIB } };
+    const struct item small = { .row = { .path = view_of("/b"), .size = SMALL_FILE_BYTES } };
+    struct pulls all = { .post = queue_credit, .window_bytes = MIB };
+    struct pull *pulls[100];
+    size_t passed = 0;
+
+    still_clock_begin();
+    fiber_start(&fibers, wait_forever, NULL, NULL);
+    line = (struct test_link){ .bytes_per_ms = 1000 };
+    for (size_t i = 0; i < 100; i++)
+        pulls[i] = pull_begin(&all, idle, &(struct pull_request){ .item = i ? &small : &large });
+    while (deliver(&all, SMALL_FILE_BYTES).ticket != 1)
+        passed++;
+    check(passed > 10 && passed < 20);
+    for (size_t i = 0; i < 100; i++)
+        pull_end(&pulls[i]);
+    fibers_cancel(&fibers);
+}
+
+/* ---- partial files --------------------------------------------------------------------------- */
+
 static void
 a_partial_file_stays_only_while_a_row_may_need_it(void)
 {
@@ -74,6 +202,8 @@ a_partial_file_stays_only_while_a_row_may_need_it(void)
 
 static const struct test tests[] = {
     { "pulls take turns", pulls_take_turns },
+    { "the window follows the link", the_window_follows_the_link },
+    { "small files leave turns to a large file", small_files_leave_turns_to_a_large_file },
     { "a partial file stays only while a row may need it",
         a_partial_file_stays_only_while_a_row_may_need_it },
 };
