@@ -1,8 +1,9 @@
-"""N1 to N3: three nodes and three members of etcd, with their default settings."""
+"""N1 to N4: three nodes and three members of etcd, with their default settings."""
 
 import contextlib
 import json
 import os
+import shutil
 import statistics
 import subprocess
 import sys
@@ -173,3 +174,48 @@ def n3(bench):
         for name in NAMES:
             nodes.stop(name)
         yield from measure('no cluster')
+
+
+def pause_beside_upload(bench, nodes, source, share):
+    """The longest write, if the leader dies when the standbys have this share of an upload. None: no death."""
+    def has_arrived():
+        sizes = []
+        for name in set(NAMES) - {old}:
+            with contextlib.suppress(FileNotFoundError):
+                sizes += [entry.stat().st_size for entry in os.scandir(nodes.path(name, 'data/viking/.knarr-partial'))]
+        return max(sizes, default=0) >= share * os.path.getsize(source)
+
+    def write():
+        while upload.is_alive():
+            times.append(seconds_of(nodes.write))
+            time.sleep(0.02)
+
+    old, name, times = nodes.whole(), ROOT + bench.unique('large'), []
+    upload, writer = threading.Thread(target=nodes.command, args=('put', source, name)), threading.Thread(target=write)
+    upload.start()
+    writer.start()
+    while share is not None and upload.is_alive() and not has_arrived():
+        time.sleep(0.005)
+    if share is not None:
+        nodes.stop(old)
+    writer.join()
+    if share is not None:
+        nodes.start_node(old)
+    nodes.whole()
+    assert nodes.command('stat', name).returncode == 0, 'the command repeats the upload at the next leader'
+    nodes.command('rm', name)
+    for node in NAMES:
+        shutil.rmtree(nodes.path(node, 'data/viking/.knarr-partial'), ignore_errors=True)
+    return max(times)
+
+
+def n4(bench):
+    with Nodes(bench) as nodes:
+        source = nodes.path('source')
+        with open(source, 'wb') as out:
+            for _ in range(bench.many(1024)):
+                out.write(os.urandom(1 << 20))
+        for what, share in ('', None), (', if the leader dies half way', 0.5), (', if the leader dies at the end', 1):
+            pauses = [pause_beside_upload(bench, nodes, source, share) for _ in range(bench.rounds(3))]
+            yield Row('N4', f'the longest write beside an upload of {bench.many(1024)} MiB{what}', pauses, 5, at_most=True,
+                      unit=' s', ours=statistics.median(pauses))

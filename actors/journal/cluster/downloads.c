@@ -8,9 +8,6 @@
  *
  * A node with encryption gets the leader's encrypted bytes, as a worker does. Bytes that the node
  * encrypts by itself could not be resumed.
- *
- * Rows share the connection with the content. So the window is what has arrived in the last two
- * beats: on a slow link, a small write waits at most that long.
  */
 #include "actors/journal/cluster/node_internal.h"
 
@@ -26,10 +23,7 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-enum {
-    WINDOW_BYTES_MIN = 64 << 10,
-    HOLD_MS = 600000, /* even a full disk keeps a staged file this long, for its row */
-};
+enum { HOLD_MS = 600000 }; /* even a full disk keeps a staged file this long, for its row */
 
 /* One COPY_STAGE, until its row has taken the staged file. */
 struct stage_copy {
@@ -50,7 +44,6 @@ struct downloads {
     struct pulls pulls;
     struct stage_copy *copies;
     bool leader_has_keys;
-    uint64_t arrived_bytes[2]; /* in this beat, and in the last beat */
 };
 
 /* ---- transfers ----------------------------------------------------------------------------- */
@@ -105,7 +98,6 @@ download_to_memory(struct downloads *self, struct transfer *transfer, struct byt
 void
 downloads_take_piece(struct downloads *self, struct envelope *envelope)
 {
-    self->arrived_bytes[0] += body_view(envelope_body(envelope)).length;
     pulls_receive(&self->pulls, envelope);
 }
 
@@ -293,6 +285,7 @@ void
 downloads_begin(struct downloads *self, bool leader_has_keys)
 {
     self->leader_has_keys = leader_has_keys;
+    self->pulls.window = (struct window){ .bytes = 0 }; /* the next link may differ */
 }
 
 void
@@ -303,9 +296,8 @@ downloads_cancel(struct downloads *self)
 }
 
 void
-downloads_work(struct downloads *self, bool is_beat)
+downloads_work(struct downloads *self)
 {
-    const uint64_t arrived_bytes = self->arrived_bytes[0] + self->arrived_bytes[1];
     struct journal *journal = self->journal;
     struct stage_copy *copy, *next;
 
@@ -316,13 +308,8 @@ downloads_work(struct downloads *self, bool is_beat)
         else if (fibers_resume(&copy->job))
             host_wake_at(journal->host, 0);
     }
-    self->pulls.window_bytes =
-        MIN(MAX(arrived_bytes, WINDOW_BYTES_MIN), journal->conf->settings.transfer_window_bytes);
+    self->pulls.window_bytes = journal->conf->settings.transfer_window_bytes;
     host_wake_at(journal->host, pulls_work(&self->pulls));
-    if (is_beat) {
-        self->arrived_bytes[1] = self->arrived_bytes[0];
-        self->arrived_bytes[0] = 0;
-    }
 }
 
 bool
@@ -340,7 +327,10 @@ downloads_new(struct journal *journal)
     struct downloads *self = memory_new(sizeof *self);
 
     self->journal = journal;
-    self->pulls = (struct pulls){ .owner = journal, .post = post_pull, .ticket = clock_wall_ns() };
+    self->pulls = (struct pulls){ .owner = journal,
+        .post = post_pull,
+        .ticket = clock_wall_ns(),
+        .fits_link = true };
     return self;
 }
 

@@ -63,7 +63,7 @@ struct downloads *downloads_new(struct journal *);
 void downloads_free(struct downloads **);
 void downloads_begin(struct downloads *, bool leader_has_keys); /* with a session */
 void downloads_cancel(struct downloads *);                      /* with the end of the session */
-void downloads_work(struct downloads *, bool is_beat);
+void downloads_work(struct downloads *);
 bool downloads_hang(const struct downloads *, uint64_t since_ms); /* on this node's disk */
 void downloads_take_piece(struct downloads *, struct envelope *);
 void downloads_take_request(struct downloads *, const struct message_copy_stage *);

@@ -588,7 +588,7 @@ standby_work(struct journal *journal, bool is_beat)
     self->is_full = false;
     if (self->phase != OPEN)
         return;
-    downloads_work(self->downloads, is_beat);
+    downloads_work(self->downloads);
     if (self->asked == 0)
         ask_again(journal);
     if ((advance(self) || self->results.length > 0 || is_beat) && !is_stuck(self))
