@@ -384,12 +384,17 @@ check_free(const struct known_places *places, const struct conf_backend *backend
         owner);
 }
 
+/* A backup may have got its first id after `places` was read. The marker then shows its owner. */
 static bool
-has_place(const struct known_places *places, const char *name, const char *id)
+has_place(const struct known_places *places, const char *name, const struct marker *found)
 {
-    for (unsigned b = 0; b < places->count && id[0]; b++)
+    const bool is_ours =
+        strcmp(found->workspace, places->primary.workspace) == 0 && strcmp(found->name, name) == 0;
+
+    for (unsigned b = 0; b < places->count && found->id[0]; b++)
         if (strcmp(places->backups[b].name, name) == 0)
-            return strcmp(places->backups[b].id, id) == 0;
+            return places->backups[b].id[0] ? strcmp(places->backups[b].id, found->id) == 0
+                                            : is_ours;
     return false;
 }
 
@@ -428,7 +433,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
         return DONE;
     }
     memcpy(wanted.name, self->name, sizeof wanted.name);
-    if (has_place(places, self->name, place.marker.id))
+    if (has_place(places, self->name, &place.marker))
         memcpy(wanted.id, place.marker.id, sizeof wanted.id);
     else
         outcome = marker_make_id(wanted.id, report);
