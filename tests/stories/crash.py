@@ -60,7 +60,7 @@ def configuration(directory, backups, acks, durability="power", ack_timeout_ms=5
         {"type": "FileOverSizePolicy", "max_size_mb": redirect_mib,
          "target": [name for name, _ in backups]}]
     return {
-        "encryption": {"enabled": key_file is not None, "local": {"key_file": key_file or "none"}},
+        "encryption": {"enabled": key_file is not None, "local": {"key_file": key_file or os.path.join(directory, "unused.key")}},
         "storage": {
             "workspace": os.path.join(directory, "data"),
             "agfs": {
