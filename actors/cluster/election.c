@@ -280,7 +280,7 @@ make_move(struct election *self, struct cluster *cluster, enum move move)
     else if (is_asked)
         resign(self, "the operator has asked for another leader", true);
     else if (clock_ms() >= self->unchallenged_ms + FAULT_GRACE_MS)
-        resign(self, self->facts.fault, false);
+        resign(self, self->facts.fault[0] ? self->facts.fault : "a member has served alone", false);
     else if (self->own.leads)
         lead(self, cluster);
     else if (move == MOVE_LEAD)
@@ -342,6 +342,7 @@ run_round(struct election *self)
     cluster = self->known;
     if (cluster.leader_lease != 0)
         self->led_ms = clock_ms();
+    self->own.has_seen_leader |= cluster.leader_lease != 0;
     self->own.vacant_ms = clock_ms() - self->led_ms;
     publish(self, &cluster);
     move = cluster_move(&cluster, &self->own);

@@ -6,7 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { CAMPAIGN_DELAY_MS = 1000 }; /* a better candidate may campaign first */
+enum {
+    CAMPAIGN_DELAY_MS = 1000, /* a better candidate may campaign first */
+    START_DELAY_MS = 3000,    /* the same after a start, while other members may be starting */
+};
 
 bool
 cluster_is_complete(const struct cluster *self, unsigned node)
@@ -43,8 +46,9 @@ cluster_successor(const struct cluster *self)
 {
     if (self->record.successor != self->leader && is_healthy(self, self->record.successor))
         return self->record.successor;
-    for (unsigned node = 0; node < self->count && self->nodes[self->leader].fault[0]; node++)
-        if (is_healthy(self, node))
+    for (unsigned node = 0; node < self->count; node++)
+        if (node != self->leader && is_healthy(self, node) &&
+            (self->nodes[self->leader].fault[0] || self->nodes[node].served_alone))
             return node;
     return NO_NODE;
 }
@@ -92,10 +96,22 @@ has_better_candidate(const struct cluster *self, unsigned own)
 }
 
 static bool
+lacks_member(const struct cluster *self)
+{
+    for (unsigned node = 0; node < self->count; node++)
+        if (self->record.members[node] != 0 && !self->nodes[node].is_running)
+            return true;
+    return false;
+}
+
+static bool
 may_campaign(const struct cluster *self, const struct local_state *own)
 {
     const unsigned successor = self->record.successor;
 
+    if (!own->has_seen_leader && own->vacant_ms < START_DELAY_MS && lacks_member(self) &&
+        !self->nodes[own->node].served_alone)
+        return false;
     if (own->vacant_ms >= CAMPAIGN_DELAY_MS)
         return cluster_is_complete(self, own->node);
     if (is_healthy(self, successor))

@@ -37,9 +37,8 @@ own_work(struct journal *self)
 {
     uint64_t due = earlier(waits_answer(self), limits_answer(self));
 
-    due = earlier(due, stagings_work(self));
     due = earlier(due, space_work(self));
-    due = earlier(due, offload_work(self));
+    due = earlier(due, stagings_work(self));
     due = earlier(due, migrate_work(self));
     due = earlier(due, inspection_work(self));
     due = earlier(due, primary_watch_lifecycle(self));
@@ -64,6 +63,7 @@ journal_after_batch(void *arg)
     due = earlier(due, assessments_answer(self));
     if (!self->standby)
         due = earlier(due, own_work(self));
+    due = earlier(due, offload_work(self));
     feeds_work(self, changes_lack_space(self), folders_lag_ns(self));
     checkpoint_consider(self);
     due = earlier(due, group_due_ms(self));
@@ -200,7 +200,7 @@ static const struct handler handlers[] = {
     { SET_ASIDE, on_aside_request },
     { ROUTE, on_route },
     { LOCATE, on_locate },
-    { RECALL, on_recall },
+    { RECALL, on_recall_request },
     { BAD_COPY, on_bad_copy },
     { LIMIT, on_set_limit },
     { FOLDERS, on_folders_request },

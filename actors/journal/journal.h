@@ -155,6 +155,9 @@ bool journal_import_is_complete(struct catalog *);
 /* Record that OpenViking may change the files. The next start imports the files again. */
 enum outcome journal_expect_import(struct catalog *, struct report *);
 
+/* Return true if the workspace has last served as a node of a cluster. */
+bool journal_has_served_cluster(struct catalog *);
+
 /* In the catalog of a standby: the marker of its leader. The next start takes its runs. */
 #define LEADER_MARKER "node/marker"
 

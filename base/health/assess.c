@@ -134,7 +134,10 @@ assess_paused(const struct health_facts *facts, const struct backup_facts *backu
 {
     const bool may_wait = facts->max_lag_ms > 0 && !backup->is_incomplete;
 
-    if (backup->unprotected.count > 0 && !may_wait)
+    if (backup->is_of_cluster)
+        add(health, HEALTH_LEFT_CLUSTER, backup->name, NULL,
+            "%s is paused, because this server has left its cluster", backup->name);
+    else if (backup->unprotected.count > 0 && !may_wait)
         add_unprotected(health, HEALTH_PAUSE_UNSAFE, backup, backup->unprotected);
     else if (backup->moved.count > 0)
         add_unprotected(health, HEALTH_PAUSE_UNSAFE, backup, backup->moved);

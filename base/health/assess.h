@@ -55,6 +55,7 @@ struct backup_facts {
     const char *left_out; /* the URI of a file that has no backup because of "history": false */
     bool blocks_writes;   /* without this backup, a pending file has too few acknowledgements */
     bool is_paused;       /* also in the states down and away */
+    bool is_of_cluster;   /* paused, because the server has left its cluster */
     bool is_promoted;     /* the backup has become the primary of a new server */
     bool is_incomplete;   /* a backup that is not filled yet; a standby that cannot lead */
     bool is_ahead;        /* a standby with acknowledged changes that the leader lacks */

@@ -70,7 +70,8 @@ describe_state(const struct cluster *self, unsigned node)
     if (!self->nodes[node].is_running)
         return json_string(self->record.members[node] ? "missing; has every change" : "missing");
     if (cluster_is_foreign(self, node))
-        return json_string("has files that are not from this cluster; needs an empty workspace");
+        return json_sprintf("has files that are not from this cluster; needs an empty workspace%s",
+            self->leader == NO_NODE ? ", or promote --accept-loss to go on with these files" : "");
     if (self->nodes[node].is_ahead && self->leader != NO_NODE)
         return json_string("ahead: has acknowledged changes that the leader lacks");
     if (cluster_is_complete(self, node))
@@ -208,6 +209,11 @@ check_promotion(const struct run *self, struct report *report)
             name);
     if (action == PROMOTION_ALLOWED)
         return DONE;
+    if (chosen->is_ahead || chosen->served_alone)
+        return REFUSE("'%s' may lack acknowledged changes: the cluster has gone on without this "
+                      "node. The other nodes and the backups would set such changes aside. To keep "
+                      "the files of '%s', add --accept-loss",
+            name, name);
     return REFUSE("'%s' may lack acknowledged changes: all changes since the node was last "
                   "complete. The other nodes and the backups would set "
                   "these changes aside. Start the missing nodes, or add --accept-loss",
@@ -225,7 +231,9 @@ overrule(struct run *self, struct report *report)
         return REFUSE("'%s' has acknowledged changes that the leader lacks, and would set these "
                       "changes aside. Add --accept-loss, or promote '%s'",
             ahead, ahead);
-    fprintf(stderr, "'%s' sets its own changes aside.\n", ahead);
+    for (unsigned node = 0; node < self->cluster.count; node++)
+        if (self->cluster.nodes[node].is_ahead)
+            fprintf(stderr, "'%s' sets its own changes aside.\n", self->conf->nodes[node].name);
     record->promotion = ++record->version;
     record->successor = self->node == self->cluster.leader ? NO_NODE : self->node;
     return DONE;

@@ -10,7 +10,7 @@
 /* A stage file to remove after a checkpoint. */
 struct stage_left {
     struct stage_left *prev, *next;
-    uint64_t seq;
+    uint64_t seq, size;
     char path[];
 };
 
@@ -38,6 +38,7 @@ changes_close(struct journal *self)
 {
     struct op *op, *next;
 
+    space_close(self);
     free_ops(&self->changes->examined);
     HASH_ITER(hh, self->ops, op, next)
     {
@@ -109,13 +110,14 @@ changes_sync_times(const struct journal *self)
 /* ---- stages ---------------------------------------------------------------------------------- */
 
 void
-changes_keep_stage(struct journal *self, uint64_t seq, const char *path)
+changes_keep_stage(struct journal *self, const struct op *op)
 {
-    size_t length = strlen(path);
+    size_t length = strlen(op->stage);
     struct stage_left *left = memory_new(sizeof *left + length + 1);
 
-    left->seq = seq;
-    memcpy(left->path, path, length);
+    left->seq = op->seq;
+    left->size = op->size;
+    memcpy(left->path, op->stage, length);
     DL_APPEND(self->changes->stages, left);
 }
 
@@ -129,6 +131,16 @@ changes_drop_stages(struct journal *self)
         primary_remove(self, left->path);
         free(left);
     }
+}
+
+uint64_t
+changes_stage_bytes(const struct journal *self)
+{
+    uint64_t bytes = 0;
+
+    for (const struct stage_left *left = self->changes->stages; left; left = left->next)
+        bytes += left->size;
+    return bytes;
 }
 
 bool

@@ -30,7 +30,7 @@ bool changes_log_is_full(const struct journal *);        /* no space for the nex
 uint64_t changes_disk_failed_ms(const struct journal *); /* the primary's last failure; or 0 */
 const struct durations *changes_sync_times(const struct journal *);
 /* Keep a stage until a checkpoint has its change. Recovery needs the stage until then. */
-void changes_keep_stage(struct journal *, uint64_t seq, const char *path);
+void changes_keep_stage(struct journal *, const struct op *);
 void changes_drop_stages(struct journal *); /* after a checkpoint */
 /* Make a checkpoint due and return true, if a change up to this seq still has its stage. */
 bool changes_drop_stages_soon(struct journal *, uint64_t seq);
@@ -53,7 +53,8 @@ void stagings_cancel(struct journal *);   /* before the primary closes */
 
 /* space.c */
 uint64_t space_reserve_bytes(struct space); /* that stages leave to the log and the catalog */
-uint64_t space_work(struct journal *);      /* returns the next due time */
+void on_recall_request(void *, struct envelope *); /* leads to on_recall() */
+uint64_t space_work(struct journal *);             /* returns the next due time */
 
 /* group.c */
 void group_commit(struct journal *);

@@ -20,22 +20,41 @@ struct changes {
 
     uint64_t full_until_ms;  /* the next attempt after no space for a segment; 0: not full */
     bool lacks_space;        /* for new content, when the group began */
-    uint64_t space_check_ms; /* of the deferred changes that wait for space; or 0 */
+    uint64_t space_check_ms; /* of the deferred changes and recalls that wait for space; or 0 */
+    struct waiting_recall *recalls;
     uint64_t disk_failed_ms;
     struct durations sync_times;
 };
 
+/* changes.c */
+uint64_t changes_stage_bytes(const struct journal *); /* that the next checkpoints may free */
+
 /* space.c */
+/* A wait for space. Start with space_wait_begin(). */
 struct space_wait {
-    uint64_t since_ms,
-        seq; /* the last time at which content was leaving, and the last change then */
+    uint64_t since_ms, seq; /* the last time with an outlook, and the last change at that time */
+};
+
+enum space_outlook {
+    SPACE_IS_FREE,
+    SPACE_COMES,    /* content is leaving the disk. Later requests must not take that space */
+    SPACE_MAY_COME, /* after the end of other stages */
+    SPACE_IS_GONE,
+};
+
+struct space_request {
+    uint64_t bytes;       /* with the bytes that other stages have yet to write */
+    uint64_t other_bytes; /* of the other unfinished stages, at their end */
+    bool has_writers;     /* some of these stages have their space */
 };
 
 bool space_is_short(const struct journal *, uint64_t bytes); /* for new content of this size */
 struct space_wait space_wait_begin(const struct journal *);
-/* Return true if waiting may help. Otherwise write the refusal. `has_writers`: of other stages. */
-bool space_may_come(struct journal *, struct space_wait *, bool has_writers, struct report *);
+/* Writes the report with SPACE_IS_GONE. */
+enum space_outlook space_check(struct journal *, struct space_request, struct space_wait *,
+    struct report *);
 bool space_defers(struct journal *, const struct op *); /* the change must wait for space */
+void space_close(struct journal *);
 
 /* examine.c */
 bool op_needs_examination(const struct journal *, const struct op *);

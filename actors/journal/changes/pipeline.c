@@ -52,7 +52,7 @@ log_change(struct journal *self, struct op *op)
         return;
     }
     if (op->stage)
-        changes_keep_stage(self, op->seq, op->stage);
+        changes_keep_stage(self, op);
     HASH_ADD(hh, self->ops, seq, sizeof op->seq, op);
     DL_APPEND(self->changes->group, op);
     journal_touch(self);

@@ -6,19 +6,21 @@
  *     a target is taking content                      waits
  *     the stages of released files still have space   waits, and a checkpoint is due
  *     other stages are being written                  waits: those files may leave
- *     none of these                                   is refused, with the reason
+ *     none of these, or all these free too little     is refused, with the reason
  *
  * So clients write at the speed of the targets, and a full disk does not stop the log.
  */
 
 #include "actors/journal/changes/changes_internal.h"
 
-#include "actors/backup/transfer/partials.h"
-#include "actors/journal/feed/feed.h"
+#include "actors/journal/redirect/redirect.h"
 #include "actors/policy/rules.h"
 #include "base/clock.h"
+#include "base/memory.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
+#include <utlist.h>
 
 enum {
     RESERVE_PARTS = 8, /* of a small disk */
@@ -32,13 +34,20 @@ space_reserve_bytes(struct space space)
     return MIN(space.total_bytes / RESERVE_PARTS, RESERVE_BYTES_MAX);
 }
 
+/* Return how many further bytes new content of this size would need. */
+static uint64_t
+missing_bytes(const struct journal *self, uint64_t bytes)
+{
+    const struct space space = primary_space(self);
+    const uint64_t needed = MIN(bytes, INT64_MAX) + space_reserve_bytes(space);
+
+    return needed - MIN(needed, space.free_bytes);
+}
+
 bool
 space_is_short(const struct journal *self, uint64_t bytes)
 {
-    const struct space space = primary_space(self);
-
-    return space.free_bytes != UINT64_MAX &&
-        (space.free_bytes < bytes || space.free_bytes - bytes < space_reserve_bytes(space));
+    return missing_bytes(self, bytes) > 0;
 }
 
 struct space_wait
@@ -47,24 +56,53 @@ space_wait_begin(const struct journal *self)
     return (struct space_wait){ clock_ms(), self->next_seq - 1 };
 }
 
-bool
-space_may_come(struct journal *self, struct space_wait *wait, bool has_writers,
+static enum space_outlook
+refuse(const struct report *obstacle, struct report *report)
+{
+    report_set(report, RETRY, CAUSE_NO_SPACE, "no space left on the primary's disk. %s",
+        obstacle->text[0] ? obstacle->text
+                          : "A redirected file needs its space until a target has the file, and "
+                            "so does each unfinished upload. Upload fewer files at once, or "
+                            "enlarge the disk");
+    return SPACE_IS_GONE;
+}
+
+enum space_outlook
+space_check(struct journal *self, struct space_request request, struct space_wait *wait,
     struct report *report)
 {
+    const uint64_t missing = missing_bytes(self, request.bytes);
     struct report obstacle;
+    uint64_t leaving;
 
-    if (self->leader) /* from its time as a standby */
-        partials_sweep(&(struct partials){ .in_use = NULL }, primary_place(self, NULL),
-            (struct sweep_facts){ .is_place_full = true });
-    if (feeds_take_content(self, &obstacle) || has_writers)
-        *wait = space_wait_begin(self);
-    if (changes_drop_stages_soon(self, wait->seq))
-        wait->since_ms = clock_ms();
-    if (clock_ms() < wait->since_ms + GRACE_MS)
-        return true;
-    report_set(report, RETRY, CAUSE_NO_SPACE, "no space left on the primary's disk. %s",
-        obstacle.text[0] ? obstacle.text : "Remove files, or enlarge the disk");
-    return false;
+    if (missing == 0)
+        return SPACE_IS_FREE;
+    leaving = offload_leaving_bytes(self, missing, &obstacle);
+    if (leaving + request.other_bytes + changes_stage_bytes(self) >= missing) {
+        if (leaving > 0 || request.has_writers)
+            *wait = space_wait_begin(self);
+        if (changes_drop_stages_soon(self, wait->seq) || leaving > 0) {
+            wait->since_ms = clock_ms();
+            return SPACE_COMES;
+        }
+    }
+    return clock_ms() < wait->since_ms + GRACE_MS ? SPACE_MAY_COME : refuse(&obstacle, report);
+}
+
+/* ---- content without a stage ----------------------------------------------------------------- */
+
+struct waiting_recall {
+    struct waiting_recall *prev, *next;
+    struct envelope *envelope;
+    uint64_t bytes;
+    struct space_wait wait;
+};
+
+static void
+check_soon(struct journal *self)
+{
+    if (self->changes->space_check_ms == 0)
+        self->changes->space_check_ms = clock_ms() + SPACE_CHECK_MS;
 }
 
 /* Only a small redirected file waits here. A larger file has waited for its stage. */
@@ -75,11 +113,56 @@ space_defers(struct journal *self, const struct op *op)
 
     if (op->kind != PUT || op->stage || self->standby || !journal_is_serving(self) ||
         !rules_redirect_targets(self->conf, op->path, op->size) ||
-        !space_is_short(self, op->size) || !feeds_take_content(self, &ignored))
+        !space_is_short(self, op->size) || offload_leaving_bytes(self, 1, &ignored) == 0)
         return false;
-    if (self->changes->space_check_ms == 0)
-        self->changes->space_check_ms = clock_ms() + SPACE_CHECK_MS;
+    check_soon(self);
     return true;
+}
+
+void
+on_recall_request(void *arg, struct envelope *envelope)
+{
+    char *path = view_dup(envelope_message(envelope)->recall.path);
+    struct journal *self = arg;
+    struct catalog_redirected file;
+    const bool is_released = catalog_redirected_get(self->catalog, path, &file) && file.is_released;
+    struct waiting_recall *recall;
+
+    free(path);
+    if (!is_released || !space_is_short(self, file.size)) {
+        on_recall(self, envelope);
+        return;
+    }
+    recall = memory_new(sizeof *recall);
+    *recall = (struct waiting_recall){ .envelope = envelope_make(envelope_message(envelope), NULL),
+        .bytes = file.size,
+        .wait = space_wait_begin(self) };
+    DL_APPEND(self->changes->recalls, recall);
+    check_soon(self);
+}
+
+static void
+drop_recall(struct journal *self, struct waiting_recall *recall)
+{
+    DL_DELETE(self->changes->recalls, recall);
+    envelope_close(&recall->envelope);
+    free(recall);
+}
+
+/* Start the oldest recall, unless space is coming. A recall may use the reserve, or fails by itself. */
+static void
+review_recall(struct journal *self)
+{
+    struct waiting_recall *recall = self->changes->recalls;
+    struct report ignored;
+
+    if (space_check(self, (struct space_request){ .bytes = recall->bytes }, &recall->wait,
+            &ignored) != SPACE_COMES) {
+        on_recall(self, recall->envelope);
+        drop_recall(self, recall);
+    }
+    if (self->changes->recalls)
+        check_soon(self);
 }
 
 uint64_t
@@ -90,6 +173,15 @@ space_work(struct journal *self)
     if (changes->space_check_ms > 0 && clock_ms() >= changes->space_check_ms) {
         changes->space_check_ms = 0;
         changes_resume(self);
+        if (changes->recalls && journal_is_serving(self))
+            review_recall(self);
     }
     return changes->space_check_ms > 0 ? changes->space_check_ms : UINT64_MAX;
+}
+
+void
+space_close(struct journal *self)
+{
+    while (self->changes->recalls)
+        drop_recall(self, self->changes->recalls);
 }

@@ -14,7 +14,8 @@
 
 #include "actors/journal/changes/changes_internal.h"
 
-#include "actors/journal/feed/stage_copies.h"
+#include "actors/backup/transfer/partials.h"
+#include "actors/journal/changes/stage_copies.h"
 #include "backends/place/prefixes.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -88,6 +89,10 @@ bytes_to_come(const struct staging *self)
 static enum outcome
 await_space(struct staging *self, uint64_t bytes, struct report *report)
 {
+    if (self->journal->leader &&
+        space_is_short(self->journal, bytes)) /* from its time as a standby */
+        partials_sweep(&(struct partials){ .in_use = NULL }, primary_place(self->journal, NULL),
+            (struct sweep_facts){ .is_place_full = true });
     self->wanted_bytes = self->journal->conf->redirects ? bytes : 0;
     self->space_wait = space_wait_begin(self->journal);
     while (self->wanted_bytes > 0 && goes_on(self)) {
@@ -101,32 +106,86 @@ await_space(struct staging *self, uint64_t bytes, struct report *report)
     return RETRY;
 }
 
+/* All unfinished stages together. */
+struct demand {
+    uint64_t written_bytes, promised_bytes;
+    bool has_writers;
+    uint64_t unsized_bytes; /* written by stages whose size is unknown */
+    const struct staging *oldest_unsized;
+};
+
+static struct demand
+find_demand(const struct journal *journal)
+{
+    struct demand demand = { .has_writers = false };
+
+    for (const struct staging *self = journal->changes->stagings; self; self = self->hh.next) {
+        demand.written_bytes += self->size;
+        demand.promised_bytes += self->wanted_bytes == 0 ? bytes_to_come(self) : 0;
+        demand.has_writers |= self->wanted_bytes == 0;
+        if (self->asked.whole > 0 || self->asked.links || self->copies)
+            continue;
+        demand.unsized_bytes += self->size;
+        demand.oldest_unsized = demand.oldest_unsized ? demand.oldest_unsized : self;
+    }
+    return demand;
+}
+
+/*
+ * Stages of unknown sizes could fill the disk before any of them ends. So the younger stages stop when
+ * they have taken half of the space, and leave the rest to the oldest stage.
+ */
+static struct space_request
+request_of(const struct staging *self, const struct demand *demand)
+{
+    const bool yields = self->asked.whole == 0 && self != demand->oldest_unsized;
+
+    return (struct space_request){
+        .bytes = self->wanted_bytes + demand->promised_bytes + (yields ? demand->unsized_bytes : 0),
+        .other_bytes = demand->written_bytes - self->size + demand->promised_bytes +
+            (yields ? demand->unsized_bytes : 0),
+        .has_writers = demand->has_writers,
+    };
+}
+
+/* Refuse one stage. Its space may help the other stages. */
+static void
+refuse_space(struct staging *self, const struct report *report)
+{
+    self->refusal = *report;
+    self->wanted_bytes = 0;
+    wake(self);
+    for (struct staging *other = self->journal->changes->stagings; other && self->size > 0;
+         other = other->hh.next)
+        other->space_wait = space_wait_begin(self->journal);
+}
+
 /* Give space to the waiting jobs, the oldest job first. True: a job goes on waiting. */
 static bool
 grant_space(struct journal *journal)
 {
-    uint64_t promised_bytes = 0;
-    bool has_writers = false;
+    struct demand demand = find_demand(journal);
+    struct staging *hopeless = NULL;
+    bool has_waiting = false, is_blocked = false;
+    struct report report;
 
-    for (const struct staging *self = journal->changes->stagings; self; self = self->hh.next)
-        if (self->wanted_bytes == 0 && (self->asked.whole > 0 || self->copies)) {
-            promised_bytes += bytes_to_come(self);
-            has_writers = true;
-        }
     for (struct staging *self = journal->changes->stagings; self; self = self->hh.next) {
-        if (self->wanted_bytes == 0)
+        if (self->wanted_bytes == 0 || (is_blocked && self->size == 0))
             continue;
-        if (space_is_short(journal, promised_bytes + self->wanted_bytes) &&
-            space_may_come(journal, &self->space_wait, has_writers, &self->refusal))
-            return true;
-        if (!self->refusal.text[0]) {
-            promised_bytes += self->wanted_bytes;
-            has_writers = true;
+        switch (space_check(journal, request_of(self, &demand), &self->space_wait, &report)) {
+        case SPACE_COMES: is_blocked = has_waiting = true; break;
+        case SPACE_MAY_COME: has_waiting = true; break;
+        case SPACE_IS_GONE: hopeless = self; break;
+        case SPACE_IS_FREE:
+            demand.promised_bytes += self->wanted_bytes;
+            demand.has_writers = true;
+            self->wanted_bytes = 0;
+            wake(self);
         }
-        self->wanted_bytes = 0;
-        wake(self);
     }
-    return false;
+    if (hopeless)
+        refuse_space(hopeless, &report);
+    return has_waiting || hopeless;
 }
 
 /* ---- the content ---------------------------------------------------------------------------- */

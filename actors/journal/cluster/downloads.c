@@ -1,5 +1,5 @@
 /*
- * downloads - content from the leader, with a row or before its row (feed/stage_copies.h).
+ * downloads - content from the leader, with a row or before its row (changes/stage_copies.h).
  *
  *     COPY_STAGE ──▶ a partial file ──▶ a staged file ──the row──▶ the stage of a change
  *

@@ -27,13 +27,16 @@ renew_token(struct catalog *catalog)
     catalog_note_number(catalog, NODE_WAS_MEMBER, 0);
 }
 
-/* Return true if a node starts as a single server for the first time. */
+bool
+journal_has_served_cluster(struct catalog *catalog)
+{
+    return catalog_number(catalog, NODE_TOKEN) != 0 && catalog_number(catalog, NODE_ALONE) == 0;
+}
+
 static bool
 leaves_cluster(struct journal *self)
 {
-    return self->conf->cluster.role == AS_SINGLE &&
-        catalog_number(self->catalog, NODE_TOKEN) != 0 &&
-        catalog_number(self->catalog, NODE_ALONE) == 0;
+    return self->conf->cluster.role == AS_SINGLE && journal_has_served_cluster(self->catalog);
 }
 
 /*
@@ -58,7 +61,9 @@ node_open(struct journal *self, bool is_forced, struct report *report)
         feeds_number_from(self, first);
         scans_number_from(self, first);
     }
-    if (!leaves_cluster(self) && !is_forced)
+    if (leaves_cluster(self))
+        limits_leave_cluster(self);
+    else if (!is_forced)
         return DONE;
     journal_note_restore(self->catalog);
     return journal_expect_scan(self->catalog, SCAN_REPLACES, report);
@@ -296,7 +301,9 @@ static void
 sweep_partials(struct journal *self)
 {
     partials_sweep(&self->node->partials, primary_place(self, NULL),
-        (struct sweep_facts){ .has_caught_up = true, .has_failed_paths = true });
+        (struct sweep_facts){ .is_place_full = self->leader && changes_lack_space(self),
+            .has_caught_up = true,
+            .has_failed_paths = true });
 }
 
 uint64_t

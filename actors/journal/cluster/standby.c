@@ -474,6 +474,14 @@ add_uncertain(void *standby, const struct catalog_row *row)
         add_retry(standby, row->path, 0, 0);
 }
 
+/* A recall has no row. So an earlier leader may have content that the present leader has released. */
+static void
+add_recalled(void *standby, const struct catalog_redirected *file)
+{
+    if (!file->is_released && file->holders.length > 0 && !retry_at(standby, file->path))
+        add_retry(standby, file->path, 0, 0);
+}
+
 static void
 open_session(struct journal *journal)
 {
@@ -495,6 +503,7 @@ open_session(struct journal *journal)
             standby_note_aside(journal, finding.path, finding.size);
         else if (catalog_row_get(journal->catalog, finding.path, &row) && !row.is_uncertain)
             add_retry(self, finding.path, row.position, ATTEMPTS);
+    catalog_redirected_files(journal->catalog, true, 0, INT64_MAX, add_recalled, self);
 }
 
 void

@@ -18,7 +18,6 @@
  *     away.c       a disk that travels
  *     waits.h      clients that wait until a path is not pending
  *     leader.h     the standbys of a cluster, which are backups with further duties
- *     stage_copies.h  large content reaches the standbys before its row
  *
  * The journal remembers only the last report. The journal repeats no row by itself, and has no
  * timer for a backup (actors/backup/backup.h).
@@ -94,11 +93,6 @@ bool feed_lacks(struct journal *, unsigned backup, const struct catalog_row *);
 bool feed_is_pending(struct journal *, unsigned backup, const char *path);
 bool feed_is_filling(const struct journal *, unsigned backup);
 bool feed_is_idle(struct journal *, unsigned backup);
-/*
- * Return true if a target is taking redirected content from the primary's disk. Otherwise the report
- * says why such content stays, or has an empty text.
- */
-bool feeds_take_content(struct journal *, struct report *);
 void feed_begin_prune(struct journal *, unsigned backup); /* not idle until feed_end_prune() */
 void feed_end_prune(struct journal *, unsigned backup);
 uint64_t feed_count_prunes(const struct journal *, unsigned backup);
@@ -141,6 +135,12 @@ void kits_renew(struct journal *); /* send a changed kit to all backups */
 bool limits_take_request(struct journal *, const struct message_limit *); /* true: a change */
 void limits_send(struct journal *, unsigned backup);                      /* a TUNE */
 bool limits_is_paused(const struct journal *, unsigned backup);
+/*
+ * Pause the backups, before they are loaded. They belong to the cluster, and may have the only copy of
+ * files that this node does not know. The pause ends when the node leads the cluster again.
+ */
+void limits_leave_cluster(struct journal *);
+bool limits_is_paused_for_cluster(const struct journal *, unsigned backup);
 /* Write and return why the limits delay changes; or "". */
 const char *limits_reason(const struct journal *, unsigned backup, struct report *);
 bool limits_are_unsaved(const struct journal *);

@@ -49,7 +49,6 @@ void leader_take_progress(struct journal *, unsigned backup, const struct messag
 enum outcome leader_confirm(struct journal *, uint64_t position, bool with_all_earlier,
     struct report *);
 void leader_note_acknowledged(struct journal *, uint64_t seq);
-bool leader_sees_catch_up(const struct journal *, unsigned backup); /* of a standby that answers */
 /* 0 without a cluster. */
 uint64_t leader_stable(const struct journal *);
 bool leader_holds_back(struct journal *, unsigned backup, const struct message *message,

@@ -13,7 +13,7 @@
  * standby. Only then does the standby enter the members.
  *
  * The router keeps the lock of a path during that wait, so the content stays. Large content goes to
- * the standbys before the change (stage_copies.h).
+ * the standbys before the change (changes/stage_copies.h).
  *
  * An absent member stops all changes. That member leaves as soon as another standby is in step, and
  * not earlier: if the leader is the node in trouble, the member must be able to take over.
@@ -39,7 +39,8 @@ struct leader *leader_new(void);
 void leader_free(struct leader **);
 unsigned leader_first_standby(const struct journal *);
 void leader_take_follow(struct journal *, unsigned backup, const struct message_follow *);
-bool leader_has_admitted(const struct journal *, unsigned backup); /* the standby gets rows */
+bool leader_sees_catch_up(const struct journal *, unsigned backup); /* of a standby that answers */
+bool leader_has_admitted(const struct journal *, unsigned backup);  /* the standby gets rows */
 void leader_take_members(struct journal *, const uint64_t tokens[NODES_MAX], bool is_first);
 const uint64_t *leader_wanted_members(const struct leader *); /* for etcd */
 bool leader_is_cut_off(const struct leader *);                /* no standby in step answers */

@@ -22,6 +22,8 @@
 
 enum { CLOSING_MS = 3000, NAME_BYTES = 48, RATE_TEXT_BYTES = 32 };
 
+enum { PAUSED = 1, PAUSED_FOR_CLUSTER = 2 }; /* values of LIMIT_IS_PAUSED */
+
 static const char *const number_names[LIMIT_NUMBERS] = { "paused", "rate", "timed_rate", "from",
     "to" };
 
@@ -41,26 +43,46 @@ number_name(const struct journal *self, unsigned backup, size_t number, char nam
     return name;
 }
 
-void
-journal_note_paused(struct catalog *catalog, const char *backup)
+static void
+order_pause(struct catalog *catalog, const char *backup, uint64_t pause)
 {
     char *name = memory_print(NEXT_PAUSES "%s", backup);
 
-    catalog_note_number(catalog, name, 1);
+    catalog_note_number(catalog, name, pause);
     free(name);
 }
 
-/* Begin the pause that a recovery has ordered. The backup had no id then. */
+void
+journal_note_paused(struct catalog *catalog, const char *backup)
+{
+    order_pause(catalog, backup, PAUSED);
+}
+
+void
+limits_leave_cluster(struct journal *self)
+{
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (self->backups[b].receives && !self->backups[b].is_fresh)
+            order_pause(self->catalog, self->backups[b].name, PAUSED_FOR_CLUSTER);
+}
+
+/* Begin the pause that was ordered before the backup had an id. A leader ends a pause for its cluster. */
 static void
 take_ordered_pause(struct journal *self, unsigned b)
 {
     char *name = memory_print(NEXT_PAUSES "%s", self->backups[b].name);
+    const uint64_t ordered = catalog_number(self->catalog, name);
+    uint64_t *pause = &self->feeds->at[b].limits[LIMIT_IS_PAUSED];
+    const uint64_t before = *pause;
 
-    if (catalog_number(self->catalog, name) != 0) {
-        self->feeds->at[b].limits[LIMIT_IS_PAUSED] = true;
-        limits_save(self, b);
+    if (ordered != 0) {
+        *pause = *pause == PAUSED ? PAUSED : ordered;
         catalog_note_number(self->catalog, name, 0);
     }
+    if (self->leader && *pause == PAUSED_FOR_CLUSTER)
+        *pause = 0;
+    if (*pause != before)
+        limits_save(self, b);
     free(name);
 }
 
@@ -100,6 +122,12 @@ bool
 limits_is_paused(const struct journal *self, unsigned backup)
 {
     return self->feeds->at[backup].limits[LIMIT_IS_PAUSED] != 0;
+}
+
+bool
+limits_is_paused_for_cluster(const struct journal *self, unsigned backup)
+{
+    return self->feeds->at[backup].limits[LIMIT_IS_PAUSED] == PAUSED_FOR_CLUSTER;
 }
 
 /* ---- the rate of this moment ------------------------------------------------------------ */
@@ -189,7 +217,12 @@ limits_reason(const struct journal *self, unsigned backup, struct report *report
     char text[RATE_TEXT_BYTES];
 
     report->text[0] = '\0';
-    if (limits_is_paused(self, backup))
+    if (limits_is_paused_for_cluster(self, backup))
+        report_set(report, RETRY, CAUSE_NONE,
+            "this server has left its cluster. If no other node will serve again: knarr sync "
+            "resume %s",
+            self->backups[backup].name);
+    else if (limits_is_paused(self, backup))
         report_set(report, RETRY, CAUSE_NONE, "to continue: knarr sync resume %s",
             self->backups[backup].name);
     else if (rate > 0)
@@ -256,7 +289,7 @@ change(uint64_t numbers[LIMIT_NUMBERS], const struct message_limit *m)
         numbers[LIMIT_FROM] = m->from_minute;
         numbers[LIMIT_TO] = m->to_minute;
     } else {
-        numbers[LIMIT_IS_PAUSED] = m->action == LIMIT_PAUSE;
+        numbers[LIMIT_IS_PAUSED] = m->action == LIMIT_PAUSE ? PAUSED : 0;
     }
 }
 

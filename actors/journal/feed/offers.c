@@ -132,8 +132,8 @@ may_evict(const struct journal *self, unsigned b, const struct catalog_row *row)
 }
 
 /*
- * Pack what a standby must know of a redirected file. The mark `is_moved` ends without a new row, so
- * the mark counts only while the file has a former target.
+ * Pack what a standby must know of a redirected file. The marks `is_moved` and `is_open` end without
+ * a new row, so a mark counts only while work is left.
  */
 static void
 pack_redirect(struct journal *self, struct view path, struct bytes *packed)
@@ -142,12 +142,16 @@ pack_redirect(struct journal *self, struct view path, struct bytes *packed)
     struct catalog_redirected file;
 
     if (catalog_redirected_get(self->catalog, text, &file)) {
-        const uint64_t former = journal_set_of_ids(self, file.holders) &
-            ~rules_redirect_targets(self->conf, text, file.size);
+        const uint64_t holders = journal_set_of_ids(self, file.holders);
+        const uint64_t targets = rules_redirect_targets(self->conf, text, file.size);
+        const bool is_complete = file.is_released && holders != 0 && holders == targets;
 
         message_append(&(struct message){ .tag = REDIRECT,
-                           .redirect = { file.content_id, file.holders, file.is_released,
-                               file.is_moved && former != 0 } },
+                           .redirect = { .content_id = file.content_id,
+                               .holders = file.holders,
+                               .released = file.is_released,
+                               .moved = file.is_moved && (holders & ~targets) != 0,
+                               .open = file.is_open && !is_complete } },
             packed);
     }
     free(text);

@@ -79,62 +79,6 @@ feed_is_filling(const struct journal *self, unsigned b)
             (record->listed != record->series && !self->has_unknown_maps));
 }
 
-struct content_search {
-    struct journal *journal;
-    uint64_t after; /* a content id */
-    bool is_found;
-    struct report *obstacle;
-};
-
-/* Return why the backup does not take the file now; or NULL. */
-static const char *
-find_obstacle(struct journal *self, unsigned b, const char *path)
-{
-    struct catalog_failed failed;
-
-    if (limits_is_paused(self, b))
-        return "the backup is paused";
-    if (self->leader && leader_is_alone(self->leader))
-        return "only the leader is complete";
-    if (catalog_failed_get(self->catalog, self->ids[b], path, &failed) &&
-        (failed.is_refused || failed.is_quarantined))
-        return failed.reason;
-    return feed_down_reason(self, b);
-}
-
-static void
-search_content(void *context, const struct catalog_redirected *file)
-{
-    struct content_search *search = context;
-    struct journal *self = search->journal;
-    const uint64_t targets =
-        file->is_released ? 0 : rules_redirect_targets(self->conf, file->path, file->size);
-
-    search->after = file->content_id;
-    for (unsigned b = 0; b < self->backup_count && !search->is_found; b++) {
-        const char *obstacle = targets >> b & 1 ? find_obstacle(self, b, file->path) : NULL;
-
-        search->is_found = (targets >> b & 1) && !obstacle;
-        if (obstacle)
-            report_set(search->obstacle, RETRY, CAUSE_NO_SPACE,
-                "Redirected files wait for the backup %s: %s", self->backups[b].name, obstacle);
-    }
-}
-
-bool
-feeds_take_content(struct journal *self, struct report *obstacle)
-{
-    enum { PAGE_ROWS = 64 };
-    struct content_search search = { self, .obstacle = obstacle };
-
-    *obstacle = (struct report){ .cause = CAUSE_NONE };
-    while (!search.is_found &&
-        catalog_redirected_files(self->catalog, true, search.after, PAGE_ROWS, search_content,
-            &search) == PAGE_ROWS)
-        ;
-    return search.is_found;
-}
-
 void
 feed_begin_prune(struct journal *self, unsigned b)
 {

@@ -65,6 +65,7 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     backup->moved = (struct file_facts){ backlog->moved.count, backlog->moved.example };
     backup->blocks_writes = backlog->blocks_writes;
     backup->is_paused = limits_is_paused(self, b);
+    backup->is_of_cluster = limits_is_paused_for_cluster(self, b);
     backup->is_promoted = feed_is_promoted(self, b);
     backup->is_incomplete = feed_is_filling(self, b) || leader_lacks(self, b);
     backup->is_ahead = leader_is_behind(self, b);

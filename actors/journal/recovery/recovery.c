@@ -241,7 +241,7 @@ apply_again(struct journal *self, struct op *op)
     const bool renames_file = op->kind == RENAME && !op->is_directory && op->content_id == 0;
 
     if (op->stage)
-        changes_keep_stage(self, op->seq, op->stage);
+        changes_keep_stage(self, op);
     if (op->kind == REMOVE)
         op->kind = REMOVE_TREE; /* may be a directory now; later records restore its files */
     primary_start(self,

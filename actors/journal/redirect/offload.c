@@ -24,7 +24,9 @@
 #include "actors/journal/redirect/redirect_internal.h"
 
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/leader.h"
 #include "actors/journal/rows/findings.h"
+#include "actors/policy/rules.h"
 #include "base/clock.h"
 
 enum {
@@ -32,6 +34,8 @@ enum {
     BACKOFF_MAX_MS = 5000,
     ASK_AGAIN_MS = 10000, /* repeat a request, because the router need not answer */
     CLEAR_AGAIN_MS = 5000,
+    LOCKED_MS = 2000,     /* without an answer of the router */
+    STALLED_FAILURES = 3, /* of a path; a busy bucket refuses a request now and then */
 };
 
 /* Ask the router to lock the path for a release or a recall, unless that request is open. */
@@ -184,7 +188,7 @@ offload_work(struct journal *self)
     if (clock_ms() < redirects->due_ms)
         return redirects->due_ms;
     offload_tasks_expire(self);
-    has_more = consider_some(self);
+    has_more = !self->standby && consider_some(self);
     has_more |= holders_search(self);
     has_more |= remainders_work(self);
     redirects->backoff_ms = redirects->backoff_ms ? 2 * redirects->backoff_ms : BACKOFF_MIN_MS;
@@ -192,4 +196,78 @@ offload_work(struct journal *self)
         redirects->backoff_ms = BACKOFF_MAX_MS;
     redirects->due_ms = clock_ms() + (has_more ? 1 : redirects->backoff_ms);
     return redirects->due_ms;
+}
+
+/* ---- the space that releases will free -------------------------------------------------------- */
+
+struct content_search {
+    struct journal *journal;
+    uint64_t after; /* a content id */
+    uint64_t bytes;
+    struct report *obstacle;
+};
+
+/* Return why the backup does not take the file now; or NULL. */
+static const char *
+find_obstacle(struct journal *self, unsigned b, const char *path)
+{
+    struct catalog_failed failed;
+
+    if (limits_is_paused(self, b))
+        return "the backup is paused";
+    if (self->leader && leader_is_alone(self->leader))
+        return "only the leader is complete";
+    if (catalog_failed_get(self->catalog, self->ids[b], path, &failed) &&
+        (failed.is_refused || failed.failures >= STALLED_FAILURES))
+        return failed.reason;
+    return feed_down_reason(self, b);
+}
+
+/* Return true if the release waits for a client. That client may itself wait for the space. */
+static bool
+is_locked(struct journal *self, uint64_t content_id)
+{
+    const struct offload_task *task = offload_task_find(self, content_id);
+
+    return task && clock_ms() + ASK_AGAIN_MS >= task->until_ms + LOCKED_MS;
+}
+
+static void
+search_content(void *context, const struct catalog_redirected *file)
+{
+    struct content_search *search = context;
+    struct journal *self = search->journal;
+    const uint64_t targets =
+        file->is_released ? 0 : rules_redirect_targets(self->conf, file->path, file->size);
+
+    search->after = file->content_id;
+    if (is_locked(self, file->content_id))
+        return;
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        const char *obstacle;
+
+        if (!(targets >> b & 1))
+            continue;
+        obstacle = find_obstacle(self, b, file->path);
+        if (!obstacle) {
+            search->bytes += MAX(file->size, 1);
+            return;
+        }
+        report_set(search->obstacle, RETRY, CAUSE_NO_SPACE,
+            "Redirected files wait for the backup %s: %s", self->backups[b].name, obstacle);
+    }
+}
+
+uint64_t
+offload_leaving_bytes(struct journal *self, uint64_t enough_bytes, struct report *obstacle)
+{
+    enum { PAGE_ROWS = 64 };
+    struct content_search search = { self, .obstacle = obstacle };
+
+    *obstacle = (struct report){ .cause = CAUSE_NONE };
+    while (search.bytes < enough_bytes &&
+        catalog_redirected_files(self->catalog, true, search.after, PAGE_ROWS, search_content,
+            &search) == PAGE_ROWS)
+        ;
+    return search.bytes;
 }

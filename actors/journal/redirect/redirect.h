@@ -45,6 +45,11 @@ void redirected_note(struct journal *, const struct op *); /* the primary has ap
 
 /* offload.c and tasks.c */
 uint64_t offload_work(struct journal *); /* returns the next due time */
+/*
+ * Count the redirected content that targets are taking from the primary's disk, up to about
+ * `enough_bytes`. The report says why other content stays, or has an empty text.
+ */
+uint64_t offload_leaving_bytes(struct journal *, uint64_t enough_bytes, struct report *);
 /* Take the result of a task. False: the place has no task with that number. */
 bool offload_answered(struct journal *, uint64_t place, const struct message_result *);
 void offload_lose_backup(struct journal *, unsigned backup); /* its tasks fail */

@@ -153,7 +153,7 @@ note_rename(struct journal *self, const struct op *op)
     crossing_note(self, op);
 }
 
-/* Take the leader's row of a file. Only a leader closes a row, so a new leader checks each row. */
+/* Take the leader's row of a file. */
 static void
 note_stamped(struct journal *self, const struct op *op)
 {
@@ -173,7 +173,7 @@ note_stamped(struct journal *self, const struct op *op)
             .mtime_ns = op->mtime_ns,
             .mode = op->mode,
             .is_released = m.released,
-            .is_open = true,
+            .is_open = m.open,
             .is_moved = m.moved });
     if (m.released)
         map_changes(self, path);

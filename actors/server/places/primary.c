@@ -26,6 +26,7 @@
 #define NEXT_RUN_ID "life/next"
 
 enum { INSPECT_MS = 2000, HOST_BYTES = 65, OLDER_NAME_BYTES = MARKER_NAME_BYTES + 16 };
+enum { SKIPPED_RUNS = 1 << 14 }; /* see inherit_runs() */
 
 struct startup {
     const struct conf *conf;
@@ -362,7 +363,8 @@ record_older_backups(const struct startup *self, struct catalog *catalog, struct
 
 /*
  * Continue the runs of the last leader, so that the backups know this node. The node's own last run
- * stays the last, as add_run() needs. Any seq of the last leader may be in use.
+ * stays the last, as add_run() needs. Any seq of the last leader may be in use. A node that leaves
+ * its cluster skips the seqs of later leaders, too, because a seq names redirected content.
  */
 static void
 inherit_runs(struct startup *self, struct catalog *catalog)
@@ -375,7 +377,9 @@ inherit_runs(struct startup *self, struct catalog *catalog)
     free(text);
     if (leader.run_count > 0)
         last = MAX(last, marker_last_run(&leader)->since);
-    if (leader.run_count > 0 || self->conf->cluster.role == AS_LEADER)
+    if (self->conf->cluster.role == AS_SINGLE && journal_has_served_cluster(catalog))
+        self->least_since = ((last >> 32) + SKIPPED_RUNS) << 32;
+    else if (leader.run_count > 0 || self->conf->cluster.role == AS_LEADER)
         self->least_since = ((last >> 32) + 1) << 32;
     if (leader.run_count == 0)
         return;

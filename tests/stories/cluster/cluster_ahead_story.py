@@ -30,21 +30,22 @@ def await_ahead(rig, name):
     has(rig.knarr("sync", "status", "--check", code=1), "the node '%s' is ahead" % name, "promote %s --accept-loss" % name)
 
 
-@in_cluster()
+@in_cluster(with_worker)
 def out_and_back(rig):
     """The other nodes have acknowledged nothing meanwhile, so the node with the writes leads."""
+    rig.start_worker()
     rig.await_complete()
     rig.write("doc", b"old")
     for name in NAMES:
         rig.stop(name)
     serve_alone(rig, "c", doc="new", alone="1")
-    rig.start_node("c")
-    same(rig.write("first", b"2"), "c")
-    has(problems(rig), "no_standby_yet")
-    for name in "ab":
+    until(lambda: rig.leader() is None, "the last lease ends")
+    for name in NAMES:
         rig.start_node(name)
-    same(rig.await_complete(), "c")
-    same(problems(rig), ["no_backup"])
+    same(rig.write("first", b"2"), "c")
+    rig.await_complete()
+    rig.knarr("sync", "wait")
+    same((problems(rig), content_of(rig.path("far/default/resources/alone"))), ([], b"1"))
     rig.stop("c")
     rig.await_complete()
     same(rig.knarr("cat", "doc", "alone", "first"), "new12")

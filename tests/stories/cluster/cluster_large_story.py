@@ -154,6 +154,18 @@ def no_space(rig):
     rig.client(leader).put(io.BytesIO(bytes(LARGE // 8)), "smaller")
 
 
+@in_cluster(disks=True)
+def staged_leftover(rig):
+    """The new leader has the staged file of the first attempt, and space for only one such file."""
+    leader, quick, slow, upload = begin_upload(rig, b"x" * (140 << 20))
+    rig.stop(leader)
+    upload.join()
+    rig.await_complete()
+    rig.knarr("cluster", "switch", quick)
+    end_delays(rig)
+    rig.client(quick, 60).put(io.BytesIO(b"y" * (140 << 20)), "d/large")
+
+
 @in_cluster()
 def hung_standby(rig):
     leader, quick, slow, upload = begin_upload(rig, bytes(LARGE))
@@ -171,5 +183,6 @@ if __name__ == "__main__":
         ("a failover fetches no file that only one standby has replaced", half_arrived((b"x" * (1 << 20), "wb"))),
         ("nor a file to which only one standby has appended", half_arrived((b"x" * (1 << 20), "ab"))),
         ("a standby without space refuses the file, and stays", no_space),
+        ("staged content gives way to a new upload", staged_leftover),
         ("an upload outlasts a standby that hangs", hung_standby),
     ])

@@ -5,6 +5,7 @@ KNARR_DISKS is the content of the story about capacity, in disks of one node.
 """
 
 import concurrent.futures
+import contextlib
 import io
 import os
 import random
@@ -118,6 +119,76 @@ def no_early_release(rig, service, proxies):
     rig.await_rest()
 
 
+def serving_alone(rig, service, proxies):
+    """A node that lacks a file serves alone, and removes another file. The cluster has no other copy of both."""
+    rig.await_complete()
+    rig.write("old", content("old"))
+    rig.await_rest()
+    rig.stop("c")
+    rig.write("new", content("new"))
+    rig.await_rest()
+    site = rig.start_alone("c")
+    same(site.run("cat", "old").stdout == content("old"), True)
+    site.knarr("rm", "old")
+    has(site.knarr("sync", "status", "--check", code=1), "has left its cluster", "knarr sync resume store")
+    same(site.stop(), 0)
+    rig.start_node("c")
+    until(lambda: "node_ahead" in problems(rig), "the node is ahead")
+    rig.knarr("cluster", "promote", rig.leader(), "--accept-loss")
+    rig.await_complete()
+    rig.knarr("cluster", "switch", "c")
+    rig.await_complete()
+    rig.await_rest()
+    same([rig.read("c", name) == content(name) for name in ("old", "new")], [True] * 2)
+    same((problems(rig), len(stored(service))), ([], 2))
+
+
+def leaving_for_good(rig, service, proxies):
+    rig.await_complete()
+    rig.write("old", content("old"))
+    rig.await_rest()
+    rig.close()
+    site = rig.start_alone("b")
+    site.knarr("sync", "resume", "store")
+    site.knarr("put", "-", "new", "--wait", stdin=content("new"))
+    until(lambda: not rig.large_files("b"), "the single server releases the file")
+    same([site.run("cat", name).stdout == content(name) for name in ("old", "new")], [True] * 2)
+    site.knarr("sync", "status", "--check")
+
+
+def accepting(rig, service, proxies):
+    """The leader has learnt the bucket's id after its start, and the marker has a run that the leader does not know."""
+    rig.await_complete()
+    rig.write("file", content("file"))
+    rig.await_rest()
+    rig.stop("c")
+    site = rig.start_alone("c")
+    site.knarr("sync", "resume", "store")
+    site.knarr("sync", "wait")
+    site.stop()
+    rig.knarr("accept", "store")
+    rig.knarr("sync", "wait")
+    same(rig.read(rig.leader(), "file") == content("file"), True)
+
+
+def recalled(rig, service, proxies):
+    """The old leader has recalled the file for an append that never came."""
+    old = rig.await_complete()
+    rig.write("file", content("file"))
+    rig.await_rest()
+    append = rig.client(old).open("file", "ab")
+    append.write(bytes(2 * MIB))
+    until(lambda: rig.large_files(old), "the leader recalls the file")
+    rig.knarr("sync", "resume", "store")  # waits for a checkpoint
+    rig.stop(old)
+    with contextlib.suppress(OSError):
+        append.close()
+    rig.await_complete()
+    rig.start_node(old)
+    rig.await_complete()
+    rig.await_rest()
+
+
 def capacity(rig, service, proxies):
     def put(name):
         rig.client(leader, 120).put(io.BytesIO(content(name, FILE_BYTES)), name)
@@ -161,6 +232,10 @@ if __name__ == "__main__":
         ("the same with encryption", with_bucket(changes, with_encryption, redirects=True)),
         ("a file that leaves its rule returns to all nodes", with_bucket(leaving_the_rule, redirects=True)),
         ("no node releases content that the bucket has not returned", with_bucket(no_early_release, redirects=True)),
+        ("a node that serves alone leaves the cluster's bucket alone", with_bucket(serving_alone, redirects=True)),
+        ("until the operator resumes that backup", with_bucket(leaving_for_good, redirects=True)),
+        ("accept keeps the bucket's redirected files", with_bucket(accepting, redirects=True)),
+        ("an old leader drops the content that it has recalled", with_bucket(recalled, redirects=True)),
         ("three nodes store ten times a disk; a slow bucket fails no client, and an absent bucket loses no file",
          with_bucket(capacity, redirects=True, disks="%dM" % DISK_MIB)),
     ])

@@ -1,7 +1,8 @@
-#include "actors/journal/feed/feed_internal.h"
+#include "actors/journal/changes/stage_copies.h"
 
+#include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
-#include "actors/journal/feed/stage_copies.h"
+#include "actors/journal/redirect/redirect.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -46,7 +47,7 @@ static struct copy *
 copy_of(const struct journal *journal, struct stage_copies *self, unsigned b)
 {
     struct copy *copy = &self->at[b - leader_first_standby(journal)];
-    const uint64_t session = journal->feeds->at[b].session.number;
+    const uint64_t session = feed_of(journal, b)->session.number;
 
     if (copy->session != session)
         *copy = (struct copy){ NOT_ASKED, .session = session };
@@ -66,7 +67,7 @@ send_request(struct journal *journal, const struct stage *stage, unsigned b)
         &item);
     feed_post(journal, b,
         (struct message){ .tag = COPY_STAGE,
-            .copy_stage = { .session = journal->feeds->at[b].session.number,
+            .copy_stage = { .session = feed_of(journal, b)->session.number,
                 .ticket = stage->ticket,
                 .stage = view_of(stage->path),
                 .item = bytes_view(&item),
@@ -97,7 +98,7 @@ ask(struct journal *journal, struct stage_copies *self, struct copy *copy, unsig
     struct report ignored;
 
     if (copy->state == LACKS_SPACE && clock_ms() >= copy->due_ms)
-        copy->is_last_attempt = !feeds_take_content(journal, &ignored);
+        copy->is_last_attempt = offload_leaving_bytes(journal, 1, &ignored) == 0;
     else if (copy->state != NOT_ASKED)
         return;
     copy->state = ASKED;
@@ -115,7 +116,7 @@ decide_after_failure(struct journal *journal, const struct stage_copies *self, b
     struct report obstacle;
 
     *report = self->failure;
-    if (report->cause != CAUSE_NO_SPACE || feeds_take_content(journal, &obstacle) ||
+    if (report->cause != CAUSE_NO_SPACE || offload_leaving_bytes(journal, 1, &obstacle) > 0 ||
         !obstacle.text[0])
         return has_copy ? DONE : REFUSED;
     return report_set(report, REFUSED, CAUSE_NO_SPACE, "%s. %s", self->failure.text, obstacle.text);
@@ -167,10 +168,10 @@ void
 stage_copies_drop(struct journal *self, uint64_t ticket)
 {
     for (unsigned b = 0; b < self->backup_count; b++)
-        if (self->conf->backups[b].is_standby && self->feeds->at[b].session.is_open)
+        if (self->conf->backups[b].is_standby && feed_of(self, b)->session.is_open)
             feed_post(self, b,
                 (struct message){ .tag = COPY_STAGE,
-                    .copy_stage = { .session = self->feeds->at[b].session.number,
+                    .copy_stage = { .session = feed_of(self, b)->session.number,
                         .ticket = ticket } },
                 NULL);
 }

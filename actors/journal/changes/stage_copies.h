@@ -1,5 +1,5 @@
-#ifndef ACTORS_JOURNAL_FEED_STAGE_COPIES_H
-#define ACTORS_JOURNAL_FEED_STAGE_COPIES_H
+#ifndef ACTORS_JOURNAL_CHANGES_STAGE_COPIES_H
+#define ACTORS_JOURNAL_CHANGES_STAGE_COPIES_H
 
 /*
  * stage_copies - brings large content to the standbys before its change has a row.
