@@ -287,13 +287,19 @@ conf_same_place(const struct conf_backend *was, const struct conf_backend *is)
     return !was->bucket || bucket_equal(was->bucket, is->bucket);
 }
 
-const struct conf_backend *
-conf_find_backup(const struct conf *conf, const char *name)
+static const struct conf_backend *
+find_among(const struct conf *conf, size_t count, const char *name)
 {
-    for (size_t i = 0; i < conf->backup_count; i++)
+    for (size_t i = 0; i < count; i++)
         if (strcmp(conf->backups[i].name, name) == 0)
             return &conf->backups[i];
     return NULL;
+}
+
+const struct conf_backend *
+conf_find_backup(const struct conf *conf, const char *name)
+{
+    return find_among(conf, conf->backup_count, name);
 }
 
 /* Record a backup that exists only in the old or only in the new configuration. */
@@ -353,11 +359,12 @@ conf_compare(const struct conf *was, const struct conf *is, struct conf_changes 
     compare_backups(changes, was, is);
     compare_rules(changes, memory_print("storage.agfs.redirects"),
         (struct rules){ was->redirects, was, NULL }, (struct rules){ is->redirects, is, NULL });
-    for (size_t i = 0; i < was->backup_count; i++)
-        if (!conf_find_backup(is, was->backups[i].name))
+    for (size_t i = 0; i < conf_all_backups(was); i++)
+        if (!find_among(is, conf_all_backups(is), was->backups[i].name))
             note_backup(changes, &was->backups[i], false);
-    for (size_t i = 0; i < is->backup_count; i++) {
-        const struct conf_backend *old = conf_find_backup(was, is->backups[i].name);
+    for (size_t i = 0; i < conf_all_backups(is); i++) {
+        const struct conf_backend *old =
+            find_among(was, conf_all_backups(was), is->backups[i].name);
 
         if (old)
             compare_backup(changes, old, &is->backups[i]);

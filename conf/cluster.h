@@ -33,6 +33,7 @@ struct conf_cluster {
     /* Only in a running server: see conf_take_role(). */
     enum node_role role;
     unsigned own;
+    size_t idle_backups; /* of a standby: in `backups`, but not in `backup_count` */
 };
 
 /* The CURVE keys of both ends of each connection between nodes, in Z85. */
@@ -45,7 +46,7 @@ struct conf;
 unsigned conf_find_node(const struct conf_cluster *, const char *name); /* or NODES_MAX */
 /*
  * Adapt the backups to the node's role. A leader gets each other node as a further backup. A
- * standby loses all backups.
+ * standby uses no backup.
  */
 void conf_take_role(struct conf *, enum node_role, unsigned own);
 enum outcome conf_read_cluster_key(const struct conf_cluster *, struct cluster_key *,

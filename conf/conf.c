@@ -70,7 +70,7 @@ vault_fini(struct conf_vault *vault)
 static void
 destroy(struct conf *conf)
 {
-    for (size_t i = 0; i < conf->backup_count; i++)
+    for (size_t i = 0; i < conf_all_backups(conf); i++)
         backend_fini(&conf->backups[i]);
     free(conf->backups);
     policies_free(&conf->redirects);
@@ -207,6 +207,12 @@ conf_quorum_needs_memory(const struct conf *conf)
     return conf->write_ack_count == UINT64_MAX ? durable == 0 : durable < conf->write_ack_count;
 }
 
+size_t
+conf_all_backups(const struct conf *conf)
+{
+    return conf->backup_count + conf->cluster.idle_backups;
+}
+
 void
 conf_take_role(struct conf *conf, enum node_role role, unsigned own)
 {
@@ -214,8 +220,10 @@ conf_take_role(struct conf *conf, enum node_role role, unsigned own)
 
     conf->cluster.role = role;
     conf->cluster.own = own;
-    while (role == AS_STANDBY && conf->backup_count > 0)
-        backend_fini(&conf->backups[--conf->backup_count]);
+    if (role == AS_STANDBY) {
+        conf->cluster.idle_backups = conf->backup_count;
+        conf->backup_count = 0;
+    }
     for (unsigned node = 0; role == AS_LEADER && node < conf->cluster.node_count; node++) {
         const size_t b = conf->backup_count;
 

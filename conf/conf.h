@@ -241,6 +241,7 @@ uint64_t conf_generation(const struct conf_backend *); /* as in struct backend_a
 uint64_t conf_receivers(const struct conf *); /* the backups that receive changes; no standby */
 /* Return the receivers that survive a restart. Only these backups acknowledge a change. */
 uint64_t conf_durable_receivers(const struct conf *);
+size_t conf_all_backups(const struct conf *); /* the number, with the idle backups of a standby */
 bool backup_has_worker(const struct conf_backend *);
 /*
  * Return true if "sync" reaches its count only with volatile backups.  Writes then wait for fewer
