@@ -1,5 +1,6 @@
 #include "conf/invitation.h"
 
+#include "base/bytes.h"
 #include "base/disk.h"
 #include "base/hex.h"
 #include "base/memory.h"
@@ -26,13 +27,24 @@ invitation_allows_name(const char *backup)
 }
 
 char *
+invitation_endpoints(const struct invitation *self)
+{
+    struct bytes list = { NULL, 0, 0 };
+
+    bytes_add_text(&list, "tcp://");
+    for (const char *at = self->addresses; *at; at++)
+        bytes_add(&list, *at == ',' ? view_of(",tcp://") : (struct view){ at, 1 });
+    return bytes_text(&list);
+}
+
+char *
 invitation_print(const struct invitation *self)
 {
     char server[2 * CURVE_KEY_BYTES + 1], secret[2 * CURVE_KEY_BYTES + 1];
 
     hex_write(server, self->server_key, CURVE_KEY_BYTES);
     hex_write(secret, self->secret_key, CURVE_KEY_BYTES);
-    return memory_print(PREFIX "%s@%s/%s%s", self->backup, self->address, server, secret);
+    return memory_print(PREFIX "%s@%s/%s%s", self->backup, self->addresses, server, secret);
 }
 
 /* Copy the leading `allowed` characters, and skip the `separator` after them. */
@@ -56,13 +68,17 @@ parse_key(const char *digits, uint8_t key[CURVE_KEY_BYTES])
 }
 
 static bool
-has_port(const char *address)
+have_ports(const char *addresses)
 {
-    const char *colon = strrchr(address, ':');
-    const unsigned long port = colon ? strtoul(colon + 1, NULL, 10) : 0;
+    for (const char *at = addresses;; at += strcspn(at, ",") + 1) {
+        const char *end = at + strcspn(at, ","), *colon = memrchr(at, ':', (size_t) (end - at));
+        const unsigned long port = colon ? strtoul(colon + 1, NULL, 10) : 0;
 
-    return port >= 1 && port <= 65535 && colon > address &&
-        colon[1 + strspn(colon + 1, DIGITS)] == '\0';
+        if (port < 1 || port > 65535 || colon == at || colon + 1 + strspn(colon + 1, DIGITS) != end)
+            return false;
+        if (!*end)
+            return true;
+    }
 }
 
 bool
@@ -75,13 +91,13 @@ invitation_parse(struct invitation *self, const char *line)
         return false;
     line += strlen(PREFIX);
     if (!parse_part(&line, PLAIN, '@', self->backup, sizeof self->backup) ||
-        !parse_part(&line, PLAIN ":[]", '/', self->address, sizeof self->address) ||
+        !parse_part(&line, PLAIN ":[],", '/', self->addresses, sizeof self->addresses) ||
         !parse_part(&line, DIGITS "abcdef", '\0', keys, sizeof keys))
         return false;
     parse_key(keys, self->server_key);
     parse_key(keys + 2 * CURVE_KEY_BYTES, self->secret_key);
     return strlen(keys) == sizeof keys - 1 && invitation_allows_name(self->backup) &&
-        has_port(self->address);
+        have_ports(self->addresses);
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */

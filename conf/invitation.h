@@ -6,7 +6,7 @@
  *
  *     knarr1:BACKUP@HOST:PORT/KEYS
  *
- * KEYS has 128 hexadecimal digits: the public key of the server, and the secret key of the
+ * A cluster has several HOST:PORT, with commas. KEYS has 128 hexadecimal digits: the public key of the server, and the secret key of the
  * invitation. The secret key never opens a backup. The key only admits a single request, for a
  * limited time: allow the public key of a new worker (actors/worker/hub_invitation.c). So a line in
  * a shell's history or in a chat is worthless after the join.
@@ -21,12 +21,14 @@ enum { CURVE_KEY_BYTES = 32, CURVE_TEXT_BYTES = 41 /* Z85, with a NUL */ };
 
 struct invitation {
     char backup[129];
-    char address[262]; /* "HOST:PORT" */
+    char addresses[4096]; /* "HOST:PORT,..." */
     uint8_t server_key[CURVE_KEY_BYTES], secret_key[CURVE_KEY_BYTES];
 };
 
 /* Return true for a name that is safe in a file name, in the name of a service and in a shell. */
 bool invitation_allows_name(const char *backup);
+/* Return the endpoint list of a worker, "tcp://HOST:PORT,...", on the heap. */
+char *invitation_endpoints(const struct invitation *);
 /* Return the line, on the heap. */
 char *invitation_print(const struct invitation *);
 /*

@@ -52,18 +52,19 @@ compose(struct joining *self)
 {
     const char *name = self->invitation->backup;
     char *directory = parent_of(self->config), *text = NULL;
+    char *servers = invitation_endpoints(self->invitation);
     json_t *json;
 
     self->key = memory_print("%s/%s.key", directory, name);
     self->secret = memory_print("%s_secret", self->key);
     self->server_key = memory_print("%s/%s.server", directory, name);
-    json = json_pack("{s:s+, s:s, s:s, s:{s:s, s:s, s:i, s:{s:s}}}", "server", "tcp://",
-        self->invitation->address, "key", self->key, "server_key", self->server_key, "backup",
-        "name", name, "backend", "local", "keep_days", KEEP_DAYS, "local", "local_dir",
-        self->place);
+    json = json_pack("{s:s, s:s, s:s, s:{s:s, s:s, s:i, s:{s:s}}}", "server", servers, "key",
+        self->key, "server_key", self->server_key, "backup", "name", name, "backend", "local",
+        "keep_days", KEEP_DAYS, "local", "local_dir", self->place);
     if (json && !strchr(directory, '$') && !strchr(self->place, '$'))
         text = json_dumps(json, JSON_INDENT(2));
     json_decref(json);
+    free(servers);
     free(directory);
     return text;
 }
@@ -130,29 +131,36 @@ prepare(struct joining *self, struct report *report)
  * The request of a join; actors/worker/hub_invitation.c answers.
  *
  * The server closes a connection with an unknown key without a word.  So the events of the socket
- * tell a refused line from a missing server.
+ * tell a refused line from a missing server. The socket dials all addresses at once: only the leader
+ * of a cluster listens. After a broken connection, the next leader gets the request again.
  */
 
 #define MONITOR "inproc://knarr-join"
 
 enum {
     TIMEOUT_MS = 30000,
-    REFUSALS_MAX = 2,  /* closed connections; the server closes each after 5 s */
-    ATTEMPTS_MAX = 20, /* libzmq tries every 0.1 to 0.2 s */
+    REFUSALS_MAX = 2,       /* closed connections; the server closes each after 5 s */
+    ATTEMPTS_MAX = 20,      /* libzmq tries every 0.1 to 0.2 s */
+    NODE_ATTEMPTS_MAX = 60, /* for each node of a cluster; a failover takes some seconds */
     FRAME_MAX = HEADER_BYTES_MAX,
 };
 
 struct enrolment {
     const struct invitation *invitation;
+    const char *public_key;
     zsock_t *server, *monitor;
-    unsigned refusals, attempts;
+    unsigned refusals, attempts, attempts_max;
+    unsigned connections; /* open now */
+    bool is_sent;
 };
 
 static void
-dial(struct enrolment *self, const char *public_key)
+dial(struct enrolment *self)
 {
     const struct invitation *invitation = self->invitation;
     char secret[CURVE_TEXT_BYTES], own[CURVE_TEXT_BYTES];
+    char *endpoints = invitation_endpoints(invitation), *rest = endpoints;
+    const unsigned attempts = strchr(endpoints, ',') ? NODE_ATTEMPTS_MAX : ATTEMPTS_MAX;
 
     zmq_z85_encode(secret, invitation->secret_key, CURVE_KEY_BYTES);
     zmq_curve_public(own, secret);
@@ -161,15 +169,23 @@ dial(struct enrolment *self, const char *public_key)
     zsock_set_curve_serverkey_bin(self->server, invitation->server_key);
     zsock_set_maxmsgsize(self->server, FRAME_MAX);
     zsock_set_ipv6(self->server, 1);
+    zsock_set_immediate(self->server, 1); /* writable only after a handshake */
     zmq_socket_monitor(zsock_resolve(self->server), MONITOR,
-        ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CONNECT_RETRIED);
+        ZMQ_EVENT_CONNECTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CONNECT_RETRIED);
     zsock_connect(self->monitor, MONITOR);
-    if (zsock_connect(self->server, "tcp://%s", invitation->address) != 0)
-        self->attempts = ATTEMPTS_MAX;
-    else
-        link_send_control(zsock_resolve(self->server), NULL,
-            &(struct message){ .tag = JOIN,
-                .join = { .backup = view_of(invitation->backup), .key = view_of(public_key) } });
+    while (rest)
+        if (zsock_connect(self->server, "%s", strsep(&rest, ",")) == 0)
+            self->attempts_max += attempts;
+    free(endpoints);
+}
+
+static void
+send_join(struct enrolment *self)
+{
+    link_send_control(zsock_resolve(self->server), NULL,
+        &(struct message){ .tag = JOIN,
+            .join = { view_of(self->invitation->backup), view_of(self->public_key) } });
+    self->is_sent = true;
 }
 
 static void
@@ -180,8 +196,16 @@ count_event(struct enrolment *self)
 
     if (event)
         memcpy(&number, zframe_data(zmsg_first(event)), sizeof number);
-    self->refusals += number == ZMQ_EVENT_DISCONNECTED;
-    self->attempts += number == ZMQ_EVENT_CONNECT_RETRIED;
+    if (number == ZMQ_EVENT_CONNECTED) {
+        self->connections++;
+    } else if (number == ZMQ_EVENT_DISCONNECTED) {
+        /* Several addresses may lead to one server, which refuses the used line at the others. */
+        if (--self->connections == 0)
+            self->is_sent = false;
+        self->refusals += !self->is_sent;
+    } else if (self->connections == 0) {
+        self->attempts++;
+    }
     zmsg_destroy(&event);
 }
 
@@ -216,39 +240,43 @@ await_answer(struct enrolment *self, struct report *report)
     zmq_pollitem_t items[] = { { zsock_resolve(self->server), -1, ZMQ_POLLIN, 0 },
         { zsock_resolve(self->monitor), -1, ZMQ_POLLIN, 0 } };
 
-    while (clock_ms() < end_ms && self->refusals < REFUSALS_MAX && self->attempts < ATTEMPTS_MAX) {
+    while (clock_ms() < end_ms && self->refusals < REFUSALS_MAX &&
+        self->attempts < self->attempts_max) {
         enum outcome outcome;
 
+        items[0].events = self->is_sent ? ZMQ_POLLIN : ZMQ_POLLIN | ZMQ_POLLOUT;
         zmq_poll(items, 2, 1000);
         outcome = read_answer(self, report);
         if (outcome != RETRY)
             return outcome;
         if (items[1].revents & ZMQ_POLLIN)
             count_event(self);
+        else if (items[0].revents & ZMQ_POLLOUT)
+            send_join(self);
     }
     if (self->refusals > 0)
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%s does not accept the line: the line was used, has expired, or was replaced. On the "
             "server, check 'knarr worker list' for a machine that you do not know, and invite "
             "again",
-            self->invitation->address);
+            self->invitation->addresses);
     return report_set(report, RETRY, CAUSE_NETWORK,
         "no answer from %s. Was the server restarted after the change of ov.conf, and is the port "
         "open? If the address is wrong, correct the address in the line",
-        self->invitation->address);
+        self->invitation->addresses);
 }
 
 /* Ask the server to allow `public_key` (Z85). After DONE, the invitation is used up. */
 static enum outcome
 join_enrol(const struct invitation *invitation, const char *public_key, struct report *report)
 {
-    struct enrolment self = { .invitation = invitation };
+    struct enrolment self = { .invitation = invitation, .public_key = public_key };
     enum outcome outcome;
 
     self.server = zsock_new(ZMQ_DEALER);
     self.monitor = zsock_new(ZMQ_PAIR);
     assert(self.server && self.monitor);
-    dial(&self, public_key);
+    dial(&self);
     outcome = await_answer(&self, report);
     zmq_socket_monitor(zsock_resolve(self.server), NULL, 0);
     zsock_destroy(&self.server);
@@ -280,7 +308,7 @@ enrol_and_save(const struct joining *self, struct report *report)
                "    files          %s\n"
                "    configuration  %s\n"
                "    public key     %s\n",
-            self->invitation->backup, self->invitation->address, self->place, self->config,
+            self->invitation->backup, self->invitation->addresses, self->place, self->config,
             public_key);
     fflush(stdout);
     zcert_destroy(&pair);

@@ -4,6 +4,7 @@
  */
 #include "cli/knarr/workers/workers.h"
 
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "cli/knarr/options.h"
@@ -19,7 +20,8 @@ static char *given_host, *given_valid;
 
 const struct poptOption invite_options[] = {
     { "host", 0, POPT_ARG_STRING, &given_host, 0,
-        "the address of this server, as the worker reaches it; default: the host name",
+        "the address of this server, as the worker reaches it; default: the host name. In a "
+        "cluster, a list with commas, before the hosts of all nodes",
         "HOST[:PORT]" },
     { "valid", 0, POPT_ARG_STRING, &given_valid, 0,
         "the time until the line expires; default: 15m, at most 24h", "TIME" },
@@ -71,24 +73,46 @@ is_prepared(const struct conf *conf, const char *name)
     return false;
 }
 
+/* Append HOST or HOST:PORT, unless the list has that address. `port` begins with a colon. */
+static void
+add_address(struct bytes *list, struct view host, const char *port)
+{
+    const char *colon = memrchr(host.at, ':', host.length);
+    const bool has_port = colon && host.at[host.length - 1] != ']';
+    char *item = memory_print(",%.*s%s,", VIEW(host), has_port ? "" : port);
+    char *known = memory_print(",%s,", bytes_text(list));
+
+    if (!strstr(known, item))
+        bytes_add(list,
+            list->length > 0 ? (struct view){ item, strlen(item) - 1 }
+                             : (struct view){ item + 1, strlen(item) - 2 });
+    free(known);
+    free(item);
+}
+
 /*
- * Choose the address that the worker will dial.  The endpoint is "tcp://ADDRESS:PORT".  A wildcard
- * address is of no use to a worker.
+ * Choose the addresses that the worker will dial.  The endpoint is "tcp://ADDRESS:PORT".  A wildcard
+ * address is of no use to a worker. Any node of a cluster may become the leader.
  */
 static void
-choose_address(struct invitation *invitation, const char *endpoint)
+choose_addresses(struct invitation *invitation, const struct conf *conf)
 {
-    const char *address = endpoint + strlen("tcp://"), *port = strrchr(address, ':');
-    const char *colon = given_host ? strrchr(given_host, ':') : NULL;
+    const char *address = conf->worker_endpoint + strlen("tcp://"), *port = strrchr(address, ':');
+    const bool is_wildcard =
+        strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
+    struct bytes list = { NULL, 0, 0 };
     char own[HOST_NAME_MAX + 1] = "";
-    const char *host = given_host;
 
-    if (!host && (strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0) &&
-        gethostname(own, sizeof own - 1) == 0)
-        host = own;
-    if (!host || (colon && !strchr(colon, ']')))
-        port = "";
-    snprintf(invitation->address, sizeof invitation->address, "%s%s", host ? host : address, port);
+    for (const char *at = given_host; at; at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL)
+        add_address(&list, (struct view){ at, strcspn(at, ",") }, port);
+    if (!given_host && !is_wildcard)
+        add_address(&list, view_of(address), port);
+    else if (!given_host && !conf->cluster.name && gethostname(own, sizeof own - 1) == 0)
+        add_address(&list, view_of(own), port);
+    for (unsigned node = 0; node < conf->cluster.node_count; node++)
+        add_address(&list, view_of(conf->cluster.nodes[node].host), port);
+    snprintf(invitation->addresses, sizeof invitation->addresses, "%s", bytes_text(&list));
+    bytes_free(&list);
 }
 
 /*
@@ -174,7 +198,7 @@ print_line(const struct invitation *invitation, uint64_t expires_s)
         "That machine must reach %s; --host sets a different address.\n"
         "Keep the line secret: the first machine that uses the line gets the backup '%s'.\n"
         "The line works once, until %s.\n",
-        invitation->address, invitation->backup, text_time(expires_s * 1000000000, until));
+        invitation->addresses, invitation->backup, text_time(expires_s * 1000000000, until));
     free(line);
 }
 
@@ -199,13 +223,13 @@ prepare(const struct call *call, const struct conf *conf, struct invitation *inv
     if (!conf || !is_prepared(conf, name))
         return EXIT_FAILED;
     snprintf(invitation->backup, sizeof invitation->backup, "%s", name);
-    choose_address(invitation, conf->worker_endpoint);
+    choose_addresses(invitation, conf);
     line = invitation_print(invitation);
     is_well_formed = invitation_parse(&parsed, line);
     free(line);
     if (!is_well_formed)
         return call_usage(call, "'%s' is not an address; for example: --host storage.example.com",
-            invitation->address);
+            invitation->addresses);
     return load_server_key(conf, invitation, &report) == DONE ? EXIT_DONE
                                                               : call_failed("%s", report.text);
 }

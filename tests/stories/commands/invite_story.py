@@ -192,10 +192,20 @@ def without_keys(site):
     listed_as(site, "connected")
 
 
+def several_addresses(site):
+    port = configure(site)
+    hosts = ["127.0.0.%d" % number for number in range(1, 17)]
+    line = invite(site, "far", "--host", ",".join(hosts))
+    site.start()
+    join(site, line)
+    same(json.loads(content_of(site.path("one/worker.conf")))["server"], ",".join("tcp://%s:%d" % (host, port) for host in hosts))
+
+
 main([
     ("two commands make a worker, and the list shows address, version and last contact", two_commands),
     ("a used, replaced, revoked or expired invitation is refused", invalid_invitations),
     ("an invitation allows a single new key for its backup, and nothing else", thief_with_a_program),
+    ("a line may have several addresses of the same server", several_addresses),
     ("mistakes are explained, and keep the invitation valid", mistakes),
     ("the first worker needs only a reload, also after a busy port", first_worker),
     ("the list shows workers without keys", without_keys),
