@@ -86,13 +86,25 @@ describe_state(const struct cluster *self, unsigned node)
               self->nodes[node].left);
 }
 
+/* Return the URLs of the members of etcd that do not answer. */
+static json_t *
+find_silent_members(const struct run *self)
+{
+    json_t *silent = json_array();
+
+    for (size_t member = 0; self->conf->etcd[member]; member++)
+        if (!etcd_member_answers(self->etcd, member))
+            json_array_append_new(silent, json_string(self->conf->etcd[member]));
+    return silent;
+}
+
 static void
 print_nodes(const struct run *self, bool wants_json)
 {
     const struct cluster *cluster = &self->cluster;
-    json_t *nodes = json_array();
-    json_t *all = json_pack("{ss sI so}", "name", self->conf->name, "term",
-        (json_int_t) cluster->record.term, "nodes", nodes);
+    json_t *nodes = json_array(), *silent = find_silent_members(self);
+    json_t *all = json_pack("{ss sI so so}", "name", self->conf->name, "term",
+        (json_int_t) cluster->record.term, "nodes", nodes, "silent_etcd", silent);
     int width = 4;
 
     for (unsigned node = 0; node < cluster->count; node++)
@@ -114,6 +126,9 @@ print_nodes(const struct run *self, bool wants_json)
             json_pack("{ss ss so sb ss}", "name", name, "role", role, "state", state, "complete",
                 cluster_is_complete(cluster, node), "fault", fault));
     }
+    for (size_t i = 0; i < json_array_size(silent) && !wants_json; i++)
+        printf("The member %s of etcd does not answer.\n",
+            json_string_value(json_array_get(silent, i)));
     if (wants_json && json_dumpf(all, stdout, 0) == 0)
         putchar('\n');
     fflush(stdout);
@@ -125,9 +140,14 @@ cluster_check(const struct conf_cluster *conf, struct report *report)
 {
     struct run self = { conf, .etcd = etcd_new(conf) };
     struct cluster_key key;
-    const enum outcome outcome =
+    enum outcome outcome =
         conf_read_cluster_key(conf, &key, report) == DONE ? ask_etcd(&self, NULL, report) : REFUSED;
+    json_t *silent = outcome == DONE ? find_silent_members(&self) : NULL;
 
+    if (json_array_size(silent) > 0)
+        outcome = REFUSE("the member %.200s of etcd does not answer",
+            json_string_value(json_array_get(silent, 0)));
+    json_decref(silent);
     etcd_free(&self.etcd);
     if (outcome == DONE)
         cluster_explain(&self.cluster, conf, NO_NODE, report);
@@ -321,10 +341,11 @@ cluster_command(const struct conf *conf, const char **words, bool accepts_loss, 
     self.overrules &= accepts_loss;
     if (outcome == DONE && words[0])
         outcome = await_leader(&self, switches, report);
+    if (outcome == DONE)
+        print_nodes(&self, wants_json);
     etcd_free(&self.etcd);
     if (outcome != DONE)
         return outcome;
-    print_nodes(&self, wants_json);
     cluster_explain(&self.cluster, self.conf, NO_NODE, report);
     return self.cluster.leader == NO_NODE || cluster_is_set_back(&self.cluster) ? RETRY : DONE;
 }
