@@ -39,6 +39,7 @@ struct conf_cluster {
 /* The CURVE keys of both ends of each connection between nodes, in Z85. */
 struct cluster_key {
     char secret[CURVE_TEXT_BYTES], public[CURVE_TEXT_BYTES];
+    uint64_t id; /* is not 0, and no secret */
 };
 
 struct conf;
@@ -52,5 +53,17 @@ void conf_take_role(struct conf *, enum node_role, unsigned own);
 enum outcome conf_read_cluster_key(const struct conf_cluster *, struct cluster_key *,
     struct report *);
 void conf_cluster_fini(struct conf_cluster *);
+
+/*
+ * Visit the settings that must be equal on all nodes. After a failover, the next leader's ov.conf
+ * decides what the backups get, who has access, and whether a message is sent. Paths, addresses,
+ * limits and the endpoint and credentials of a bucket may differ.
+ *
+ * Each setting has a name for people, and a digest of its value. So no secret leaves its node. An
+ * entry that other nodes may lack, such as a backup, has the digest SETTING_PRESENT.
+ */
+enum { SETTING_PRESENT = 1 };
+typedef void common_setting_visitor(void *context, const char *name, uint64_t digest);
+void conf_common_settings(const struct conf *, common_setting_visitor *each, void *context);
 
 #endif

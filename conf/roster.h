@@ -25,6 +25,9 @@
 /* A server without invitations takes such a file for the key of a backup ".invitation". */
 #define ROSTER_INVITATION ".invitation.."
 
+/* Below the workspace of a node; see actors/encryption/worker_keys.h. */
+#define ROSTER_COPY "/.knarr/worker-keys"
+
 struct roster_key {
     char *file; /* the path */
     char *backup;

@@ -47,6 +47,7 @@ struct node_facts {
     char fault[REPORT_TEXT_BYTES]; /* why another node should lead; or "" */
     bool served_alone, is_ahead;   /* as in NODE */
     uint64_t rank;                 /* the higher rank leads; 0 while the node sees a leader */
+    uint64_t key_id;               /* of the cluster key */
 };
 
 /* The keys of a cluster at one moment. Nodes are in the order of the configuration. */
@@ -82,10 +83,11 @@ enum move {
 };
 
 enum move cluster_move(const struct cluster *, const struct local_state *);
-bool cluster_is_complete(const struct cluster *, unsigned node); /* runs, and may lead */
-bool cluster_is_foreign(const struct cluster *, unsigned node);  /* has other files */
-bool cluster_is_set_back(const struct cluster *);                /* etcd knows less than a node */
-unsigned cluster_successor(const struct cluster *);              /* NO_NODE: the leader stays */
+bool cluster_is_complete(const struct cluster *, unsigned node);   /* runs, and may lead */
+bool cluster_is_foreign(const struct cluster *, unsigned node);    /* has other files */
+bool cluster_has_other_key(const struct cluster *, unsigned node); /* than the leader */
+bool cluster_is_set_back(const struct cluster *);                  /* etcd knows less than a node */
+unsigned cluster_successor(const struct cluster *);                /* NO_NODE: the leader stays */
 /* Make the node the only member. A node whose files no other node has will acknowledge alone. */
 void cluster_keep_only(struct cluster *, unsigned node);
 /* Explain why the node answers no client, with the remedy. NO_NODE: the whole cluster. */
@@ -113,6 +115,7 @@ enum outcome cluster_publish(struct etcd *, const struct conf_cluster *, const s
 struct election_args {
     const struct conf *conf;
     uint64_t lease; /* of the election that has led to this process; 0 for a standby */
+    uint64_t key_id;
 };
 
 extern const struct actor_kind election_actor;

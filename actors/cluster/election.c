@@ -145,7 +145,8 @@ on_node(void *arg, struct envelope *envelope)
     if (!self->facts.is_running || memcmp(self->wanted, m->members.at, sizeof self->wanted) != 0)
         self->round_ms = 0;
     self->facts = (struct node_facts){ true, m->cluster, m->version, m->was_member, m->token,
-        m->has_files, m->left, .served_alone = m->served_alone, .is_ahead = m->is_ahead };
+        m->has_files, m->left, .served_alone = m->served_alone, .is_ahead = m->is_ahead,
+        .key_id = self->facts.key_id };
     self->rank = m->served_alone ? UINT64_MAX : 1 + m->head;
     snprintf(self->facts.fault, sizeof self->facts.fault, "%.*s", VIEW(m->fault));
     memcpy(self->wanted, m->members.at, sizeof self->wanted);
@@ -296,13 +297,16 @@ inform(struct election *self, const struct cluster *cluster, enum move move)
 {
     const struct record *record = &cluster->record;
     struct report report = { CAUSE_NONE, "this node is the leader" };
+    uint64_t other_keys = 0;
 
+    for (unsigned node = 0; node < cluster->count; node++)
+        other_keys |= (uint64_t) cluster_has_other_key(cluster, node) << node;
     if (self->facts.is_running && move != MOVE_STEP_DOWN)
         post(self, "journal",
             (struct message){ .tag = MEMBERS,
                 .members = { record->id, record->version,
                     { (const char *) record->members, sizeof record->members }, record->promotion,
-                    record->is_first } });
+                    record->is_first, other_keys } });
     if (!self->own.leads)
         post(self, "leader",
             (struct message){ .tag = LEADER,
@@ -374,7 +378,8 @@ election_open(void *arg, struct host *host, const void *election_args, struct re
     (void) report;
     *self = (struct election){ host, conf_hold(args->conf), conf, etcd_new(conf),
         .own = { conf->own, args->lease, .leads = conf->role == AS_LEADER }, .led_ms = clock_ms(),
-        .unchallenged_ms = clock_ms(), .silent_ms = clock_ms() + START_MS };
+        .facts.key_id = args->key_id, .unchallenged_ms = clock_ms(),
+        .silent_ms = clock_ms() + START_MS };
     cluster_watch(self->etcd, conf);
     host_wake_at(host, 0);
     return DONE;

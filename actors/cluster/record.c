@@ -53,6 +53,7 @@ read_facts(const json_t *value, struct node_facts *facts)
         .version = etcd_number(value, "version"),
         .token = etcd_number(value, "token"),
         .left = etcd_number(value, "left"),
+        .key_id = etcd_number(value, "key"),
         .was_member = json_is_true(json_object_get(value, "was_member")),
         .has_files = json_is_true(json_object_get(value, "has_files")),
         .served_alone = json_is_true(json_object_get(value, "served_alone")),
@@ -197,9 +198,10 @@ cluster_publish(struct etcd *etcd, const struct conf_cluster *conf, const struct
         etcd_pack_number(facts->version), "token", etcd_pack_number(facts->token), "was_member",
         facts->was_member, "has_files", facts->has_files, "fault", facts->fault, "served_alone",
         facts->served_alone, "ahead", facts->is_ahead, "rank", etcd_pack_number(facts->rank));
+    const char *name = conf->nodes[conf->own].name;
+    json_t *puts = json_array();
 
-    return transact(etcd, json_array(),
-        json_pack("[o]",
-            pack_put(key_of(conf, "/nodes/", conf->nodes[conf->own].name), value, lease)),
-        report);
+    json_object_set_new(value, "key", etcd_pack_number(facts->key_id));
+    json_array_append_new(puts, pack_put(key_of(conf, "/nodes/", name), value, lease));
+    return transact(etcd, json_array(), puts, report);
 }

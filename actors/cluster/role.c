@@ -25,6 +25,15 @@ cluster_is_foreign(const struct cluster *self, unsigned node)
 }
 
 bool
+cluster_has_other_key(const struct cluster *self, unsigned node)
+{
+    const uint64_t own = self->nodes[node].key_id;
+    const uint64_t leader = self->leader == NO_NODE ? 0 : self->nodes[self->leader].key_id;
+
+    return own != 0 && leader != 0 && own != leader;
+}
+
+bool
 cluster_is_set_back(const struct cluster *self)
 {
     for (const struct node_facts *node = self->nodes; node < self->nodes + self->count; node++)
@@ -183,6 +192,10 @@ cluster_explain(const struct cluster *self, const struct conf_cluster *conf, uns
     else if (node != NO_NODE && self->nodes[node].is_ahead && self->leader != NO_NODE)
         NOT_LEADER("'%s' is the leader, and '%s' is ahead. See knarr sync status",
             conf->nodes[self->leader].name, conf->nodes[node].name);
+    else if (node != NO_NODE && cluster_has_other_key(self, node))
+        NOT_LEADER("'%s' has another cluster key than the leader '%s'. Copy the leader's "
+                   "cluster.key_file, and restart the node",
+            conf->nodes[node].name, conf->nodes[self->leader].name);
     else if (self->leader != NO_NODE && self->leader != node)
         NOT_LEADER("'%s' is the leader", conf->nodes[self->leader].name);
     else if (self->leader == NO_NODE && self->leader_lease != 0)

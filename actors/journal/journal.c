@@ -211,6 +211,8 @@ static const struct handler handlers[] = {
     { VERIFY, on_verify_places },
     { SCANNED, on_scanned },
     { MEMBERS, on_members },
+    { NODE_REPORT, on_node_report },
+    { SHARE_KEYS, on_share_keys },
     { ASSIGN, on_leader_message },
     { FEED, on_leader_message },
     { SHARED, on_leader_message },

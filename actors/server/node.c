@@ -9,7 +9,6 @@
 #include "actors/server/server.h"
 
 #include "actors/cluster/cluster.h"
-#include "actors/runtime/curve.h"
 #include "actors/worker/worker.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -38,20 +37,6 @@ find_host(const struct conf_cluster *cluster, const char *host)
     return found;
 }
 
-/*
- * Return false if the configured key for workers cannot be read. Only a leader uses the key, but a
- * standby without the key would fail at the failover.
- */
-static bool
-has_key_for_workers(const struct conf *conf, struct report *report)
-{
-    zcert_t *key = conf->worker_curve_dir ? curve_load(conf->worker_curve_dir, report) : NULL;
-    const bool has_key = key || !conf->worker_curve_dir;
-
-    zcert_destroy(&key);
-    return has_key;
-}
-
 enum outcome
 node_take_role(struct server *s, const char *name, struct report *report)
 {
@@ -69,8 +54,6 @@ node_take_role(struct server *s, const char *name, struct report *report)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "'%.200s' is not among the nodes in %.200s; name this node with --node",
             name ? name : host, s->conf->file);
-    if (!has_key_for_workers(s->conf, report))
-        return REFUSED;
     if (elected) {
         s->node.role.lease = strtoull(elected, &elected, 10);
         s->node.role.forced = strtoull(elected, NULL, 10);
@@ -108,7 +91,7 @@ node_start(struct server *s, struct report *report)
             return REFUSED;
     }
     s->node.election = actor_start(&election_actor, "election",
-        &(struct election_args){ s->conf, s->node.role.lease }, report);
+        &(struct election_args){ s->conf, s->node.role.lease, s->node.key.id }, report);
     return s->node.election ? DONE : REFUSED;
 }
 

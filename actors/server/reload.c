@@ -16,6 +16,7 @@
  * settings from two files, and would compare new backups with the wrong primary.
  */
 
+#include "actors/encryption/worker_keys.h"
 #include "actors/server/server.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -69,6 +70,8 @@ prepare(struct server *s, const struct conf *next, struct report *report)
         outcome = check_tls(&next->http.listener, report);
     if (outcome == DONE)
         outcome = check_tls(&next->s3.listener, report);
+    if (outcome == DONE && !worker_keys_directory(s->conf))
+        outcome = worker_keys_prepare(next, report);
     if (outcome == DONE)
         outcome = workers_open(&s->workers, next, false, report);
     if (outcome == DONE && accepts_place)

@@ -2,6 +2,7 @@
 
 #include "actors/catalog/catalog.h"
 #include "actors/encryption/encryption.h"
+#include "actors/encryption/worker_keys.h"
 #include "actors/policy/policy.h"
 #include "actors/reader/reader.h"
 #include "actors/server/keyring.h"
@@ -282,6 +283,8 @@ start(struct server *s, struct report *report)
         return outcome;
     workspace_free_reserve(&s->workspace);
     outcome = workspace_check_restored(s->workspace.directory, report);
+    if (outcome == DONE)
+        outcome = worker_keys_prepare(s->conf, report);
     if (outcome == DONE && s->conf->cluster.role != AS_SINGLE)
         outcome = node_start(s, report);
     if (outcome == DONE)

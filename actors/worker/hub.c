@@ -34,6 +34,8 @@ receive_some(struct hub *self)
             break;
         if (got > 0 && envelope_message(envelope)->tag == FIND_WORKER)
             hub_history_answer(self, envelope);
+        else if (got > 0 && envelope_message(envelope)->tag == SHARE_KEYS)
+            key_changes_add(self, envelope);
         else if (got > 0 && envelope_message(envelope)->tag == ACCESS &&
             !sender_may_be_gateway(envelope))
             relay_to_worker(self, &envelope);
@@ -41,7 +43,10 @@ receive_some(struct hub *self)
     }
     for (unsigned i = 0;
          i < AT_ONCE && message_receive(zsock_resolve(self->mailbox), false, &envelope) > 0; i++) {
-        relay_to_worker(self, &envelope);
+        if (envelope_message(envelope)->tag == KEYS_SHARED)
+            key_changes_end(self, &envelope_message(envelope)->keys_shared);
+        else
+            relay_to_worker(self, &envelope);
         envelope_close(&envelope);
     }
     for (unsigned i = 0; i < AT_ONCE; i++) {
@@ -53,6 +58,65 @@ receive_some(struct hub *self)
         session_receive(self, &parcel);
         parcel_clear(&parcel);
     }
+}
+
+/* A call of hub_listen(), for the thread that owns the socket. */
+struct listen_order {
+    const char *endpoint, *curve_dir;
+    struct report *report;
+    enum outcome outcome;
+};
+
+/* Bind the socket for workers. The endpoint of the standbys keeps its own key. */
+static enum outcome
+bind_for_workers(struct hub *self, const char *endpoint, const char *curve_dir,
+    struct report *report)
+{
+    zactor_t *guard = NULL;
+
+    if (curve_dir && curve_guard(self->workers, curve_dir, true, &guard, report) != DONE)
+        return REFUSED;
+    if (self->guard)
+        zactor_destroy(&guard);
+    else
+        self->guard = guard;
+    if (zsock_bind(self->workers, "%s", endpoint) < 0)
+        return report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen for workers at %s: %s",
+            endpoint, zmq_strerror(errno));
+    self->endpoint = zsock_last_endpoint(self->workers);
+    keys_use(self, curve_dir);
+    return DONE;
+}
+
+/* Take an order from the pipe. False: the hub must stop. */
+static bool
+take_order(struct hub *self, zsock_t *pipe)
+{
+    struct listen_order *order = NULL;
+    char *word = NULL;
+
+    zsock_recv(pipe, "sp", &word, &order);
+    free(word);
+    if (!order)
+        return false;
+    if (order->endpoint && !self->endpoint) {
+        order->outcome = bind_for_workers(self, order->endpoint, order->curve_dir, order->report);
+    } else if (!order->endpoint && self->endpoint) {
+        zsock_unbind(self->workers, "%s", self->endpoint);
+        zstr_free(&self->endpoint);
+    }
+    zsock_signal(pipe, 0);
+    return true;
+}
+
+enum outcome
+hub_listen(struct hub *self, const char *endpoint, const char *curve_dir, struct report *report)
+{
+    struct listen_order order = { endpoint, curve_dir, report, DONE };
+
+    zsock_send(self->thread, "sp", "listen", &order);
+    zsock_wait(self->thread);
+    return order.outcome;
 }
 
 static void
@@ -71,13 +135,14 @@ thread_main(zsock_t *pipe, void *arg)
     outlet_open(&self->verifier, "verifier");
     outlet_open(&self->restore, "restore");
     zsock_signal(pipe, 0);
-    while (!(items[0].revents & ZMQ_POLLIN)) {
+    while (!(items[0].revents & ZMQ_POLLIN) || take_order(self, pipe)) {
         zmq_poll(items, 4, sessions_pump(self, TICK_MS));
         receive_some(self);
         sessions_tick(self);
         relay_tick(self);
     }
     sessions_free(self);
+    key_changes_free(self);
     hub_history_free(self);
     relay_free(self);
     outlet_close(&self->journal);
@@ -90,12 +155,10 @@ thread_main(zsock_t *pipe, void *arg)
 /* ---- start and stop ------------------------------------------------------------------------- */
 
 static enum outcome
-listen_at(struct hub *self, const char *endpoint, struct report *report)
+listen_at(struct hub *self, const struct hub_args *args, struct report *report)
 {
     zsock_t *socket = self->workers;
 
-    if (self->curve_dir && curve_guard(socket, self->curve_dir, true, &self->guard, report) != DONE)
-        return REFUSED;
     zsock_set_maxmsgsize(socket, FRAME_MAX);
     zsock_set_handshake_ivl(socket, HANDSHAKE_MS);
     zsock_set_sndhwm(socket, 0); /* windows limit the data under way */
@@ -103,9 +166,8 @@ listen_at(struct hub *self, const char *endpoint, struct report *report)
     zsock_set_ipv6(socket, 1);
     zsock_set_linger(socket, TICK_MS);
     self->limit = connection_limit_open(zsock_resolve(socket), WORKERS_MAX);
-    if (endpoint && zsock_bind(socket, "%s", endpoint) < 0)
-        return report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen for workers at %s: %s",
-            endpoint, zmq_strerror(errno));
+    if (args->endpoint && bind_for_workers(self, args->endpoint, args->curve_dir, report) != DONE)
+        return REFUSED;
     return self->leader ? curve_bind_node(socket, &self->leader->cluster, 0, &self->guard, report)
                         : DONE;
 }
@@ -130,7 +192,7 @@ hub_open(const struct hub_args *args, struct report *report)
     struct hub *self = memory_new(sizeof *self);
     int failed;
 
-    keys_begin(self, args->curve_dir);
+    keys_begin(self);
     self->leader = conf_hold(args->leader);
     self->ticket = clock_wall_ns(); /* a worker may still answer the last server */
     self->all_vacant_until_ms = clock_ms() + VACANT_MS;
@@ -146,7 +208,7 @@ hub_open(const struct hub_args *args, struct report *report)
     (void) failed;
     if (args->own_endpoint)
         listen_for_commands(self, args->own_endpoint);
-    if (listen_at(self, args->endpoint, report) == DONE) {
+    if (listen_at(self, args, report) == DONE) {
         self->thread = zactor_new(thread_main, self);
         assert(self->thread);
     } else {
@@ -172,5 +234,6 @@ hub_close(struct hub **hub)
     zactor_destroy(&self->guard);
     keys_end(self);
     conf_free(&self->leader);
+    free(self->endpoint);
     free(self);
 }

@@ -40,6 +40,11 @@ struct hub *hub_open(const struct hub_args *, struct report *);
  * the key.  May be called while the hub runs.
  */
 void hub_set_order(struct hub *, const char *const *backups, size_t count);
+/*
+ * Let a leader's running hub begin to listen for workers, with keys; or end that, with NULL. A hub
+ * that listens already keeps its endpoint.
+ */
+enum outcome hub_listen(struct hub *, const char *endpoint, const char *curve_dir, struct report *);
 /* Stop the hub. Close all proxies first. */
 void hub_close(struct hub **);
 

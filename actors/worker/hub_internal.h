@@ -8,7 +8,7 @@
  *     hub_relay.c     messages between the server and the workers
  *     hub_session.c   sessions of workers
  *     hub_keys.c      keys, and the backup of each key
- *     hub_invitation.c, hub_history.c   `knarr-worker join` and `knarr worker list`
+ *     hub_invitation.c, hub_history.c   `knarr-worker join`, and the commands `knarr worker`
  */
 
 #include "actors/runtime/connection_limit.h"
@@ -46,6 +46,7 @@ struct hub {
     zactor_t *guard;
     struct connection_limit *limit;
     struct conf *leader; /* held; or NULL */
+    char *endpoint;      /* for workers, as bound; or NULL */
     char *curve_dir;
     struct roster keys; /* contents of curve_dir */
     uint64_t keys_ms;   /* time of the next refresh */
@@ -60,6 +61,7 @@ struct hub {
     struct assignment *assignments;
     struct forwarded *accesses;
     struct past_session *history;
+    struct key_change *key_changes;
 };
 
 /* hub_relay.c */
@@ -71,6 +73,8 @@ void relay_free(struct hub *);
 
 /* hub_session.c */
 struct session *session_for(const struct hub *, const char *backup); /* or NULL */
+void session_send_admit(struct hub *, const struct body *peer, const struct session *,
+    const char *refusal); /* without a session and a refusal: a join has succeeded */
 void session_receive(struct hub *, struct parcel *);
 /* True if a worker may connect soon.  Requests then wait instead of failing. */
 bool is_vacant(const struct hub *, const char *backup);
@@ -86,20 +90,24 @@ enum { REASON_BYTES = 512 };
 #define WRONG_KEY "its key is not that backup's"
 
 /* hub_keys.c */
-void keys_begin(struct hub *, const char *directory);
+void keys_begin(struct hub *);
+void keys_use(struct hub *, const char *directory); /* or NULL */
 void keys_end(struct hub *);
 /* True if the key (may be NULL) is valid for the backup; else sets the reason. */
 bool keys_allow(struct hub *, const char *text, const char *backup, char reason[REASON_BYTES]);
 /* Explain why the backup has no worker. */
 void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);
 
+/* hub_invitation.c */
 /*
- * hub_invitation.c: exchange an invitation for a key.
- * False: the key `text` (may be NULL) is no invitation for the backup.  Else the
- * report has the reason of a refusal, or an empty text.
+ * Exchange an invitation for a key, and answer the peer.
+ * False: the key `text` (may be NULL) is no invitation for the backup.
  */
-bool invitation_receive(struct hub *, const char *text, const char *address,
-    const struct message_join *, struct report *);
+bool invitation_receive(struct hub *, const struct parcel *, const char *text, const char *address,
+    const struct message_join *);
+void key_changes_add(struct hub *, const struct envelope *); /* a command's SHARE_KEYS */
+void key_changes_end(struct hub *, const struct message_keys_shared *);
+void key_changes_free(struct hub *);
 
 /* hub_history.c */
 void hub_history_begin(struct hub *, const struct session *, const char *address,

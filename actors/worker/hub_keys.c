@@ -30,9 +30,16 @@ hub_set_order(struct hub *self, const char *const *backups, size_t count)
 }
 
 void
-keys_begin(struct hub *self, const char *directory)
+keys_begin(struct hub *self)
 {
     pthread_mutex_init(&self->order_mutex, NULL);
+}
+
+void
+keys_use(struct hub *self, const char *directory)
+{
+    free(self->curve_dir);
+    self->keys_ms = 0;
     self->curve_dir = directory ? memory_copy(directory, strlen(directory)) : NULL;
 }
 
@@ -121,9 +128,12 @@ void
 keys_explain(struct hub *self, const char *backup, char reason[REASON_BYTES])
 {
     const struct roster *keys = keys_now(self);
+    const char *absence = self->leader
+        ? "no worker has connected; check that the worker's setting \"server\" lists all nodes"
+        : "no worker has connected";
 
-    snprintf(reason, REASON_BYTES,
-        is_node(self, backup) ? "the node has not connected" : "no worker has connected");
+    snprintf(reason, REASON_BYTES, "%s",
+        is_node(self, backup) ? "the node has not connected" : absence);
     for (size_t i = 0; i < keys->count; i++) {
         const struct roster_key *key = &keys->keys[i], *first = NULL;
 
@@ -134,7 +144,7 @@ keys_explain(struct hub *self, const char *backup, char reason[REASON_BYTES])
             explain(key, first, reason);
             continue;
         }
-        snprintf(reason, REASON_BYTES, "no worker has connected");
+        snprintf(reason, REASON_BYTES, "%s", absence);
         return;
     }
 }

@@ -182,7 +182,8 @@ is_for_journal(const struct message *message)
 {
     if (message->tag == SCANNED)
         return message->scanned.session > 0;
-    return message->tag == FOLLOW || message->tag == PROGRESS || message->tag == RESEND;
+    return message->tag == FOLLOW || message->tag == PROGRESS || message->tag == RESEND ||
+        message->tag == NODE_REPORT;
 }
 
 static void

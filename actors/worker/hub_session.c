@@ -126,11 +126,11 @@ log_joined(const struct session *session, const struct parcel *parcel, struct vi
     free(name);
 }
 
-static void
-send_admit(struct hub *self, const struct parcel *parcel, const struct session *session,
+void
+session_send_admit(struct hub *self, const struct body *peer, const struct session *session,
     const char *reason)
 {
-    link_send_control(zsock_resolve(self->workers), &parcel->peer,
+    link_send_control(zsock_resolve(self->workers), peer,
         &(struct message){
             .tag = ADMIT,
             .admit = { .protocol = LINK_PROTOCOL,
@@ -165,7 +165,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     DL_APPEND(self->sessions, session);
     log_joined(session, parcel, m->program);
     hub_history_begin(self, session, address_of(parcel), m->program);
-    send_admit(self, parcel, session, "");
+    session_send_admit(self, &parcel->peer, session, "");
     message_send(zsock_resolve(self->journal.socket), view_of(""),
         &(struct message){ .tag = WORKER_CONNECTED,
             .worker_connected = { view_of(session->backup), view_of(address_of(parcel)) } },
@@ -201,7 +201,7 @@ refuse_version(struct hub *self, const struct parcel *parcel, const char *backup
         "same version of knarr on both machines",
         protocol, LINK_PROTOCOL);
     LOG(WARN, "worker_refused", "backup=%s reason=%s", log_quote(backup), log_quote(reason));
-    send_admit(self, parcel, NULL, reason);
+    session_send_admit(self, &parcel->peer, NULL, reason);
 }
 
 /* Return true if the connection has a session. One peer must not open any number of sessions. */
@@ -234,7 +234,7 @@ admit(struct hub *self, const struct parcel *parcel, struct session *older,
     if (older && is_responsive(self, older)) {
         if (!is_same)
             log_duplicate(older, parcel);
-        send_admit(self, parcel, NULL,
+        session_send_admit(self, &parcel->peer, NULL,
             is_same ? "the previous connection is still open" : "another worker has this backup");
         return;
     }
@@ -250,11 +250,8 @@ try_invitation(struct hub *self, const struct parcel *parcel, const struct messa
     const char *refusal)
 {
     char *backup = view_dup(m->backup);
-    struct report report;
 
-    if (invitation_receive(self, key_of(self, parcel), address_of(parcel), m, &report))
-        send_admit(self, parcel, NULL, report.text);
-    else
+    if (!invitation_receive(self, parcel, key_of(self, parcel), address_of(parcel), m))
         LOG(WARN, "worker_refused", "backup=%s reason=%s address=%s", log_quote(backup),
             log_quote(refusal), log_quote(address_of(parcel)));
     free(backup);

@@ -93,6 +93,22 @@ assess_server(const struct health_facts *facts, struct health *health)
 }
 
 static void
+assess_node(const struct node_health *node, const char *leader, struct health *health)
+{
+    if (node->has_other_key)
+        add(health, HEALTH_CLUSTER_KEY_DIFFERS, node->name, NULL,
+            "the node '%s' has another cluster key than the leader '%s'", node->name, leader);
+    if (*node->differences)
+        add(health, HEALTH_SETTINGS_DIFFER, node->name, NULL,
+            "the node '%s' and the leader '%s' have different settings: %s", node->name, leader,
+            node->differences);
+    if (*node->keys_failure)
+        add(health, HEALTH_WORKER_KEYS_UNSHARED, node->name, NULL,
+            "the node '%s' cannot share the keys of the workers: %s", node->name,
+            node->keys_failure);
+}
+
+static void
 assess_primary(const struct health_facts *facts, struct health *health)
 {
     if (facts->detached_primary)
@@ -385,6 +401,8 @@ health_assess(const struct health_facts *facts)
     struct health health = { .count = 0 };
 
     assess_server(facts, &health);
+    for (size_t i = 0; i < facts->node_count; i++)
+        assess_node(&facts->nodes[i], facts->leader, &health);
     assess_primary(facts, &health);
     assess_backups(facts, &health);
     for (size_t i = 0; i < facts->place_count; i++)

@@ -83,6 +83,13 @@ struct folder_facts {
     bool lacks_versions;
 };
 
+struct node_health {
+    const char *name;
+    const char *differences;  /* from the leader's settings, with commas; or "" */
+    const char *keys_failure; /* about worker_curve_dir; or "" */
+    bool has_other_key;       /* for the cluster */
+};
+
 struct health_facts {
     /* The reason why no server can be asked. */
     const char *no_answer, *no_leader, *start_refusal;
@@ -113,6 +120,9 @@ struct health_facts {
     bool are_snapshots_silent;    /* of OpenViking's index */
     const char *snapshot_failure; /* or "" */
 
+    const char *leader;
+    const struct node_health *nodes;
+    size_t node_count;
     bool is_leader_alone;
     bool is_first_leader;           /* and acknowledges alone */
     const char *const *silent_etcd; /* URLs */

@@ -214,10 +214,7 @@ configured_endpoint(const struct call *call)
 
     if (!conf)
         return NULL;
-    /* Each node reads its own ov.conf. */
-    endpoint = call->command && strcmp(call->command->name, "reload") == 0
-        ? NULL
-        : cluster_endpoints(conf);
+    endpoint = call->is_for_own_node ? NULL : cluster_endpoints(conf);
     if (!endpoint) {
         endpoint = strdup(conf->endpoint);
         use_server_keys(conf);

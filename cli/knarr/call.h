@@ -38,7 +38,8 @@ struct call {
     const struct command *command;
     const char **arguments;
     int count;
-    bool is_wait; /* the command only waits, for `delay` */
+    bool is_wait;         /* the command only waits, for `delay` */
+    bool is_for_own_node; /* of a cluster, and not for the leader */
     struct delay delay;
     uint64_t timeout_ms; /* silence after which the server counts as gone; 0: the default */
     struct knarr *knarr; /* NULL until connected */

@@ -74,6 +74,8 @@ describe_state(const struct cluster *self, unsigned node)
             self->leader == NO_NODE ? ", or promote --accept-loss to go on with these files" : "");
     if (self->nodes[node].is_ahead && self->leader != NO_NODE)
         return json_string("ahead: has acknowledged changes that the leader lacks");
+    if (cluster_has_other_key(self, node))
+        return json_string("has another cluster key than the leader");
     if (cluster_is_complete(self, node))
         return json_string("complete");
     if (self->nodes[node].served_alone)
@@ -283,7 +285,8 @@ promote(struct run *self, struct report *report)
         return REFUSED;
     if (!loses_nothing(cluster, self->node))
         fputs("Changes since this node was last complete may be lost. Other nodes and backups set "
-              "such files aside.\n",
+              "such files aside. A worker that was revoked since then has access again: see knarr "
+              "worker list.\n",
             stderr);
     cluster->record.version = newest_version(cluster);
     cluster_keep_only(cluster, self->node);

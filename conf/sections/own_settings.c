@@ -161,10 +161,12 @@ static const struct object staleness = OBJECT("read_consistency", staleness_keys
 void
 compare_own_settings(struct conf_changes *changes, const struct conf *was, const struct conf *is)
 {
+    /* A first endpoint for workers needs no restart. A leader's socket takes only one with keys. */
+    const bool may_listen = !was->worker_endpoint && (!was->cluster.name || is->worker_curve_dir);
+
     compare_object(changes, "storage.agfs.knarr", &staleness, was, is);
     compare_object(changes, "storage.agfs.knarr", &own, was, is);
-    /* A server without a socket for workers can open one at any time. */
-    for (size_t i = 0; i < changes->count && !was->worker_endpoint && !was->cluster.name; i++)
+    for (size_t i = 0; i < changes->count && may_listen; i++)
         if (strstr(changes->at[i].path, "storage.agfs.knarr.worker_") == changes->at[i].path)
             changes->at[i].needs_restart = false;
 }

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -61,6 +62,8 @@ node_open(struct journal *self, bool is_forced, struct report *report)
         feeds_number_from(self, first);
         scans_number_from(self, first);
     }
+    if (node_keys_open(self, report) != DONE)
+        return REFUSED;
     if (leaves_cluster(self))
         limits_leave_cluster(self);
     else if (!is_forced)
@@ -124,6 +127,12 @@ node_close(struct journal *self)
 {
     leader_free(&self->leader);
     standby_free(&self->standby);
+    if (!self->node)
+        return;
+    node_keys_close(self);
+    bytes_free(&self->node->settings);
+    for (unsigned node = 0; node < NODES_MAX; node++)
+        bytes_free(&self->node->reports[node].settings);
     free(self->node);
 }
 
@@ -140,6 +149,8 @@ fault_of(const struct journal *self)
         return "the disk is full";
     if (failed_ms > 0 && clock_ms() < failed_ms + FAILED_MS)
         return "the disk refuses changes";
+    if (self->standby && self->node->keys.failure.text[0])
+        return "worker_curve_dir refuses changes";
     return self->leader && leader_is_cut_off(self->leader) ? "no complete standby answers" : "";
 }
 
@@ -191,6 +202,7 @@ on_members(void *arg, struct envelope *envelope)
     uint64_t tokens[NODES_MAX];
 
     memcpy(tokens, m->tokens.at, sizeof tokens);
+    self->node->other_keys = m->other_keys;
     if (self->leader)
         leader_take_members(self, tokens, m->is_first);
     take_promotion(self, m->promotion);
@@ -201,6 +213,59 @@ on_members(void *arg, struct envelope *envelope)
     catalog_note_number(self->catalog, NODE_WAS_MEMBER,
         tokens[self->conf->cluster.own] == catalog_number(self->catalog, NODE_TOKEN));
     journal_commit_soon(self);
+}
+
+/* ---- differences between the nodes --------------------------------------------------------- */
+
+static void
+send_report(struct journal *self)
+{
+    const struct node *node = self->node;
+    struct body settings;
+
+    body_copy(&settings, bytes_view(&node->settings));
+    standby_post(self,
+        (struct message){ .tag = NODE_REPORT,
+            .node_report = { .worker_keys = node->keys.version,
+                .keys_failure = view_of(node->keys.failure.text) } },
+        &settings);
+}
+
+/* A report needs no session, because a standby may refuse the session over a setting. */
+void
+on_node_report(void *arg, struct envelope *envelope)
+{
+    const struct message_node_report *m = &envelope_message(envelope)->node_report;
+    const struct view settings = body_view(envelope_body(envelope));
+    struct journal *self = arg;
+    const unsigned b = conf_index_of(self->conf, m->backup);
+    struct node_report *known;
+    unsigned node;
+
+    if (b == self->backup_count || !self->conf->backups[b].is_standby || !journal_is_serving(self))
+        return;
+    node = conf_find_node(&self->conf->cluster, self->conf->backups[b].name);
+    known = &self->node->reports[node];
+    known->worker_keys = m->worker_keys;
+    snprintf(known->keys_failure.text, REPORT_TEXT_BYTES, "%.*s", VIEW(m->keys_failure));
+    if (view_equal(settings, bytes_view(&known->settings)))
+        return;
+    known->settings.length = 0;
+    bytes_add(&known->settings, settings);
+    settings_record(self, node, settings);
+}
+
+struct node_health
+node_assess(struct journal *self, unsigned node, struct report *differences)
+{
+    const struct conf_cluster *cluster = &self->conf->cluster;
+
+    settings_compare(self, node, differences);
+    return (struct node_health){ .name = cluster->nodes[node].name,
+        .differences = differences->text,
+        .keys_failure = node == cluster->own ? self->node->keys.failure.text
+                                             : self->node->reports[node].keys_failure.text,
+        .has_other_key = self->node->other_keys >> node & 1 };
 }
 
 /* ---- the leader's work ----------------------------------------------------------------------- */
@@ -271,9 +336,7 @@ node_save(struct journal *self)
     if (!self->leader)
         return;
     leader_save_stable(self);
-    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
-        if (leader_has_admitted(self, b))
-            shared_send(self, b);
+    shared_send_to_all(self);
 }
 
 /* ---- each turn ------------------------------------------------------------------------------- */
@@ -313,12 +376,16 @@ node_work(struct journal *self)
 
     if ((!self->leader && !self->standby) || self->recovery || self->is_broken)
         return UINT64_MAX;
+    settings_work(self);
     (self->leader ? leader_work : standby_work)(self, clock_ms() >= node->beat_ms);
+    node_keys_work(self);
     if (clock_ms() >= node->beat_ms) {
         node->beat_ms = clock_ms() + BEAT_MS;
         send_facts(self);
         log_acknowledged(self);
         sweep_partials(self);
+        if (self->standby)
+            send_report(self);
     }
     return node->beat_ms;
 }

@@ -6,6 +6,8 @@
  *
  *     node.c      the node's facts for the election; the leader's work (with feed/leader.h)
  *     shared.c    the state of the backups that all nodes share
+ *     keys.c      the keys of the workers
+ *     settings.c  the settings that differ between the nodes
  *     standby.c   a session with the leader: rows arrive, and the cursor goes back
  *     mirror.c    one row becomes a change of this journal
  *     downloads.c content from the leader, with a row or before its row
@@ -23,6 +25,7 @@
  */
 
 #include "actors/journal/core/context.h"
+#include "base/health/assess.h"
 
 /* node.c */
 enum outcome node_open(struct journal *, bool is_forced, struct report *); /* before the recovery */
@@ -31,6 +34,12 @@ void node_close(struct journal *);
 uint64_t node_work(struct journal *); /* returns the next due time */
 void node_save(struct journal *);     /* before a checkpoint commits */
 void on_members(void *, struct envelope *);
+void on_node_report(void *, struct envelope *);
+/* For the leader's verdict. The facts point into `differences`, and into the journal. */
+struct node_health node_assess(struct journal *, unsigned node, struct report *differences);
+
+/* keys.c */
+void on_share_keys(void *, struct envelope *);
 
 /* standby.c; only for a standby */
 void standby_start_rows(struct journal *); /* before the group commit */

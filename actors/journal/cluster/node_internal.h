@@ -11,6 +11,13 @@
 
 enum { BEAT_MS = 200 };
 
+/* The last NODE_REPORT of a standby. */
+struct node_report {
+    uint64_t worker_keys;
+    struct report keys_failure;
+    struct bytes settings;
+};
+
 struct node {
     uint64_t beat_ms; /* of the next NODE */
     uint64_t left;    /* of the last SHARED */
@@ -18,6 +25,23 @@ struct node {
     bool is_ahead;             /* as in the last FEED */
     uint64_t acknowledged_seq; /* the newest acknowledged change of the present term; or 0 */
     uint64_t logged_ms;        /* of the last ACKNOWLEDGED */
+
+    /* keys.c */
+    struct {
+        struct bytes set; /* as in the node's copy */
+        uint64_t version; /* `worker_keys` in SHARED */
+        uint64_t due_ms;  /* of the next work on the directory */
+        struct report failure;
+        struct keys_request *requests; /* the oldest first */
+    } keys;
+
+    /* settings.c */
+    struct bytes settings; /* of this node, as in NODE_REPORT */
+    uint64_t settings_epoch;
+
+    /* Only at the leader. */
+    struct node_report reports[NODES_MAX];
+    uint64_t other_keys; /* as in MEMBERS */
 };
 
 /* One OFFER at a standby, until its RESULT. */
@@ -49,7 +73,20 @@ bool node_join_term(struct journal *);
 /* shared.c */
 void shared_send(struct journal *, unsigned backup);
 uint64_t shared_common_seq(struct journal *, struct view facts); /* the last change of both nodes */
+void shared_send_to_all(struct journal *);
 void shared_take(struct journal *, const struct message_shared *, struct view facts);
+
+/* keys.c */
+enum outcome node_keys_open(struct journal *, struct report *);
+void node_keys_close(struct journal *);
+void node_keys_work(struct journal *);
+enum outcome node_keys_take(struct journal *, uint64_t version, struct view facts, struct report *);
+
+/* settings.c */
+#define NODE_SETTINGS "setting/" /* in the catalog, before "NODE/NAME" */
+void settings_work(struct journal *);
+void settings_record(struct journal *, unsigned node, struct view settings);
+void settings_compare(struct journal *, unsigned node, struct report *differences);
 
 /* standby.c */
 struct standby *standby_new(struct journal *);

@@ -1,8 +1,9 @@
 /*
  * shared - the state that the next leader needs, apart from rows and files.
  *
- * The leader sends its table of backups and their numbers in a SHARED: at the start of a session,
- * and with each checkpoint. The standby replaces its own copy.
+ * The leader sends its table of backups, their numbers and the keys of the workers in a SHARED: at
+ * the start of a session, with each checkpoint, and after a change of keys or settings. The standby
+ * replaces its own copy.
  */
 
 #include "actors/journal/cluster/node_internal.h"
@@ -21,7 +22,7 @@
 /* The numbers whose names begin so describe the backups and the rows, not one node. */
 static const char *const shared_names[] = { CLUSTER_ID, LINEAGE, TERM, PROMOTION, "place/",
     "limit/", "accepted/", "unplaced/", "restores", "lost", "forgotten", "arrange",
-    "folder:", PLAIN_UNTIL, NULL };
+    "folder:", PLAIN_UNTIL, NODE_SETTINGS, NULL };
 
 struct sharing_numbers {
     struct catalog *catalog;
@@ -77,6 +78,7 @@ shared_send(struct journal *self, unsigned b)
     struct message_shared m = { .session = feed_of(self, b)->session.number,
         .counter = catalog_counter(self->catalog),
         .key = self->conf->key_id,
+        .worker_keys = self->node->keys.version,
         .passed = catalog_forgotten(self->catalog),
         .left = leader_awaits(self, b) || !feed_of(self, b)->session.is_open
             ? 0
@@ -87,8 +89,17 @@ shared_send(struct journal *self, unsigned b)
     catalog_tombstones(self->catalog, "/", stop_before, &m.passed);
     visit_numbers(self->catalog, &facts);
     catalog_backups(self->catalog, pack_backup, &facts);
+    bytes_add(&facts, bytes_view(&self->node->keys.set));
     body_take(&body, &facts);
     feed_post(self, b, (struct message){ .tag = SHARED, .shared = m }, &body);
+}
+
+void
+shared_send_to_all(struct journal *self)
+{
+    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
+        if (leader_has_admitted(self, b))
+            shared_send(self, b);
 }
 
 static void

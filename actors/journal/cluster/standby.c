@@ -468,6 +468,19 @@ begin_saving(struct journal *journal, const struct message_shared *m, struct vie
 }
 
 static void
+take_shared(struct journal *journal, const struct message_shared *m, struct view facts)
+{
+    struct report report;
+
+    if (node_keys_take(journal, m->worker_keys, facts, &report) != DONE)
+        fail(journal, &report);
+    else if (journal->standby->phase == ASKING)
+        begin_saving(journal, m, facts);
+    else
+        shared_take(journal, m, facts);
+}
+
+static void
 add_uncertain(void *standby, const struct catalog_row *row)
 {
     if (row->is_uncertain)
@@ -556,10 +569,8 @@ on_leader_message(void *arg, struct envelope *envelope)
         return;
     if (m->tag == FEED)
         take_feed(journal, &m->feed);
-    else if (m->tag == SHARED && self->phase == ASKING)
-        begin_saving(journal, &m->shared, body_view(body));
     else if (m->tag == SHARED)
-        shared_take(journal, &m->shared, body_view(body));
+        take_shared(journal, &m->shared, body_view(body));
     else if (m->tag == OFFER)
         take_offer(journal, &m->offer, body);
     else if (m->tag == OFFERED)

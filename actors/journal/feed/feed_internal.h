@@ -46,8 +46,6 @@ feed_offer_at(const struct feed *feed, uint64_t position)
 
 /* leader.c */
 void leader_take_progress(struct journal *, unsigned backup, const struct message_progress *);
-enum outcome leader_confirm(struct journal *, uint64_t position, bool with_all_earlier,
-    struct report *);
 void leader_note_acknowledged(struct journal *, uint64_t seq);
 /* 0 without a cluster. */
 uint64_t leader_stable(const struct journal *);

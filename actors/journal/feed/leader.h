@@ -48,6 +48,8 @@ bool leader_is_first(const struct leader *);                  /* and acknowledge
 bool leader_is_alone(const struct leader *); /* for so long that changes are refused */
 enum outcome leader_refuse_alone(struct report *);
 void leader_save_stable(struct journal *); /* before a checkpoint commits */
+enum outcome leader_confirm(struct journal *, uint64_t position, bool with_all_earlier,
+    struct report *); /* position 0: only check that a change could be confirmed */
 
 /* The steps of each turn, in this order (cluster/node.c). */
 uint64_t leader_find_silent(struct journal *); /* the set of standbys that do not answer */

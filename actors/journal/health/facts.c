@@ -7,6 +7,7 @@
 #include "actors/journal/health/health_internal.h"
 
 #include "actors/encryption/kit.h"
+#include "actors/journal/cluster/node.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
@@ -42,6 +43,8 @@ struct collection {
     struct folder_facts folders[FOLDERS_MAX];
     struct unreachable unreachable;
     const char *silent_etcd[ETCD_WATCHED_MAX];
+    struct node_health nodes[NODES_MAX];
+    struct report differences[NODES_MAX];
     char excluded[URI_BYTES_MAX + 1], left_out[URI_BYTES_MAX + 1];
 };
 
@@ -112,10 +115,16 @@ collect_files(struct journal *self, struct collection *all)
 }
 
 static void
-collect_cluster(const struct journal *self, struct collection *all)
+collect_cluster(struct journal *self, struct collection *all)
 {
-    char *const *members = self->conf->cluster.etcd;
+    const struct conf_cluster *cluster = &self->conf->cluster;
+    char *const *members = cluster->etcd;
 
+    all->facts.leader = cluster->nodes[cluster->own].name;
+    all->facts.nodes = all->nodes;
+    all->facts.node_count = cluster->node_count;
+    for (unsigned node = 0; node < cluster->node_count; node++)
+        all->nodes[node] = node_assess(self, node, &all->differences[node]);
     all->facts.is_leader_alone = leader_is_alone(self->leader);
     all->facts.is_first_leader = leader_is_first(self->leader);
     all->facts.silent_etcd = all->silent_etcd;

@@ -1,5 +1,6 @@
 #include "actors/server/places/workers.h"
 
+#include "actors/encryption/worker_keys.h"
 #include "actors/verifier/proxy.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
@@ -32,6 +33,8 @@ workers_open(struct workers *self, const struct conf *conf, bool is_served, stru
 {
     if (self->hub)
         set_order(self->hub, conf);
+    if (self->hub && conf->cluster.role == AS_LEADER)
+        return hub_listen(self->hub, conf->worker_endpoint, worker_keys_directory(conf), report);
     if (self->hub || self->address || !workers_are_expected(conf))
         return DONE;
     self->address = memory_print("ipc://%s/.knarr/hub.sock", conf->workspace);
@@ -40,7 +43,7 @@ workers_open(struct workers *self, const struct conf *conf, bool is_served, stru
         return DONE;
     }
     self->hub = hub_open(&(struct hub_args){ .endpoint = conf->worker_endpoint,
-                             .curve_dir = conf->worker_curve_dir,
+                             .curve_dir = worker_keys_directory(conf),
                              .own_endpoint = self->address,
                              .leader = conf->cluster.role == AS_LEADER ? conf : NULL },
         report);

@@ -115,6 +115,7 @@ run_reload(struct call *call)
     struct knarr_result result;
     enum exit_code code;
 
+    call->is_for_own_node = true; /* each node reads its own ov.conf */
     if (!call_connect(call))
         return call->status;
     if (options.json) {

@@ -212,14 +212,20 @@ run_add_region(struct call *call)
 {
     const char *name = call->arguments[0];
     struct revision revision;
+    struct report report;
 
     if (begin_adding(&revision, name, json_pack("{s:s, s:s}", "name", name, "backend", "remote")) &&
         !revision.conf->worker_endpoint)
         listen_for_workers(&revision);
     if (revision_check(&revision))
         revision.code = invite_prepare(call, revision.conf);
-    if (revision_apply(&revision))
+    if (!revision_apply(&revision))
+        return revision_end(&revision);
+    if (workers_check_own_keys(revision.conf, &report) == DONE)
         revision.code = run_worker_invite(call);
+    else
+        text_line(stdout, "Added the backup '%s'. Only the leader invites a worker: %s.", name,
+            report.text);
     return revision_end(&revision);
 }
 

@@ -1,5 +1,6 @@
 #include "cli/knarr/config/revision.h"
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "cli/knarr/options.h"
@@ -42,9 +43,7 @@ lock_and_read(struct revision *self, const char *name)
 bool
 revision_begin(struct revision *self)
 {
-    static const struct command reload = { .name = "reload" }; /* reaches this node of a cluster */
-
-    *self = (struct revision){ EXIT_USAGE, call_conf(true), .server = { .command = &reload },
+    *self = (struct revision){ EXIT_USAGE, call_conf(true), .server.is_for_own_node = true,
         .directory = -1 };
     if (self->conf && options.endpoint && strcmp(options.endpoint, self->conf->endpoint) != 0)
         call_failed(
@@ -198,6 +197,21 @@ is_readable_by_all(const struct revision *self)
         fstat(self->directory, &directory) == 0 && (directory.st_mode & S_IXOTH);
 }
 
+static void
+advise_other_nodes(const struct conf_cluster *cluster)
+{
+    struct bytes names = { NULL, 0, 0 };
+
+    for (unsigned node = 0; node < cluster->node_count; node++) {
+        bytes_add_text(&names, node > 0 ? ", " : "");
+        bytes_add_text(&names, cluster->nodes[node].name);
+    }
+    call_notice("each node has its own ov.conf: run this command once on each of the nodes %s. "
+                "knarr status names a node with other backups, rules or keys",
+        bytes_text(&names));
+    bytes_free(&names);
+}
+
 bool
 revision_apply(struct revision *self)
 {
@@ -210,7 +224,7 @@ revision_apply(struct revision *self)
         call_notice("no server is running; the change takes effect at the next start");
     }
     if (self->conf->cluster.name)
-        call_notice("each node has its own ov.conf: make the same change on the other nodes");
+        advise_other_nodes(&self->conf->cluster);
     if (self->has_secret && is_readable_by_all(self))
         call_notice("warning: %s now has a secret, and its mode lets every user read the file",
             self->path);

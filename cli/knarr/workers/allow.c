@@ -12,44 +12,12 @@
 
 /* The arguments and the keys of one command. */
 struct key_command {
-    char *directory;
+    struct conf *conf;
+    const char *directory;
     const char *backup;
     zcert_t *key; /* may be NULL */
     struct roster roster;
 };
-
-struct conf *
-workers_conf(void)
-{
-    struct conf *conf = call_conf(true);
-
-    if (conf && conf->worker_curve_dir && access(conf->worker_curve_dir, W_OK) != 0 &&
-        errno == EACCES) {
-        call_failed("this command must change %s. Run the command with sudo",
-            conf->worker_curve_dir);
-        conf_free(&conf);
-    }
-    return conf;
-}
-
-/*
- * Return the directory with the workers' keys; NULL if the configuration has none, and the reason
- * is printed.
- */
-static char *
-worker_directory(void)
-{
-    struct conf *conf = workers_conf();
-    char *directory = NULL;
-
-    if (conf && !conf->worker_curve_dir)
-        call_failed("the configuration has no storage.agfs.knarr.worker_curve_dir: workers are not "
-                    "asked for keys");
-    else if (conf)
-        directory = memory_print("%s", conf->worker_curve_dir);
-    conf_free(&conf);
-    return directory;
-}
 
 /*
  * Return true if the name is safe for a key file.  "server" is the file with the server's own key,
@@ -84,9 +52,13 @@ key_command_init(struct key_command *self, const struct call *call)
     *self = (struct key_command){ .backup = call->arguments[0] };
     if (!is_backup_name(self->backup))
         return call_usage(call, "'%s' is not a name of a backup", self->backup);
-    self->directory = worker_directory();
-    if (!self->directory)
+    self->conf = workers_conf();
+    if (!self->conf)
         return EXIT_FAILED;
+    self->directory = self->conf->worker_curve_dir;
+    if (!self->directory)
+        return call_failed("the configuration has no storage.agfs.knarr.worker_curve_dir: workers "
+                           "are not asked for keys");
     if (call->count > 1)
         self->key = public_key(call->arguments[1]);
     if (call->count > 1 && !self->key)
@@ -100,7 +72,7 @@ key_command_fini(struct key_command *self)
 {
     roster_clear(&self->roster);
     zcert_destroy(&self->key);
-    free(self->directory);
+    conf_free(&self->conf);
 }
 
 /* ---- allow -------------------------------------------------------------------------------- */
@@ -170,6 +142,8 @@ run_worker_allow(struct call *call)
 
     if (code == EXIT_DONE && !roster_has(&command.roster, zcert_public_txt(command.key)))
         code = add_key(&command);
+    if (code == EXIT_DONE)
+        code = workers_share(command.conf, false);
     if (code == EXIT_DONE) {
         roster_clear(&command.roster);
         roster_read(&command.roster, command.directory, command.backup);
@@ -201,6 +175,9 @@ remove_keys(const struct key_command *self)
         if (unlink(key->file) != 0)
             code = call_failed("%s cannot be removed: %s", key->file, strerror(errno));
     }
+    /* Also without a key: an earlier command may have removed the key only at the leader. */
+    if (workers_share(self->conf, true) != EXIT_DONE)
+        return EXIT_FAILED;
     return is_found ? code : call_failed("%s has no such key", self->backup);
 }
 

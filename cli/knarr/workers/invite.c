@@ -129,20 +129,24 @@ owner_of(const struct conf *conf)
 }
 
 static enum outcome
-make_server_keys(const struct conf *conf, const char *file, struct report *report)
+make_directory(const struct conf *conf, struct report *report)
 {
     const char *directory = conf->worker_curve_dir;
-    const bool is_new = access(directory, F_OK) != 0;
-    zcert_t *pair = zcert_new();
-    enum outcome outcome;
 
-    if (is_new &&
-        (zsys_dir_create("%s", directory) != 0 || chmod(directory, 0750) != 0 ||
-            lchown(directory, owner_of(conf), (gid_t) -1) != 0))
-        outcome = report_errno(report, errno, "cannot create the directory %.200s", directory);
-    else
-        outcome = invitation_save_key(file, zcert_public_txt(pair), zcert_secret_txt(pair), 0,
-            owner_of(conf), report);
+    if (access(directory, F_OK) == 0 ||
+        (zsys_dir_create("%s", directory) == 0 && chmod(directory, 0750) == 0 &&
+            lchown(directory, owner_of(conf), (gid_t) -1) == 0))
+        return DONE;
+    return report_errno(report, errno, "cannot create the directory %.200s", directory);
+}
+
+static enum outcome
+make_server_keys(const struct conf *conf, const char *file, struct report *report)
+{
+    zcert_t *pair = zcert_new();
+    const enum outcome outcome = invitation_save_key(file, zcert_public_txt(pair),
+        zcert_secret_txt(pair), 0, owner_of(conf), report);
+
     zcert_destroy(&pair);
     return outcome;
 }
@@ -230,14 +234,21 @@ prepare(const struct call *call, const struct conf *conf, struct invitation *inv
     if (!is_well_formed)
         return call_usage(call, "'%s' is not an address; for example: --host storage.example.com",
             invitation->addresses);
-    return load_server_key(conf, invitation, &report) == DONE ? EXIT_DONE
-                                                              : call_failed("%s", report.text);
+    return make_directory(conf, &report) == DONE ? EXIT_DONE : call_failed("%s", report.text);
 }
 
+/* A node gets the server's key at its reload: the cluster may have a key already. */
 enum exit_code
 invite_prepare(const struct call *call, const struct conf *conf)
 {
-    return prepare(call, conf, &(struct invitation){ .backup = "" }, &(uint64_t){ 0 });
+    struct invitation invitation = { .backup = "" };
+    const enum exit_code code = prepare(call, conf, &invitation, &(uint64_t){ 0 });
+    struct report report;
+
+    if (code != EXIT_DONE || conf->cluster.name)
+        return code;
+    return load_server_key(conf, &invitation, &report) == DONE ? EXIT_DONE
+                                                               : call_failed("%s", report.text);
 }
 
 enum exit_code
@@ -250,8 +261,12 @@ run_worker_invite(struct call *call)
     const uint64_t expires_s = (clock_wall_ns() / 1000000 + valid_ms) / 1000;
     struct report report;
 
-    if (code == EXIT_DONE && record(conf, &invitation, expires_s, &report) != DONE)
+    if (code == EXIT_DONE &&
+        (load_server_key(conf, &invitation, &report) != DONE ||
+            record(conf, &invitation, expires_s, &report) != DONE))
         code = call_failed("%s", report.text);
+    if (code == EXIT_DONE)
+        code = workers_share(conf, false);
     if (code == EXIT_DONE)
         print_line(&invitation, expires_s);
     conf_free(&conf);

@@ -15,8 +15,6 @@
 
 #include <czmq.h>
 
-enum { TIMEOUT_MS = 30000 };
-
 #define COLUMNS "%-9s  %-14s  %-15s  %-7s  %-40s  "
 
 struct listing {
@@ -149,16 +147,14 @@ reach_hub(const struct conf *conf)
 {
     char *path = memory_print("%s/.knarr/hub.sock", conf->workspace);
     zsock_t *hub = NULL;
+    struct report report;
 
-    if (access(path, W_OK) != 0 && errno == EACCES) {
+    if (access(path, W_OK) != 0 && errno == EACCES)
         call_failed("warning: only the server's user sees the states. Run the command with sudo");
-    } else if (access(path, W_OK) == 0 && call_has_server()) {
-        zsys_handler_set(NULL); /* stop czmq from catching Ctrl-C */
-        hub = zsock_new(ZMQ_DEALER);
-        zsock_set_rcvtimeo(hub, TIMEOUT_MS);
-        if (zsock_connect(hub, "ipc://%s", path) != 0)
-            zsock_destroy(&hub);
-    }
+    else if (workers_check_own_keys(conf, &report) != DONE)
+        call_notice("only the leader knows the states: %s", report.text);
+    else if (access(path, W_OK) == 0 && call_has_server())
+        hub = workers_reach_hub(conf);
     free(path);
     return hub;
 }

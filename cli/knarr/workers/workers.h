@@ -9,16 +9,23 @@
 #include "cli/knarr/call.h"
 #include "conf/conf.h"
 
+#include <czmq.h>
+
 /*
  * Return the configuration, if this user may change the workers' keys; else NULL, with a message.
  */
 struct conf *workers_conf(void);
+/* REFUSED: this node of a cluster gets its keys from a leader, which would undo a change. */
+enum outcome workers_check_own_keys(const struct conf *, struct report *);
+/* After a change in a cluster, wait until every member has the keys. A failure is printed. */
+enum exit_code workers_share(const struct conf *, bool is_revocation);
+zsock_t *workers_reach_hub(const struct conf *); /* of the server on this machine; or NULL */
 
 enum exit_code run_worker_allow(struct call *);
 enum exit_code run_worker_revoke(struct call *);
 
 extern const struct poptOption invite_options[];
-/* Check the words of an invitation, and make the server's key if necessary. */
+/* Check the words of an invitation, and make the directory and the server's key if necessary. */
 enum exit_code invite_prepare(const struct call *, const struct conf *);
 enum exit_code run_worker_invite(struct call *);
 enum exit_code run_worker_list(struct call *);

@@ -73,11 +73,26 @@ check_directory(struct doctor *self, const char *label, const char *directory, c
     zcert_destroy(&own);
 }
 
+static bool
+awaits_leader(const struct conf *conf)
+{
+    struct report report = { CAUSE_NONE, "" };
+    zcert_t *own = conf->cluster.name && conf->worker_curve_dir
+        ? curve_load(conf->worker_curve_dir, &report)
+        : NULL;
+
+    zcert_destroy(&own);
+    return report.cause == CAUSE_NOT_FOUND;
+}
+
 static void
 check_keys(struct doctor *self)
 {
     check_directory(self, "Connections", self->conf->curve_dir, "clients");
-    check_directory(self, "Workers' keys", self->conf->worker_curve_dir, "workers");
+    if (awaits_leader(self->conf))
+        checks_pass(self->checks, "Workers' keys", "the leader makes or sends the keys");
+    else
+        check_directory(self, "Workers' keys", self->conf->worker_curve_dir, "workers");
 }
 
 /* ---- the machine ----------------------------------------------------------------------------- */

@@ -266,6 +266,9 @@ check_unused(const struct conf *conf, const struct conf_backend *backup, struct 
     if (strcmp(place.marker.id, primary.marker.id) == 0)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%.200s is the primary, or a copy of the primary", backup->place);
+    /* A standby's marker does not name the leader's workspace. The leader checks the owner. */
+    if (conf->cluster.name && strcmp(place.marker.name, backup->name) == 0)
+        return DONE;
     if (primary.marker.id[0] && strcmp(place.marker.workspace, primary.marker.workspace) != 0)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%.200s has the files of another server: %.200s", backup->place, place.marker.used_by);

@@ -9,9 +9,10 @@ import threading
 import time
 
 import paths  # noqa: F401
-from cluster_support import with_bucket
+from cluster_support import NAMES, with_bucket
+from health_support import ends_ok, poll, problems
 from s3_story import content, objects
-from support import main, replace, same, until
+from support import has, main, replace, same, until
 
 FILES, REMOVALS, REQUESTS_MAX = 20000, 50, 500
 READS = "GET", "HEAD"
@@ -122,7 +123,22 @@ def failover(rig, service, proxies):
     assert len(requests) <= REQUESTS_MAX
 
 
+def added_on_each_node(rig, service, proxies):
+    """The leader has marked the new place before a standby checks that place."""
+    same(rig.await_complete(), "a")
+    for name in NAMES:
+        rig.site.conf = rig.path(name, "ov.conf")
+        with rig.net.inside(name):
+            rig.site.knarr("backup", "add", "s3", "second", service.bucket + "/second", "--s3-endpoint", proxies[name].url,
+                           "--access-key", service.key, stdin=service.secret.encode())
+        await_bucket(rig)
+    ends_ok(rig)
+    rig.knarr("config", "set", "backup.second.keep_days", "1", at="c")
+    has(poll(rig, lambda: problems(rig), "a problem"), "settings_differ")
+
+
 if __name__ == "__main__":
     main([("a woken leader changes no bucket", with_bucket(woken)),
+          ("each node adds the same bucket, and another keep_days is a problem", with_bucket(added_on_each_node)),
           ("the new leader repairs a late removal, file, segment and marker", with_bucket(late_requests, takeover_scan_s=40)),
           ("a failover with 20,000 files and 50 pending removals needs at most 500 requests", with_bucket(failover))])

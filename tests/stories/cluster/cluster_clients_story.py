@@ -184,40 +184,6 @@ def etcd_with_tls(rig):
         has(rig.knarr("cluster", at=old, code=1), reason)
 
 
-def with_far_worker(rig, name, conf):
-    agfs = conf["storage"]["agfs"]
-    agfs["backups"] = {"items": [{"name": "far", "backend": "remote"}]}
-    agfs["knarr"].update(worker_endpoint="tcp://*:1935", worker_curve_dir=rig.path(name, "keys"))
-
-
-@in_cluster(with_far_worker, starts=False)
-def invited_worker(rig):
-    """By the steps of docs/users/cluster.md."""
-    def copy_keys():
-        for name in "bc":
-            shutil.copytree(rig.path("a/keys"), rig.path(name, "keys"), dirs_exist_ok=True)
-
-    rig.configure()
-    has(rig.knarr("--node", "b", name="knarrd", at="b", code=1), "no key for encrypted connections")
-    os.mkdir(rig.path("a/keys"))
-    rig.knarr("keygen", "a/keys/server")
-    copy_keys()
-    rig.start()
-    rig.await_complete()
-    line = rig.run("worker", "invite", "far", "--host", rig.host("a")).stdout.decode().strip()
-    shell(rig, "knarr-worker join '%s' --config out/worker.conf --dir far" % line)
-    copy_keys()
-    conf = json.loads(content_of(rig.path("out/worker.conf")))
-    replace(rig.path("out/worker.conf"), json.dumps({**conf, "server": ",".join("tcp://%s:1935" % rig.host(name) for name in NAMES)}))
-    rig.spawn("out", [os.path.join(rig.programs, "knarr-worker"), "--config", rig.path("out/worker.conf")])
-    rig.knarr("write", "first", "--content", "x", "--wait")
-    for number in signal.SIGKILL, signal.SIGSTOP:
-        rig.revive()
-        rig.signal(rig.await_complete(), number)
-        leader = rig.write(number.name, b"x")
-        until(lambda: rig.files("far") == rig.files(leader), "the worker has followed")
-
-
 def newcomer(site):
     """Runs the commands that the script prints."""
     def output():
@@ -249,6 +215,5 @@ if __name__ == "__main__":
         ("a large put and get go on with encryption, too", in_cluster(with_encryption)(large_files)),
         ("a failover during the move of 10,000 files leaves one whole tree", large_move),
         ("etcd may demand TLS and a certificate", etcd_with_tls),
-        ("an invited worker follows the leader over tcp", invited_worker),
         ("a newcomer starts the script, and kills the leader", newcomer),
     ])

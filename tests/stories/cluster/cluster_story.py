@@ -193,7 +193,8 @@ def wrong_key(rig):
     rig.write("secret", b"x")
     replace(rig.path("cluster.key"), "another key, which is long enough for a cluster")
     rig.start_node("c")
-    rig.knarr("cat", "secret", at="c", code=1)
+    has(rig.knarr("cat", "secret", at="c", code=1), "'c' has another cluster key than the leader")
+    has(rig.knarr("cluster"), "has another cluster key")
     assert not os.path.exists(rig.file("c", "secret"))
 
 
@@ -233,6 +234,9 @@ def refused_settings(site):
         site.configure(items, {"cluster": cluster, **own}, agfs)
         has(site.run(name="knarrd").stderr.decode(), reason)
     has(site.run("--node", "a", name="knarrd").stderr.decode(), "openssl rand")
+    conf = content_of(site.conf)
+    has(site.refused("encrypt"), "cannot change a cluster", "before you form the cluster")
+    same(content_of(site.conf), conf)
     assert not os.path.exists(site.path("data"))
 
 

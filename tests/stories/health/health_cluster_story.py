@@ -1,11 +1,50 @@
 #!/usr/bin/python3
 """The verdict about a cluster: each problem, and its remedy."""
 
+import contextlib
+import json
+import shutil
+import signal
+
 import paths  # noqa: F401
-from cluster_support import in_cluster, with_worker
+from cluster_support import NAMES, in_cluster, with_worker
 from health_support import ends_ok, expect, verdict
 from receiver import Receiver
-from support import has, main, same, until
+from support import content_of, has, main, replace, same, until
+
+
+def with_own_keys(rig, name, conf):
+    """Each node has a copy of the cluster key, and of a root key for the recovery kit."""
+    for file in "cluster.key", "root.key":
+        rig.secret(file)
+        shutil.copy(rig.path(file), rig.path(name, file))
+    conf["storage"]["agfs"]["knarr"]["cluster"]["key_file"] = rig.path(name, "cluster.key")
+    conf["encryption"] = {"enabled": False, "local": {"key_file": rig.path(name, "root.key")}}
+
+
+def notify(rig, name):
+    """Return a receiver for the messages of this node. The other nodes cannot reach the receiver."""
+    with rig.net.inside(name):
+        receiver = Receiver()
+    for node in NAMES:
+        rig.knarr("config", "set", "knarr.notify_url", receiver.url, "knarr.notify_after_s", "1", at=node)
+    rig.site.conf = rig.path("a/ov.conf")
+    return receiver
+
+
+@contextlib.contextmanager
+def other_key(rig, file):
+    """Run the node c with another key. Then follow the remedy."""
+    def restart_with(key):
+        rig.stop("c", how=signal.SIGTERM)
+        shutil.copy(rig.path(key), rig.path("c", file))
+        rig.start_node("c")
+
+    rig.secret("other.key")
+    restart_with("other.key")
+    yield
+    restart_with(file)
+    ends_ok(rig)
 
 
 @in_cluster()
@@ -20,10 +59,15 @@ def missing_nodes(rig):
     same(rig.await_complete(), "a")
     ends_ok(rig)
     same(verdict(rig)["backups"], 1)
-    rig.stop("c", "etcd")
-    has(expect(rig, "etcd_member_down", "http://" + rig.address("c", "etcd")), "start that member")
-    rig.start_etcd("c")
-    ends_ok(rig)
+    with notify(rig, "a") as receiver:
+        member = "http://" + rig.address("c", "etcd")
+        rig.stop("c", "etcd")
+        has(expect(rig, "etcd_member_down", member), "start that member")
+        has(rig.knarr("cluster"), member + " of etcd does not answer")
+        until(lambda: member in receiver.next().text, "the message")
+        rig.start_etcd("c")
+        ends_ok(rig)
+        until(lambda: "well again" in receiver.next().title, "the recovery")
     rig.stop("c")
     has(expect(rig, "node_incomplete", "c"), "start the node c")
     rig.stop("b")
@@ -39,10 +83,7 @@ def no_leader(rig):
     rig.await_complete()
     rig.knarr("cluster", "switch", "b")
     rig.await_complete()
-    with rig.net.inside("a"):
-        receiver = Receiver()
-    with receiver:
-        rig.knarr("config", "set", "knarr.notify_url", receiver.url, "knarr.notify_after_s", "1")
+    with notify(rig, "a") as receiver:
         for name in "bc":
             rig.stop(name, "etcd")
         has(expect(rig, "no_leader", "", "etcd"), "start the missing nodes and members of etcd")
@@ -53,8 +94,47 @@ def no_leader(rig):
         until(lambda: "well again" in receiver.next().title, "the recovery")
 
 
+@in_cluster(with_worker, with_own_keys)
+def different_settings(rig):
+    rule = json.dumps([{"type": "FileExtensionPolicy", "extensions": ["iso"]}])
+    rig.start_worker()
+    same(rig.await_complete(), "a")
+    original = content_of(rig.path("b/ov.conf")).decode()
+    for command, difference in (
+            (("backup", "remove", "far"), "only 'a' has the backup 'far'"),
+            (("config", "set", "backup.far.excludes", rule), "backup.far.excludes"),
+            (("config", "set", "backup.far.history", "false"), "backup.far.history"),
+            (("config", "set", "storage.agfs.backups.sync_type", "sync"), "sync_type"),
+            (("config", "set", "server.root_api_key", "a key of only one node"), "root_api_key")):
+        rig.knarr(*command, at="b")
+        has(expect(rig, "settings_differ", "b", difference), "knarr reload")
+        replace(rig.path("b/ov.conf"), original)
+        rig.knarr("reload", at="b")
+        ends_ok(rig)
+    rig.stop("c")
+    for name in "ab":
+        rig.knarr("config", "set", "backup.far.excludes", rule, at=name)
+    rig.start_node("c")
+    rig.await_complete()
+    expect(rig, "settings_differ", "c", "backup.far.excludes")
+    rig.knarr("cluster", "switch", "c")
+    expect(rig, "settings_differ", "a", "the leader 'c'", "backup.far.excludes")
+
+
+@in_cluster(with_worker, with_own_keys)
+def different_keys(rig):
+    rig.start_worker()
+    same(rig.await_complete(), "a")
+    with other_key(rig, "root.key"):
+        expect(rig, "settings_differ", "c", "the root key")
+    with other_key(rig, "cluster.key"):
+        has(expect(rig, "cluster_key_differs", "c", "the leader 'a'"), "copy the leader's cluster.key_file")
+
+
 main([
     ("standbys are no backups", standbys),
     ("a dead member of etcd and missing nodes are problems", missing_nodes),
     ("a standby reports a cluster without a leader", no_leader),
+    ("different backups and rules are a problem, also for a node that was down, and after a failover", different_settings),
+    ("different keys are a problem", different_keys),
 ])

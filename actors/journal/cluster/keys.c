@@ -1,0 +1,196 @@
+/*
+ * keys - gives all nodes the keys of the workers (actors/encryption/worker_keys.h).
+ *
+ *     hub ──SHARE_KEYS──▶ the leader collects and saves ──SHARED──▶ a standby saves and applies
+ *         ◀─KEYS_SHARED──                               ◀─NODE_REPORT──
+ *
+ * Each session of a standby begins with a SHARED, so a node that was away has the keys before the
+ * node is a member again. A request also waits for the standbys that catch up, because these may
+ * become members at any moment. The leader notices changes by hand, too, but nobody waits for those.
+ */
+#include "actors/journal/cluster/node_internal.h"
+
+#include "actors/encryption/worker_keys.h"
+#include "actors/journal/feed/leader.h"
+#include "base/clock.h"
+
+#include <utlist.h>
+
+enum { WATCH_MS = 2000, REQUEST_MS = 10000 };
+
+struct keys_request {
+    struct keys_request *next;
+    uint64_t ticket, deadline_ms;
+};
+
+enum outcome
+node_keys_open(struct journal *self, struct report *report)
+{
+    self->node->keys.version = self->leader ? leader_draw_token() : 0;
+    return self->conf->cluster.name ? worker_keys_load(self->conf, &self->node->keys.set, report)
+                                    : DONE;
+}
+
+static void
+drop_request(struct node *node)
+{
+    struct keys_request *oldest = node->keys.requests;
+
+    node->keys.requests = oldest->next;
+    free(oldest);
+}
+
+void
+node_keys_close(struct journal *self)
+{
+    while (self->node->keys.requests)
+        drop_request(self->node);
+    bytes_free(&self->node->keys.set);
+}
+
+static bool
+is_saved(const struct node *node, struct view set)
+{
+    return view_equal(set, bytes_view(&node->keys.set));
+}
+
+static enum outcome
+save(struct journal *self, struct view set, struct report *report)
+{
+    if (worker_keys_save(self->conf, set, report) != DONE)
+        return REFUSED;
+    self->node->keys.set.length = 0;
+    bytes_add(&self->node->keys.set, set);
+    return DONE;
+}
+
+/* ---- a standby ----------------------------------------------------------------------------- */
+
+/* Return the SHARED_KEYs, which are the last facts. */
+static struct view
+keys_in(struct view facts)
+{
+    struct view rest = facts;
+
+    for (struct message message; message_next(&rest, &message) && message.tag != SHARED_KEY;)
+        facts = rest;
+    return facts;
+}
+
+enum outcome
+node_keys_take(struct journal *self, uint64_t version, struct view facts, struct report *report)
+{
+    const struct view set = keys_in(facts);
+    struct node *node = self->node;
+
+    if (version == node->keys.version)
+        return DONE;
+    if (!is_saved(node, set) && save(self, set, report) != DONE)
+        return REFUSED;
+    node->keys.version = version;
+    node->keys.due_ms = node->beat_ms = 0;
+    return DONE;
+}
+
+/* Apply the copy. A failure ends no session, because the next start applies the copy, too. */
+static void
+write_directory(struct journal *self)
+{
+    struct node *node = self->node;
+
+    if (worker_keys_apply(self->conf, bytes_view(&node->keys.set), &node->keys.failure) != DONE)
+        return;
+    node->keys.failure = (struct report){ CAUSE_NONE, "" };
+    node->keys.due_ms = UINT64_MAX;
+}
+
+/* ---- the leader ---------------------------------------------------------------------------- */
+
+static void
+read_directory(struct journal *self)
+{
+    struct node *node = self->node;
+    struct bytes set = { NULL, 0, 0 };
+    enum outcome outcome = worker_keys_collect(self->conf, &set, &node->keys.failure);
+
+    if (outcome == DONE && !is_saved(node, bytes_view(&set))) {
+        outcome = save(self, bytes_view(&set), &node->keys.failure);
+        node->keys.version = leader_draw_token();
+        shared_send_to_all(self);
+    }
+    if (outcome == DONE)
+        node->keys.failure = (struct report){ CAUSE_NONE, "" };
+    bytes_free(&set);
+}
+
+void
+on_share_keys(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+    struct keys_request *request;
+
+    if (!self->leader)
+        return;
+    request = memory_new(sizeof *request);
+    request->ticket = envelope_message(envelope)->share_keys.ticket;
+    request->deadline_ms = clock_ms() + REQUEST_MS;
+    LL_APPEND(self->node->keys.requests, request);
+    self->node->keys.due_ms = 0;
+}
+
+/* Check that every node that may lead has the keys. RETRY: wait. */
+static enum outcome
+confirm(struct journal *self, struct report *report)
+{
+    const struct node *node = self->node;
+    enum outcome outcome;
+
+    if (!worker_keys_directory(self->conf))
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "the running leader has no worker_curve_dir; run knarr reload");
+    if (node->keys.failure.text[0]) {
+        *report = node->keys.failure;
+        return REFUSED;
+    }
+    outcome = leader_confirm(self, 0, false, report);
+    for (unsigned b = leader_first_standby(self); b < self->backup_count && outcome == DONE; b++) {
+        const char *name = self->conf->backups[b].name;
+        const struct node_report *known =
+            &node->reports[conf_find_node(&self->conf->cluster, name)];
+
+        if (leader_has_admitted(self, b) && known->worker_keys != node->keys.version)
+            outcome = report_set(report, RETRY, CAUSE_QUORUM,
+                "the node '%s' has not confirmed the change, so a failover may undo the change. "
+                "See knarr cluster",
+                name);
+    }
+    return outcome;
+}
+
+static void
+answer_requests(struct journal *self)
+{
+    for (struct node *node = self->node; node->keys.requests; drop_request(node)) {
+        struct report report = { CAUSE_NONE, "" };
+        const enum outcome outcome = confirm(self, &report);
+
+        if (outcome == RETRY && clock_ms() < node->keys.requests->deadline_ms)
+            return;
+        host_post(self->host, "hub",
+            &(struct message){ .tag = KEYS_SHARED,
+                .keys_shared = { node->keys.requests->ticket, outcome, view_of(report.text) } },
+            NULL);
+    }
+}
+
+void
+node_keys_work(struct journal *self)
+{
+    struct node *node = self->node;
+
+    if (worker_keys_directory(self->conf) && clock_ms() >= node->keys.due_ms) {
+        node->keys.due_ms = clock_ms() + WATCH_MS;
+        (self->leader ? read_directory : write_directory)(self);
+    }
+    answer_requests(self);
+}

@@ -1,0 +1,199 @@
+#!/usr/bin/python3
+"""Workers and their keys survive a failover (docs/users/cluster.md#workers). No story copies a key by hand."""
+
+import glob
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+
+import paths  # noqa: F401
+from cluster_support import NAMES, in_cluster, with_encryption
+from health_support import ends_ok, expect
+from support import content_of, has, main, same, until
+
+
+def with_region(rig, name, conf):
+    agfs = conf["storage"]["agfs"]
+    agfs["backups"] = {"items": [{"name": "far", "backend": "remote"}]}
+    agfs["knarr"].update(worker_endpoint="tcp://*:1935", worker_curve_dir=rig.path(name, "workers"))
+
+
+def line_of(done):
+    assert done.returncode == 0, done.stderr
+    return done.stdout.decode().strip()
+
+
+def invite(rig, leader):
+    return line_of(rig.run("worker", "invite", "far", at=leader))
+
+
+def join(rig, line, code=0):
+    with rig.net.inside("out"):
+        done = subprocess.run([os.path.join(rig.programs, "knarr-worker"), "join", line, "--config", rig.path("out/worker.conf"),
+                               "--dir", rig.path("far")], capture_output=True, text=True)
+    same(done.returncode, code, done.stderr)
+    return done.stderr
+
+
+def start_worker(rig):
+    rig.spawn("out", [os.path.join(rig.programs, "knarr-worker"), "--config", rig.path("out/worker.conf")])
+
+
+def reaches_worker(rig, path):
+    rig.write(path, b"x")
+    until(lambda: os.path.exists(rig.path("far/default/resources", path)), "the worker has " + path)
+
+
+def keys_at(rig, name):
+    return sorted(os.listdir(rig.path(name, "workers")))
+
+
+def switch(rig, name):
+    rig.await_complete()
+    rig.knarr("cluster", "switch", name)
+    same(rig.await_complete(), name)
+
+
+@in_cluster(starts=False)
+def first_region(rig):
+    """The nodes are not root, and the commands are. The order of the nodes does not matter."""
+    rig.configure()
+    subprocess.run(["chown", "-R", "65534:65534", rig.directory], check=True)
+    rig.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
+    rig.start()
+    same(rig.await_complete(), "a")
+    output = rig.knarr("backup", "add", "region", "far", at="b")
+    has(output, "Only the leader invites", "'a' is the leader", "once on each of the nodes a, b, c")
+    assert "warning" not in output, output
+    join(rig, line_of(rig.run("backup", "add", "region", "far")))
+    rig.knarr("backup", "add", "region", "far", at="c")
+    start_worker(rig)
+    ends_ok(rig)
+    for number in signal.SIGKILL, signal.SIGSTOP:
+        rig.revive()
+        rig.signal(rig.await_complete(), number)
+        reaches_worker(rig, number.name)
+
+
+@in_cluster()
+def region_on_one_node(rig):
+    """The next leader names the backup that has ended. The same command there brings the worker back."""
+    same(rig.await_complete(), "a")
+    with rig.net.inside("a"), socket.create_server(("", 1935)):
+        has(rig.knarr("backup", "add", "region", "far", code=1), "cannot listen for workers")
+    join(rig, line_of(rig.run("backup", "add", "region", "far")))
+    start_worker(rig)
+    reaches_worker(rig, "first")
+    expect(rig, "settings_differ", "b", "only 'a' has the backup 'far'")
+    rig.stop("a")
+    leader = rig.await_complete()
+    has(rig.knarr("status", "--check", at=leader, code=1), "only 'a' has the backup 'far'")
+    rig.knarr("backup", "add", "region", "far", at=leader)
+    reaches_worker(rig, "second")
+
+
+@in_cluster(with_region)
+def open_invitation(rig):
+    same(rig.await_complete(), "a")
+    has(rig.knarr("worker", "invite", "far", at="b", code=1), "nothing was changed", "'a' is the leader")
+    line = invite(rig, "a")
+    rig.stop("a")
+    leader = rig.await_complete()
+    standby = next(name for name in "bc" if name != leader)
+    rig.stop(standby)
+    has(join(rig, line, code=1), "with the same line")
+    rig.start_node(standby)
+    rig.await_complete()
+    join(rig, line)
+    rig.stop(leader)
+    rig.start_node("a")
+    start_worker(rig)
+    reaches_worker(rig, "file")
+    same(keys_at(rig, "a"), ["far", "server", "server_secret"])
+
+
+@in_cluster(with_region)
+def revocation(rig):
+    """The node c is away during the revocation, and its directory is later set back."""
+    same(rig.await_complete(), "a")
+    join(rig, invite(rig, "a"))
+    rig.stop("c")
+    shutil.copytree(rig.path("c/workers"), rig.path("old"))
+    same(keys_at(rig, "c"), ["far", "server", "server_secret"])
+    has(rig.knarr("worker", "revoke", "far", at="c", code=1), "this node does not run")
+    rig.await_complete()
+    rig.signal("b", signal.SIGSTOP)
+    has(rig.knarr("worker", "revoke", "far", code=1), "repeat the command")
+    rig.signal("b", signal.SIGCONT)
+    done = rig.run("worker", "revoke", "far", at=rig.await_complete())
+    assert done.returncode == 0 or b"no such key" in done.stderr, done.stderr
+    rig.start_node("c")
+    rig.await_complete()
+    for name in NAMES:
+        until(lambda: keys_at(rig, name) == ["server", "server_secret"], name + " has no key of the worker")
+    shutil.copytree(rig.path("old"), rig.path("c/workers"), dirs_exist_ok=True)
+    switch(rig, "c")
+    start_worker(rig)
+    until(lambda: "unknown_key" in rig.log("c"), "the worker is refused")
+    assert "worker_joined backup=far" not in rig.log("c")
+
+
+@in_cluster(with_region, starts=False)
+def unwritable_directory(rig):
+    rig.configure()
+    subprocess.run(["chown", "-R", "65534:65534", rig.directory], check=True)
+    rig.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
+    rig.start()
+    same(rig.await_complete(), "a")
+    os.chmod(rig.path("b/workers"), 0o500)
+    join(rig, invite(rig, "a"))
+    start_worker(rig)
+    has(expect(rig, "worker_keys_unshared", "b", "b/workers"), "give worker_curve_dir to the server's user")
+    has(rig.knarr("cluster", "switch", "b", code=1), "worker_curve_dir")
+    os.chmod(rig.path("b/workers"), 0o700)
+    ends_ok(rig)
+    shutil.rmtree(rig.path("a/workers"))
+    has(expect(rig, "worker_keys_unshared", "a", "server_secret"), "A restart of the node")
+    switch(rig, "b")
+    reaches_worker(rig, "file")
+    same(keys_at(rig, "a"), ["far", "server", "server_secret"])
+
+
+@in_cluster(with_region, with_encryption)
+def recovery_kit(rig):
+    """A key that only the second leader has allowed shows that the kit is new."""
+    def kit():
+        return content_of(glob.glob(rig.path("far/.knarr-kit-*"))[0])
+
+    same(rig.await_complete(), "a")
+    join(rig, invite(rig, "a"))
+    start_worker(rig)
+    reaches_worker(rig, "first")
+    rig.knarr("keygen", rig.path("spare"))
+    switch(rig, "b")
+    reaches_worker(rig, "second")
+    before = kit()
+    rig.knarr("worker", "allow", "far", rig.path("spare"), at="b")
+    until(lambda: kit() != before, "the kit has changed")
+    keys = {name: content_of(rig.path("b/workers", name)) for name in ("far", "far..2", "server", "server_secret")}
+    rig.close()
+    for name in NAMES:
+        shutil.rmtree(rig.path(name))
+    rig.knarr("restore", "--from", rig.path("far"), "--key", rig.path("master.key"), "--config", rig.path("new/ov.conf"),
+              "--dir", rig.path("new/data"))
+    directory = json.loads(content_of(rig.path("new/ov.conf")))["storage"]["agfs"]["knarr"]["worker_curve_dir"]
+    same({name: content_of(os.path.join(directory, name)) for name in os.listdir(directory)}, keys)
+
+
+if __name__ == "__main__":
+    main([
+        ("a first region takes one command on each node, and its worker follows the leader", first_region),
+        ("a region on only one node is a problem before and after a failover", region_on_one_node),
+        ("an invitation outlives its leader, and a join needs two nodes", open_invitation),
+        ("a revoked worker stays revoked at a node that was away", revocation),
+        ("a directory of keys that refuses changes, or is lost, is a problem", unwritable_directory),
+        ("the next leader's recovery kit has the keys of the workers", recovery_kit),
+    ])
