@@ -6,6 +6,7 @@
  *     /knarr/NAME/record       the members: the nodes that have every acknowledged change
  *     /knarr/NAME/leader       the name of the leader; goes with the leader's lease
  *     /knarr/NAME/nodes/NODE   the facts of a running node; go with the node's lease
+ *     /knarr/NAME/disks/NODE   the node has had the cluster's files; stays
  *
  * etcd has no file name and no content, and no write passes through etcd. Three rules keep every
  * acknowledged change, whatever the clocks do:
@@ -55,6 +56,7 @@ struct cluster {
     unsigned count;
     struct record record;
     struct node_facts nodes[NODES_MAX];
+    bool had_files[NODES_MAX];
     unsigned leader;                           /* NO_NODE: none, or not in this configuration */
     uint64_t leader_lease;                     /* 0: no node leads */
     uint64_t record_revision, leader_revision; /* of etcd; 0: no such key */

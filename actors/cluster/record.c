@@ -63,12 +63,21 @@ read_facts(const json_t *value, struct node_facts *facts)
     snprintf(facts->fault, sizeof facts->fault, "%s", text_in(value, "fault"));
 }
 
+/* Return the node in a key such as "nodes/a"; or NO_NODE. */
+static unsigned
+node_in(const struct conf_cluster *conf, const char *key, const char *beginning)
+{
+    return strncmp(key, beginning, strlen(beginning)) == 0
+        ? conf_find_node(conf, key + strlen(beginning))
+        : NO_NODE;
+}
+
 static void
 read_pair(const struct conf_cluster *conf, const json_t *pair, struct cluster *self)
 {
     char *path = etcd_text(pair, "key"), *text = etcd_text(pair, "value");
     const char *key = path + strnlen(path, sizeof ROOT + strlen(conf->name));
-    const unsigned node = strncmp(key, "nodes/", 6) == 0 ? conf_find_node(conf, key + 6) : NO_NODE;
+    const unsigned node = node_in(conf, key, "nodes/"), disk = node_in(conf, key, "disks/");
     json_t *value = json_loads(text, 0, NULL);
 
     if (strcmp(key, "record") == 0) {
@@ -80,6 +89,8 @@ read_pair(const struct conf_cluster *conf, const json_t *pair, struct cluster *s
         self->leader_revision = etcd_number(pair, "mod_revision");
     } else if (node != NO_NODE) {
         read_facts(value, &self->nodes[node]);
+    } else if (disk != NO_NODE) {
+        self->had_files[disk] = true;
     }
     json_decref(value);
     free(text);
@@ -203,5 +214,7 @@ cluster_publish(struct etcd *etcd, const struct conf_cluster *conf, const struct
 
     json_object_set_new(value, "key", etcd_pack_number(facts->key_id));
     json_array_append_new(puts, pack_put(key_of(conf, "/nodes/", name), value, lease));
+    if (facts->cluster != 0)
+        json_array_append_new(puts, pack_put(key_of(conf, "/disks/", name), json_object(), 0));
     return transact(etcd, json_array(), puts, report);
 }

@@ -9,7 +9,10 @@
 #include "actors/server/server.h"
 
 #include "actors/cluster/cluster.h"
+#include "actors/cluster/etcd.h"
+#include "actors/server/places/timed_place.h"
 #include "actors/worker/worker.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/lease.h"
@@ -21,13 +24,14 @@
 
 #define ELECTED "KNARR_ELECTED" /* in the environment: the fields of the ROLE */
 
-enum { HOST_BYTES = 256 };
+enum { HOST_BYTES = 256, ETCD_RETRY_MS = 200, LOG_MS = 60000 };
 
 /* Find the node of this host. "db1" and "db1.example.com" are the same machine. */
 static unsigned
-find_host(const struct conf_cluster *cluster, const char *host)
+find_host(const struct conf_cluster *cluster)
 {
-    const size_t length = strcspn(host, ".");
+    char host[HOST_BYTES] = "";
+    const size_t length = gethostname(host, sizeof host - 1) == 0 ? strcspn(host, ".") : 0;
     unsigned found = conf_find_node(cluster, host);
 
     for (unsigned node = 0; node < cluster->node_count && found == NO_NODE; node++)
@@ -35,6 +39,61 @@ find_host(const struct conf_cluster *cluster, const char *host)
             strncasecmp(cluster->nodes[node].host, host, length) == 0)
             found = node;
     return found;
+}
+
+/*
+ * Refuse an empty primary at a node that had files: the node would fill the disk below its mount
+ * point. Only etcd remembers such a node. RETRY: etcd does not answer.
+ */
+static enum outcome
+check_disk(const struct conf *conf, unsigned node, struct report *report)
+{
+    struct cluster cluster;
+    enum outcome outcome;
+    struct place place;
+    struct etcd *etcd;
+
+    if (place_inspect_timed(conf, &conf->primary, PRIMARY_TIMEOUT_MS, &place, report) != DONE ||
+        place.marker.id[0] || !place.is_empty)
+        return DONE;
+    etcd = etcd_new(&conf->cluster);
+    outcome = cluster_read(etcd, &conf->cluster, &cluster, report);
+    etcd_free(&etcd);
+    if (outcome != DONE || !cluster.had_files[node])
+        return outcome;
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "there is nothing at %.200s, where the node '%s' had files. Is the disk mounted? If the "
+        "disk is new, run knarr accept primary; the node then gets all files from the leader",
+        conf->primary.place, conf->cluster.nodes[node].name);
+}
+
+enum outcome
+node_check_disk(const struct conf *conf, struct report *report)
+{
+    const unsigned node = find_host(&conf->cluster);
+
+    return node != NO_NODE && check_disk(conf, node, report) == REFUSED ? REFUSED : DONE;
+}
+
+/* Check the disk. An empty node waits for etcd, or for its disk, and creates nothing meanwhile. */
+static enum outcome
+await_disk(struct server *s, unsigned node, struct report *report)
+{
+    enum outcome outcome = check_disk(s->conf, node, report);
+
+    for (uint64_t log_ms = 0; outcome == RETRY && !s->is_stopping;) {
+        struct envelope *envelope;
+        struct report ignored;
+
+        if (clock_ms() >= log_ms) {
+            LOG(WARN, "empty_node_waits", "reason=%s", log_quote(report->text));
+            log_ms = clock_ms() + LOG_MS;
+        }
+        server_receive(s, ETCD_RETRY_MS, &envelope, &ignored);
+        envelope_close(&envelope);
+        outcome = check_disk(s->conf, node, report);
+    }
+    return outcome;
 }
 
 enum outcome
@@ -49,11 +108,14 @@ node_take_role(struct server *s, const char *name, struct report *report)
                           "--node needs the section storage.agfs.knarr.cluster")
                     : DONE;
     gethostname(host, sizeof host - 1);
-    own = name ? conf_find_node(cluster, name) : find_host(cluster, host);
+    own = name ? conf_find_node(cluster, name) : find_host(cluster);
     if (own == NO_NODE)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "'%.200s' is not among the nodes in %.200s; name this node with --node",
             name ? name : host, s->conf->file);
+    if (conf_read_cluster_key(cluster, &s->node.key, report) != DONE ||
+        (!elected && await_disk(s, own, report) != DONE))
+        return REFUSED;
     if (elected) {
         s->node.role.lease = strtoull(elected, &elected, 10);
         s->node.role.forced = strtoull(elected, NULL, 10);
@@ -61,7 +123,7 @@ node_take_role(struct server *s, const char *name, struct report *report)
     lease_hold_until(0);
     conf_take_role(s->conf, s->node.role.lease ? AS_LEADER : AS_STANDBY, own);
     strcpy(s->node.name, cluster->nodes[own].name);
-    return conf_read_cluster_key(cluster, &s->node.key, report);
+    return DONE;
 }
 
 static void

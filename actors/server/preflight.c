@@ -62,6 +62,8 @@ preflight_check(const struct conf *conf, struct report *report)
     enum outcome outcome = server_check_descriptors(conf, report);
 
     if (outcome == DONE)
+        outcome = node_check_disk(conf, report);
+    if (outcome == DONE)
         outcome = check_permissions(conf, workspace.directory, report);
     if (outcome == DONE)
         outcome = keyring_check(conf, report);

@@ -99,6 +99,8 @@ void watchers_stop(struct server *);
 /* node.c */
 enum outcome node_take_role(struct server *, const char *name,
     struct report *); /* before any actor */
+/* For a preflight: check the disk of the node with this host name, if there is such a node. */
+enum outcome node_check_disk(const struct conf *, struct report *);
 enum outcome node_start(struct server *, struct report *);
 void node_stop_link(struct server *);
 void node_pass_role(const struct server *); /* to the next process */

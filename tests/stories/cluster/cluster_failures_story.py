@@ -240,7 +240,7 @@ def only_incomplete(rig):
     rig.knarr("sync", "wait")
     rig.stop("a")
     rig.stop("b")
-    shutil.rmtree(rig.path("b/data"))
+    rig.replace_disk("b")
     for name in "bc":
         rig.start_node(name)
     until(lambda: "Start 'a', 'b'" in refusal(lambda: rig.read("c", "early")), "the reason names the members")

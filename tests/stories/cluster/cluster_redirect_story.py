@@ -9,7 +9,6 @@ import contextlib
 import io
 import os
 import random
-import shutil
 import threading
 import time
 
@@ -39,7 +38,7 @@ def content_requests(proxies):
 
 def replace_node(rig, name):
     rig.stop(name)
-    shutil.rmtree(rig.path(name, "data"))
+    rig.replace_disk(name)
     rig.start_node(name)
     rig.await_complete()
 

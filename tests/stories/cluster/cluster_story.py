@@ -41,7 +41,7 @@ def from_a_single_server(rig):
     has(rig.knarr("doctor", at="c", code=1), "the node 'a' is incomplete")
     same(os.listdir(rig.file("a", "")), ["of-a"])
     rig.stop("a")
-    shutil.rmtree(rig.path("a/data"))
+    rig.replace_disk("a")
     rig.start_node("a")
     rig.await_complete()
     for name in "ab":
@@ -151,7 +151,7 @@ def damage(rig):
     same(rig.read("a", "a") == b"a" * LARGE, True)
     rig.knarr("verify", "--content", "--repair")
     rig.stop("c")
-    shutil.rmtree(rig.path("c/data"))
+    rig.replace_disk("c")
     for name in "ab":
         rot(rig.file(name, "c"))
     rig.start_node("c")
@@ -196,6 +196,22 @@ def wrong_key(rig):
     has(rig.knarr("cat", "secret", at="c", code=1), "'c' has another cluster key than the leader")
     has(rig.knarr("cluster"), "has another cluster key")
     assert not os.path.exists(rig.file("c", "secret"))
+
+
+@in_cluster()
+def empty_mount_point(rig):
+    """The node has left the members, so etcd's record alone would take the node for a new node."""
+    rig.await_complete()
+    rig.stop("c", how=signal.SIGTERM)
+    rig.write("file", b"x")
+    os.rename(rig.path("c/data"), rig.path("c/disk"))
+    os.mkdir(rig.path("c/data"))
+    has(rig.knarr("--node", "c", name="knarrd", at="c", code=1), "Is the disk mounted?", "knarr accept primary")
+    same(os.listdir(rig.path("c/data")), [])
+    rig.knarr("accept", "primary", at="c")
+    rig.start_node("c")
+    rig.await_complete()
+    same(content_of(rig.file("c", "file")), b"x")
 
 
 @in_cluster(with_worker)
@@ -289,6 +305,7 @@ if __name__ == "__main__":
         ("only the leader sends notifications, and backup remove takes no node", notifications),
         ("each node encrypts its own disk", encrypted),
         ("a node with another key gets nothing", wrong_key),
+        ("a node with an empty mount point refuses to start", empty_mount_point),
         ("a peer at an endpoint without keys cannot pose as a node", false_node),
         ("settings that a cluster cannot have are refused", refused_settings),
     ])

@@ -94,6 +94,11 @@ class Rig(Cluster):
         until(lambda: subprocess.run(["umount", self.path(name, "data")], capture_output=True).returncode == 0, "the disk is free")
         self.mounted.remove(name)
 
+    def replace_disk(self, name):
+        """Give a stopped node an empty workspace."""
+        shutil.rmtree(self.path(name, "data"))
+        self.knarr("accept", "primary", at=name)
+
     def fail_disk(self, name):
         """Every call fails from now on, and the disk loses all that is not durable."""
         directory = os.open(self.path(name, "data"), os.O_RDONLY)
