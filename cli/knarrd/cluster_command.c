@@ -19,25 +19,40 @@ struct run {
     struct cluster cluster;
     unsigned node; /* that should lead */
     bool is_named; /* by the operator */
-    bool overrules, accepts_loss;
+    bool promotes, accepts_loss;
 };
+
+/* A node that has served alone may not have asked the leader yet. */
+static bool
+is_ahead(const struct cluster *self, unsigned node)
+{
+    return node != NO_NODE && node != self->leader &&
+        (self->nodes[node].is_ahead ||
+            (self->nodes[node].served_alone && !cluster_is_complete(self, node)));
+}
 
 /* Return a node that waits for the operator's choice; or NO_NODE. */
 static unsigned
 find_ahead(const struct cluster *self)
 {
     for (unsigned node = 0; node < self->count; node++)
-        if (self->nodes[node].is_ahead && node != self->leader)
+        if (is_ahead(self, node))
             return node;
     return NO_NODE;
 }
 
-/* Return true if the chosen node leads, and a promotion has no other node left to overrule. */
+static bool
+is_leading(const struct run *self)
+{
+    return self->node != NO_NODE && self->cluster.leader == self->node;
+}
+
+/* Return true if the command needs no write. A node that is ahead may not have said so yet. */
 static bool
 has_result(const struct run *self)
 {
-    return self->node != NO_NODE && self->cluster.leader == self->node &&
-        !(self->overrules && find_ahead(&self->cluster) != NO_NODE);
+    return is_leading(self) &&
+        !(self->promotes && (self->accepts_loss || find_ahead(&self->cluster) != NO_NODE));
 }
 
 /* Read, let `change` edit the record, and write. Without `change`, only read. */
@@ -72,13 +87,13 @@ describe_state(const struct cluster *self, unsigned node)
     if (cluster_is_foreign(self, node))
         return json_sprintf("has files that are not from this cluster; needs an empty workspace%s",
             self->leader == NO_NODE ? ", or promote --accept-loss to go on with these files" : "");
-    if (self->nodes[node].is_ahead && self->leader != NO_NODE)
+    if (is_ahead(self, node) && self->leader != NO_NODE)
         return json_string("ahead: has acknowledged changes that the leader lacks");
     if (cluster_has_other_key(self, node))
         return json_string("has another cluster key than the leader");
     if (cluster_is_complete(self, node))
         return json_string("complete");
-    if (self->nodes[node].served_alone)
+    if (is_ahead(self, node) && self->nodes[node].served_alone)
         return json_string("ahead: has answered changes as a single server");
     if (self->leader == NO_NODE)
         return json_string("incomplete; cannot lead");
@@ -231,7 +246,7 @@ check_promotion(const struct run *self, struct report *report)
             name);
     if (action == PROMOTION_ALLOWED)
         return DONE;
-    if (chosen->is_ahead || chosen->served_alone)
+    if (is_ahead(cluster, self->node))
         return REFUSE("'%s' may lack acknowledged changes: the cluster has gone on without this "
                       "node. The other nodes and the backups would set such changes aside. To keep "
                       "the files of '%s', add --accept-loss",
@@ -247,14 +262,16 @@ static enum outcome
 overrule(struct run *self, struct report *report)
 {
     struct record *record = &self->cluster.record;
-    const char *ahead = self->conf->nodes[find_ahead(&self->cluster)].name;
 
-    if (!self->accepts_loss)
+    if (!self->accepts_loss) {
+        const char *ahead = self->conf->nodes[find_ahead(&self->cluster)].name;
+
         return REFUSE("'%s' has acknowledged changes that the leader lacks, and would set these "
                       "changes aside. Add --accept-loss, or promote '%s'",
             ahead, ahead);
+    }
     for (unsigned node = 0; node < self->cluster.count; node++)
-        if (self->cluster.nodes[node].is_ahead)
+        if (is_ahead(&self->cluster, node))
             fprintf(stderr, "'%s' sets its own changes aside.\n", self->conf->nodes[node].name);
     record->promotion = ++record->version;
     record->successor = self->node == self->cluster.leader ? NO_NODE : self->node;
@@ -266,11 +283,10 @@ promote(struct run *self, struct report *report)
 {
     struct cluster *cluster = &self->cluster;
     const bool has_leader = cluster->leader_lease != 0;
-    const bool is_ahead = self->node != NO_NODE && cluster->nodes[self->node].is_ahead;
 
-    if (has_leader && find_ahead(cluster) == NO_NODE)
+    if (has_leader && !is_leading(self) && find_ahead(cluster) == NO_NODE)
         return REFUSE("the cluster has a leader. For another leader: knarr cluster switch NODE");
-    if (has_leader && !is_ahead)
+    if (has_leader && !is_ahead(cluster, self->node))
         return self->node != NO_NODE && cluster_is_complete(cluster, self->node)
             ? overrule(self, report)
             : REFUSE("name the leader or the node that is ahead: knarr cluster promote NODE");
@@ -311,7 +327,9 @@ await_leader(struct run *self, bool needs_standby, struct report *report)
          poll(NULL, 0, POLL_MS)) {
         if (ask_etcd(self, NULL, report) != DONE)
             return RETRY;
-        for (unsigned node = 0; node < now->count && has_result(self); node++)
+        if (self->accepts_loss && find_ahead(now) != NO_NODE)
+            continue;
+        for (unsigned node = 0; node < now->count && is_leading(self); node++)
             if (!needs_standby || now->record.term == before.term ||
                 (cluster_is_complete(now, node) &&
                     now->record.members[node] != before.members[node]))
@@ -329,8 +347,7 @@ cluster_command(const struct conf *conf, const char **words, bool accepts_loss, 
     const bool switches = words[0] && strcmp(words[0], "switch") == 0;
     const char *name = words[0] ? words[1] : NULL;
     struct run self = { &conf->cluster, .node = conf_find_node(&conf->cluster, name ? name : ""),
-        .is_named = name != NULL, .overrules = words[0] && !switches,
-        .accepts_loss = accepts_loss };
+        .is_named = name != NULL, .promotes = words[0] && !switches, .accepts_loss = accepts_loss };
     enum outcome outcome;
 
     if (!conf->cluster.name)
@@ -341,7 +358,6 @@ cluster_command(const struct conf *conf, const char **words, bool accepts_loss, 
         return REFUSE("'%.100s' is not among the nodes in %.200s", name, conf->file);
     self.etcd = etcd_new(self.conf);
     outcome = ask_etcd(&self, switches ? name_successor : words[0] ? promote : NULL, report);
-    self.overrules &= accepts_loss;
     if (outcome == DONE && words[0])
         outcome = await_leader(&self, switches, report);
     if (outcome == DONE)

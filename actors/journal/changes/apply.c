@@ -130,3 +130,19 @@ op_apply(struct journal *self, struct step *step)
         return has_moved(step) ? DONE : outcome;
     return outcome;
 }
+
+enum outcome
+op_apply_as_put(struct journal *self, struct step *step)
+{
+    struct op *rename = step->op, put = *rename;
+    enum outcome outcome = step_remove(self, step);
+
+    put.kind = PUT;
+    put.path = put.to;
+    put.to = NULL;
+    step->op = &put;
+    if (outcome == DONE)
+        outcome = op_apply(self, step);
+    step->op = rename;
+    return outcome;
+}

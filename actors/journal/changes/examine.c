@@ -220,6 +220,8 @@ op_examine(struct journal *self, struct step *step)
         return op->only_if_empty ? examine_empty(step) : examine_tree(self, step);
     if (op->kind != RENAME && op->kind != CHMOD)
         return op->has_base ? examine_base(self, step, op) : examine_target(step, op);
+    if (op->lacks_source)
+        return examine_target(step, op);
     if (op->content_id != 0)
         outcome = examine_released(self, step, op);
     else

@@ -345,7 +345,7 @@ change_apply(struct journal *self, struct op *op)
     if (!self->standby)
         rows_expect(self, op);
     primary_start(self,
-        (struct step){ .run = op_apply,
+        (struct step){ .run = op->lacks_source ? op_apply_as_put : op_apply,
             .ended = on_applied,
             .path = op->path,
             .to = op->to,

@@ -16,6 +16,7 @@
 
 #include "actors/backup/transfer/partials.h"
 #include "actors/journal/changes/stage_copies.h"
+#include "actors/journal/redirect/redirect.h"
 #include "backends/place/prefixes.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -354,8 +355,8 @@ begin_copies(const struct staging *self)
     struct catalog_row row;
 
     if (self->asked.links) {
-        if (!catalog_redirected_get(catalog, self->base, &(struct catalog_redirected){ 0 }) ||
-            !catalog_row_get(catalog, self->base, &row) || content_hash_view(row.hash).length == 0)
+        if (!redirects_are_used(self->journal) || !catalog_row_get(catalog, self->base, &row) ||
+            content_hash_view(row.hash).length == 0)
             return NULL;
         stage.former_path = self->base;
         stage.size = row.size;

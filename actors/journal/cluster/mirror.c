@@ -277,17 +277,40 @@ must_wait(struct catalog *catalog, const struct op *op)
     return parent.kind != REMOVE && parent.kind != MKDIR;
 }
 
+/* Fetch a moved file, which the leader has only at its new path. */
+static enum outcome
+stage_moved(struct mirror *self, struct op *op, struct report *report)
+{
+    const struct item item = self->item;
+    enum outcome outcome;
+
+    self->item.path = op->to;
+    self->item.row.path = view_of(op->to);
+    outcome = stage(self, op, NULL, 0, report);
+    self->item = item;
+    if (!self->failure.text[0])
+        return outcome;
+    *report = self->failure;
+    return RETRY;
+}
+
 static enum outcome
 prepare_move(struct mirror *self, struct op *op, struct report *report)
 {
+    struct catalog_redirected own;
+
     op->is_directory = op->kind == MKDIR;
     op->kind = RENAME;
     op->to = view_dup(view_of(self->other));
+    if (op->is_directory || op->content_id != 0)
+        return DONE;
+    op->lacks_source =
+        catalog_redirected_get(self->journal->catalog, op->path, &own) && own.is_released;
     if (self->offer.inlined)
         take_body(self, op);
-    if (self->offer.inlined || op->is_directory || op->content_id != 0 || take_staged(self, op, 0))
+    if (self->offer.inlined || take_staged(self, op, 0))
         return DONE;
-    return stage(self, op, op->path, 0, report);
+    return op->lacks_source ? stage_moved(self, op, report) : stage(self, op, op->path, 0, report);
 }
 
 /*

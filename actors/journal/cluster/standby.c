@@ -434,6 +434,7 @@ take_feed(struct journal *journal, const struct message_feed *m)
             log_quote("the leader lacks acknowledged changes of this node; see knarr cluster"));
     journal->standby->feed = *m;
     journal->node->is_ahead = m->is_ahead;
+    journal->node->beat_ms = 0;
 }
 
 /* Take the leader's past. Remember which of this node's rows must be set aside. */

@@ -45,8 +45,9 @@ struct op {
     bool waits;                       /* for all targets, as in COMMIT */
     bool is_encrypted;                /* the body */
     bool is_tail;                     /* the stage has only the new bytes of an append */
-    struct body body;                 /* of a RELEASE: the holders */
-    char *attributes;                 /* as in COMMIT; or NULL */
+    bool lacks_source; /* a standby renames a file that only its leader has recalled */
+    struct body body;  /* of a RELEASE: the holders */
+    char *attributes;  /* as in COMMIT; or NULL */
     size_t attribute_bytes;
     uint64_t old_mtime_ns; /* as in COMMIT, like the next four */
     bool lacks_base, creates, has_base;

@@ -215,26 +215,6 @@ find_begin(struct journal *self, struct report *report)
     return outcome == RETRY ? outcome : DONE;
 }
 
-/*
- * Repeat the rename of a file as a removal and a write. The record has the content, wherever the
- * file is now.
- */
-static enum outcome
-rename_file_again(struct journal *self, struct step *step)
-{
-    struct op *rename = step->op, put = *rename;
-    enum outcome outcome = step_remove(self, step);
-
-    put.kind = PUT;
-    put.path = put.to;
-    put.to = NULL;
-    step->op = &put;
-    if (outcome == DONE)
-        outcome = op_apply(self, step);
-    step->op = rename;
-    return outcome;
-}
-
 static void
 apply_again(struct journal *self, struct op *op)
 {
@@ -245,7 +225,7 @@ apply_again(struct journal *self, struct op *op)
     if (op->kind == REMOVE)
         op->kind = REMOVE_TREE; /* may be a directory now; later records restore its files */
     primary_start(self,
-        (struct step){ .run = renames_file ? rename_file_again : op_apply,
+        (struct step){ .run = renames_file ? op_apply_as_put : op_apply,
             .ended = on_repeated,
             .path = op->path,
             .to = op->to,

@@ -27,6 +27,7 @@ def set_aside(rig, name, path):
 
 def await_ahead(rig, name):
     until(lambda: "ahead: has acknowledged" in rig.run("cluster").stdout.decode(), "the table names the node")
+    until(lambda: "node_ahead" in problems(rig), "the leader knows")
     has(rig.knarr("sync", "status", "--check", code=1), "the node '%s' is ahead" % name, "promote %s --accept-loss" % name)
 
 

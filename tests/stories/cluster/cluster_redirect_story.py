@@ -6,6 +6,7 @@ KNARR_DISKS is the content of the story about capacity, in disks of one node.
 
 import concurrent.futures
 import contextlib
+import glob
 import io
 import os
 import random
@@ -99,6 +100,23 @@ def leaving_the_rule(rig, service, proxies):
     rig.knarr("plan", "--apply")
     until(lambda: not stored(service), "the bucket frees the redirected content")
     same([content_of(rig.file(name, "d/below")) == content("d/below") for name in NAMES], [True] * 3)
+
+
+def with_extension_rule(rig, name, conf):
+    conf["storage"]["agfs"]["redirects"] = [{"type": "FileExtensionPolicy", "extensions": ["mp4"], "target": ["store"]}]
+
+
+def renaming_out(rig, service, proxies):
+    """Only the leader recalls the file, so the standbys have no file to rename."""
+    leader = rig.await_complete()
+    files = {"%d" % number: content(number, 100 if number % 2 else 2 * MIB) for number in range(12)}
+    for name, data in files.items():
+        rig.write(name + ".mp4", data)
+    until(lambda: not glob.glob(rig.file("*", "*.mp4")), "all nodes release the files")
+    for name, data in files.items():
+        rig.client(leader).mv(name + ".mp4", name)
+        same([content_of(rig.file(node, name)) == data for node in NAMES], [True] * 3)
+    assert "node_incomplete" not in rig.log(leader)
 
 
 def no_early_release(rig, service, proxies):
@@ -230,6 +248,7 @@ if __name__ == "__main__":
          with_bucket(changes, redirects=True)),
         ("the same with encryption", with_bucket(changes, with_encryption, redirects=True)),
         ("a file that leaves its rule returns to all nodes", with_bucket(leaving_the_rule, redirects=True)),
+        ("so does a file that a client renames", with_bucket(renaming_out, with_extension_rule)),
         ("no node releases content that the bucket has not returned", with_bucket(no_early_release, redirects=True)),
         ("a node that serves alone leaves the cluster's bucket alone", with_bucket(serving_alone, redirects=True)),
         ("until the operator resumes that backup", with_bucket(leaving_for_good, redirects=True)),
