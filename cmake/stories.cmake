@@ -78,6 +78,7 @@ story(cluster_failures cluster)
 story(cluster_ahead cluster)
 story(cluster_large cluster)
 busy_story(cluster_redirect cluster)
+story(cluster_setup cluster)
 story(cluster_faults quick)
 story(cluster_faults_often failovers ${CMAKE_COMMAND} -E env KNARR_FAULTS=200
       /usr/bin/python3 ${stories}/cluster/cluster_faults_story.py ${programs})
@@ -187,8 +188,9 @@ busy_story(many buckets)
 story(service package /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/service_story.py ${CMAKE_BINARY_DIR})
 story(package package /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/package_story.py ${CMAKE_BINARY_DIR})
 story(openviking_service package /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/openviking_story.py ${CMAKE_BINARY_DIR})
+story(cluster_service package /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/cluster_story.py ${CMAKE_BINARY_DIR})
 set_tests_properties(${KNARR_TEST_PREFIX}stories/service ${KNARR_TEST_PREFIX}stories/package
-                     ${KNARR_TEST_PREFIX}stories/openviking_service
+                     ${KNARR_TEST_PREFIX}stories/openviking_service ${KNARR_TEST_PREFIX}stories/cluster_service
                      PROPERTIES RESOURCE_LOCK package)
 busy_story(household household /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/household_story.py ${CMAKE_BINARY_DIR})
 foreach(release bookworm trixie) # Debian 12 and 13

@@ -4,15 +4,19 @@
 #include "base/content_hash.h"
 #include "base/crc32c.h"
 #include "base/disk.h"
+#include "base/memory.h"
+#include "conf/conf.h"
 #include "conf/policy.h"
 #include "conf/text/schema.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <strings.h>
+#include <unistd.h>
 #include <zmq.h>
 
-enum { KEY_BYTES_MIN = 32, KEY_BYTES_MAX = 4096 };
+enum { KEY_BYTES_MIN = 32, KEY_BYTES_MAX = 4096, HOST_BYTES = 256 };
 
 unsigned
 conf_find_node(const struct conf_cluster *self, const char *name)
@@ -21,6 +25,66 @@ conf_find_node(const struct conf_cluster *self, const char *name)
         if (strcmp(self->nodes[node].name, name) == 0)
             return node;
     return NODES_MAX;
+}
+
+/* Find the node of this host. "db1" and "db1.example.com" are the same machine. */
+static unsigned
+find_host(const struct conf_cluster *cluster, const char *host)
+{
+    const size_t length = strcspn(host, ".");
+    unsigned found = conf_find_node(cluster, host);
+
+    for (unsigned node = 0; node < cluster->node_count && found == NODES_MAX; node++)
+        if (strcspn(cluster->nodes[node].host, ".") == length &&
+            strncasecmp(cluster->nodes[node].host, host, length) == 0)
+            found = node;
+    return found;
+}
+
+char *
+conf_node_file(const char *file)
+{
+    return memory_print("%s.node", file);
+}
+
+/* Read the first line of the node file. False: there is no such file. */
+static bool
+read_node_file(const struct conf *conf, char name[HOST_BYTES])
+{
+    char *file = conf_node_file(conf->file);
+    const int fd = disk->openat(AT_FDCWD, file, O_RDONLY | O_CLOEXEC, 0);
+
+    free(file);
+    if (fd < 0)
+        return false;
+    disk_read_all(fd, name, HOST_BYTES - 1, 0);
+    disk->close(fd);
+    name[strcspn(name, "\r\n")] = '\0';
+    return true;
+}
+
+enum outcome
+conf_find_own_node(const struct conf *conf, const char *name, unsigned *own, struct report *report)
+{
+    char found[HOST_BYTES] = "";
+
+    if (name || read_node_file(conf, found)) {
+        *own = conf_find_node(&conf->cluster, name ? name : found);
+    } else {
+        gethostname(found, sizeof found - 1);
+        *own = find_host(&conf->cluster, found);
+    }
+    if (*own != NODES_MAX)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "'%.200s' is not among the nodes in %.200s; name this node with --node",
+        name ? name : found, conf->file);
+}
+
+char *
+conf_node_invitations(const struct conf *conf)
+{
+    return memory_print("%s/.knarr-invitations", conf->workspace);
 }
 
 enum outcome

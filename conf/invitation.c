@@ -4,7 +4,9 @@
 #include "base/disk.h"
 #include "base/hex.h"
 #include "base/memory.h"
+#include "conf/roster.h"
 
+#include <czmq.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -158,5 +160,21 @@ invitation_save_key(const char *path, const char *public_key, const char *secret
         outcome = invitation_save(path, text, 0644, owner, report);
     free(expires);
     free(text);
+    return outcome;
+}
+
+enum outcome
+invitation_issue(struct invitation *self, const char *directory, uint64_t expires_s, uid_t owner,
+    struct report *report)
+{
+    char *file = memory_print("%s/" ROSTER_INVITATION "%s", directory, self->backup);
+    zcert_t *pair = zcert_new();
+    enum outcome outcome;
+
+    memcpy(self->secret_key, zcert_secret_key(pair), CURVE_KEY_BYTES);
+    unlink(file);
+    outcome = invitation_save_key(file, zcert_public_txt(pair), NULL, expires_s, owner, report);
+    zcert_destroy(&pair);
+    free(file);
     return outcome;
 }

@@ -10,6 +10,9 @@
  * invitation. The secret key never opens a backup. The key only admits a single request, for a
  * limited time: allow the public key of a new worker (actors/worker/hub_invitation.c). So a line in
  * a shell's history or in a chat is worthless after the join.
+ *
+ * `knarr cluster invite` prints such a line for a node. The name is then the node's, and the request
+ * fetches the settings and the keys (actors/worker/hub_node_invitation.c).
  */
 
 #include "base/outcome.h"
@@ -50,5 +53,11 @@ enum outcome invitation_save(const char *path, const char *text, mode_t, uid_t o
  */
 enum outcome invitation_save_key(const char *path, const char *public_key, const char *secret_key,
     uint64_t expires_s, uid_t owner, struct report *);
+/*
+ * Create the invitation's key pair. The directory gets only the public key. The new invitation
+ * replaces the previous invitation of that name.
+ */
+enum outcome invitation_issue(struct invitation *, const char *directory, uint64_t expires_s,
+    uid_t owner, struct report *);
 
 #endif

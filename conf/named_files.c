@@ -44,6 +44,20 @@ visit_listener(const struct visitor *visitor, const char *section,
 }
 
 static void
+visit_cluster(const struct visitor *visitor, const struct conf_cluster *cluster)
+{
+    const struct named_file files[] = {
+        { "cluster.key", cluster->key_file, OWN "cluster.key_file", false },
+        { "etcd-ca.crt", cluster->etcd_ca_file, OWN "cluster.etcd_ca_file", false },
+        { "etcd.crt", cluster->etcd_cert_file, OWN "cluster.etcd_cert_file", false },
+        { "etcd.key", cluster->etcd_key_file, OWN "cluster.etcd_key_file", false },
+    };
+
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+        visit(visitor, files[i]);
+}
+
+static void
 visit_openviking(const struct visitor *visitor, const char *file)
 {
     char *before = memory_print("%s.before-knarr", file);
@@ -59,6 +73,7 @@ conf_named_files(const struct conf *conf, void (*each)(void *context, const stru
 {
     const struct visitor visitor = { each, context };
 
+    visit_cluster(&visitor, &conf->cluster);
     visit(&visitor,
         (struct named_file){ "workers", conf->worker_curve_dir, OWN "worker_curve_dir", true });
     visit(&visitor, (struct named_file){ "keys", conf->curve_dir, OWN "curve_dir", true });

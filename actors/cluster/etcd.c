@@ -139,15 +139,14 @@ etcd_call(struct etcd *self, const char *method, json_t *take_request, struct re
 }
 
 bool
-etcd_member_answers(struct etcd *self, size_t member)
+etcd_member_answers(struct etcd *self, size_t member, struct report *report)
 {
     char *key = memory_print("/knarr/%s/leader", self->conf->name);
-    struct report ignored;
     json_t *answer;
     bool answers;
 
     self->member = member;
-    answer = etcd_call(self, "kv/range", json_pack("{so}", "key", etcd_pack_text(key)), &ignored);
+    answer = etcd_call(self, "kv/range", json_pack("{so}", "key", etcd_pack_text(key)), report);
     answers = answer != NULL;
     json_decref(answer);
     free(key);

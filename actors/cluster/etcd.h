@@ -32,7 +32,7 @@ void etcd_watch(struct etcd *, json_t *take_range);
 bool etcd_is_quiet(struct etcd *);
 
 /* True if the member with this index answers a read. A read needs a majority of the members. */
-bool etcd_member_answers(struct etcd *, size_t member);
+bool etcd_member_answers(struct etcd *, size_t member, struct report *);
 
 json_t *etcd_pack_text(const char *);
 json_t *etcd_pack_number(uint64_t);

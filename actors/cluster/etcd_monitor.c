@@ -42,8 +42,9 @@ monitor_woken(void *arg)
 {
     struct etcd_monitor *self = arg;
     const uint64_t bit = UINT64_C(1) << self->member, was_silent = self->silent;
+    struct report ignored;
 
-    if (etcd_member_answers(self->etcd, self->member)) {
+    if (etcd_member_answers(self->etcd, self->member, &ignored)) {
         self->failures[self->member] = 0;
         self->silent &= ~bit;
     } else if (++self->failures[self->member] == FAILURES_MAX) {

@@ -64,7 +64,8 @@ cluster_successor(const struct cluster *self)
 
 /*
  * Return the first leader of a new cluster: the only node with files, or node 0 if all nodes are
- * empty. Otherwise return NO_NODE: a missing node may be the node with the files.
+ * empty. Otherwise return NO_NODE: a missing node may be the node with the files. An empty node
+ * need not wait for the other nodes if `knarr cluster init` has named the node as the successor.
  */
 static unsigned
 first_leader(const struct cluster *self)
@@ -76,6 +77,9 @@ first_leader(const struct cluster *self)
         filled += self->nodes[node].has_files;
         found = self->nodes[node].has_files ? node : found;
     }
+    if (filled == 0 && self->record.successor != NO_NODE &&
+        self->nodes[self->record.successor].is_running)
+        return self->record.successor;
     return filled == 1 || (filled == 0 && running == self->count) ? found : NO_NODE;
 }
 

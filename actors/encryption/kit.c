@@ -16,6 +16,7 @@
 
 #define OWNER "/.knarr-kit/kit"                  /* selects a key that no account has */
 #define KEY_COPY "/" INTERNAL_PREFIX "/key-copy" /* in the workspace: the id of the tested key */
+#define ROOT_KEY "master.key"                    /* among the files of a kit for a node */
 
 enum {
     FORMAT = 1,
@@ -108,13 +109,17 @@ add_named(void *collection, const struct named_file *named)
         add_file(collection, named->name, AT_FDCWD, named->path);
 }
 
+/* Return the kit as JSON, on the heap. `root_key_file` adds the root key itself, unless NULL. */
 static char *
-print_kit(const struct conf *conf)
+print_kit(const struct conf *conf, const char *root_key_file)
 {
     struct collection collection = { json_object(), 0 };
-    char *retired = keys_print_retired(kit_keys(conf)), *file = places_absolute(conf->file), *text;
+    char *retired = kit_keys(conf) ? keys_print_retired(kit_keys(conf)) : memory_new(1);
+    char *file = places_absolute(conf->file), *text;
     json_t *json;
 
+    if (root_key_file)
+        add_file(&collection, ROOT_KEY, AT_FDCWD, root_key_file);
     conf_named_files(conf, add_named, &collection);
     json = json_pack("{si so so so sI sb sb ss so}", "format", FORMAT, "settings",
         encode(view_of(conf->text)), "file", encode(view_of(file ? file : conf->file)), "workspace",
@@ -142,7 +147,7 @@ kit_seal_if_changed(const struct conf *conf, uint8_t hash[CONTENT_HASH_BYTES], s
         sealed->length = 0;
         return false;
     }
-    text = print_kit(conf);
+    text = print_kit(conf, NULL);
     content_hash_of(view_of(text), present);
     has_changed = sealed->length == 0 || memcmp(present, hash, sizeof present) != 0;
     if (has_changed) {
@@ -153,6 +158,17 @@ kit_seal_if_changed(const struct conf *conf, uint8_t hash[CONTENT_HASH_BYTES], s
     explicit_bzero(text, strlen(text));
     free(text);
     return has_changed;
+}
+
+void
+kit_print_for_node(const struct conf *conf, struct bytes *plain)
+{
+    char *text =
+        print_kit(conf, kit_keys(conf) && conf->key_provider == KEY_LOCAL ? conf->key_file : NULL);
+
+    bytes_add_text(plain, text);
+    explicit_bzero(text, strlen(text));
+    free(text);
 }
 
 /* ---- opening ------------------------------------------------------------------------------- */
@@ -249,6 +265,25 @@ kit_read_with_keys(struct kit *self, struct blocking place, struct keys *keys,
         outcome = take_json(self, json, report);
     if (outcome == DONE && retired)
         keys_add_retired_text(keys, view_of(retired));
+    json_decref(json);
+    return outcome;
+}
+
+enum outcome
+kit_parse_for_node(struct kit *self, struct view plain, struct keys **keys, struct report *report)
+{
+    json_t *json = json_loadb(plain.at, plain.length, 0, NULL);
+    const char *retired = json_string_value(json_object_get(json, "retired_keys"));
+    enum outcome outcome = take_json(self, json, report);
+    size_t length = 0;
+    char *root = decode(json_object_get(self->files, ROOT_KEY), &length);
+
+    *keys = NULL;
+    if (root)
+        outcome = keys_parse((struct view){ root, length }, "the leader's key file", keys, report);
+    if (*keys && retired)
+        keys_add_retired_text(*keys, view_of(retired));
+    free(root);
     json_decref(json);
     return outcome;
 }

@@ -45,6 +45,13 @@ enum outcome kit_read_with_keys(struct kit *, struct blocking, struct keys *, st
 void kit_fini(struct kit *);
 
 /*
+ * A new node of a cluster gets the kit over an encrypted connection: not sealed, and with the root
+ * key. *keys is NULL if the leader has no key file.
+ */
+void kit_print_for_node(const struct conf *, struct bytes *plain);
+enum outcome kit_parse_for_node(struct kit *, struct view plain, struct keys **, struct report *);
+
+/*
  * Pass on the content of a named file (conf/named_files.h); or of each file in such a directory,
  * with its `entry`. Stops when `each` returns false, and then returns false.
  */

@@ -177,7 +177,7 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
 enum outcome
 host_listen_as_node(struct host *host, const struct conf_cluster *cluster, struct report *report)
 {
-    return curve_bind_node(host->clients.socket, cluster, COMMAND_PORT_OFFSET, &host->curve,
+    return curve_bind_node(host->clients.socket, cluster, COMMAND_PORT_OFFSET, NULL, &host->curve,
         report);
 }
 

@@ -60,6 +60,7 @@ curve_load(const char *directory, struct report *report)
 enum {
     DOMAIN_BYTES_MAX = 255, /* libzmq's limit */
     KIND_BYTES = 1,
+    KEY_LETTERS = CURVE_TEXT_BYTES - 1,
     NODE_ID_BYTES = 16,
 };
 
@@ -92,6 +93,15 @@ curve_node_id(void)
     return node_id;
 }
 
+const char *
+curve_invited_key(const char *user_id)
+{
+    const size_t length = strlen(curve_node_id());
+
+    return user_id && strncmp(user_id, node_id, length) == 0 && user_id[length] ? user_id + length
+                                                                                : NULL;
+}
+
 /* ---- the authenticator ------------------------------------------------------------------- */
 
 /*
@@ -100,7 +110,11 @@ curve_node_id(void)
  * key directory. Status 400 is sent to the peer, because clients need the reason. Status 300 closes
  * the connection silently.
  */
-enum { EXPLAINS = 't', SILENT = 's', NODES = 'n' /* the public key instead of a directory */ };
+enum {
+    EXPLAINS = 't',
+    SILENT = 's',
+    NODES = 'n' /* the cluster's public key precedes the directory */
+};
 
 static struct {
     pthread_mutex_t mutex;
@@ -169,16 +183,21 @@ answer(zsock_t *zap, zhashx_t *rosters)
     char *version, *number, *domain, *address, *identity, *mechanism, peer_key[41] = "";
     const char *directory, *status = "200";
     zframe_t *key = NULL;
+    char user_id[sizeof node_id + KEY_LETTERS] = "";
     bool is_allowed = false;
 
     if (zsock_recv(zap, "ssssssf", &version, &number, &domain, &address, &identity, &mechanism,
             &key) != 0)
         return;
-    directory = domain + KIND_BYTES;
+    directory = domain + KIND_BYTES + (*domain == NODES ? KEY_LETTERS : 0);
     if (streq(mechanism, "CURVE") && key && zframe_size(key) == 32) {
         zmq_z85_encode(peer_key, zframe_data(key), 32);
-        is_allowed = *domain == NODES ? streq(peer_key, directory)
-                                      : roster_has(keys_in(rosters, directory), peer_key);
+        const bool is_node =
+            *domain == NODES && memcmp(peer_key, domain + KIND_BYTES, KEY_LETTERS) == 0;
+
+        is_allowed = is_node || (*directory && roster_has(keys_in(rosters, directory), peer_key));
+        snprintf(user_id, sizeof user_id, "%s%s", *domain == NODES ? curve_node_id() : "",
+            is_node ? "" : peer_key);
         is_allowed |= *domain == EXPLAINS && streq(peer_key, gateway_key.public);
     }
     if (!is_allowed) {
@@ -186,10 +205,7 @@ answer(zsock_t *zap, zhashx_t *rosters)
         log_refused(*domain == NODES ? "" : directory, address);
     }
     zsock_send(zap, "ssssss", "1.0", number, status, is_allowed ? "OK" : "No access",
-        !is_allowed            ? ""
-            : *domain == NODES ? curve_node_id()
-                               : peer_key,
-        "");
+        is_allowed ? user_id : "", "");
     freen(version);
     freen(number);
     freen(domain);
@@ -279,17 +295,18 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
  */
 enum outcome
 curve_bind_node(zsock_t *socket, const struct conf_cluster *cluster, unsigned offset,
-    zactor_t **guard, struct report *report)
+    const char *invitations, zactor_t **guard, struct report *report)
 {
     const struct conf_node *node = &cluster->nodes[cluster->own];
-    char domain[KIND_BYTES + CURVE_TEXT_BYTES];
+    char domain[DOMAIN_BYTES_MAX + 1];
     struct cluster_key key;
 
     if (conf_read_cluster_key(cluster, &key, report) != DONE)
         return REFUSED;
     if (!*guard)
         *guard = zactor_new(guard_main, NULL);
-    snprintf(domain, sizeof domain, "%c%s", NODES, key.public);
+    snprintf(domain, sizeof domain, "%c%s%s", NODES, key.public,
+        invitations && strlen(invitations) <= INVITATIONS_BYTES_MAX ? invitations : "");
     zsock_set_zap_domain(socket, domain);
     zsock_set_curve_server(socket, 1);
     zsock_set_curve_secretkey(socket, key.secret);

@@ -19,6 +19,9 @@
 
 #include <czmq.h>
 
+/* The longest path of `invitations` in curve_bind_node(): the rest of a ZAP domain. */
+enum { INVITATIONS_BYTES_MAX = 214 };
+
 /* Load the server's certificate. On failure, returns NULL and a report. */
 zcert_t *curve_load(const char *directory, struct report *);
 
@@ -38,11 +41,14 @@ const struct client_key *curve_gateway_key(void);
 
 /*
  * Bind the socket at this node's port plus `offset`, for peers with the key of the cluster. Earlier
- * endpoints keep their own keys. `*guard` is NULL, or from curve_guard().
+ * endpoints keep their own keys. `*guard` is NULL, or from curve_guard(). The keys in the directory
+ * `invitations` may connect, too, unless that is NULL.
  */
 enum outcome curve_bind_node(zsock_t *socket, const struct conf_cluster *, unsigned offset,
-    zactor_t **guard, struct report *);
+    const char *invitations, zactor_t **guard, struct report *);
 /* Return the User-Id of these peers. The text is secret: without keys, a peer can claim any id. */
 const char *curve_node_id(void);
+/* Return the public key of a peer with such an invitation; NULL for another User-Id, and for NULL. */
+const char *curve_invited_key(const char *user_id);
 
 #endif

@@ -24,22 +24,7 @@
 
 #define ELECTED "KNARR_ELECTED" /* in the environment: the fields of the ROLE */
 
-enum { HOST_BYTES = 256, ETCD_RETRY_MS = 200, LOG_MS = 60000 };
-
-/* Find the node of this host. "db1" and "db1.example.com" are the same machine. */
-static unsigned
-find_host(const struct conf_cluster *cluster)
-{
-    char host[HOST_BYTES] = "";
-    const size_t length = gethostname(host, sizeof host - 1) == 0 ? strcspn(host, ".") : 0;
-    unsigned found = conf_find_node(cluster, host);
-
-    for (unsigned node = 0; node < cluster->node_count && found == NO_NODE; node++)
-        if (strcspn(cluster->nodes[node].host, ".") == length &&
-            strncasecmp(cluster->nodes[node].host, host, length) == 0)
-            found = node;
-    return found;
-}
+enum { ETCD_RETRY_MS = 200, LOG_MS = 60000 };
 
 /*
  * Refuse an empty primary at a node that had files: the node would fill the disk below its mount
@@ -70,9 +55,12 @@ check_disk(const struct conf *conf, unsigned node, struct report *report)
 enum outcome
 node_check_disk(const struct conf *conf, struct report *report)
 {
-    const unsigned node = find_host(&conf->cluster);
+    unsigned node;
 
-    return node != NO_NODE && check_disk(conf, node, report) == REFUSED ? REFUSED : DONE;
+    return conf_find_own_node(conf, NULL, &node, report) == DONE &&
+            check_disk(conf, node, report) == REFUSED
+        ? REFUSED
+        : DONE;
 }
 
 /* Check the disk. An empty node waits for etcd, or for its disk, and creates nothing meanwhile. */
@@ -100,20 +88,15 @@ enum outcome
 node_take_role(struct server *s, const char *name, struct report *report)
 {
     const struct conf_cluster *cluster = &s->conf->cluster;
-    char host[HOST_BYTES] = "", *elected = getenv(ELECTED);
+    char *elected = getenv(ELECTED);
     unsigned own;
 
     if (!cluster->name)
         return name ? report_set(report, REFUSED, CAUSE_CONFIG,
                           "--node needs the section storage.agfs.knarr.cluster")
                     : DONE;
-    gethostname(host, sizeof host - 1);
-    own = name ? conf_find_node(cluster, name) : find_host(cluster);
-    if (own == NO_NODE)
-        return report_set(report, REFUSED, CAUSE_CONFIG,
-            "'%.200s' is not among the nodes in %.200s; name this node with --node",
-            name ? name : host, s->conf->file);
-    if (conf_read_cluster_key(cluster, &s->node.key, report) != DONE ||
+    if (conf_find_own_node(s->conf, name, &own, report) != DONE ||
+        conf_read_cluster_key(cluster, &s->node.key, report) != DONE ||
         (!elected && await_disk(s, own, report) != DONE))
         return REFUSED;
     if (elected) {

@@ -1,10 +1,10 @@
 /*
- * restart - the server stops, and executes knarrd again: for another role in a cluster, or for other
- * settings of the encryption.
+ * restart - the server stops, and executes knarrd again: to become a node of a cluster, for another role
+ * there, or for other settings of the encryption.
  *
  * The pid stays, so a service manager or a shell notices nothing, and clients wait for the next
- * process. But nothing starts a server again that fails here. So a client may change only the
- * encryption in this way, and the old process first makes the checks of the next start.
+ * process. But nothing starts a server again that fails here. So a client may make only these
+ * changes in this way, and the old process first makes the checks of the next start.
  */
 #include "actors/server/server.h"
 
@@ -35,7 +35,8 @@ check_changes(const struct conf *old, const struct conf *next, struct report *re
 
     conf_compare(old, next, &changes);
     for (size_t i = 0; i < changes.count && outcome == DONE; i++)
-        if (!concerns_encryption(changes.at[i].path))
+        if (next->cluster.name ? !strstr(changes.at[i].path, ".knarr.cluster.")
+                               : !concerns_encryption(changes.at[i].path))
             outcome = report_set(report, REFUSED, CAUSE_CONFIG,
                 "ov.conf has another change, which the server does not use yet: %.200s. First %s",
                 changes.at[i].path,
@@ -63,6 +64,17 @@ check_keys(const struct conf *old, struct conf *next, struct report *report)
 }
 
 static enum outcome
+check_node(const struct conf *next, struct report *report)
+{
+    struct cluster_key key;
+    unsigned own;
+
+    return conf_find_own_node(next, NULL, &own, report) == DONE
+        ? conf_read_cluster_key(&next->cluster, &key, report)
+        : REFUSED;
+}
+
+static enum outcome
 check_program(struct report *report)
 {
     char *program = program_beside("knarrd");
@@ -85,10 +97,12 @@ restart_check(const struct server *s, struct conf *next, struct report *report)
     if (!place_is_persistent(&s->conf->primary))
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "the primary is in memory, and a restart would lose its files");
-    if (check_changes(s->conf, next, report) != DONE || check_keys(s->conf, next, report) != DONE ||
-        check_program(report) != DONE)
+    if (check_changes(s->conf, next, report) != DONE || check_program(report) != DONE)
         return REFUSED;
-    return primary_check_encryption(next, report);
+    if (next->cluster.name)
+        return check_node(next, report);
+    return check_keys(s->conf, next, report) == DONE ? primary_check_encryption(next, report)
+                                                     : REFUSED;
 }
 
 /* After an upgrade of the package, the new program starts. */

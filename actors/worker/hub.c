@@ -168,8 +168,11 @@ listen_at(struct hub *self, const struct hub_args *args, struct report *report)
     self->limit = connection_limit_open(zsock_resolve(socket), WORKERS_MAX);
     if (args->endpoint && bind_for_workers(self, args->endpoint, args->curve_dir, report) != DONE)
         return REFUSED;
-    return self->leader ? curve_bind_node(socket, &self->leader->cluster, 0, &self->guard, report)
-                        : DONE;
+    if (!self->leader)
+        return DONE;
+    self->invitations = conf_node_invitations(self->leader);
+    return curve_bind_node(socket, &self->leader->cluster, 0, self->invitations, &self->guard,
+        report);
 }
 
 /*
@@ -235,5 +238,6 @@ hub_close(struct hub **hub)
     keys_end(self);
     conf_free(&self->leader);
     free(self->endpoint);
+    free(self->invitations);
     free(self);
 }

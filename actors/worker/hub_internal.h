@@ -9,6 +9,7 @@
  *     hub_session.c   sessions of workers
  *     hub_keys.c      keys, and the backup of each key
  *     hub_invitation.c, hub_history.c   `knarr-worker join`, and the commands `knarr worker`
+ *     hub_node_invitation.c             `knarr cluster join`
  */
 
 #include "actors/runtime/connection_limit.h"
@@ -47,6 +48,7 @@ struct hub {
     struct connection_limit *limit;
     struct conf *leader; /* held; or NULL */
     char *endpoint;      /* for workers, as bound; or NULL */
+    char *invitations;   /* a leader's directory, for nodes */
     char *curve_dir;
     struct roster keys; /* contents of curve_dir */
     uint64_t keys_ms;   /* time of the next refresh */
@@ -108,6 +110,9 @@ bool invitation_receive(struct hub *, const struct parcel *, const char *text, c
 void key_changes_add(struct hub *, const struct envelope *); /* a command's SHARE_KEYS */
 void key_changes_end(struct hub *, const struct message_keys_shared *);
 void key_changes_free(struct hub *);
+
+/* hub_node_invitation.c: handle any message of a peer whose key was an invitation for a node. */
+void node_invitation_receive(struct hub *, struct parcel *, const char *key, const char *address);
 
 /* hub_history.c */
 void hub_history_begin(struct hub *, const struct session *, const char *address,

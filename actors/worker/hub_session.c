@@ -303,8 +303,13 @@ void
 session_receive(struct hub *self, struct parcel *parcel)
 {
     struct session *session = parcel->session ? session_of(self, parcel, parcel->session) : NULL;
+    const char *invited = session ? NULL : curve_invited_key(property_of(parcel, "User-Id"));
     struct envelope *envelope;
 
+    if (invited) {
+        node_invitation_receive(self, parcel, invited, address_of(parcel));
+        return;
+    }
     if (!parcel->session) {
         envelope = parcel_open(parcel);
         if (envelope && envelope_message(envelope)->tag == HELLO)

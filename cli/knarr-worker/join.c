@@ -1,5 +1,6 @@
 #include "cli/knarr-worker/join.h"
 
+#include "backends/place/place.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -142,12 +143,13 @@ enum {
     REFUSALS_MAX = 2,       /* closed connections; the server closes each after 5 s */
     ATTEMPTS_MAX = 20,      /* libzmq tries every 0.1 to 0.2 s */
     NODE_ATTEMPTS_MAX = 60, /* for each node of a cluster; a failover takes some seconds */
-    FRAME_MAX = HEADER_BYTES_MAX,
+    FRAME_MAX = KIT_BYTES_MAX + HEADER_BYTES_MAX,
 };
 
 struct enrolment {
     const struct invitation *invitation;
     const char *public_key;
+    struct bytes *body; /* of the answer; or NULL */
     zsock_t *server, *monitor;
     unsigned refusals, attempts, attempts_max;
     unsigned connections; /* open now */
@@ -226,6 +228,8 @@ read_answer(struct enrolment *self, struct report *report)
         outcome = envelope_message(envelope)->admit.outcome != DONE
             ? report_set(report, REFUSED, CAUSE_CONFIG, "the server refuses: %s", log_quote(reason))
             : DONE;
+        if (self->body)
+            bytes_add(self->body, body_view(envelope_body(envelope)));
         free(reason);
     }
     envelope_close(&envelope);
@@ -266,11 +270,11 @@ await_answer(struct enrolment *self, struct report *report)
         self->invitation->addresses);
 }
 
-/* Ask the server to allow `public_key` (Z85). After DONE, the invitation is used up. */
-static enum outcome
-join_enrol(const struct invitation *invitation, const char *public_key, struct report *report)
+enum outcome
+join_enrol(const struct invitation *invitation, const char *public_key, struct bytes *body,
+    struct report *report)
 {
-    struct enrolment self = { .invitation = invitation, .public_key = public_key };
+    struct enrolment self = { .invitation = invitation, .public_key = public_key, .body = body };
     enum outcome outcome;
 
     self.server = zsock_new(ZMQ_DEALER);
@@ -291,7 +295,7 @@ enrol_and_save(const struct joining *self, struct report *report)
 {
     zcert_t *pair = zcert_new();
     const char *public_key = zcert_public_txt(pair);
-    enum outcome outcome = join_enrol(self->invitation, public_key, report);
+    enum outcome outcome = join_enrol(self->invitation, public_key, NULL, report);
     char server_key[CURVE_TEXT_BYTES], *text = memory_print("%s\n", self->text);
 
     zmq_z85_encode(server_key, self->invitation->server_key, CURVE_KEY_BYTES);

@@ -8,6 +8,7 @@
  * once, so local problems are reported before the line is used.  No file is replaced.
  */
 
+#include "base/bytes.h"
 #include "conf/invitation.h"
 
 /*
@@ -15,6 +16,14 @@
  * `config` is the file to write, `directory` the place of the backup; NULL: the default.
  */
 enum outcome join(const struct invitation *, const char *config, const char *directory,
+    struct report *);
+
+/*
+ * Ask the server to allow `public_key` (Z85). After DONE, the invitation is used up. The body of the
+ * answer is added to `body`, unless that is NULL. PERMISSION_DENIED: the server does not know the
+ * line.
+ */
+enum outcome join_enrol(const struct invitation *, const char *public_key, struct bytes *body,
     struct report *);
 
 #endif

@@ -108,9 +108,10 @@ static json_t *
 find_silent_members(const struct run *self)
 {
     json_t *silent = json_array();
+    struct report ignored;
 
     for (size_t member = 0; self->conf->etcd[member]; member++)
-        if (!etcd_member_answers(self->etcd, member))
+        if (!etcd_member_answers(self->etcd, member, &ignored))
             json_array_append_new(silent, json_string(self->conf->etcd[member]));
     return silent;
 }

@@ -76,7 +76,7 @@ help_refuse(const struct poptOption *row, poptContext context, int problem)
 
 int
 help_run(const struct poptOption *table, int argc, const char **argv,
-    int (*run)(void *command, const char *surplus), void *command)
+    int (*run)(void *command, const char **words), void *command)
 {
     int wants_help = 0, status = EXIT_DONE;
     const struct poptOption all[] = {
@@ -96,7 +96,8 @@ help_run(const struct poptOption *table, int argc, const char **argv,
             print_option(row);
         print_option(&all[0]);
     } else {
-        status = run(command, poptGetArg(context));
+        status =
+            run(command, poptPeekArg(context) ? poptGetArgs(context) : (const char *[]){ NULL });
     }
     poptFreeContext(context);
     return status;

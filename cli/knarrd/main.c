@@ -10,6 +10,7 @@
  *     knarrd promote NAME [WORKER.conf]         the same, in place of a lost server
  *     knarrd drill [NAME] [--all]               verify that a restore would work
  *     knarrd cluster [switch|promote NODE]      show the nodes, or choose the leader
+ *     knarrd cluster init | invite | join       set a cluster up
  *     knarrd export                             prepare the workspace for OpenViking
  *     knarrd notify test                        send a test message to notify_url
  *     knarrd key init | rotate                  create a root key
@@ -38,6 +39,7 @@
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/draft.h"
 #include "cli/knarrd/init/init.h"
+#include "cli/knarrd/nodes/nodes.h"
 #include "cli/knarrd/notify/notifier.h"
 #include "cli/knarrd/openviking/export.h"
 #include "cli/knarrd/openviking/state.h"
@@ -397,7 +399,8 @@ static const struct command {
         "NAME [WORKER.conf] [--whole] [--at TIME] [--json]" },
     { "drill", NULL, 0, 1, do_drill, OWNER_OR_ROOT, "[NAME] [--all] [--key COPY] [--json]" },
     { "cluster", NULL, 0, 2, do_cluster, ANYBODY,
-        "[switch NODE | promote [NODE] [--accept-loss]] [--json]" },
+        "[switch NODE | promote [NODE] [--accept-loss]] [--json] | cluster init|invite|join "
+        "[--help]" },
     { "notify", "test", 0, 0, do_notify_test, ANYBODY, "test" },
     { "notify", "run", 1, 2, do_notify_run, ANYBODY, "test" },
     { "export", NULL, 0, 0, do_export, OWNER, "" },
@@ -482,8 +485,8 @@ raise_descriptor_limit(void)
 static struct options given;
 static struct poptOption table[] = {
     { "config", 'c', POPT_ARG_STRING, &given.config, 0, "the configuration file", "FILE" },
-    { "node", 0, POPT_ARG_STRING, &given.node, 0, "this node of a cluster; default: the host name",
-        "NAME" },
+    { "node", 0, POPT_ARG_STRING, &given.node, 0,
+        "this node of a cluster; default: as set up, or the host name", "NAME" },
     { "json", 0, POPT_ARG_NONE, &given.wants_json, 0,
         "answer in JSON (cluster, doctor, drill, plan, promote, restore)", NULL },
     { "force", 0, POPT_ARG_NONE, &given.is_forced, 0,
@@ -529,6 +532,8 @@ main(int argc, const char **argv)
         status = init(argc - 1, argv + 1); /* has its own options */
     } else if (argc > 1 && strcmp(argv[1], "restore") == 0 && recover_is_asked(argc, argv)) {
         status = recover(argc - 1, argv + 1);
+    } else if (nodes_has_command(argc - 1, argv + 1)) {
+        status = nodes_command(argc - 1, argv + 1);
     } else if (problem < -1) {
         help_refuse(table, words, problem);
         status = EXIT_USAGE;

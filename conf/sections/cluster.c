@@ -128,8 +128,8 @@ check_places(struct conf_reader *self, const struct json_path *where)
         if (b->kind && strcmp(b->kind, "local") == 0)
             complain(self, where,
                 "only one node can reach the directory of the backup '%s'; use a bucket or a "
-                "worker",
-                b->name);
+                "worker, and run: knarr backup remove %s",
+                b->name, b->name);
 }
 
 static void

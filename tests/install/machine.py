@@ -26,6 +26,7 @@ mkdir /mnt/upper /mnt/work /mnt/root /mnt/cgroups
 mount -t overlay -o "lowerdir=$1,upperdir=/mnt/upper,workdir=/mnt/work" none /mnt/root
 cp "$2" /mnt/root/knarr.deb
 cp /etc/resolv.conf /mnt/root/etc/
+echo "127.0.0.1 localhost" >>/mnt/root/etc/hosts
 ln -s /dev/null /mnt/root/etc/systemd/system/systemd-modules-load.service # fails in a namespace on Debian 13
 mount -t proc none /mnt/root/proc
 chroot /mnt/root apt-get -q -y --no-install-recommends install /knarr.deb $5
@@ -133,11 +134,12 @@ def name_of(process):
 
 
 class Machine:
-    def __init__(self, directory, package, tools="", release="bookworm", neighbour=None):
-        """With a `neighbour`, both machines have one loopback."""
+    def __init__(self, directory, package, tools="", release="bookworm", neighbour=None, namespace=None):
+        """With a `neighbour`, both machines have one loopback. `namespace` is the file of another network."""
         check_host()
         number = next(NUMBERS)
-        network = "nsenter --net=/proc/%s/ns/net" % neighbour.init() if neighbour else "unshare --net"
+        namespace = "/proc/%s/ns/net" % neighbour.init() if neighbour else namespace
+        network = "nsenter --net=" + namespace if namespace else "unshare --net"
         self.cgroup = "knarr-test-%d-%d" % (os.getpid(), number)
         self.log = open(os.path.join(directory, "log-%d" % number), "w+")
         self.outer = subprocess.Popen(

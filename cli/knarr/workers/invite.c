@@ -10,7 +10,6 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
 #include "conf/invitation.h"
-#include "conf/roster.h"
 
 #include <czmq.h>
 
@@ -167,28 +166,6 @@ load_server_key(const struct conf *conf, struct invitation *invitation, struct r
     return outcome;
 }
 
-/*
- * Create the invitation's key pair.  The server keeps only the public key.  The new invitation
- * replaces the previous invitation.
- */
-static enum outcome
-record(const struct conf *conf, struct invitation *invitation, uint64_t expires_s,
-    struct report *report)
-{
-    char *file =
-        memory_print("%s/" ROSTER_INVITATION "%s", conf->worker_curve_dir, invitation->backup);
-    zcert_t *pair = zcert_new();
-    enum outcome outcome;
-
-    memcpy(invitation->secret_key, zcert_secret_key(pair), CURVE_KEY_BYTES);
-    unlink(file);
-    outcome =
-        invitation_save_key(file, zcert_public_txt(pair), NULL, expires_s, owner_of(conf), report);
-    zcert_destroy(&pair);
-    free(file);
-    return outcome;
-}
-
 static void
 print_line(const struct invitation *invitation, uint64_t expires_s)
 {
@@ -263,7 +240,8 @@ run_worker_invite(struct call *call)
 
     if (code == EXIT_DONE &&
         (load_server_key(conf, &invitation, &report) != DONE ||
-            record(conf, &invitation, expires_s, &report) != DONE))
+            invitation_issue(&invitation, conf->worker_curve_dir, expires_s, owner_of(conf),
+                &report) != DONE))
         code = call_failed("%s", report.text);
     if (code == EXIT_DONE)
         code = workers_share(conf, false);

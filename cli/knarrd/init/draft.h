@@ -10,6 +10,7 @@
 
 #define USER_CONF "~/.openviking/ov.conf"
 #define USER_WORKSPACE "~/knarr"
+#define SERVICE_WORKSPACE "/var/lib/knarr"
 #define SERVICE_FILES "/etc/knarr" /* the keys of the service */
 
 enum { HTTP_PORT = 1933 };

@@ -6,6 +6,7 @@
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/draft.h"
+#include "cli/knarrd/install.h"
 #include "cli/knarrd/openviking/move.h"
 #include "cli/knarrd/prompt.h"
 #include "conf/places.h"
@@ -70,8 +71,7 @@ check_service(struct setup *self)
 static enum outcome
 choose_file(struct setup *self)
 {
-    const char *variable = getenv("OPENVIKING_CONFIG_FILE");
-    const char *named = self->config ? self->config : variable && *variable ? variable : NULL;
+    const char *named = install_named_file(self->config);
 
     self->file = places_absolute(named ? named : USER_CONF);
     if (!self->file)
@@ -82,21 +82,6 @@ choose_file(struct setup *self)
             "with --config",
             self->file);
     return named ? DONE : check_service(self);
-}
-
-/* Make the root key beside the new file. A key that lies there stays, and becomes the root key. */
-static enum outcome
-provide_key(struct setup *self)
-{
-    struct keys *keys = NULL;
-    enum outcome outcome;
-
-    self->draft.key_file = draft_key_file(self->file);
-    outcome = keys_read(self->draft.key_file, &keys, &self->report);
-    keys_free(&keys);
-    return outcome != DONE && self->report.cause == CAUSE_NOT_FOUND
-        ? keys_make(self->draft.key_file, &self->report)
-        : outcome;
 }
 
 /* ---- questions ----------------------------------------------------------------------------- */
@@ -250,9 +235,10 @@ usage_mistake(const struct setup *self)
 }
 
 static int
-run(void *command, const char *surplus)
+run(void *command, const char **words)
 {
     struct setup *self = command;
+    const char *surplus = words[0];
     enum outcome outcome;
 
     self->asks =
@@ -275,8 +261,10 @@ run(void *command, const char *surplus)
     outcome = choose_file(self);
     if (outcome == DONE)
         outcome = self->asks ? ask_all(self) : take_options(self);
-    if (outcome == DONE)
-        outcome = provide_key(self);
+    if (outcome == DONE) {
+        self->draft.key_file = draft_key_file(self->file);
+        outcome = install_provide_root_key(self->draft.key_file, &self->report);
+    }
     if (outcome == DONE)
         outcome = draft_save(&self->draft, self->file, &self->report);
     if (outcome == DONE)

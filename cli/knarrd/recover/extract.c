@@ -153,7 +153,7 @@ begin_directory(struct recovery *self, const char *directory)
             ? recovery_refuse(self, "%.200s has files. Name a new or empty directory", directory)
             : report_errno_at(&self->report, errno, directory, "cannot open %.200s", directory);
     if (outcome == DONE)
-        outcome = files_make_directory(self, view_of(mark));
+        outcome = install_make_directory(view_of(mark), self->owner, &self->report);
     free(mark);
     return outcome;
 }

@@ -21,24 +21,6 @@
 
 #define LAST_ENTRY "server_secret" /* a directory with this file is complete */
 
-enum outcome
-files_make_directory(struct recovery *self, struct view path)
-{
-    char *directory = view_dup(path);
-    enum outcome outcome = DONE;
-
-    if (access(directory, F_OK) != 0 && path.length > 1) {
-        outcome = files_make_directory(self, path_parent(path));
-        if (outcome == DONE &&
-            (mkdir(directory, 0750) != 0 || lchown(directory, self->owner, (gid_t) -1) != 0 ||
-                !invitation_sync_parent(directory)))
-            outcome =
-                report_errno_at(&self->report, errno, directory, "cannot create %.200s", directory);
-    }
-    free(directory);
-    return outcome;
-}
-
 static int
 remove_entry(const char *path, const struct stat *found, int type, struct FTW *position)
 {
@@ -207,7 +189,8 @@ save_content(void *context, const char *entry, struct view content)
     char *text = view_dup(content);
 
     if (is_last == self->saves_last && !places_exists(path)) {
-        self->outcome = files_make_directory(self->recovery, path_parent(view_of(path)));
+        self->outcome = install_make_directory(path_parent(view_of(path)), self->recovery->owner,
+            &self->recovery->report);
         if (self->outcome == DONE) /* members of the group need the public keys */
             self->outcome =
                 invitation_save(path, text, entry && !strstr(entry, "_secret") ? 0640 : 0600,
@@ -232,8 +215,8 @@ save_named(void *context, const struct named_file *named)
             kit_files(&recovery->kit, named->name, save_content, self);
     }
     if (self->outcome == DONE && named->setting && !is_complete(named, named->path))
-        fprintf(stderr, "warning: the backup has no copy of %s, which %s names.\n", named->path,
-            named->setting);
+        fprintf(stderr, "warning: the %s has no copy of %s, which %s names.\n",
+            recovery->probe ? "backup" : "leader", named->path, named->setting);
 }
 
 /* Give the key of the package's unused server another name. The file may be the operator's. */
@@ -256,7 +239,8 @@ save_key(struct recovery *self)
 {
     const char *path = self->conf->key_file;
     char *retired = memory_print("%s.retired", path);
-    enum outcome outcome = files_make_directory(self, path_parent(view_of(path)));
+    enum outcome outcome =
+        install_make_directory(path_parent(view_of(path)), self->owner, &self->report);
 
     if (self->replaces_package && self->is_service)
         set_other_key_aside(self, path);

@@ -8,46 +8,17 @@
 
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
-#include "base/disk.h"
 #include "base/names/path.h"
-#include "base/system/program.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <pwd.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #define SERVICE_STATE SERVICE_WORKSPACE "/" INTERNAL_PREFIX
 #define SERVICE_PRIMARY SERVICE_WORKSPACE "/viking"
-
-/* Return true if another process has the lock of the file or directory. */
-static bool
-is_locked(const char *directory, const char *name)
-{
-    char *path = memory_print("%s%s", directory, name);
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const bool is_taken = fd >= 0 && disk->lock(fd, LOCK_EX) != 0 && errno == EWOULDBLOCK;
-
-    if (fd >= 0)
-        close(fd);
-    free(path);
-    return is_taken;
-}
-
-static bool
-has_systemd(const struct recovery *self)
-{
-    return self->is_service && access("/run/systemd/system", F_OK) == 0;
-}
-
-static bool
-systemctl(const char *verb)
-{
-    return program_run((const char *[]){ "systemctl", verb, "knarr", NULL }) == 0;
-}
 
 /* ---- the package's server ------------------------------------------------------------------ */
 
@@ -76,15 +47,15 @@ check_unused(struct recovery *self)
     return recovery_refuse(self,
         "the service has files in " SERVICE_WORKSPACE
         ". Stop the service, move that directory away, "
-        "and repeat the command. To get only the files, add --to DIR");
+        "and repeat the command%s",
+        recovery_hint(self));
 }
 
 static enum outcome
 remove_server(struct recovery *self)
 {
-    if (has_systemd(self))
-        systemctl("stop");
-    if (is_locked(SERVICE_STATE, "/lock"))
+    install_control_service(self->file, "stop");
+    if (install_is_locked(SERVICE_STATE, "/lock"))
         return recovery_refuse(self,
             "the empty server still runs. Stop it, and repeat the command");
     if (check_unused(self) != DONE)
@@ -92,12 +63,6 @@ remove_server(struct recovery *self)
     if (!files_remove_tree(SERVICE_STATE) || !files_remove_tree(SERVICE_PRIMARY))
         return report_errno(&self->report, errno, "cannot empty " SERVICE_WORKSPACE);
     return DONE;
-}
-
-bool
-machine_start_service(const struct recovery *self)
-{
-    return has_systemd(self) && systemctl("start");
 }
 
 /* ---- the workspace and the backup ---------------------------------------------------------- */
@@ -158,18 +123,17 @@ check_workspace(struct recovery *self)
         return recovery_refuse(self,
             "%.200s has other files. Name a new or empty directory with --dir", workspace);
     if (!(replaces_server(self) && strcmp(workspace, SERVICE_WORKSPACE) == 0) &&
-        is_locked(workspace, "/" INTERNAL_PREFIX "/lock"))
-        return recovery_refuse(self, "a server runs in %.200s. To get only the files, add --to DIR",
-            workspace);
+        install_is_locked(workspace, "/" INTERNAL_PREFIX "/lock"))
+        return recovery_refuse(self, "a server runs in %.200s%s", workspace, recovery_hint(self));
     return check_primary(self);
 }
 
 enum outcome
 machine_check(struct recovery *self)
 {
-    const char *place = self->probe->backups->place;
+    const char *place = self->draft.disk ? self->probe->backups->place : NULL;
 
-    if (self->draft.disk && is_locked(place, ""))
+    if (place && install_is_locked(place, ""))
         return recovery_refuse(self,
             "a server still writes to %.200s. Stop that server, and repeat the command. To get "
             "only the files, add --to DIR",
@@ -199,8 +163,8 @@ give_backup(const struct recovery *self)
     const struct passwd *user = getpwuid(self->owner);
     char *marker = memory_print("%s" PLACE_MARKER, place);
     struct stat found, top;
-    const bool is_foreign = self->draft.disk && lstat(marker, &found) == 0 &&
-        stat(place, &top) == 0 && (found.st_uid != self->owner || top.st_uid != self->owner);
+    const bool is_foreign = lstat(marker, &found) == 0 && stat(place, &top) == 0 &&
+        (found.st_uid != self->owner || top.st_uid != self->owner);
 
     free(marker);
     if (!is_foreign || geteuid() != 0 || self->owner == 0)
@@ -219,6 +183,7 @@ machine_prepare(struct recovery *self)
 {
     if (replaces_server(self) && remove_server(self) != DONE)
         return REFUSED;
-    give_backup(self);
-    return files_make_directory(self, view_of(self->conf->workspace));
+    if (self->draft.disk)
+        give_backup(self);
+    return install_make_directory(view_of(self->conf->workspace), self->owner, &self->report);
 }

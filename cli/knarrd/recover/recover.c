@@ -159,7 +159,7 @@ conclude(struct recovery *self, int status, bool could_start)
     if (status != EXIT_DONE && could_start)
         return;
     fputc('\n', recovery_out(self));
-    if (status == EXIT_DONE && machine_start_service(self))
+    if (status == EXIT_DONE && install_control_service(self->file, "start"))
         text_line(recovery_out(self), "The service runs, and uses the backup '%s'.",
             self->draft.name);
     else
@@ -173,7 +173,7 @@ conclude(struct recovery *self, int status, bool could_start)
 static enum outcome
 open_backup(struct recovery *self)
 {
-    enum outcome outcome = settings_choose_file(self);
+    enum outcome outcome = install_choose_file(self->config, &self->file, &self->report);
     struct conf *present = outcome == DONE ? settings_load(self->file) : NULL;
 
     if (outcome == DONE)
@@ -232,9 +232,10 @@ usage_mistake(struct recovery *self, const char *surplus)
 }
 
 static int
-run(void *command, const char *surplus)
+run(void *command, const char **words)
 {
     struct recovery *self = command;
+    const char *surplus = words[0];
     const char *mistake = usage_mistake(self, surplus);
     enum outcome outcome;
     bool could_start;
@@ -259,7 +260,7 @@ run(void *command, const char *surplus)
     return status;
 }
 
-static void
+void
 recovery_fini(struct recovery *self)
 {
     char *texts[] = { self->from, self->to, self->key, self->vault_settings, self->config, self->at,

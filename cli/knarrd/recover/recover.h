@@ -11,11 +11,20 @@
  * goes on after an interruption.
  */
 
+#include "conf/invitation.h"
+
 #include <stdbool.h>
 
 /* Return true if the arguments of `restore` name a place. */
 bool recover_is_asked(int argc, const char **argv);
 /* Run the command. argv[0] is "restore". Returns an exit status. */
 int recover(int argc, const char **argv);
+
+/*
+ * Make this machine a node of a cluster, with a line of `knarr cluster invite`. `config` and
+ * `directory` are NULL, and `port` is negative, for the defaults.
+ */
+enum outcome recover_as_node(const struct invitation *, const char *config, const char *directory,
+    int port, struct report *);
 
 #endif

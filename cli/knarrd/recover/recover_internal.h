@@ -10,12 +10,14 @@
  *     files.c      the root key and the other files that ov.conf names
  *     machine.c    the package's service, and the backup's directory
  *     extract.c    --to
+ *     join.c       `knarr cluster join`: the kit comes from a leader, and no backup takes part
  */
 
 #include "actors/encryption/kit.h"
 #include "backends/place/place.h"
 #include "base/memory.h"
 #include "cli/knarrd/init/draft.h"
+#include "cli/knarrd/install.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +25,6 @@
 #include <sys/types.h>
 
 #define KEY_FILE_SETTING "encryption.local.key_file"
-#define SERVICE_WORKSPACE "/var/lib/knarr"
 
 struct recovery {
     /* The options. The draft has the place, --dir and --port. */
@@ -33,7 +34,7 @@ struct recovery {
     uint64_t at_ns;
 
     /* origin.c */
-    struct conf *probe; /* has the place as its only backup */
+    struct conf *probe; /* has the place as its only backup; NULL in a join */
     struct place place;
     struct keys *keys; /* NULL: the files are plain, and no kit is open */
     struct kit kit;    /* without `settings`: no kit is open */
@@ -59,6 +60,13 @@ recovery_out(const struct recovery *self)
     return self->wants_json ? stderr : stdout;
 }
 
+/* Return the last sentence of a refusal: a way to the files without a server. */
+static inline const char *
+recovery_hint(const struct recovery *self)
+{
+    return self->probe ? ". To get only the files, add --to DIR" : "";
+}
+
 /* origin.c */
 enum outcome origin_open(struct recovery *);
 /* Find the key, and open the kit. `present` is the ov.conf of this machine, or NULL. */
@@ -67,7 +75,6 @@ enum outcome origin_unlock(struct recovery *, const struct conf *present);
 enum outcome origin_check_kit(struct recovery *, const struct conf *);
 
 /* settings.c */
-enum outcome settings_choose_file(struct recovery *);
 struct conf *settings_load(const char *file);          /* NULL: missing or invalid */
 struct conf *settings_of_kit(const struct recovery *); /* NULL: no kit, or invalid here */
 enum outcome settings_prepare(struct recovery *);
@@ -75,19 +82,20 @@ enum outcome settings_prepare(struct recovery *);
 enum outcome settings_set(struct recovery *, const char *key, const char *text);
 enum outcome settings_parse(struct recovery *);
 void settings_show(const struct recovery *);
+void settings_show_warnings(const struct recovery *); /* among them each unset variable */
 enum outcome settings_save(struct recovery *);
 
 /* files.c */
 enum outcome files_choose_paths(struct recovery *); /* may change the settings */
 enum outcome files_save(struct recovery *);
-/* Create the missing directories of a path. They belong to the server's user. */
-enum outcome files_make_directory(struct recovery *, struct view path);
 bool files_remove_tree(const char *path); /* false: see errno */
 
 /* machine.c */
 enum outcome machine_check(struct recovery *);
 enum outcome machine_prepare(struct recovery *);
-bool machine_start_service(const struct recovery *); /* false: the operator starts the server */
+
+/* recover.c */
+void recovery_fini(struct recovery *);
 
 /* extract.c */
 enum outcome extract(struct recovery *);

@@ -16,7 +16,6 @@
 #include "base/system/embed.h"
 #include "base/system/listener.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarrd/owner.h"
 #include "conf/changes.h"
 #include "conf/invitation.h"
 #include "conf/named_files.h"
@@ -24,48 +23,20 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <pwd.h>
 #include <unistd.h>
 
 #define OPENVIKING_NAME "knarr.conf" /* beside the ov.conf of an OpenViking on knarr */
 
 EMBED_FILE(package_conf, "packaging/ov.conf");
 
-/* Return true also if this user may not look. */
-static bool
-may_exist(const char *path)
-{
-    return places_exists(path) || errno != ENOENT;
-}
-
 /* ---- the file ------------------------------------------------------------------------------ */
-
-static const char *
-named_file(const struct recovery *self)
-{
-    const char *variable = getenv("OPENVIKING_CONFIG_FILE");
-
-    return self->config ? self->config : variable && *variable ? variable : NULL;
-}
-
-enum outcome
-settings_choose_file(struct recovery *self)
-{
-    self->file = places_absolute(named_file(self) ? named_file(self) : USER_CONF);
-    if (!self->file)
-        return recovery_refuse(self, "the home directory is unknown; name a file with --config");
-    if (!named_file(self) && !may_exist(self->file) && may_exist(SERVICE_CONF)) {
-        free(self->file);
-        self->file = memory_print(SERVICE_CONF);
-    }
-    return DONE;
-}
 
 /* An OpenViking on knarr has two files. The other file comes back as a named file. */
 static void
 choose_openviking_file(struct recovery *self)
 {
-    char *given = places_absolute(named_file(self) ? named_file(self) : USER_CONF);
+    char *given = places_absolute(
+        install_named_file(self->config) ? install_named_file(self->config) : USER_CONF);
 
     if (given) {
         free(self->file);
@@ -164,18 +135,18 @@ keep_file(struct recovery *self, const struct conf *present)
 static enum outcome
 examine_file(struct recovery *self)
 {
-    struct conf *present = may_exist(self->file) ? settings_load(self->file) : NULL;
+    struct conf *present = install_may_exist(self->file) ? settings_load(self->file) : NULL;
     struct conf *package = parse_quietly(package_conf_begin, self->file);
     enum outcome outcome = DONE;
 
     self->replaces_package = present && package && json_equal(present->json, package->json);
-    if (present && find_place(self, present))
+    if (present && self->probe && find_place(self, present))
         outcome = keep_file(self, present);
-    else if (may_exist(self->file) && !self->replaces_package)
+    else if (install_may_exist(self->file) && !self->replaces_package)
         outcome = recovery_refuse(self,
             "%.200s has other settings, and stays. Move that file away, or name a new file with "
-            "--config. To get only the files, add --to DIR",
-            self->file);
+            "--config%s",
+            self->file, recovery_hint(self));
     conf_free(&package);
     conf_free(&present);
     return outcome;
@@ -226,8 +197,9 @@ settings_parse(struct recovery *self)
     if (outcome != DONE) {
         conf_problems_print(&problems);
         recovery_refuse(self,
-            "the old settings are not valid on this machine. Set their variables, and repeat the "
-            "command. To get only the files, add --to DIR");
+            "the %s settings are not valid on this machine. Set their variables, and repeat the "
+            "command%s",
+            self->probe ? "old" : "leader's", recovery_hint(self));
     }
     conf_problems_free(&problems);
     return outcome;
@@ -364,11 +336,12 @@ adapt_kit(struct recovery *self, const char *workspace)
     enum outcome outcome;
 
     self->text = memory_print("%s", self->kit.settings);
-    remove_if_present(self, "storage.agfs.knarr.cluster");
+    remove_if_present(self,
+        self->probe ? "storage.agfs.knarr.cluster" : "storage.agfs.knarr.openviking_config");
     outcome = avoid_bad_key_file(self);
     if (outcome == DONE)
         outcome = settings_parse(self);
-    if (outcome == DONE)
+    if (outcome == DONE && self->probe)
         outcome = move_backup(self);
     if (outcome == DONE &&
         (self->conf->is_relative || strcmp(self->conf->workspace, workspace) != 0))
@@ -397,6 +370,8 @@ make_text(struct recovery *self)
     char *workspace = choose_workspace(self);
     enum outcome outcome;
 
+    free(self->text);
+    self->text = NULL;
     if (!workspace)
         return recovery_refuse(self, "the home directory is unknown; name a directory with --dir");
     if (self->is_service && !self->draft.directory && strcmp(workspace, SERVICE_WORKSPACE) != 0)
@@ -413,12 +388,12 @@ make_text(struct recovery *self)
 enum outcome
 settings_prepare(struct recovery *self)
 {
-    const bool is_openviking =
-        self->kit.settings && view_is(path_name(view_of(self->kit.file)), OPENVIKING_NAME);
+    const bool is_openviking = self->probe && self->kit.settings &&
+        view_is(path_name(view_of(self->kit.file)), OPENVIKING_NAME);
     enum outcome outcome;
 
     if (is_openviking && geteuid() == 0 && strcmp(self->file, SERVICE_CONF) == 0 &&
-        !named_file(self))
+        !install_named_file(self->config))
         return recovery_refuse(self,
             "the backup is from an OpenViking on knarr. Run the command as OpenViking's user, or "
             "name OpenViking's ov.conf with --config");
@@ -428,19 +403,18 @@ settings_prepare(struct recovery *self)
     if (self->is_service && geteuid() != 0)
         return recovery_refuse(self,
             "this machine has the service knarr, so run the command with sudo. For a server of "
-            "your own, add --config " USER_CONF ". To get only the files, add --to DIR");
+            "your own, add --config " USER_CONF "%s",
+            recovery_hint(self));
     outcome = examine_file(self);
     if (outcome == DONE && !self->keeps_file)
         outcome = make_text(self);
     if (outcome == DONE)
         outcome = settings_parse(self);
-    if (outcome == DONE && !self->keeps_file)
+    if (outcome == DONE && !self->keeps_file && self->probe)
         outcome = origin_check_kit(self, self->conf);
     if (outcome != DONE)
         return outcome;
-    self->owner = owner_after_restore(self->conf);
-    if (self->is_service && getpwnam(SERVICE_USER))
-        self->owner = getpwnam(SERVICE_USER)->pw_uid;
+    self->owner = install_owner(self->conf);
     return DONE;
 }
 
@@ -460,9 +434,8 @@ show_backup(const struct recovery *self, const struct conf_backend *backup)
         backup->excludes ? ", with excludes" : "", is_paused ? "; paused" : "");
 }
 
-/* Print the warnings of the settings, among them each unset variable. */
-static void
-show_warnings(const struct recovery *self)
+void
+settings_show_warnings(const struct recovery *self)
 {
     struct conf_problems problems;
     struct conf *conf;
@@ -497,7 +470,7 @@ settings_show(const struct recovery *self)
     for (size_t i = 0; i < conf->folder_count; i++)
         text_line(out, "    folder      %s", conf->folders[i].path);
     fflush(out);
-    show_warnings(self);
+    settings_show_warnings(self);
 }
 
 enum outcome
@@ -509,7 +482,8 @@ settings_save(struct recovery *self)
     if (self->replaces_package)
         outcome = conf_replace(self->file, text, &self->report);
     else if (!self->keeps_file)
-        outcome = files_make_directory(self, path_parent(view_of(self->file)));
+        outcome =
+            install_make_directory(path_parent(view_of(self->file)), self->owner, &self->report);
     if (outcome == DONE && !self->replaces_package && !self->keeps_file)
         outcome = invitation_save(self->file, text, self->is_service ? 0640 : 0600,
             self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);

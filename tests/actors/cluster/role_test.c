@@ -13,20 +13,21 @@ enum { ID = 7, VERSION = 5, LEASE = 100, A = 0, B = 1 };
  *     i  incomplete           e  empty                      f  has other files
  *     n  has seen a newer record                            H  a member with more changes
  *     A  a member that has served alone                     U  a member that still sees a leader
+ *     E  empty, and named by `cluster init`
  */
 static void
 describe(struct cluster *cluster, unsigned node, char letter)
 {
-    const bool is_new = strchr("Wef", letter);
+    const bool is_new = strchr("WeEf", letter);
 
     cluster->record.members[node] =
         cluster->record.id && strchr("MFWDSHAU", letter) ? 10 + node : 0;
-    if (letter == 'S')
+    if (letter == 'S' || letter == 'E')
         cluster->record.successor = node;
     if (!strchr("D-", letter))
         cluster->nodes[node] =
             (struct node_facts){ true, is_new ? 0 : ID, is_new ? 0 : VERSION + (letter == 'n'),
-                .token = (is_new ? 20 : 10) + node, .has_files = !strchr("We", letter),
+                .token = (is_new ? 20 : 10) + node, .has_files = !strchr("WeE", letter),
                 .fault = { letter == 'F' ? 'x' : 0 }, .served_alone = letter == 'A',
                 .rank = letter == 'U'      ? 0
                     : strchr("HA", letter) ? 2
@@ -41,6 +42,9 @@ static const struct {
 } rows[] = {
     { "eee", NO_NODE, NO_RECORD, MOVE_BOOTSTRAP },
     { "ee-", NO_NODE, NO_RECORD | HAS_WAITED, MOVE_WAIT },
+    { "E--", NO_NODE, NO_RECORD, MOVE_BOOTSTRAP },
+    { "eEe", NO_NODE, NO_RECORD, MOVE_WAIT },
+    { "Ef-", NO_NODE, NO_RECORD, MOVE_WAIT },
     { "efe", NO_NODE, NO_RECORD, MOVE_WAIT },
     { "f--", NO_NODE, NO_RECORD, MOVE_BOOTSTRAP },
     { "ffe", NO_NODE, NO_RECORD, MOVE_WAIT },

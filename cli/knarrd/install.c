@@ -1,0 +1,107 @@
+#include "cli/knarrd/install.h"
+
+#include "base/disk.h"
+#include "base/memory.h"
+#include "base/names/path.h"
+#include "base/system/program.h"
+#include "cli/knarrd/init/draft.h"
+#include "cli/knarrd/owner.h"
+#include "conf/invitation.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pwd.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+bool
+install_may_exist(const char *path)
+{
+    return places_exists(path) || errno != ENOENT;
+}
+
+const char *
+install_named_file(const char *config)
+{
+    const char *variable = getenv("OPENVIKING_CONFIG_FILE");
+
+    return config ? config : variable && *variable ? variable : NULL;
+}
+
+enum outcome
+install_choose_file(const char *config, char **file, struct report *report)
+{
+    const char *named = install_named_file(config);
+
+    *file = places_absolute(named ? named : USER_CONF);
+    if (!*file)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "the home directory is unknown; name a file with --config");
+    if (!named && !install_may_exist(*file) && install_may_exist(SERVICE_CONF)) {
+        free(*file);
+        *file = memory_print(SERVICE_CONF);
+    }
+    return DONE;
+}
+
+uid_t
+install_owner(const struct conf *conf)
+{
+    const struct passwd *user =
+        strcmp(conf->file, SERVICE_CONF) == 0 ? getpwnam(SERVICE_USER) : NULL;
+
+    return user ? user->pw_uid : owner_after_restore(conf);
+}
+
+enum outcome
+install_make_directory(struct view path, uid_t owner, struct report *report)
+{
+    char *directory = view_dup(path);
+    enum outcome outcome = DONE;
+
+    if (access(directory, F_OK) != 0 && path.length > 1) {
+        outcome = install_make_directory(path_parent(path), owner, report);
+        if (outcome == DONE &&
+            (mkdir(directory, 0750) != 0 || lchown(directory, owner, (gid_t) -1) != 0 ||
+                !invitation_sync_parent(directory)))
+            outcome = report_errno_at(report, errno, directory, "cannot create %.200s", directory);
+    }
+    free(directory);
+    return outcome;
+}
+
+enum outcome
+install_provide_root_key(const char *file, struct report *report)
+{
+    struct keys *keys = NULL;
+    const enum outcome outcome = keys_read(file, &keys, report);
+
+    keys_free(&keys);
+    return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? keys_make(file, report) : outcome;
+}
+
+bool
+install_is_locked(const char *directory, const char *name)
+{
+    char *path = memory_print("%s%s", directory, name);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const bool is_taken = fd >= 0 && disk->lock(fd, LOCK_EX) != 0 && errno == EWOULDBLOCK;
+
+    if (fd >= 0)
+        close(fd);
+    free(path);
+    return is_taken;
+}
+
+bool
+install_has_service(const char *file)
+{
+    return strcmp(file, SERVICE_CONF) == 0 && access("/run/systemd/system", F_OK) == 0;
+}
+
+bool
+install_control_service(const char *file, const char *verb)
+{
+    return install_has_service(file) &&
+        program_run((const char *[]){ "systemctl", verb, "knarr", NULL }) == 0;
+}

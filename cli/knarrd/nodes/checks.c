@@ -1,0 +1,124 @@
+#include "cli/knarrd/nodes/nodes.h"
+
+#include "actors/cluster/cluster.h"
+#include "actors/cluster/etcd.h"
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/system/listener.h"
+#include "cli/knarr/output/text.h"
+#include "conf/invitation.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+enum { MEMBER_MS = 3000, POLL_MS = 100 }; /* outlasts an election among the members */
+
+static bool
+answers(struct etcd *etcd, size_t member, struct report *report)
+{
+    const uint64_t end_ms = clock_ms() + MEMBER_MS;
+
+    while (!etcd_member_answers(etcd, member, report)) {
+        if (clock_ms() >= end_ms)
+            return false;
+        poll(NULL, 0, POLL_MS);
+    }
+    return true;
+}
+
+enum outcome
+nodes_check_etcd(const struct conf_cluster *conf, bool needs_all, struct cluster *cluster,
+    struct report *report)
+{
+    struct etcd *etcd = etcd_new(conf);
+    enum outcome outcome = REFUSED;
+
+    for (size_t member = 0; conf->etcd[member]; member++) {
+        if (answers(etcd, member, report)) {
+            outcome = outcome == DONE ? DONE : cluster_read(etcd, conf, cluster, report);
+        } else if (needs_all) {
+            outcome = REFUSED;
+            break;
+        } else {
+            text_line(stderr, "warning: the member %s of etcd does not answer", conf->etcd[member]);
+        }
+    }
+    etcd_free(&etcd);
+    return outcome;
+}
+
+static bool
+can_listen(const char *host, unsigned port, struct report *report)
+{
+    char *bare = memory_copy(host + (*host == '['), strcspn(host + (*host == '['), "]"));
+    const int listener = listener_open(bare, port, report);
+
+    if (listener >= 0)
+        close(listener);
+    free(bare);
+    return listener >= 0;
+}
+
+bool
+nodes_is_local(const char *host)
+{
+    struct report ignored;
+
+    return can_listen(host, 0, &ignored);
+}
+
+/* A foreign address is only a warning, because a router may translate the address. */
+enum outcome
+nodes_check_ports(const struct conf_node *node, struct report *report)
+{
+    const bool is_local = nodes_is_local(node->host);
+    const char *host = is_local ? node->host : "0.0.0.0";
+
+    if (!is_local)
+        text_line(stderr,
+            "warning: %s is not an address of this machine, but the other nodes will look for '%s' "
+            "there",
+            node->host, node->name);
+    return can_listen(host, node->port, report) &&
+            can_listen(host, node->port + COMMAND_PORT_OFFSET, report)
+        ? DONE
+        : REFUSED;
+}
+
+enum outcome
+nodes_save_name(const struct conf *conf, unsigned own, uid_t owner, struct report *report)
+{
+    char *file = conf_node_file(conf->file);
+    char *line = memory_print("%s\n", conf->cluster.nodes[own].name);
+    enum outcome outcome;
+
+    unlink(file); /* of an earlier attempt */
+    outcome = invitation_save(file, line, 0644, owner, report);
+    free(line);
+    free(file);
+    return outcome;
+}
+
+/* The members of the service's group have used the server without a key so far. */
+void
+nodes_advise_group(const struct conf *conf)
+{
+    if (strcmp(conf->file, SERVICE_CONF) == 0)
+        text_line(stderr,
+            "Without sudo, commands work only while this node leads. To give the group knarr all "
+            "rights on the cluster: sudo chmod g+r %s",
+            conf->cluster.key_file);
+}
+
+void
+nodes_advise_start(const struct conf *conf, const char *config)
+{
+    char *file = text_quote(conf->file);
+
+    if (strcmp(conf->file, SERVICE_CONF) == 0)
+        text_line(stderr, "Start the server: runuser -u knarr -- knarrd --config %s", file);
+    else
+        text_line(stderr, "Start the server: knarrd%s%s", config ? " --config " : "",
+            config ? file : "");
+    free(file);
+}
