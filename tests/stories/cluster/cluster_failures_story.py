@@ -3,6 +3,8 @@
 
 import contextlib
 import glob
+import http.client
+import http.server
 import io
 import os
 import shutil
@@ -207,6 +209,37 @@ def silent_watch(rig):
         rig.start_node(leader)
 
 
+def broken_watch(lines):
+    """A proxy passes all calls on to etcd. But a watch gets only these lines, and stays open."""
+    class Proxy(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            request = self.rfile.read(int(self.headers["Content-Length"]))
+            with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(self.server.etcd)) as etcd:
+                self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n")
+                if self.path == "/v3/watch":
+                    self.wfile.write(lines)
+                    self.rfile.read()
+                else:
+                    etcd.request("POST", self.path, request)
+                    self.wfile.write(etcd.getresponse().read())
+
+    def with_proxy(rig, name, conf):
+        conf["storage"]["agfs"]["knarr"]["cluster"]["etcd"] = ["http://%s:2379" % rig.net.address("out")]
+
+    @in_cluster(with_proxy, starts=False)
+    def story(rig):
+        with rig.net.inside("out"), http.server.ThreadingHTTPServer(("", 2379), Proxy) as proxy:
+            proxy.etcd = rig.address("a", "etcd")
+            threading.Thread(target=proxy.serve_forever, daemon=True).start()
+            try:
+                rig.start()
+                rig.stop(rig.await_complete())
+                rig.write("file", b"x")
+            finally:
+                proxy.shutdown()
+    return story
+
+
 @in_cluster()
 def no_majority(rig):
     leader = rig.await_complete()
@@ -317,6 +350,8 @@ if __name__ == "__main__":
         ("a repeated removal waits for a second node, too", repeated_removal),
         ("one member of etcd dies", etcd_member),
         ("the member of etcd with the watches hangs or is cut off", silent_watch),
+        ("a watch misses all changes", broken_watch(b'{"result":{"header":{},"created":true}}\n')),
+        ("a compaction ends each watch", broken_watch(b'{"result":{"header":{},"canceled":true,"compact_revision":"9"}}\n')),
         ("an idle cluster does not poll etcd", idle_cluster),
         ("etcd has no majority", no_majority),
         ("all nodes lose power", blackout),
