@@ -492,7 +492,7 @@ static struct poptOption table[] = {
     { "force", 0, POPT_ARG_NONE, &given.is_forced, 0,
         "give up redirected files that only the old place has (accept)", NULL },
     { "accept-loss", 0, POPT_ARG_NONE, &given.accepts_loss, 0,
-        "let an incomplete node lead (cluster promote)", NULL },
+        "give up changes that the node lacks (cluster promote)", NULL },
     { "whole", 0, POPT_ARG_NONE, &given.is_whole, 0,
         "give exactly the newest whole point (promote, restore)", NULL },
     { "unlisted", 0, POPT_ARG_NONE, &given.takes_unlisted, 0,

@@ -91,6 +91,10 @@ def faults(rig):
     leader = rig.await_complete()
     rig.knarr("sync", "wait")
     rig.knarr("sync", "resume", "far")  # waits for a checkpoint
+    for name in rig.others(leader):  # and the standbys save the backup's state
+        rig.stop(name, how=signal.SIGTERM)
+        rig.start_node(name)
+        rig.await_complete()
     while count < FAULTS:
         rig.net.link(*chance.sample(NAMES, 2), delay_ms=chance.choice([0, 0, 10]))  # so the standbys differ
         load = Load(rig, chance.random())
