@@ -58,7 +58,7 @@ services:
     <<: *region
     container_name: knarr-rig-region-b
     networks: { b: { ipv4_address: 198.18.2.10 } }
-    volumes: ["..:/src:ro", "b:/b"] # keeps the tmpfs mounted while the worker restarts
+    volumes: ["..:/src:ro", "region-b:/b"] # keeps the tmpfs mounted while the worker restarts
   region-c:
     <<: *region
     container_name: knarr-rig-region-c
@@ -77,7 +77,7 @@ services:
     container_name: knarr-rig-server
     network_mode: service:region-a
     stop_grace_period: 20s
-    volumes: ["a:/var/lib/knarr", "keys:/etc/knarr:ro", "./conf:/etc/openviking:ro", "clock:/clock:ro"]
+    volumes: ["region-a:/var/lib/knarr", "keys:/etc/knarr:ro", "./conf:/etc/openviking:ro", "clock:/clock:ro"]
     depends_on: { keys: { condition: service_completed_successfully }, region-a: { condition: service_started } }
 
   worker-b:
@@ -86,7 +86,7 @@ services:
     command: knarr-worker --config /etc/openviking/region-b.conf
     healthcheck: { disable: true }
     network_mode: service:region-b
-    volumes: ["b:/var/lib/knarr", "keys:/etc/knarr:ro", "./conf:/etc/openviking:ro", "clock:/clock:ro"]
+    volumes: ["region-b:/var/lib/knarr", "keys:/etc/knarr:ro", "./conf:/etc/openviking:ro", "clock:/clock:ro"]
     depends_on: { keys: { condition: service_completed_successfully }, region-b: { condition: service_started } }
 
   store-c:
@@ -94,7 +94,7 @@ services:
     container_name: knarr-rig-store-c
     command: store
     network_mode: service:region-c
-    volumes: ["..:/src:ro", "c:/store"]
+    volumes: ["..:/src:ro", "region-c:/store"]
     depends_on: [region-c]
 
   client:
@@ -108,7 +108,7 @@ services:
     <<: *tools
     container_name: knarr-rig-checker
     network_mode: service:region-c
-    volumes: ["..:/src:ro", "history:/history", "a:/a:ro", "b:/b:ro"]
+    volumes: ["..:/src:ro", "history:/history", "region-a:/a:ro", "region-b:/b:ro"]
     depends_on: [region-c]
 
 networks:
@@ -117,9 +117,9 @@ networks:
   c: { ipam: { config: [{ subnet: 198.18.3.0/24 }] } }
 
 volumes:
-  a:
-  b: { driver_opts: { type: tmpfs, device: tmpfs, o: "size=256m,uid=1934,gid=1934,mode=750" } } # too small for versions
-  c:
+  region-a:
+  region-b: { driver_opts: { type: tmpfs, device: tmpfs, o: "size=256m,uid=1934,gid=1934,mode=750" } } # too small for versions
+  region-c:
   clock:
   history:
   keys:

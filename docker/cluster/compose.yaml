@@ -50,17 +50,17 @@ services:
     build: { context: ../.., dockerfile: docker/Dockerfile }
     hostname: a
     networks: { default: { ipv4_address: 198.18.4.11 } }
-    volumes: ["a:/var/lib/knarr", "key:/etc/knarr:ro", "./ov.conf:/etc/openviking/ov.conf:ro"]
+    volumes: ["node-a:/var/lib/knarr", "key:/etc/knarr:ro", "./ov.conf:/etc/openviking/ov.conf:ro"]
   b:
     <<: *node
     hostname: b
     networks: { default: { ipv4_address: 198.18.4.12 } }
-    volumes: ["b:/var/lib/knarr", "key:/etc/knarr:ro", "./ov.conf:/etc/openviking/ov.conf:ro"]
+    volumes: ["node-b:/var/lib/knarr", "key:/etc/knarr:ro", "./ov.conf:/etc/openviking/ov.conf:ro"]
   c:
     <<: *node
     hostname: c
     networks: { default: { ipv4_address: 198.18.4.13 } }
-    volumes: ["c:/var/lib/knarr", "key:/etc/knarr:ro", "./ov.conf:/etc/openviking/ov.conf:ro"]
+    volumes: ["node-c:/var/lib/knarr", "key:/etc/knarr:ro", "./ov.conf:/etc/openviking/ov.conf:ro"]
 
   etcd-a:
     <<: *etcd
@@ -89,4 +89,5 @@ services:
 networks:
   default: { ipam: { config: [{ subnet: 198.18.4.0/24 }] } }
 
-volumes: { a: {}, b: {}, c: {}, etcd-a: {}, etcd-b: {}, etcd-c: {}, key: {} }
+# Compose 2 takes a name of one letter for a drive of Windows.
+volumes: { node-a: {}, node-b: {}, node-c: {}, etcd-a: {}, etcd-b: {}, etcd-c: {}, key: {} }
