@@ -8,6 +8,7 @@
 #
 # HTTP is at 127.0.0.1:1933. S3 is at 127.0.0.1:9000, with the access key "knarr". KNARR_ROOT_KEY is the secret for both.
 # etcd has no TLS here, so every user of this machine can change etcd's keys.
+# store.yaml adds an object store for the large files.
 
 x-common: &common
   read_only: true
@@ -25,6 +26,8 @@ x-node: &node
   pull_policy: never
   environment:
     KNARR_ROOT_KEY: ${KNARR_ROOT_KEY:?choose a long random key}
+    KNARR_BACKUPS: '{ "items": [] }'
+    KNARR_REDIRECTS: "[]"
   stop_grace_period: 20s
   depends_on: { key: { condition: service_completed_successfully } }
 
@@ -40,7 +43,7 @@ x-etcd: &etcd
 services:
   key: # makes the cluster's key once, and ends
     <<: *tools
-    build: { context: ../.., dockerfile: docker/cluster/Dockerfile }
+    build: { context: ../.., dockerfile: docker/cluster/Dockerfile, target: cluster-tools }
     command: sh -ec 'cd /key; umask 077; test -s cluster.key || head -c 32 /dev/urandom | base64 >cluster.key; chown 1934 cluster.key'
     network_mode: none
     volumes: ["key:/key"]

@@ -16,7 +16,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 BASE = "debian:bookworm-slim"
 OWN_BASE = "knarr-rig/debian"
 STAGES = {"packages": "knarr-rig/packages", "build": "knarr-rig/build", "build-tools": "knarr-rig/build-tools",
-          "tools": "knarr-rig/tools", "knarr": "knarr-rig/knarr", "cluster-tools": "knarr-rig/cluster-tools"}
+          "tools": "knarr-rig/tools", "knarr": "knarr-rig/knarr", "cluster-tools": "knarr-rig/cluster-tools",
+          "cluster-store": "knarr-rig/cluster-store"}
 START_SECONDS = 60
 PULL_SECONDS = 60
 
@@ -122,7 +123,7 @@ tar -C "$1/root" -c . | docker import - "$3"
 
 def build_stage(stage, image):
     proxies = [word for name in ("http_proxy", "https_proxy") if name in os.environ for word in ("--build-arg", name)]
-    file = "docker/cluster/Dockerfile" if stage == "cluster-tools" else "docker/Dockerfile"
+    file = "docker/cluster/Dockerfile" if stage.startswith("cluster-") else "docker/Dockerfile"
     must("docker", "build", "--network", "host", "--build-arg", "BASE=" + base(), *proxies, "--target", stage, "-t", image,
          "-f", os.path.join(ROOT, file), ROOT, env={"DOCKER_BUILDKIT": "0", **os.environ})
 

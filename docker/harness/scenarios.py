@@ -5,7 +5,7 @@ After each, every acknowledged write is on every backup that policy names, by co
 
 import time
 
-from cluster import cluster
+from cluster import cluster, cluster_with_store
 from engine import must
 from single import single, with_backups
 from world import until
@@ -111,6 +111,7 @@ SCENARIOS = [
     ("the image runs with one command, and with the short compose file", single),
     ("a compose file of 25 lines has a server, a worker and a bucket", with_backups),
     ("the cluster's compose file survives the leader", cluster),
+    ("the cluster's store takes the large files", cluster_with_store),
     ("a steady load", steady),
     ("both regions are cut off, and come back", partitioned),
     ("kill -9 of each part", killed),

@@ -59,6 +59,8 @@ class Service:
 
     key, secret, bucket = "AKCI", "SKCI", BUCKET
 
+    address = "127.0.0.1"  # of the S3 endpoint
+
     def __enter__(self):
         self.path = tempfile.mkdtemp(prefix="knarr-service-")
         try:
@@ -181,8 +183,8 @@ class Ceph(Service):
                 raise RuntimeError("%s: %s" % (" ".join(words), done.stdout))
             time.sleep(0.2)
 
-    def start(self):
-        self.port, monitor = free_ports(2)
+    def start(self, ports=None):
+        self.port, monitor = ports or free_ports(2)
         for name in ("mon", "osd", "rgw", "run", "log"):
             os.mkdir(os.path.join(self.path, name))
         quiet = "".join("debug %s = 0/0\n" % name for name in (
@@ -228,11 +230,11 @@ osd class load list = *
 osd class default list = *
 [client.rgw]
 rgw data = %s/rgw
-rgw frontends = beast endpoint=127.0.0.1:%d tcp_nodelay=1
+rgw frontends = beast endpoint=%s:%d tcp_nodelay=1
 rgw thread pool size = 64
 rgw enable quota threads = false
 rgw run sync thread = false
-""" % (fsid, monitor, *[self.path] * 4, quiet, self.path, self.path, self.store, self.path, self.port))
+""" % (fsid, monitor, *[self.path] * 4, quiet, self.path, self.path, self.store, self.path, self.address, self.port))
         map_file = os.path.join(self.path, "monmap")
         subprocess.run(["monmaptool", "--create", "--fsid", fsid, "--addv", "a", "[v1:127.0.0.1:%d]" % monitor, map_file],
                        check=True, stdout=subprocess.DEVNULL)
@@ -288,8 +290,6 @@ class Swift(Service):
     """One process for each server, and a memcached, which its tokens need."""
 
     key = "ci:ci"
-
-    address = "127.0.0.1"  # of the S3 endpoint
 
     def start(self):
         self.servers = []
