@@ -76,6 +76,10 @@ story(cluster_workers cluster)
 busy_story(cluster_bucket cluster)
 story(cluster_failures cluster)
 story(cluster_ahead cluster)
+story(cluster_returning quick /usr/bin/python3 ${stories}/cluster/cluster_ahead_story.py ${programs}
+      "returns with its writes")
+story(cluster_staging quick /usr/bin/python3 ${stories}/cluster/cluster_large_story.py ${programs}
+      "on its way")
 story(cluster_large cluster)
 busy_story(cluster_redirect cluster)
 story(cluster_setup cluster)
