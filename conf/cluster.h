@@ -46,13 +46,15 @@ struct conf;
 
 unsigned conf_find_node(const struct conf_cluster *, const char *name); /* or NODES_MAX */
 /*
- * Find the node of this machine: by `name` unless NULL, else by the node file, else by the host name.
- * The node file lies beside ov.conf, so that a copy of ov.conf is right for every node.
+ * Find the node of this machine: by `name` unless NULL, else by the node file, else by the host
+ * name. The node file lies beside ov.conf, so that a copy of ov.conf is right for every node.
  */
 enum outcome conf_find_own_node(const struct conf *, const char *name, unsigned *own,
     struct report *);
 char *conf_node_file(const char *file); /* of this ov.conf; the caller frees the path */
-/* Return the directory with the invitations for nodes (conf/roster.h). The caller frees the path. */
+/*
+ * Return the directory with the invitations for nodes (conf/roster.h). The caller frees the path.
+ */
 char *conf_node_invitations(const struct conf *);
 /*
  * Adapt the backups to the node's role. A leader gets each other node as a further backup. A

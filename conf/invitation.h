@@ -6,13 +6,14 @@
  *
  *     knarr1:BACKUP@HOST:PORT/KEYS
  *
- * A cluster has several HOST:PORT, with commas. KEYS has 128 hexadecimal digits: the public key of the server, and the secret key of the
- * invitation. The secret key never opens a backup. The key only admits a single request, for a
- * limited time: allow the public key of a new worker (actors/worker/hub_invitation.c). So a line in
- * a shell's history or in a chat is worthless after the join.
+ * A cluster has several HOST:PORT, with commas. KEYS has 128 hexadecimal digits: the public key of
+ * the server, and the secret key of the invitation. The secret key never opens a backup. The key
+ * only admits a single request, for a limited time: allow the public key of a new worker
+ * (actors/worker/hub_invitation.c). So a line in a shell's history or in a chat is worthless after
+ * the join.
  *
- * `knarr cluster invite` prints such a line for a node. The name is then the node's, and the request
- * fetches the settings and the keys (actors/worker/hub_node_invitation.c).
+ * `knarr cluster invite` prints such a line for a node. The name is then the node's, and the
+ * request fetches the settings and the keys (actors/worker/hub_node_invitation.c).
  */
 
 #include "base/outcome.h"

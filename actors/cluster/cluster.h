@@ -18,8 +18,8 @@
  * A member is a name and a token. The token is a random number in the node's catalog. So a new disk
  * or a lost catalog does not inherit the membership.
  *
- * Among the members, the node with the most changes leads. The other nodes then only go forward, and
- * fetch no file that an unacknowledged change has replaced.
+ * Among the members, the node with the most changes leads. The other nodes then only go forward,
+ * and fetch no file that an unacknowledged change has replaced.
  */
 #include "base/outcome.h"
 #include "conf/cluster.h"

@@ -13,7 +13,8 @@ enum { REWATCH_MS = 1000, WATCH_PROBE_S = 15 }; /* between attempts; of TCP's ke
 
 /*
  * An answer without an end: a line confirms the watch, and each further line has changes. The watch
- * names no revision, and so begins in the present. A compaction or an older etcd cannot refuse that.
+ * names no revision, and so begins in the present. A compaction or an older etcd cannot refuse
+ * that.
  */
 struct watch {
     CURLM *multi;

@@ -48,7 +48,9 @@ enum outcome curve_bind_node(zsock_t *socket, const struct conf_cluster *, unsig
     const char *invitations, zactor_t **guard, struct report *);
 /* Return the User-Id of these peers. The text is secret: without keys, a peer can claim any id. */
 const char *curve_node_id(void);
-/* Return the public key of a peer with such an invitation; NULL for another User-Id, and for NULL. */
+/*
+ * Return the public key of a peer with such an invitation; NULL for another User-Id, and for NULL.
+ */
 const char *curve_invited_key(const char *user_id);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * restart - the server stops, and executes knarrd again: to become a node of a cluster, for another role
- * there, or for other settings of the encryption.
+ * restart - the server stops, and executes knarrd again: to become a node of a cluster, for another
+ * role there, or for other settings of the encryption.
  *
  * The pid stays, so a service manager or a shell notices nothing, and clients wait for the next
  * process. But nothing starts a server again that fails here. So a client may make only these

@@ -19,9 +19,9 @@ enum outcome join(const struct invitation *, const char *config, const char *dir
     struct report *);
 
 /*
- * Ask the server to allow `public_key` (Z85). After DONE, the invitation is used up. The body of the
- * answer is added to `body`, unless that is NULL. PERMISSION_DENIED: the server does not know the
- * line.
+ * Ask the server to allow `public_key` (Z85). After DONE, the invitation is used up. The body of
+ * the answer is added to `body`, unless that is NULL. PERMISSION_DENIED: the server does not know
+ * the line.
  */
 enum outcome join_enrol(const struct invitation *, const char *public_key, struct bytes *body,
     struct report *);

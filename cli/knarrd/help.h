@@ -19,8 +19,8 @@ void help_print(const struct poptOption *table, poptContext);
 void help_refuse(const struct poptOption *table, poptContext, int problem);
 
 /*
- * Parse the options of a command with its own table, and call `run` with the other words; that list ends
- * with NULL. --help and a wrong option end the command instead. Returns the exit status.
+ * Parse the options of a command with its own table, and call `run` with the other words; that list
+ * ends with NULL. --help and a wrong option end the command instead. Returns the exit status.
  */
 int help_run(const struct poptOption *table, int argc, const char **argv,
     int (*run)(void *command, const char **words), void *command);

@@ -3,8 +3,8 @@
 /*
  * install - steps of the commands that set a server up on this machine.
  *
- * The server is the package's service if its ov.conf is SERVICE_CONF. Otherwise, the user starts the
- * server.
+ * The server is the package's service if its ov.conf is SERVICE_CONF. Otherwise, the user starts
+ * the server.
  */
 #include "base/view.h"
 #include "conf/conf.h"
@@ -23,7 +23,9 @@ enum outcome install_make_directory(struct view path, uid_t owner, struct report
 /* Make a root key. A key that lies there stays. */
 enum outcome install_provide_root_key(const char *file, struct report *);
 
-/* Return true if another process has the lock of the file or directory; the two parts are joined. */
+/*
+ * Return true if another process has the lock of the file or directory; the two parts are joined.
+ */
 bool install_is_locked(const char *directory, const char *name);
 bool install_has_service(const char *file); /* and systemd runs */
 /* Run `systemctl VERB knarr`. False after a failure, and without that service. */

@@ -17,7 +17,9 @@
 
 enum { SMALL_FILE_BYTES = 64 << 10 };
 
-/* Start with the first block of fields, and zeros. The window and the rate may change at any time. */
+/*
+ * Start with the first block of fields, and zeros. The window and the rate may change at any time.
+ */
 struct pulls {
     void *owner;
     void (*post)(void *owner, struct message); /* sends a request */

@@ -66,7 +66,10 @@ bool changes_can_wait_for_space(const struct journal *, const struct report *);
 
 /* apply.c */
 enum outcome op_apply(struct journal *, struct step *); /* a `run`; recovery uses it, too */
-/* Apply the rename of a file as a removal and a write. The op has the content, wherever the file is. */
+/*
+ * Apply the rename of a file as a removal and a write. The op has the content, wherever the file
+ * is.
+ */
 enum outcome op_apply_as_put(struct journal *, struct step *);
 
 #endif

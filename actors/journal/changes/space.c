@@ -149,7 +149,10 @@ drop_recall(struct journal *self, struct waiting_recall *recall)
     free(recall);
 }
 
-/* Start the oldest recall, unless space is coming. A recall may use the reserve, or fails by itself. */
+/*
+ * Start the oldest recall, unless space is coming. A recall may use the reserve, or fails by
+ * itself.
+ */
 static void
 review_recall(struct journal *self)
 {

@@ -8,8 +8,8 @@
  *
  * The stage of an append may have only the new bytes, the tail. The base is then only hashed.
  *
- * With redirects, the disk is only a buffer for the targets. Stages then get their space in the order
- * of their arrival, and wait while content leaves the disk (space.c).
+ * With redirects, the disk is only a buffer for the targets. Stages then get their space in the
+ * order of their arrival, and wait while content leaves the disk (space.c).
  */
 
 #include "actors/journal/changes/changes_internal.h"
@@ -87,13 +87,19 @@ bytes_to_come(const struct staging *self)
     return self->asked.whole > written ? self->asked.whole - written : 0;
 }
 
+/* Remove the files that a leader has staged in its time as a standby, if the space is needed. */
+static void
+sweep_partials(struct journal *journal, uint64_t bytes)
+{
+    if (journal->leader && space_is_short(journal, bytes))
+        partials_sweep(&(struct partials){ .in_use = NULL }, primary_place(journal, NULL),
+            (struct sweep_facts){ .is_place_full = true });
+}
+
 static enum outcome
 await_space(struct staging *self, uint64_t bytes, struct report *report)
 {
-    if (self->journal->leader &&
-        space_is_short(self->journal, bytes)) /* from its time as a standby */
-        partials_sweep(&(struct partials){ .in_use = NULL }, primary_place(self->journal, NULL),
-            (struct sweep_facts){ .is_place_full = true });
+    sweep_partials(self->journal, bytes);
     self->wanted_bytes = self->journal->conf->redirects ? bytes : 0;
     self->space_wait = space_wait_begin(self->journal);
     while (self->wanted_bytes > 0 && goes_on(self)) {
@@ -101,6 +107,7 @@ await_space(struct staging *self, uint64_t bytes, struct report *report)
         self->is_woken = false;
         fiber_wait(self->place.fiber, &self->is_woken);
     }
+    self->wanted_bytes = 0;
     if (!self->refusal.text[0])
         return DONE;
     *report = self->refusal;
@@ -133,8 +140,8 @@ find_demand(const struct journal *journal)
 }
 
 /*
- * Stages of unknown sizes could fill the disk before any of them ends. So the younger stages stop when
- * they have taken half of the space, and leave the rest to the oldest stage.
+ * Stages of unknown sizes could fill the disk before any of them ends. So the younger stages stop
+ * when they have taken half of the space, and leave the rest to the oldest stage.
  */
 static struct space_request
 request_of(const struct staging *self, const struct demand *demand)
@@ -421,7 +428,7 @@ review_copies(struct staging *self)
 uint64_t
 stagings_work(struct journal *journal)
 {
-    const bool lacks_space = journal->conf->redirects && grant_space(journal);
+    const bool lacks_space = grant_space(journal);
     const bool has_more = fibers_resume(&journal->changes->stage_jobs);
     struct staging *self, *next;
 

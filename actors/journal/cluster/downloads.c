@@ -34,7 +34,7 @@ struct stage_copy {
     uint64_t head;
     uint8_t hash[CONTENT_HASH_BYTES];
     struct partial staged;
-    struct fibers job; /* of its own, so that the leader can cancel one copy */
+    struct fibers job; /* separate: the leader may cancel a single copy */
     uint64_t moved_ms; /* as in struct mirror */
     uint64_t until_ms; /* 0: the job runs */
 };

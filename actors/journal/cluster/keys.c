@@ -6,7 +6,8 @@
  *
  * Each session of a standby begins with a SHARED, so a node that was away has the keys before the
  * node is a member again. A request also waits for the standbys that catch up, because these may
- * become members at any moment. The leader notices changes by hand, too, but nobody waits for those.
+ * become members at any moment. The leader notices changes by hand, too, but nobody waits for
+ * those.
  */
 #include "actors/journal/cluster/node_internal.h"
 

@@ -207,8 +207,8 @@ has_former(struct mirror *self)
 /* ---- the change ---------------------------------------------------------------------------- */
 
 /*
- * Take the leader's state of a redirected file. After a recall at the leader, the holders still have
- * the content. So this node's file stays released, until the row names no holder.
+ * Take the leader's state of a redirected file. After a recall at the leader, the holders still
+ * have the content. So this node's file stays released, until the row names no holder.
  */
 static void
 take_redirect(const struct mirror *self, struct op *op)

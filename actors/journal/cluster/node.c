@@ -41,8 +41,8 @@ leaves_cluster(struct journal *self)
 }
 
 /*
- * Take the node's role. A restored node has another past than its cluster. A node that serves without
- * an election may lack changes that the backups have, as after a restore.
+ * Take the node's role. A restored node has another past than its cluster. A node that serves
+ * without an election may lack changes that the backups have, as after a restore.
  */
 enum outcome
 node_open(struct journal *self, bool is_forced, struct report *report)
@@ -177,7 +177,10 @@ send_facts(struct journal *self)
         NULL);
 }
 
-/* Record a promotion. No earlier promotion has given up the changes of a node that has served alone. */
+/*
+ * Record a promotion. No earlier promotion has given up the changes of a node that has served
+ * alone.
+ */
 static void
 take_promotion(struct journal *self, uint64_t promotion)
 {

@@ -3,8 +3,9 @@
  *
  *     CLOSED ──FOLLOW──▶ ASKING ──FEED, SHARED──▶ SAVING ──a checkpoint──▶ OPEN
  *
- * A node that is ahead stays in ASKING. The checkpoint has the new token and the leader's marker, before any row changes. Rows with
- * overlapping paths keep their order. Any failure of this node ends the session.
+ * A node that is ahead stays in ASKING. The checkpoint has the new token and the leader's marker,
+ * before any row changes. Rows with overlapping paths keep their order. Any failure of this node
+ * ends the session.
  *
  * While the standby catches up, a row may not fit yet, or its content may be gone already. The
  * standby then asks for the path again, and is not complete until then. But one damaged file on the
@@ -488,7 +489,9 @@ add_uncertain(void *standby, const struct catalog_row *row)
         add_retry(standby, row->path, 0, 0);
 }
 
-/* A recall has no row. So an earlier leader may have content that the present leader has released. */
+/*
+ * A recall has no row. So an earlier leader may have content that the present leader has released.
+ */
 static void
 add_recalled(void *standby, const struct catalog_redirected *file)
 {
@@ -584,7 +587,9 @@ on_leader_message(void *arg, struct envelope *envelope)
         host_post(journal->host, "reader", m, NULL);
 }
 
-/* Return true if the oldest row, or a download, has made no progress on the disk for a long time. */
+/*
+ * Return true if the oldest row, or a download, has made no progress on the disk for a long time.
+ */
 static bool
 is_stuck(const struct standby *self)
 {

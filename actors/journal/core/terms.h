@@ -10,9 +10,9 @@
  *     a leader      term 7f3a: up to 120 ──▶ term 09c1: up to 4294967301 ──▶ term 5b2e
  *     a standby     the same, from its leader; and "change 4294967305 of 09c1 was acknowledged"
  *
- * This standby is **ahead**: its leader lacks an acknowledged change. Either the leader's disk was set
- * back, or the standby has served alone. Positions and seqs alone would not show that, because both
- * sides go on with higher numbers.
+ * This standby is **ahead**: its leader lacks an acknowledged change. Either the leader's disk was
+ * set back, or the standby has served alone. Positions and seqs alone would not show that, because
+ * both sides go on with higher numbers.
  */
 
 #include "actors/journal/core/context.h"

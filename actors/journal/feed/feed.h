@@ -136,8 +136,8 @@ bool limits_take_request(struct journal *, const struct message_limit *); /* tru
 void limits_send(struct journal *, unsigned backup);                      /* a TUNE */
 bool limits_is_paused(const struct journal *, unsigned backup);
 /*
- * Pause the backups, before they are loaded. They belong to the cluster, and may have the only copy of
- * files that this node does not know. The pause ends when the node leads the cluster again.
+ * Pause the backups, before they are loaded. They belong to the cluster, and may have the only copy
+ * of files that this node does not know. The pause ends when the node leads the cluster again.
  */
 void limits_leave_cluster(struct journal *);
 bool limits_is_paused_for_cluster(const struct journal *, unsigned backup);

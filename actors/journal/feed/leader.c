@@ -320,7 +320,10 @@ leader_is_first(const struct leader *self)
     return self->is_first;
 }
 
-/* Return true if some standby is a member or the leader is the first node, and every possible member is in step. */
+/*
+ * Return true if some standby is a member or the leader is the first node, and every possible
+ * member is in step.
+ */
 static bool
 is_writable(const struct journal *self)
 {

@@ -18,8 +18,8 @@
  * An absent member stops all changes. That member leaves as soon as another standby is in step, and
  * not earlier: if the leader is the node in trouble, the member must be able to take over.
  *
- * A standby that is ahead (core/terms.h) stays in ASKING, and leaves the members only like an absent
- * member. The first node of a cluster has no other member yet, and so waits for no standby.
+ * A standby that is ahead (core/terms.h) stays in ASKING, and leaves the members only like an
+ * absent member. The first node of a cluster has no other member yet, and so waits for no standby.
  *
  * cluster/node.h explains the stable position.
  */

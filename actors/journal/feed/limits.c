@@ -66,7 +66,10 @@ limits_leave_cluster(struct journal *self)
             order_pause(self->catalog, self->backups[b].name, PAUSED_FOR_CLUSTER);
 }
 
-/* Begin the pause that was ordered before the backup had an id. A leader ends a pause for its cluster. */
+/*
+ * Begin the pause that was ordered before the backup had an id. A leader ends a pause for its
+ * cluster.
+ */
 static void
 take_ordered_pause(struct journal *self, unsigned b)
 {

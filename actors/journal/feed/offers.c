@@ -132,8 +132,8 @@ may_evict(const struct journal *self, unsigned b, const struct catalog_row *row)
 }
 
 /*
- * Pack what a standby must know of a redirected file. The marks `is_moved` and `is_open` end without
- * a new row, so a mark counts only while work is left.
+ * Pack what a standby must know of a redirected file. The marks `is_moved` and `is_open` end
+ * without a new row, so a mark counts only while work is left.
  */
 static void
 pack_redirect(struct journal *self, struct view path, struct bytes *packed)

@@ -198,7 +198,7 @@ offload_work(struct journal *self)
     return redirects->due_ms;
 }
 
-/* ---- the space that releases will free -------------------------------------------------------- */
+/* ---- the space that releases will free ------------------------------------------------------ */
 
 struct content_search {
     struct journal *journal;

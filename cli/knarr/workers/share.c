@@ -1,5 +1,6 @@
 /*
- * share - the keys of workers in a cluster: only the leader takes a change, and passes the change on.
+ * share - the keys of workers in a cluster: only the leader takes a change, and passes the change
+ * on.
  */
 #include "cli/knarr/workers/workers.h"
 

@@ -4,8 +4,8 @@
  *     the new text ──▶ checks ──▶ key files ──▶ etcd ──▶ ov.conf ──▶ restart ──▶ lines
  *                                                   the old text ◀──no start──┘
  *
- * Nothing changes before all checks have passed. The server is a node only from the change of ov.conf
- * on, so the same command goes on after an earlier interruption.
+ * Nothing changes before all checks have passed. The server is a node only from the change of
+ * ov.conf on, so the same command goes on after an earlier interruption.
  */
 #include "cli/knarrd/nodes/nodes.h"
 
@@ -173,7 +173,9 @@ pack_section(const struct first_node *self)
     return section;
 }
 
-/* Add the section, and parse the text. The problems have no lines, because no file has that text. */
+/*
+ * Add the section, and parse the text. The problems have no lines, because no file has that text.
+ */
 static enum outcome
 add_section(struct first_node *self)
 {
@@ -303,7 +305,9 @@ save_keys(struct first_node *self)
     return outcome;
 }
 
-/* Name this node as the first leader. Only a leader answers a join, so an empty node cannot wait. */
+/*
+ * Name this node as the first leader. Only a leader answers a join, so an empty node cannot wait.
+ */
 static enum outcome
 claim_lead(struct first_node *self)
 {

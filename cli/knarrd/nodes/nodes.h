@@ -14,8 +14,8 @@
  *     ../recover/join.c    `cluster join`
  *     checks.c             steps that `init` and `join` share
  *
- * A line has no lasting secret (conf/invitation.h). No secret passes through etcd, because etcd keeps
- * removed values.
+ * A line has no lasting secret (conf/invitation.h). No secret passes through etcd, because etcd
+ * keeps removed values.
  */
 #include "conf/conf.h"
 

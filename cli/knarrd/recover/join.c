@@ -98,8 +98,8 @@ is_foreign(struct view host)
 }
 
 /*
- * Replace a host that only the leader has by `own`, this machine's address on the way to the leader.
- * `value` is HOST, HOST:PORT, or an endpoint.
+ * Replace a host that only the leader has by `own`, this machine's address on the way to the
+ * leader. `value` is HOST, HOST:PORT, or an endpoint.
  */
 static enum outcome
 adapt_host(struct recovery *self, const char *setting, const char *value, const char *own)

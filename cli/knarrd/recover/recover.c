@@ -147,8 +147,8 @@ can_start(const struct recovery *self)
 }
 
 /*
- * Start the service only after a complete restore. Else the operator may want another attempt. After
- * a failure, a workspace that `could_start` before may have got no file.
+ * Start the service only after a complete restore. Else the operator may want another attempt.
+ * After a failure, a workspace that `could_start` before may have got no file.
  */
 static void
 conclude(struct recovery *self, int status, bool could_start)
