@@ -10,7 +10,7 @@ import time
 
 import paths  # noqa: F401
 from cluster_support import NAMES, in_cluster, with_worker
-from health_support import problems
+from health_support import expect, problems
 from support import content_of, has, main, same, until
 
 
@@ -27,8 +27,7 @@ def set_aside(rig, name, path):
 
 def await_ahead(rig, name):
     until(lambda: "ahead: has acknowledged" in rig.run("cluster").stdout.decode(), "the table names the node")
-    until(lambda: "node_ahead" in problems(rig), "the leader knows")
-    has(rig.knarr("sync", "status", "--check", code=1), "the node '%s' is ahead" % name, "promote %s --accept-loss" % name)
+    has(expect(rig, "node_ahead", name, "the node '%s' is ahead" % name), "promote %s --accept-loss" % name)
 
 
 @in_cluster(with_worker)
@@ -180,7 +179,7 @@ def first_node(rig):
     for _ in range(2):
         rig.start_node("a")
         rig.write("large", bytes(1 << 20))
-        has(problems(rig), "no_standby_yet")
+        has(expect(rig, "no_standby_yet"), "start the other nodes")
         rig.stop("a")
     for name in "ab":
         rig.start_node(name)

@@ -15,7 +15,7 @@ import time
 
 import paths  # noqa: F401
 from cluster_support import NAMES, with_bucket, with_encryption
-from health_support import problems
+from health_support import expect, problems
 from support import content_of, has, main, same, until
 
 MIB = 1 << 20
@@ -147,7 +147,7 @@ def serving_alone(rig, service, proxies):
     site = rig.start_alone("c")
     same(site.run("cat", "old").stdout == content("old"), True)
     site.knarr("rm", "old")
-    has(site.knarr("sync", "status", "--check", code=1), "has left its cluster", "knarr sync resume store")
+    has(expect(site, "left_cluster", "store", "has left its cluster"), "knarr sync resume store")
     same(site.stop(), 0)
     rig.start_node("c")
     until(lambda: "node_ahead" in problems(rig), "the node is ahead")

@@ -50,7 +50,7 @@ def reconfigure(site, *items, **more):
 
 def each_code_has_a_story(_):
     table = content_of(HERE + "/../../../base/health/codes.def").decode()
-    stories = "".join(content_of(name).decode() for name in glob.glob(HERE + "/*_story.py"))
+    stories = "".join(content_of(name).decode() for name in glob.glob(HERE + "/../*/*_story.py"))
     same(set(re.findall(r'(?m)^(?:PROBLEM|NOTE)\(\w+, "(\w+)"', table)) - set(re.findall(r'expect\w*\(\w+, "(\w+)"', stories)), set())
 
 
