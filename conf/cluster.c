@@ -1,5 +1,6 @@
 #include "conf/cluster.h"
 
+#include "base/bucket/credentials.h"
 #include "base/bytes.h"
 #include "base/content_hash.h"
 #include "base/crc32c.h"
@@ -7,6 +8,7 @@
 #include "base/memory.h"
 #include "conf/conf.h"
 #include "conf/policy.h"
+#include "conf/roster.h"
 #include "conf/text/schema.h"
 
 #include <errno.h>
@@ -152,6 +154,19 @@ digest_of(const char *text)
     return digest >> 1 | (SETTING_PRESENT + 1);
 }
 
+uint64_t
+conf_digest_keys(const char *directory)
+{
+    struct roster roster;
+    uint64_t sum = 0;
+
+    roster_read(&roster, directory, NULL);
+    for (const struct roster_key *key = roster.keys; key < roster.keys + roster.count; key++)
+        sum += key->expires_s == 0 ? digest_of(key->text) : 0;
+    roster_clear(&roster);
+    return sum >> 1 | 1;
+}
+
 static void
 visit_text(const struct visitor *visitor, const char *name, const char *value)
 {
@@ -179,12 +194,28 @@ visit_entry(const struct visitor *visitor, const char *kind, const char *name)
     free(full_name);
 }
 
+/* Return true if the keys of the bucket are in ov.conf, the environment or a credentials file. */
+static bool
+has_credentials(const struct bucket *bucket)
+{
+    struct credentials found;
+
+    if (!bucket->keys_file)
+        return bucket->access_key && !secret_is_unset(bucket->secret_key);
+    if (!credentials_read(bucket->keys_file, bucket->keys_profile, &found))
+        return false;
+    credentials_forget(&found);
+    return true;
+}
+
 static void
 visit_backup(struct visitor visitor, const struct conf *conf, const struct conf_backend *backup)
 {
     char *prefix = memory_print("backup.%s.", backup->name);
 
     visit_entry(&visitor, "backup", backup->name);
+    if (backup->bucket && has_credentials(backup->bucket))
+        visit_entry(&visitor, "S3 credentials for", backup->name);
     visitor.prefix = prefix;
     visit_text(&visitor, "s3.bucket", backup->bucket ? backup->bucket->name : "");
     visit_text(&visitor, "s3.prefix", backup->bucket ? backup->bucket->prefix : "");
@@ -269,6 +300,8 @@ conf_common_settings(const struct conf *conf, common_setting_visitor *each, void
     visit_redirects(&visitor, conf);
     visit_encryption(&visitor, conf);
     visit_workers(&visitor, conf);
+    visit_number(&visitor, "the clients' keys in curve_dir",
+        conf->curve_dir ? conf_digest_keys(conf->curve_dir) : 0);
     visit_number(&visitor, "sync_type", conf->sync_type);
     visit_number(&visitor, "write_ack_count", conf->write_ack_count);
     visit_text(&visitor, "root_api_key", conf->http.root_key);

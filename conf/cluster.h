@@ -76,5 +76,7 @@ void conf_cluster_fini(struct conf_cluster *);
 enum { SETTING_PRESENT = 1 };
 typedef void common_setting_visitor(void *context, const char *name, uint64_t digest);
 void conf_common_settings(const struct conf *, common_setting_visitor *each, void *context);
+/* Return a digest of the public keys in a directory, without invitations. Never 0. */
+uint64_t conf_digest_keys(const char *directory);
 
 #endif

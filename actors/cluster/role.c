@@ -190,8 +190,8 @@ cluster_explain(const struct cluster *self, const struct conf_cluster *conf, uns
             "etcd has lost its data, or was set back. To go on from the newest node: knarr cluster "
             "promote");
     else if (node != NO_NODE && cluster_is_foreign(self, node))
-        NOT_LEADER(
-            "'%s' has files that are not from this cluster. Give the node an empty workspace",
+        NOT_LEADER("'%s' has files that are not from this cluster. Check the mount, or give the "
+                   "node an empty workspace",
             conf->nodes[node].name);
     else if (node != NO_NODE && self->nodes[node].is_ahead && self->leader != NO_NODE)
         NOT_LEADER("'%s' is the leader, and '%s' is ahead. See knarr sync status",

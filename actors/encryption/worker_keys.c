@@ -283,6 +283,7 @@ enum outcome
 worker_keys_prepare(const struct conf *conf, struct report *report)
 {
     struct bytes set = { NULL, 0, 0 };
+    struct report failure;
     enum outcome outcome;
 
     if (conf->cluster.role == AS_SINGLE)
@@ -290,8 +291,10 @@ worker_keys_prepare(const struct conf *conf, struct report *report)
     if (!worker_keys_directory(conf))
         return DONE;
     outcome = worker_keys_load(conf, &set, report);
-    if (outcome == DONE)
-        outcome = worker_keys_apply(conf, bytes_view(&set), report);
+    if (outcome == DONE && worker_keys_apply(conf, bytes_view(&set), &failure) != DONE)
+        outcome = report_set(report, REFUSED, failure.cause,
+            "worker_curve_dir must get the keys of the cluster, so make the directory writable: %s",
+            failure.text);
     bytes_free(&set);
     return outcome == DONE ? provide_server_key(conf, report) : outcome;
 }

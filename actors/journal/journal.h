@@ -157,6 +157,7 @@ enum outcome journal_expect_import(struct catalog *, struct report *);
 
 /* Return true if the workspace has last served as a node of a cluster. */
 bool journal_has_served_cluster(struct catalog *);
+bool journal_was_node(struct catalog *); /* at any time */
 
 /* In the catalog of a standby: the marker of its leader. The next start takes its runs. */
 #define LEADER_MARKER "node/marker"

@@ -27,6 +27,7 @@ struct known_places {
         char id[PLACE_ID_BYTES]; /* from the catalog; "": no place was seen yet */
         bool may_be_marked;      /* the backup is older than the catalog, which lacks the id */
     } backups[BACKUPS_MAX];
+    bool has_left_cluster; /* other nodes may still use the places */
     char other_disks[OTHER_DISKS_MAX]
                     [PLACE_ID_BYTES]; /* accepted earlier under the backup's name */
 };

@@ -330,6 +330,9 @@ await_leader(struct run *self, bool needs_standby, struct report *report)
             return RETRY;
         if (self->accepts_loss && find_ahead(now) != NO_NODE)
             continue;
+        if (now->record.term > before.term + 1 && now->leader != NO_NODE && !is_leading(self))
+            return REFUSE("'%s' could not lead, and '%s' leads now. See knarr status",
+                self->conf->nodes[self->node].name, self->conf->nodes[now->leader].name);
         for (unsigned node = 0; node < now->count && is_leading(self); node++)
             if (!needs_standby || now->record.term == before.term ||
                 (cluster_is_complete(now, node) &&

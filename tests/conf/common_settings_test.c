@@ -106,7 +106,27 @@ a_standby_differs_from_its_leader_only_in_common_settings(void)
     }
 }
 
+static void
+a_bucket_without_credentials_differs(void)
+{
+    struct comparison comparison = { json_object(), { NULL, 0, 0 } };
+    char *text = memory_print("%s", node);
+    struct report report;
+
+    unsetenv("AWS_ACCESS_KEY_ID");
+    setenv("AWS_SHARED_CREDENTIALS_FILE", "/nowhere/credentials", true);
+    check(edit_text(&text, STORE ".s3",
+              "{\"bucket\":\"b\",\"endpoint\":\"http://h\",\"region\":\"r\"}", &report) == DONE);
+    visit(text, AS_STANDBY, remember, comparison.before);
+    visit(node, AS_LEADER, compare, &comparison);
+    check(strcmp(bytes_text(&comparison.changed), "the S3 credentials for 's';") == 0);
+    bytes_free(&comparison.changed);
+    json_decref(comparison.before);
+    free(text);
+}
+
 static const struct test tests[] = {
+    { "a bucket without credentials differs", a_bucket_without_credentials_differs },
     { "a standby differs from its leader only in common settings",
         a_standby_differs_from_its_leader_only_in_common_settings },
 };

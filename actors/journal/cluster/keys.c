@@ -17,6 +17,8 @@
 
 #include <utlist.h>
 
+#define KEYS_AT_LEAVING "node/keys_at_leaving" /* a digest; 0: workers needed no keys */
+
 enum { WATCH_MS = 2000, REQUEST_MS = 10000 };
 
 struct keys_request {
@@ -63,6 +65,30 @@ save(struct journal *self, struct view set, struct report *report)
     self->node->keys.set.length = 0;
     bytes_add(&self->node->keys.set, set);
     return DONE;
+}
+
+/* ---- a node that serves alone -------------------------------------------------------------- */
+
+static uint64_t
+digest_directory(const struct journal *self)
+{
+    const char *directory = worker_keys_directory(self->conf);
+
+    return directory ? conf_digest_keys(directory) : 0;
+}
+
+void
+node_keys_leave_cluster(struct journal *self)
+{
+    catalog_note_number(self->catalog, KEYS_AT_LEAVING, digest_directory(self));
+}
+
+bool
+node_keys_have_changed(struct journal *self)
+{
+    const uint64_t before = catalog_number(self->catalog, KEYS_AT_LEAVING);
+
+    return before != 0 && before != digest_directory(self);
 }
 
 /* ---- a standby ----------------------------------------------------------------------------- */

@@ -29,9 +29,15 @@ renew_token(struct catalog *catalog)
 }
 
 bool
+journal_was_node(struct catalog *catalog)
+{
+    return catalog_number(catalog, NODE_TOKEN) != 0;
+}
+
+bool
 journal_has_served_cluster(struct catalog *catalog)
 {
-    return catalog_number(catalog, NODE_TOKEN) != 0 && catalog_number(catalog, NODE_ALONE) == 0;
+    return journal_was_node(catalog) && catalog_number(catalog, NODE_ALONE) == 0;
 }
 
 static bool
@@ -48,7 +54,7 @@ enum outcome
 node_open(struct journal *self, bool is_forced, struct report *report)
 {
     const enum node_role role = self->conf->cluster.role;
-    const bool has_token = catalog_number(self->catalog, NODE_TOKEN) != 0;
+    const bool has_token = journal_was_node(self->catalog);
 
     if (has_token ? journal_passed_seq(self->catalog) > 0 : role != AS_SINGLE)
         renew_token(self->catalog);
@@ -64,10 +70,12 @@ node_open(struct journal *self, bool is_forced, struct report *report)
     }
     if (node_keys_open(self, report) != DONE)
         return REFUSED;
-    if (leaves_cluster(self))
+    if (leaves_cluster(self)) {
         limits_leave_cluster(self);
-    else if (!is_forced)
+        node_keys_leave_cluster(self);
+    } else if (!is_forced) {
         return DONE;
+    }
     journal_note_restore(self->catalog);
     return journal_expect_scan(self->catalog, SCAN_REPLACES, report);
 }
@@ -89,13 +97,13 @@ node_join_term(struct journal *self)
 }
 
 /*
- * Return to the cluster. A node with changes keeps its token. If that token is still a member, the
- * cluster has acknowledged nothing meanwhile, and the node may lead.
+ * Return to the cluster. A node with changes of files or of workers' keys keeps its token. If that
+ * token is still a member, the cluster has acknowledged nothing meanwhile, and the node may lead.
  */
 static void
 return_to_cluster(struct journal *self)
 {
-    if (terms_has_changes(self)) {
+    if (terms_has_changes(self) || node_keys_have_changed(self)) {
         terms_note_acknowledged(self->catalog,
             (struct message_acknowledged){ catalog_number(self->catalog, TERM), self->newest_seq });
         return;
@@ -115,7 +123,7 @@ node_recovered(struct journal *self)
         node_join_term(self);
     } else if (self->standby && was_alone) {
         return_to_cluster(self);
-    } else if (!self->standby && catalog_number(self->catalog, NODE_TOKEN) != 0) {
+    } else if (!self->standby && journal_was_node(self->catalog)) {
         catalog_note_number(self->catalog, NODE_ALONE, 1);
         catalog_note_number(self->catalog, NODE_BASE, 0);
         catalog_note_number(self->catalog, PROMOTION, NO_PROMOTION_SEEN);

@@ -36,8 +36,8 @@ struct node {
     } keys;
 
     /* settings.c */
-    struct bytes settings; /* of this node, as in NODE_REPORT */
-    uint64_t settings_epoch;
+    struct bytes settings;                /* of this node, as in NODE_REPORT */
+    uint64_t settings_epoch, settings_ms; /* of the last collection */
 
     /* Only at the leader. */
     struct node_report reports[NODES_MAX];
@@ -79,6 +79,8 @@ void shared_take(struct journal *, const struct message_shared *, struct view fa
 /* keys.c */
 enum outcome node_keys_open(struct journal *, struct report *);
 void node_keys_close(struct journal *);
+void node_keys_leave_cluster(struct journal *);
+bool node_keys_have_changed(struct journal *); /* since the node has left its cluster */
 void node_keys_work(struct journal *);
 enum outcome node_keys_take(struct journal *, uint64_t version, struct view facts, struct report *);
 

@@ -7,7 +7,11 @@
  */
 #include "actors/journal/cluster/node_internal.h"
 
+#include "base/clock.h"
+
 #include <stdio.h>
+
+enum { COLLECT_MS = 5000 };
 
 /* One pass over the recorded settings of a node. */
 struct pass {
@@ -81,17 +85,25 @@ pack_setting(void *settings, const char *name, uint64_t digest)
         settings);
 }
 
-/* Collect this node's settings after a start or a reload. */
+/* Collect this node's settings after a start or a reload. Files with keys change at any time. */
 void
 settings_work(struct journal *self)
 {
     struct node *node = self->node;
+    struct bytes settings = { NULL, 0, 0 };
 
-    if (node->settings_epoch == self->epoch)
+    if (node->settings_epoch == self->epoch && clock_ms() < node->settings_ms + COLLECT_MS)
         return;
     node->settings_epoch = self->epoch;
-    node->settings.length = node->beat_ms = 0;
-    conf_common_settings(self->conf, pack_setting, &node->settings);
+    node->settings_ms = clock_ms();
+    conf_common_settings(self->conf, pack_setting, &settings);
+    if (view_equal(bytes_view(&settings), bytes_view(&node->settings))) {
+        bytes_free(&settings);
+        return;
+    }
+    bytes_free(&node->settings);
+    node->settings = settings;
+    node->beat_ms = 0;
     if (self->leader)
         settings_record(self, self->conf->cluster.own, bytes_view(&node->settings));
 }

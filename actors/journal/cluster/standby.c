@@ -52,6 +52,7 @@ struct standby {
     enum { CLOSED, ASKING, SAVING, OPEN } phase;
     uint64_t session; /* 0: no leader */
     uint64_t open_ms; /* the earliest FOLLOW */
+    uint64_t key_id;  /* of the leader's root key */
     struct bytes marker;
     struct message_feed feed;
 
@@ -414,6 +415,14 @@ send_follow(struct journal *journal)
         journal->is_finishing)
         return;
     assert(self->phase == CLOSED && !self->mirrors);
+    /* Without a FOLLOW, the node stays a member. So a leader that no node can follow hands over. */
+    if (!root_keys_include(journal->conf->keys, self->key_id)) {
+        fail(journal,
+            &(struct report){ CAUSE_CONFIG,
+                "this node lacks the leader's root key; copy the key files, and restart the "
+                "node" });
+        return;
+    }
     self->phase = ASKING;
     known = node_acknowledged(journal);
     standby_post(journal,
@@ -459,7 +468,7 @@ begin_saving(struct journal *journal, const struct message_shared *m, struct vie
     struct standby *self = journal->standby;
 
     take_terms(journal, m, facts);
-    downloads_begin(self->downloads, m->key != 0);
+    downloads_begin(self->downloads, self->key_id != 0);
     self->phase = SAVING;
     self->base = self->feed.cursor;
     catalog_note_number(journal->catalog, NODE_BASE, self->base);
@@ -541,6 +550,7 @@ take_assign(struct journal *journal, const struct message_assign *m)
     close_session(self);
     host_post(journal->host, "reader", &(struct message){ .tag = SCAN }, NULL); /* ends a scan */
     self->session = m->session;
+    self->key_id = m->key;
     self->marker.length = 0;
     bytes_add(&self->marker, m->marker);
     if (m->session == 0) /* the next leader may have other rows */
@@ -563,12 +573,6 @@ on_leader_message(void *arg, struct envelope *envelope)
         take_assign(journal, &m->assign);
     if (m->tag == PIECE)
         downloads_take_piece(self->downloads, envelope);
-    /* Without the leader's key, this node could not go on with the backups. */
-    if (m->tag == SHARED && !root_keys_include(journal->conf->keys, m->shared.key))
-        fail(journal,
-            &(struct report){ CAUSE_CONFIG,
-                "this node lacks the leader's root key; copy the key files, and restart the "
-                "node" });
     if (self->phase == CLOSED || m->feed.session != self->session)
         return;
     if (m->tag == FEED)

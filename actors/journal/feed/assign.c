@@ -100,6 +100,7 @@ feed_assign(struct journal *self, unsigned b)
                 .receives = backup->receives,
                 .skips_syncs = self->primary_args.skips_syncs,
                 .guard = bytes_view(&guard),
+                .key = self->conf->backups[b].is_standby ? self->conf->key_id : 0,
                 .mixed = self->conf->keys && self->conf->allows_plain,
                 .marker = { marker,
                     self->marker && self->marker->id[0] ? marker_print(self->marker, marker)

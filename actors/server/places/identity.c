@@ -102,6 +102,7 @@ backend_args_of(const struct conf *conf, const struct conf_backend *backend,
 void
 places_read(const struct conf *conf, struct catalog *catalog, struct known_places *places)
 {
+    places->has_left_cluster = !conf->cluster.name && journal_was_node(catalog);
     places->count = (unsigned) conf->backup_count;
     for (unsigned b = 0; b < places->count; b++) {
         struct known_place *place = &places->backups[b];
@@ -428,12 +429,18 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
         outcome = check_free(places, backend, &place.marker, report);
     if (outcome != DONE)
         return outcome;
+    self->is_own_place = has_place(places, self->name, &place.marker);
     if (is_in_use(self, &places->primary, &place.marker)) { /* the backup has the lock there */
         memcpy(self->place_id, place.marker.id, sizeof self->place_id);
         return DONE;
     }
+    if (self->is_own_place && places->has_left_cluster && !self->is_forced)
+        return report_set(report, REFUSED, CAUSE_CONFLICT,
+            "this server has left a cluster, and the other nodes may need '%s'. If no other node "
+            "will serve again: knarr accept %s --force",
+            self->name, self->name);
     memcpy(wanted.name, self->name, sizeof wanted.name);
-    if (has_place(places, self->name, &place.marker))
+    if (self->is_own_place)
         memcpy(wanted.id, place.marker.id, sizeof wanted.id);
     else
         outcome = marker_make_id(wanted.id, report);
@@ -456,6 +463,8 @@ acceptance_commit(const struct acceptance *self, struct catalog *catalog, struct
 
     if (outcome != DONE)
         return outcome;
+    if (self->is_own_place && !row.place_id[0]) /* a former leader has given the id */
+        memcpy(row.place_id, self->place_id, sizeof row.place_id);
     if (is_known && strcmp(row.place_id, self->place_id) == 0) {
         row.retired = true;
         return catalog_backup_update(catalog, &row, report);

@@ -78,6 +78,7 @@ enum outcome identity_rename(const struct conf *, const char *directory, const c
 struct acceptance {
     char name[MARKER_NAME_BYTES];
     char place_id[PLACE_ID_BYTES]; /* set by acceptance_mark */
+    bool is_own_place;             /* the same: the backup had this place before */
     bool is_forced;                /* even if redirected files are lost with the old place */
     bool is_removal; /* forced, and the backup leaves the configuration: neither step runs */
     bool is_served;  /* a server runs */

@@ -58,7 +58,8 @@ configure(struct conf **into, const struct journal_backup *backups, unsigned cou
     unsigned concurrency)
 {
     struct conf_problems problems = { 0 };
-    char *text = memory_print("{\"storage\": {\"workspace\": \"%s\", \"agfs\": {\"backend\": "
+    char *text = memory_print("{\"encryption\": {\"local\": {\"key_file\": \"/nowhere/key\"}}, "
+                              "\"storage\": {\"workspace\": \"%s\", \"agfs\": {\"backend\": "
                               "\"local\", \"redirects\": [%s], "
                               "\"knarr\": {\"journal_segment_bytes\": 1048576, "
                               "\"checkpoint_interval_ms\": 3600000}, "

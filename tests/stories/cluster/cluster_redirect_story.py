@@ -148,6 +148,7 @@ def serving_alone(rig, service, proxies):
     same(site.run("cat", "old").stdout == content("old"), True)
     site.knarr("rm", "old")
     has(expect(site, "left_cluster", "store", "has left its cluster"), "knarr sync resume store")
+    has(site.refused("accept", "store"), "the other nodes may need 'store'")
     same(site.stop(), 0)
     rig.start_node("c")
     until(lambda: "node_ahead" in problems(rig), "the node is ahead")

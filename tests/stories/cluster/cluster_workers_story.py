@@ -12,7 +12,7 @@ import subprocess
 import paths  # noqa: F401
 from cluster_support import NAMES, in_cluster, with_encryption
 from health_support import ends_ok, expect
-from support import content_of, has, main, same, until
+from support import content_of, has, main, replace, same, until
 
 
 def with_region(rig, name, conf):
@@ -141,6 +141,28 @@ def revocation(rig):
     assert "worker_joined backup=far" not in rig.log("c")
 
 
+@in_cluster(with_region)
+def revoked_alone(rig):
+    """The revocation is the only change of the node that serves alone."""
+    same(rig.await_complete(), "a")
+    join(rig, invite(rig, "a"))
+    for name in "cba":
+        rig.stop(name, how=signal.SIGTERM)
+    original = content_of(rig.path("a/ov.conf"))
+    conf = json.loads(original)
+    del conf["storage"]["agfs"]["knarr"]["cluster"]
+    replace(rig.path("a/ov.conf"), json.dumps(conf))
+    rig.spawn("a", [rig.programs + "/knarrd", "--config", rig.path("a/ov.conf")])
+    until(lambda: rig.run("ls").returncode == 0, "the node serves alone")
+    rig.knarr("worker", "revoke", "far")
+    rig.stop("a", how=signal.SIGTERM)
+    replace(rig.path("a/ov.conf"), original.decode())
+    for name in NAMES:
+        rig.start_node(name)
+    same(rig.await_complete(), "a")
+    same([keys_at(rig, name) for name in NAMES], [["server", "server_secret"]] * 3)
+
+
 @in_cluster(with_region, starts=False)
 def unwritable_directory(rig):
     rig.configure()
@@ -194,6 +216,7 @@ if __name__ == "__main__":
         ("a region on only one node is a problem before and after a failover", region_on_one_node),
         ("an invitation outlives its leader, and a join needs two nodes", open_invitation),
         ("a revoked worker stays revoked at a node that was away", revocation),
+        ("a revocation on a node that serves alone holds after the return", revoked_alone),
         ("a directory of keys that refuses changes, or is lost, is a problem", unwritable_directory),
         ("the next leader's recovery kit has the keys of the workers", recovery_kit),
     ])

@@ -3,6 +3,7 @@
 
 import contextlib
 import json
+import os
 import shutil
 import signal
 
@@ -20,6 +21,10 @@ def with_own_keys(rig, name, conf):
         shutil.copy(rig.path(file), rig.path(name, file))
     conf["storage"]["agfs"]["knarr"]["cluster"]["key_file"] = rig.path(name, "cluster.key")
     conf["encryption"] = {"enabled": False, "local": {"key_file": rig.path(name, "root.key")}}
+
+
+def with_encryption_on(rig, name, conf):
+    conf["encryption"]["enabled"] = True
 
 
 def notify(rig, name):
@@ -131,10 +136,49 @@ def different_keys(rig):
         has(expect(rig, "cluster_key_differs", "c", "the leader 'a'"), "copy the leader's cluster.key_file")
 
 
+@in_cluster(with_worker, with_own_keys, with_encryption_on)
+def newer_root_key(rig):
+    """Only the node 'c' has the new key, so no node can follow 'c'."""
+    rig.start_worker()
+    same(rig.await_complete(), "a")
+    rig.knarr("key", "rotate", at="c")
+    rig.stop("c", how=signal.SIGTERM)
+    rig.start_node("c")
+    rig.await_complete()
+    expect(rig, "settings_differ", "c", "the root key")
+    has(rig.knarr("cluster", "switch", "c", code=1), "'c' could not lead")
+    rig.write("file", b"x")
+
+
+def with_client_keys(rig, name, conf):
+    conf["storage"]["agfs"]["knarr"].update(endpoint="tcp://*:1934", curve_dir=rig.path(name, "clients"))
+
+
+@in_cluster(starts=False)
+def client_keys(rig):
+    rig.configure()
+    os.mkdir(rig.path("clients"))
+    for file in "server", "laptop":
+        rig.knarr("keygen", rig.path("clients", file))
+    for name in NAMES:
+        shutil.copytree(rig.path("clients"), rig.path(name, "clients"))
+    rig.amendments = [with_worker, with_client_keys]
+    rig.start()
+    rig.start_worker()
+    ends_ok(rig)
+    os.remove(rig.path("a/clients/laptop"))
+    expect(rig, "settings_differ", "b", "the clients' keys in curve_dir")
+    for name in "bc":
+        os.remove(rig.path(name, "clients/laptop"))
+    ends_ok(rig)
+
+
 main([
     ("standbys are no backups", standbys),
     ("a dead member of etcd and missing nodes are problems", missing_nodes),
     ("a standby reports a cluster without a leader", no_leader),
     ("different backups and rules are a problem, also for a node that was down, and after a failover", different_settings),
     ("different keys are a problem", different_keys),
+    ("a newer root key on one node stops no writes", newer_root_key),
+    ("a client's key that only the leader has lost is a problem", client_keys),
 ])

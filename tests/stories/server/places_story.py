@@ -291,7 +291,7 @@ def disk_is_replaced_while_it_runs(site):
     site.start()
     site.write(ROOT + "a", "one", "--wait")
     shutil.copytree(site.path("b"), site.path("again"))
-    shutil.rmtree(site.path("b"))
+    until(lambda: shutil.rmtree(site.path("b"), ignore_errors=True) or not os.path.exists(site.path("b")), "the disk is gone")
     site.write(ROOT + "b", "two")
     await_down(site, "b")
     shutil.rmtree(site.path("b"), ignore_errors=True)
