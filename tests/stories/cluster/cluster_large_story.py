@@ -14,7 +14,7 @@ from cluster_support import in_cluster, with_encryption
 from support import has, main, same, until
 
 LARGE = 8 << 20
-SLOW_MBIT = 1  # a whole copy takes longer than any wait of a story
+SLOW_MBIT = 1  # a whole copy takes more than a minute
 
 
 class Upload(threading.Thread):
@@ -132,11 +132,13 @@ def half_arrived(change):
         upload = Upload(rig, leader, "file", *change)
         until(lambda: staged_bytes(rig, slow) == len(change[0]), "a standby has the content")
         time.sleep(0.3)  # for its answer
-        with cut(rig, [(leader, slow)]):
-            until(lambda: os.path.getsize(rig.file(quick, "file")) != LARGE + 4, "the other standby has the row")
-            rig.stop(leader)
-        upload.join()
-        rig.write("small", b"1")
+        with open(rig.file(slow, "file"), "rb") as before:
+            with cut(rig, [(leader, slow)]):
+                until(lambda: os.path.getsize(rig.file(quick, "file")) != LARGE + 4, "the other standby has the row")
+                rig.stop(leader)
+            upload.join()
+            same(rig.write("small", b"1"), quick)
+            same(os.path.samestat(os.fstat(before.fileno()), os.stat(rig.file(slow, "file"))), change[1] == "ab", "changed in place")
         same(rig.files(slow) == rig.files(quick), True)
     return story
 

@@ -49,6 +49,7 @@ class Rig(Cluster):
         return conf
 
     def spawn(self, name, words, **more):
+        more.setdefault("env", dict(os.environ, HOME=self.directory))
         with self.net.inside(name):
             super().spawn(name, words, **more, **(self.as_user if "--node" in words else {}))
 
