@@ -34,6 +34,7 @@ struct intake {
     uint64_t records; /* since the log was last empty */
     uint64_t first_ms, last_ms;
     uint64_t off_until_ms;
+    bool lacks_reserve; /* a segment has taken the reserve, and a new reserve did not fit */
 };
 
 struct intake *
@@ -139,6 +140,7 @@ make_reserve(struct intake *intake, struct report *report)
             intake->name, INTAKE_NAME);
     if (fd >= 0)
         disk->close(fd);
+    intake->lacks_reserve = outcome != DONE;
     return outcome;
 }
 
@@ -177,6 +179,8 @@ give_up(struct intake *intake, const struct report *report)
 static enum outcome
 make_log(struct intake *intake, struct report *report)
 {
+    if (intake->wal && intake->lacks_reserve && make_reserve(intake, report) != DONE)
+        return give_up(intake, report);
     if (intake->wal)
         return DONE;
     if (open_log(intake, report) != DONE) {
@@ -233,8 +237,8 @@ intake_save_segment(struct intake *intake, const char *path, struct view segment
         disk->openat(intake->root, &MANIFEST_DIRECTORY[1], O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     const int fd = disk->openat(intake->directory, RESERVE_NAME, O_WRONLY | O_CLOEXEC, 0);
     enum outcome outcome = DONE;
+    struct report ignored;
 
-    give_up(intake, report);
     if (manifest < 0 || fd < 0 || disk_write_all(fd, segment.at, segment.length, 0) != 0 ||
         disk->truncate(fd, (off_t) segment.length) != 0 || disk->sync(fd) != 0 ||
         disk_rename(intake->directory, RESERVE_NAME, manifest, strrchr(path, '/') + 1) != 0 ||
@@ -244,6 +248,7 @@ intake_save_segment(struct intake *intake, const char *path, struct view segment
         disk->close(fd);
     if (manifest >= 0)
         disk->close(manifest);
+    make_reserve(intake, &ignored); /* before files take the space */
     return outcome;
 }
 

@@ -76,8 +76,7 @@ enum outcome intake_commit(struct intake *, const struct message_segment *head, 
 
 /*
  * Write a segment into the reserve, and move the reserve to `path`. Call if the place has no space
- * for the segment, and the log is not empty. The report has that failure. The log then accepts no
- * changes for a while.
+ * for the segment, and the log is not empty. The log accepts no changes without a new reserve.
  */
 enum outcome intake_save_segment(struct intake *, const char *path, struct view segment,
     struct report *);
