@@ -44,11 +44,16 @@ install_choose_file(const char *config, char **file, struct report *report)
     return DONE;
 }
 
+bool
+install_is_service(const char *file)
+{
+    return strcmp(file, SERVICE_CONF) == 0;
+}
+
 uid_t
 install_owner(const struct conf *conf)
 {
-    const struct passwd *user =
-        strcmp(conf->file, SERVICE_CONF) == 0 ? getpwnam(SERVICE_USER) : NULL;
+    const struct passwd *user = install_is_service(conf->file) ? getpwnam(SERVICE_USER) : NULL;
 
     return user ? user->pw_uid : owner_after_restore(conf);
 }
@@ -94,9 +99,15 @@ install_is_locked(const char *directory, const char *name)
 }
 
 bool
+install_server_runs(const char *workspace)
+{
+    return install_is_locked(workspace, "/" INTERNAL_PREFIX "/lock");
+}
+
+bool
 install_has_service(const char *file)
 {
-    return strcmp(file, SERVICE_CONF) == 0 && access("/run/systemd/system", F_OK) == 0;
+    return install_is_service(file) && access("/run/systemd/system", F_OK) == 0;
 }
 
 bool

@@ -27,6 +27,8 @@ enum outcome install_provide_root_key(const char *file, struct report *);
  * Return true if another process has the lock of the file or directory; the two parts are joined.
  */
 bool install_is_locked(const char *directory, const char *name);
+bool install_server_runs(const char *workspace);
+bool install_is_service(const char *file);  /* the file is the ov.conf of the package */
 bool install_has_service(const char *file); /* and systemd runs */
 /* Run `systemctl VERB knarr`. False after a failure, and without that service. */
 bool install_control_service(const char *file, const char *verb);

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/system/listener.h"
 #include "cli/knarr/output/text.h"
+#include "cli/knarrd/install.h"
 #include "conf/invitation.h"
 
 #include <poll.h>
@@ -103,7 +104,7 @@ nodes_save_name(const struct conf *conf, unsigned own, uid_t owner, struct repor
 void
 nodes_advise_group(const struct conf *conf)
 {
-    if (strcmp(conf->file, SERVICE_CONF) == 0)
+    if (install_is_service(conf->file))
         text_line(stderr,
             "Without sudo, commands work only while this node leads. To give the group knarr all "
             "rights on the cluster: sudo chmod g+r %s",
@@ -115,7 +116,7 @@ nodes_advise_start(const struct conf *conf, const char *config)
 {
     char *file = text_quote(conf->file);
 
-    if (strcmp(conf->file, SERVICE_CONF) == 0)
+    if (install_is_service(conf->file))
         text_line(stderr, "Start the server: runuser -u knarr -- knarrd --config %s", file);
     else
         text_line(stderr, "Start the server: knarrd%s%s", config ? " --config " : "",

@@ -49,25 +49,13 @@ struct first_node {
 
 #define REFUSE(...) report_set(self->report, REFUSED, CAUSE_CONFIG, __VA_ARGS__)
 
-static bool
-is_service(const struct first_node *self)
-{
-    return strcmp(self->file, SERVICE_CONF) == 0;
-}
-
-static bool
-server_runs(const struct first_node *self)
-{
-    return install_is_locked(self->conf->workspace, "/" INTERNAL_PREFIX "/lock");
-}
-
 /* ---- the new text -------------------------------------------------------------------------- */
 
 static enum outcome
 draft_new_text(struct first_node *self)
 {
     const struct first_node_options *options = self->options;
-    const char *usual = is_service(self) ? SERVICE_WORKSPACE : USER_WORKSPACE;
+    const char *usual = install_is_service(self->file) ? SERVICE_WORKSPACE : USER_WORKSPACE;
     struct draft draft = { memory_print("%s", options->directory ? options->directory : usual),
         .port = options->port >= 0 ? options->port : (int) listener_free_port(HTTP_PORT),
         .key_file = draft_key_file(self->file) };
@@ -113,8 +101,9 @@ take_old_text(struct first_node *self)
 static char *
 path_of(const struct first_node *self, const char *name)
 {
-    return is_service(self) ? memory_print(SERVICE_FILES "/%s", name)
-                            : memory_print("%.*s/%s", VIEW(path_parent(view_of(self->file))), name);
+    return install_is_service(self->file)
+        ? memory_print(SERVICE_FILES "/%s", name)
+        : memory_print("%.*s/%s", VIEW(path_parent(view_of(self->file))), name);
 }
 
 /* Return the content of a small file, on the heap; NULL with errno. */
@@ -201,7 +190,7 @@ prepare_text(struct first_node *self)
 
     if (install_choose_file(options->config, &self->file, self->report) != DONE)
         return REFUSED;
-    if (is_service(self) && geteuid() != 0)
+    if (install_is_service(self->file) && geteuid() != 0)
         return REFUSE("this machine has the service knarr, so run the command with sudo. For a "
                       "server of your own, add --config " USER_CONF);
     if ((access(self->file, F_OK) == 0 ? take_old_text(self) : draft_new_text(self)) != DONE ||
@@ -328,9 +317,10 @@ save_all(struct first_node *self)
     if (save_keys(self) != DONE || claim_lead(self) != DONE ||
         nodes_save_name(self->conf, self->own, self->owner, self->report) != DONE)
         return REFUSED;
-    outcome = self->old ? conf_replace(self->file, self->text, self->report)
-                        : invitation_save(self->file, self->text, is_service(self) ? 0640 : 0600,
-                              self->owner, self->report);
+    outcome = self->old
+        ? conf_replace(self->file, self->text, self->report)
+        : invitation_save(self->file, self->text, install_is_service(self->file) ? 0640 : 0600,
+              self->owner, self->report);
     if (outcome == DONE)
         text_line(stderr, "%s %s.", self->old ? "Added the cluster to" : "Wrote", self->file);
     return outcome;
@@ -392,7 +382,8 @@ await_lead(struct first_node *self)
             leads = self->cluster.leader == self->own;
             cluster_explain(&self->cluster, &self->conf->cluster, self->own, self->report);
         }
-        has_ended = !leads && clock_ms() > begin_ms + EXEC_MS && !server_runs(self);
+        has_ended = !leads && clock_ms() > begin_ms + EXEC_MS &&
+            !install_server_runs(self->conf->workspace);
     }
     etcd_free(&etcd);
     if (has_ended)
@@ -415,7 +406,8 @@ undo(struct first_node *self)
         return;
     }
     text_line(stderr, "%s is as before.", self->file);
-    if (!install_control_service(self->file, "restart") && !server_runs(self))
+    if (!install_control_service(self->file, "restart") &&
+        !install_server_runs(self->conf->workspace))
         nodes_advise_start(self->conf, self->options->config);
 }
 
@@ -465,7 +457,8 @@ first_node_init(const struct first_node_options *options, struct report *report)
         outcome = check_all(&self);
     if (outcome == DONE)
         outcome = save_all(&self);
-    if (outcome == DONE && (install_has_service(self.file) || server_runs(&self)))
+    if (outcome == DONE &&
+        (install_has_service(self.file) || install_server_runs(self.conf->workspace)))
         outcome = restart(&self);
     else if (outcome == DONE)
         nodes_advise_start(self.conf, options->config);

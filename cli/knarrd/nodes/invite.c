@@ -37,7 +37,7 @@ invite_check(const struct conf *conf, struct report *report)
 static void
 print_command(const struct conf *conf, const struct invitation *invitation)
 {
-    const bool is_service = strcmp(conf->file, SERVICE_CONF) == 0;
+    const bool is_service = install_is_service(conf->file);
     char *usual = places_absolute(is_service ? SERVICE_WORKSPACE : USER_WORKSPACE);
     char *line = invitation_print(invitation), *directory = text_quote(conf->workspace);
     const bool is_usual = usual && strcmp(usual, conf->workspace) == 0;
@@ -80,8 +80,7 @@ invite_print(const struct conf *conf, unsigned own, unsigned guest, struct repor
     if (outcome == DONE)
         text_line(stderr,
             "Keep each line secret: the first machine that uses the line gets all keys. A line "
-            "works "
-            "once, until %s.",
+            "works once, until %s.",
             text_time(expires_s * 1000000000, until));
     free(directory);
     return outcome;

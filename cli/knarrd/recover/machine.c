@@ -123,7 +123,7 @@ check_workspace(struct recovery *self)
         return recovery_refuse(self,
             "%.200s has other files. Name a new or empty directory with --dir", workspace);
     if (!(replaces_server(self) && strcmp(workspace, SERVICE_WORKSPACE) == 0) &&
-        install_is_locked(workspace, "/" INTERNAL_PREFIX "/lock"))
+        install_server_runs(workspace))
         return recovery_refuse(self, "a server runs in %.200s%s", workspace, recovery_hint(self));
     return check_primary(self);
 }

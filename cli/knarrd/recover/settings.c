@@ -392,14 +392,14 @@ settings_prepare(struct recovery *self)
         view_is(path_name(view_of(self->kit.file)), OPENVIKING_NAME);
     enum outcome outcome;
 
-    if (is_openviking && geteuid() == 0 && strcmp(self->file, SERVICE_CONF) == 0 &&
+    if (is_openviking && geteuid() == 0 && install_is_service(self->file) &&
         !install_named_file(self->config))
         return recovery_refuse(self,
             "the backup is from an OpenViking on knarr. Run the command as OpenViking's user, or "
             "name OpenViking's ov.conf with --config");
     if (is_openviking)
         choose_openviking_file(self);
-    self->is_service = strcmp(self->file, SERVICE_CONF) == 0;
+    self->is_service = install_is_service(self->file);
     if (self->is_service && geteuid() != 0)
         return recovery_refuse(self,
             "this machine has the service knarr, so run the command with sudo. For a server of "
