@@ -64,7 +64,7 @@ def unseen(rig):
     rig.write("d/large", b"old")
     leader, _, slow, upload = begin_upload(rig, bytes(LARGE))
     same(rig.read(leader, "d/large"), b"old")
-    rig.write("d/large", b"small")
+    rig.client(leader).put(io.BytesIO(b"small"), "d/large")  # a full window takes the slow link a second
     rig.client(leader).mv("d", "e")
     assert upload.is_alive() and rig.is_complete(slow)
     end_delays(rig)
