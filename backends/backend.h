@@ -59,6 +59,16 @@ enum change_kind { PUT, MKDIR, REMOVE, REMOVE_TREE, RENAME, LINK, CHMOD, CHANGE_
 
 const char *change_name(enum change_kind); /* "put" */
 
+/*
+ * Where a part of an upload lies in the file that the parts will become: number * bytes is the end
+ * of its slot. The parts are then written only once (backends/local/local_slots.c).
+ */
+struct part_slot {
+    const char *directory; /* of the parts; NULL: no slot */
+    uint64_t bytes;        /* of each part but the last */
+    uint64_t number;       /* from 1; 0: the PUT assembles the parts */
+};
+
 struct change {
     enum change_kind kind;
     const char *path;
@@ -94,6 +104,14 @@ struct change {
     bool only_creates;   /* any file at path is ALREADY_EXISTS */
     bool replaces_file;  /* path probably has a file */
 
+    /*
+     * Hints for a plain PUT, if the kind SHARES. The place may have the content already, and then writes
+     * only the bytes that differ. So a wrong hint never changes the result.
+     */
+    struct part_slot slot; /* a part needs `expected`; an assembly may end with CONFLICT */
+    const char *clone;     /* a file in the place that may share its blocks; or NULL */
+    const int *clone_fd;   /* the same for any open file; only during upload_start() */
+
     /* Hints that save a bucket requests. If a hint is wrong, the objects in the way stay. */
     bool has_parents;   /* the caller creates the parents, now or later */
     bool is_path_clear; /* MKDIR: path is no file; PUT, REMOVE, and `to` of a LINK: no directory */
@@ -116,7 +134,10 @@ enum outcome blocking_change(struct blocking, const struct change *, const void 
  */
 enum outcome blocking_flush(struct blocking, struct report *);
 
-/* A PUT in pieces. Start with `change`, and zeros. Do not move the struct, and always end it. */
+/*
+ * A PUT in pieces. Start with `change`, and zeros. Do not move the struct, and always end it. If the
+ * kind HAS_NO_NETWORK, another job may continue the PUT: set place.fiber.
+ */
 struct upload {
     struct change change;
     struct blocking place;
@@ -126,6 +147,7 @@ struct upload {
      * checks these bytes, and passes them to upload_write() first. They are not written again.
      */
     uint64_t kept;
+    bool is_shared;       /* a hint has found old content, which needs no new space */
     enum outcome outcome; /* so far */
     struct report report;
     struct draft *draft; /* each kind defines its own */
@@ -285,6 +307,7 @@ enum backend_trait {
     HAS_NO_NETWORK = 1 << 3,     /* other jobs run only during a sync or a cipher */
     EXTENDS = 1 << 4,            /* see change.whole */
     RESUMES = 1 << 5,            /* see change.partial */
+    SHARES = 1 << 6,             /* see change.slot */
 };
 
 struct space {

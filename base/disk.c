@@ -1,14 +1,18 @@
 #include "base/disk.h"
 
+#include "base/memory.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
@@ -87,6 +91,12 @@ real_copy(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes)
 }
 
 static int
+real_clone(int from, int to)
+{
+    return ioctl(to, FICLONE, from);
+}
+
+static int
 real_allocate(int fd, off_t offset, off_t bytes)
 {
     return fallocate(fd, 0, offset, bytes);
@@ -154,6 +164,16 @@ real_has_unnamed(int dir)
     return fstatfs(dir, &found) == 0 &&
         (found.f_type == EXT4_SUPER_MAGIC || found.f_type == XFS_SUPER_MAGIC ||
             found.f_type == TMPFS_MAGIC);
+}
+
+bool
+disk_may_clone(int fd)
+{
+    const unsigned long bcachefs = 0xca451a4e, zfs = 0x2fc12fc1;
+    struct statfs found;
+    const unsigned long type = fstatfs(fd, &found) == 0 ? (uint32_t) found.f_type : 0;
+
+    return type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC || type == bcachefs || type == zfs;
 }
 
 static int
@@ -232,6 +252,7 @@ const struct disk disk_real = {
     .pwrite = pwrite,
     .pwritev = pwritev,
     .copy = real_copy,
+    .clone = real_clone,
     .truncate = ftruncate,
     .allocate = real_allocate,
     .writeout = real_writeout,
@@ -278,6 +299,21 @@ disk_write_all(int fd, const void *from, size_t bytes, off_t offset)
     return 0;
 }
 
+/* Return the number of bytes up to the end of the block, but at most `bytes`. */
+static size_t
+rest_of_block(size_t bytes, off_t offset)
+{
+    const size_t to_border = DISK_HOLE_BYTES - (size_t) offset % DISK_HOLE_BYTES;
+
+    return to_border < bytes ? to_border : bytes;
+}
+
+static bool
+is_zero_block(const char *at, size_t bytes)
+{
+    return bytes == DISK_HOLE_BYTES && *at == 0 && memcmp(at, at + 1, bytes - 1) == 0;
+}
+
 /* The length of the leading blocks that are all holes, or all data. */
 static size_t
 measure_run(const char *at, size_t bytes, off_t offset, bool is_hole)
@@ -285,12 +321,9 @@ measure_run(const char *at, size_t bytes, off_t offset, bool is_hole)
     size_t run = 0;
 
     while (run < bytes) {
-        const size_t to_border = DISK_HOLE_BYTES - ((size_t) offset + run) % DISK_HOLE_BYTES;
-        const size_t block = to_border < bytes - run ? to_border : bytes - run;
-        const bool is_zero = block == DISK_HOLE_BYTES && at[run] == 0 &&
-            memcmp(at + run, at + run + 1, block - 1) == 0;
+        const size_t block = rest_of_block(bytes - run, offset + (off_t) run);
 
-        if (is_zero != is_hole)
+        if (is_zero_block(at + run, block) != is_hole)
             break;
         run += block;
     }
@@ -319,6 +352,39 @@ disk_append_sparse(int fd, const void *from, size_t bytes, off_t offset)
         offset += (off_t) run;
     }
     return 0;
+}
+
+bool
+disk_has_bytes(int fd, const void *bytes, size_t length, off_t offset)
+{
+    char *found = memory_resize(NULL, DISK_HOLE_BYTES);
+    bool is_equal = true;
+
+    for (size_t done = 0, block; done < length && is_equal; done += block) {
+        block = rest_of_block(length - done, offset + (off_t) done);
+        is_equal = disk_read_all(fd, found, block, offset + (off_t) done) == (ssize_t) block &&
+            memcmp(found, (const char *) bytes + done, block) == 0;
+    }
+    free(found);
+    return is_equal;
+}
+
+int
+disk_write_changed(int fd, const void *from, size_t bytes, off_t offset, bool only_zeros)
+{
+    const char *at = from;
+    size_t begin = 0; /* of the changed blocks that are not written yet */
+
+    for (size_t done = 0, block; done < bytes; done += block) {
+        block = rest_of_block(bytes - done, offset + (off_t) done);
+        if ((only_zeros && !is_zero_block(at + done, block)) ||
+            !disk_has_bytes(fd, at + done, block, offset + (off_t) done))
+            continue;
+        if (disk_write_all(fd, at + begin, done - begin, offset + (off_t) begin) != 0)
+            return -1;
+        begin = done + block;
+    }
+    return disk_write_all(fd, at + begin, bytes - begin, offset + (off_t) begin);
 }
 
 /* Skip `bytes` written bytes, and empty parts. */

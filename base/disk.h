@@ -33,6 +33,8 @@ struct disk {
     ssize_t (*pwrite)(int fd, const void *from, size_t bytes, off_t offset);
     ssize_t (*pwritev)(int fd, const struct iovec *from, int count, off_t offset);
     ssize_t (*copy)(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes);
+    /* Let the empty file `to` share all blocks of `from` (a reflink). Never copies. May be NULL. */
+    int (*clone)(int from, int to);
     int (*truncate)(int fd, off_t bytes);
     int (*allocate)(int fd, off_t offset, off_t bytes);                /* fallocate, mode 0 */
     int (*writeout)(int fd, off_t offset, off_t bytes, enum writeout); /* makes nothing durable */
@@ -71,6 +73,9 @@ struct disk {
 enum { DISK_MARK = 1 << 10 };
 bool disk_is_marked(int fd);
 
+/* Return true if files on this kind of file system can share blocks. */
+bool disk_may_clone(int fd);
+
 extern const struct disk *disk;
 extern const struct disk disk_real;
 
@@ -101,6 +106,13 @@ int disk_writev_all(int fd, struct iovec *from, int count, off_t offset); /* cha
  */
 enum { DISK_HOLE_BYTES = 64 << 10 };
 int disk_append_sparse(int fd, const void *from, size_t bytes, off_t offset);
+/* Return true if the file has exactly these bytes at the offset. False also after an error. */
+bool disk_has_bytes(int fd, const void *bytes, size_t length, off_t offset);
+/*
+ * Like disk_write_all, but skip blocks that the file already has. So holes stay holes, and shared
+ * blocks stay shared. `only_zeros`: compare only blocks of zeros, which saves reading the file.
+ */
+int disk_write_changed(int fd, const void *from, size_t bytes, off_t offset, bool only_zeros);
 /* Read all bytes. The result is short only at the end of the file. */
 ssize_t disk_read_all(int fd, void *into, size_t bytes, off_t offset);
 

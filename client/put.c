@@ -13,10 +13,15 @@
 
 #include "client/put.h"
 
+#include "base/disk.h"
 #include "base/memory.h"
 #include "client/change.h"
+#include "transport/handover.h"
 
 #include <inttypes.h>
+
+/* Of a file that may share blocks. A smaller file goes through the journal, and needs fewer syncs. */
+enum { SHARED_BYTES_MIN = (64 << 10) + 1 };
 
 struct put_source {
     ssize_t (*more)(void *context, void *into, size_t capacity);
@@ -35,7 +40,8 @@ struct put {
     uint64_t id;
     uint64_t size; /* KNARR_SIZE_UNKNOWN until the end of the source */
     uint64_t sent;
-    uint64_t credit; /* bytes that may be sent now */
+    uint64_t credit;   /* bytes that may be sent now */
+    uint64_t handover; /* as in WRITE */
     bool has_begun, is_complete;
     int got; /* of put_poll: the results of message_receive */
     struct envelope *received;
@@ -90,9 +96,12 @@ static struct message
 first_message(const struct put *self)
 {
     struct knarr_write_options options = self->options;
+    struct message message;
 
     options.attributes = attributes_of(self);
-    return write_message(self->id, self->uri, self->size, &options);
+    message = write_message(self->id, self->uri, self->size, &options);
+    message.write.handover = self->handover;
+    return message;
 }
 
 static struct message
@@ -234,7 +243,7 @@ run(struct put *self, enum outcome outcome)
 }
 
 enum knarr_outcome
-knarr_put(struct knarr *session, const char *uri, uint64_t size,
+put_file(struct knarr *session, const char *uri, int fd, uint64_t size,
     ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
     const struct knarr_write_options *given, struct knarr_result *result)
 {
@@ -247,9 +256,22 @@ knarr_put(struct knarr *session, const char *uri, uint64_t size,
         .given = given,
         .size = size,
     };
+    enum outcome outcome;
 
     result_init(result);
-    return result_end(&self.ending, run(&self, connect_put(&self)));
+    outcome = connect_put(&self);
+    if (outcome == DONE && fd >= 0 && size != KNARR_SIZE_UNKNOWN && size >= SHARED_BYTES_MIN &&
+        disk_may_clone(fd))
+        self.handover = handover_send(session->endpoint, fd);
+    return result_end(&self.ending, run(&self, outcome));
+}
+
+enum knarr_outcome
+knarr_put(struct knarr *session, const char *uri, uint64_t size,
+    ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
+    const struct knarr_write_options *given, struct knarr_result *result)
+{
+    return put_file(session, uri, -1, size, more, context, given, result);
 }
 
 static ssize_t
@@ -272,6 +294,51 @@ knarr_write(struct knarr *session, const char *uri, const void *bytes, size_t le
     struct view rest = { bytes, length };
 
     return knarr_put(session, uri, length, more_of_view, &rest, given, result);
+}
+
+/* ---- from files on the server ------------------------------------------------------------- */
+
+enum knarr_outcome
+put_assemble(struct knarr *session, const char *uri, const char *from, const struct put_part *parts,
+    size_t count, const struct knarr_write_options *given, struct knarr_result *result)
+{
+    const struct knarr_write_options options = write_options_of(given);
+    struct put self = { .session = session, .ending = { .result = result }, .is_complete = true };
+    struct bytes list = { NULL, 0, 0 };
+    struct message message;
+    enum outcome outcome;
+    struct body body;
+
+    result_init(result);
+    outcome = connect_put(&self);
+    if (outcome != DONE)
+        return result_end(&self.ending, outcome);
+    for (size_t i = 0; i < count; i++)
+        message_append(&(struct message){ PART, .part = { parts[i].number, parts[i].version } },
+            &list);
+    body_take(&body, &list);
+    message = (struct message){ .tag = ASSEMBLE,
+        .assemble = { self.id, view_of(uri), view_of(from), options.how, options.mode, options.acks,
+            options.wait, options.timeout_ms, options.version,
+            view_of(options.attributes ? options.attributes : "") } };
+    self.has_begun = true;
+    outcome = session_send_message(session, &message, &body, &self.ending.report);
+    return result_end(&self.ending, run(&self, outcome));
+}
+
+bool
+put_copy(struct knarr *session, const char *uri, const struct knarr_entry *source,
+    const struct knarr_write_options *options, struct knarr_result *result)
+{
+    const struct put_part whole = { 0, source->version };
+
+    if (source->size < SHARED_BYTES_MIN)
+        return false;
+    put_assemble(session, uri, source->uri, &whole, 1, options, result);
+    if (result->seq > 0 || strcmp(result->cause, cause_name(CAUSE_INVALID_OPERATION)) != 0)
+        return true;
+    knarr_result_clear(result);
+    return false;
 }
 
 /* ---- in steps ---------------------------------------------------------------------------- */

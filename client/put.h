@@ -2,7 +2,9 @@
 #define CLIENT_PUT_H
 
 /*
- * put - writes in steps, for an event loop.  Not part of the installed library.  A small write:
+ * put - further ways to write a file.  Not part of the installed library.
+ *
+ * A small write in steps, for an event loop:
  *
  *     put_begin ──▶ put_poll ──PUT_ANSWERED──▶ put_end, which does not wait
  *                    ▲    │ └─PUT_INTERRUPTED─▶ put_end, which may wait
@@ -18,6 +20,33 @@
 struct put;
 
 enum put_state { PUT_SENT, PUT_ANSWERED, PUT_INTERRUPTED };
+
+/*
+ * Like knarr_put, for the whole content of the open file `fd`. The primary may share the blocks of
+ * that file (transport/handover.h).
+ */
+enum knarr_outcome put_file(struct knarr *, const char *uri, int fd, uint64_t size,
+    ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
+    const struct knarr_write_options *, struct knarr_result *);
+
+/* A source of put_assemble. The fields are as in the message PART. */
+struct put_part {
+    uint64_t number, version;
+};
+
+/*
+ * Write a file with the content of other files, which stay on the server. `from` is the directory of
+ * an upload's parts. The cause `invalid_operation`: the primary lacks a right file with that version.
+ */
+enum knarr_outcome put_assemble(struct knarr *, const char *uri, const char *from,
+    const struct put_part *, size_t count, const struct knarr_write_options *,
+    struct knarr_result *);
+/*
+ * The same for the copy of a large file. False, and no result: read and write the content, because
+ * the file is small, or because only a backup may have the right content.
+ */
+bool put_copy(struct knarr *, const char *uri, const struct knarr_entry *source,
+    const struct knarr_write_options *, struct knarr_result *);
 
 /*
  * Send a small write. Never waits. NULL: nothing was sent; use knarr_write. `uri` and the

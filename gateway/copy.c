@@ -1,6 +1,7 @@
 #include "gateway/copy.h"
 
 #include "base/memory.h"
+#include "client/put.h"
 #include "gateway/gateway.h"
 #include "gateway/reader.h"
 #include "gateway/server/presence.h"
@@ -20,7 +21,7 @@ struct copier {
     bool is_directory;
     uint32_t mode;
     uint64_t size;
-    uint64_t version; /* of the file being copied, if it has attributes; else 0 */
+    uint64_t version; /* of the file being copied */
     char attributes[KNARR_ATTRIBUTES_BYTES + 1];
 };
 
@@ -42,7 +43,7 @@ on_attributes(void *context, const struct knarr_entry *entry)
     struct copier *self = context;
 
     snprintf(self->attributes, sizeof self->attributes, "%s", entry->attributes);
-    self->version = *entry->attributes ? entry->version : 0;
+    self->version = entry->version;
     return true;
 }
 
@@ -56,8 +57,11 @@ copy_file(struct copier *self, const char *from, const char *to, uint64_t size,
     if (knarr_describe(self->source, from, on_attributes, self, self->result) != KNARR_DONE)
         return self->result->outcome;
     described.attributes = self->attributes;
-    reader.version = self->version;
-    knarr_put(self->request->knarr, to, size, reader_more, &reader, &described, self->result);
+    reader.version = *self->attributes ? self->version : 0;
+    if (!put_copy(self->request->knarr, to,
+            &(struct knarr_entry){ .uri = from, .size = size, .version = self->version },
+            &described, self->result))
+        knarr_put(self->request->knarr, to, size, reader_more, &reader, &described, self->result);
     if (reader.result.outcome != KNARR_DONE) { /* the cause of the aborted write */
         knarr_result_clear(self->result);
         *self->result = reader.result;

@@ -59,7 +59,8 @@ journal_after_batch(void *arg)
     changes_flush_for_rename(self);
     primary_work(self);
     locates_answer(self);
-    due = node_work(self);
+    due = assemblies_work(self);
+    due = earlier(due, node_work(self));
     due = earlier(due, assessments_answer(self));
     if (!self->standby)
         due = earlier(due, own_work(self));
@@ -117,9 +118,10 @@ journal_close(void *arg)
     struct journal *self = arg;
     struct report report;
 
-    /* The jobs of these three parts use the other parts until the jobs are cancelled. */
+    /* The jobs of these parts use the other parts until the jobs are cancelled. */
     node_close(self);
     stagings_cancel(self);
+    assemblies_cancel(self);
     primary_close(self);
 
     recovery_close(self);

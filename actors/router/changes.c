@@ -5,6 +5,7 @@
 #include "actors/router/router_internal.h"
 
 #include "actors/reader/reader.h"
+#include "base/names/object.h"
 #include "base/names/uri.h"
 
 #include <inttypes.h>
@@ -98,14 +99,14 @@ write_flaw(const struct message_write *m, uint64_t length)
     return NULL;
 }
 
+/* Return true if the request has no flaw, and a valid mode. False: refused and answered. */
 static bool
-is_valid_write(struct request *r, const struct message_write *m, uint64_t length)
+is_flawless(struct request *r, const char *flaw, uint64_t mode)
 {
-    const char *flaw = write_flaw(m, length);
     struct report report;
 
     if (!flaw)
-        return has_only_mode_bits(r, m->mode);
+        return has_only_mode_bits(r, mode);
     report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "%s", flaw);
     request_answer(r, REFUSED, &report);
     return false;
@@ -119,7 +120,7 @@ is_within_upload_limit(struct request *r)
     unsigned count = 0;
 
     for (const struct request *other = r->session->requests; other; other = other->hh_client.next)
-        count += other->is_upload;
+        count += other->is_upload || other->from;
     if (count < UPLOADS_PER_SESSION)
         return true;
     report_set(&report, RETRY, CAUSE_BUSY, "more than %d uploads at once", UPLOADS_PER_SESSION);
@@ -145,7 +146,10 @@ stage_large(struct request *r)
     r->keeps_mode = r->mode == 0;
     if (r->keeps_mode)
         r->mode = old.version ? old.mode : MODE_FILE;
-    upload_begin(r, NULL, 0, r->size, false);
+    if (r->from)
+        upload_assemble(r);
+    else
+        upload_begin(r, NULL, 0, r->size, false);
 }
 
 /* Begin the upload of a whole file. DATA may arrive before the check in stage_large(). */
@@ -180,7 +184,9 @@ on_write(void *arg, struct envelope *envelope)
     const struct message_write *m = &envelope_message(envelope)->write;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (!r || !is_valid_write(r, m, body_view(envelope_body(envelope)).length) ||
+    if (r)
+        r->clone = (uint64_t) (handover_take(r->router->handover, m->handover) + 1);
+    if (!r || !is_flawless(r, write_flaw(m, body_view(envelope_body(envelope)).length), m->mode) ||
         !request_paths(r, m->uri, view_of("")) ||
         !is_permitted(r, m->mtime_ns > 0 ? URI_PUT_BACK : URI_FILE, m->uri, r->path))
         return;
@@ -203,6 +209,45 @@ on_write(void *arg, struct envelope *envelope)
         change_lock(r);
     else
         begin_large(r);
+}
+
+/* Return the reason why an ASSEMBLE is invalid, or NULL. */
+static const char *
+assemble_flaw(const struct message_assemble *m, struct view parts)
+{
+    uint64_t count = 0, last = 0;
+    struct message part;
+
+    if (m->how != REPLACE && m->how != CREATE)
+        return "ASSEMBLE: how is 0 or 2";
+    for (; parts.length > 0; count++, last = part.part.number) {
+        if (!message_next(&parts, &part) || part.tag != PART)
+            return "ASSEMBLE: the body must hold only PARTs";
+        if (part.part.number > PARTS_MAX || (count > 0 && (last == 0 || part.part.number <= last)))
+            return "ASSEMBLE: the numbers must ascend between 1 and 10000, or be a single 0";
+    }
+    return count > 0 && m->from.length > 0 ? NULL : "ASSEMBLE: needs `from` and a PART";
+}
+
+void
+on_assemble(void *arg, struct envelope *envelope)
+{
+    const struct message_assemble *m = &envelope_message(envelope)->assemble;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (!r || !is_flawless(r, assemble_flaw(m, body_view(envelope_body(envelope))), m->mode) ||
+        !is_within_upload_limit(r) || !request_paths(r, m->uri, m->from))
+        return;
+    r->from = r->to;
+    r->to = NULL;
+    r->how = m->how;
+    r->mode = (uint32_t) m->mode;
+    r->version = m->version;
+    if (!is_permitted(r, URI_FILE, m->uri, r->path) ||
+        !set_ack_options(r, m->acks, m->wait, m->timeout_ms) || !take_attributes(r, m->attributes))
+        return;
+    body_move(&r->body, envelope_body(envelope));
+    request_run(r, stage_large);
 }
 
 void

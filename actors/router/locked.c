@@ -388,13 +388,16 @@ check_target(struct request *r, const struct entry *from, struct report *report)
 
 /*
  * Check that the new URI may name a file. on_move() does not know the kind of the source, and
- * checks the target only as a directory.
+ * checks the target only as a directory. The bytes of a part may lie in a file of its directory.
  */
 static enum outcome
 target_takes_file(const struct request *r, struct report *report)
 {
     struct view uri = view_of(r->to_uri);
 
+    if (path_is_in_uploads(view_of(r->path)))
+        return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "A file in " URI_S3 UPLOADS_BUCKET " cannot be moved. Copy the file");
     if (uri.at[uri.length - 1] == '/') /* a MOVE ignores a final slash */
         uri.length--;
     return uri_permits(URI_FILE, uri, view_of(r->to), report);
@@ -483,7 +486,8 @@ static void
 decide(struct request *r)
 {
     switch (r->tag) {
-    case WRITE: granted_write(r); break;
+    case WRITE:
+    case ASSEMBLE: granted_write(r); break;
     case TRUNCATE: granted_truncate(r); break;
     case DELETE: granted_delete(r); break;
     case DELETE_EMPTY: granted_delete_empty(r); break;

@@ -6,6 +6,7 @@
 
 #include "actors/runtime/sender.h"
 #include "base/clock.h"
+#include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
@@ -160,6 +161,7 @@ request_free(struct request *request)
     free(request->to_uri);
     free(request->path);
     free(request->to);
+    free(request->from);
     free(request);
 }
 
@@ -271,6 +273,9 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
         a->primary_kind->close(&self->primary);
         return outcome;
     }
+    if ((a->primary_kind->traits & SHARES) && !a->conf->primary.is_encrypted &&
+        disk_may_clone(a->primary_kind->directory(self->primary)))
+        self->handover = handover_open(a->endpoint);
     self->locks = path_locks_new();
     self->check_ms = clock_ms() + CHECK_MS;
     host_wake_at(host, self->check_ms);
@@ -305,6 +310,7 @@ router_close(void *arg)
         &(struct message){ .tag = FINISH, .finish = { .request = self->next_number } }, NULL);
     while (self->sessions)
         session_end(self, self->sessions);
+    handover_close(&self->handover);
     path_locks_free(&self->locks);
     fibers_cancel(&self->fibers);
     self->primary_kind->close(&self->primary);
@@ -326,6 +332,7 @@ router_woken(void *arg)
 
     if (self->check_ms <= clock_ms()) {
         uploads_expire(self);
+        handover_expire(self->handover);
         sessions_probe(self);
         self->check_ms = clock_ms() + CHECK_MS;
     }
@@ -354,6 +361,7 @@ static const struct handler handlers[] = {
     { GREET, on_greet },
     { PING, on_ping },
     { WRITE, on_write },
+    { ASSEMBLE, on_assemble },
     { DATA, on_data },
     { TRUNCATE, on_truncate },
     { DELETE, on_delete },

@@ -28,6 +28,7 @@
 #include "actors/runtime/durations.h"
 #include "backends/backend.h"
 #include "base/path_locks.h"
+#include "transport/handover.h"
 
 #include <uthash.h>
 
@@ -108,6 +109,8 @@ struct request {
     struct piece *pieces; /* until takes_pieces */
     unsigned piece_count;
     char stage[STAGE_PATH_BYTES];
+    char *from;     /* of an ASSEMBLE, whose PARTs are in `body` */
+    uint64_t clone; /* as in STAGE, until the STAGE is sent */
 
     /* lookups.c */
     bool is_waiting, is_working;
@@ -161,7 +164,8 @@ struct router {
     bool is_slow;                 /* the primary blocks */
     const char *place;            /* the primary's place; hidden from clients */
     struct path_locks *locks;
-    struct session *sessions; /* by peer */
+    struct handover *handover; /* or NULL */
+    struct session *sessions;  /* by peer */
     struct session *by_age;
     struct session *blocked;
     struct request *requests; /* by number */
@@ -264,6 +268,7 @@ void change_granted(struct request *); /* the request has locked its paths */
 enum how { REPLACE, APPEND, CREATE, AT_OFFSET, HOW_ATTRIBUTES = 5 }; /* as in WRITE */
 enum { MODE_FILE = 0644, MODE_DIRECTORY = 0755, MODE_BITS = 07777 };
 void on_write(void *, struct envelope *);
+void on_assemble(void *, struct envelope *);
 void on_truncate(void *, struct envelope *);
 void on_delete(void *, struct envelope *);
 void on_delete_empty(void *, struct envelope *);
@@ -294,6 +299,7 @@ enum outcome check_conditions(struct request *, const struct entry *old, struct 
 
 /* uploads.c */
 /* Stage a hard link to the file at the path. */
+void upload_assemble(struct request *);
 void upload_link(struct request *);
 /* Begin a stage. `base` is the file whose bytes surround the new bytes, or NULL. */
 void upload_begin(struct request *, const char *base, uint64_t head, uint64_t size,

@@ -17,6 +17,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 #include <utlist.h>
 
 enum {
@@ -61,7 +62,7 @@ whole_size(const struct request *r, uint64_t head, uint64_t size, bool keeps_tai
 
 /* Name a new stage, and send the STAGE. `m` says where the bytes come from. */
 static void
-send_stage(struct request *r, struct message_stage m)
+send_stage(struct request *r, struct message_stage m, struct body *take_body)
 {
     snprintf(r->stage, sizeof r->stage, STAGE_DIRECTORY "/%016" PRIx64, r->router->next_number++);
     if (r->mtime_ns == 0)
@@ -73,7 +74,9 @@ send_stage(struct request *r, struct message_stage m)
     m.mode = r->mode;
     m.owner = view_of(r->to ? r->to : r->path);
     m.mtime_ns = r->mtime_ns;
-    send_journal(r->router, &(struct message){ .tag = STAGE, .stage = m }, NULL);
+    m.clone = r->clone;
+    r->clone = 0;
+    send_journal(r->router, &(struct message){ .tag = STAGE, .stage = m }, take_body);
 }
 
 void
@@ -86,7 +89,8 @@ upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, 
             .size = size,
             .tail = keeps_tail,
             .whole = whole_size(r, head, size, keeps_tail),
-            .is_tail = r->is_tail });
+            .is_tail = r->is_tail },
+        NULL);
     if (head == 0)
         forward_queued(r);
 }
@@ -95,7 +99,18 @@ void
 upload_link(struct request *r)
 {
     r->base.size = SIZE_UNKNOWN;
-    send_stage(r, (struct message_stage){ .base = view_of(r->path), .links = true });
+    send_stage(r, (struct message_stage){ .base = view_of(r->path), .links = true }, NULL);
+}
+
+void
+upload_assemble(struct request *r)
+{
+    struct body parts;
+
+    r->base.size = SIZE_UNKNOWN;
+    r->takes_pieces = true;
+    body_move(&parts, &r->body);
+    send_stage(r, (struct message_stage){ .from = view_of(r->from) }, &parts);
 }
 
 void
@@ -139,6 +154,8 @@ upload_fini(struct request *r)
     struct piece *piece, *next;
 
     upload_drop_stage(r);
+    if (r->clone > 0)
+        close((int) r->clone - 1);
     LL_FOREACH_SAFE(r->pieces, piece, next)
     {
         body_clear(&piece->body);

@@ -130,6 +130,7 @@ encrypted_begin(struct backend *self, struct upload *upload, struct report *repo
         draft->inner.change.hash = NULL; /* the hash is for the outer bytes */
     }
     upload_start(&draft->inner, encrypted_inner(self, upload->place.fiber));
+    upload->is_shared = draft->inner.is_shared;
     if (draft->inner.outcome != DONE || !draft->converts)
         return upload_outcome(&draft->inner, report);
     if (self->args.is_plain)
@@ -167,6 +168,7 @@ encrypted_write(struct backend *self, struct upload *upload, struct view bytes,
     struct draft *draft = upload->draft;
     const enum outcome outcome = draft->converts ? take_bytes(self, upload, bytes, report) : DONE;
 
+    draft->inner.place.fiber = upload->place.fiber;
     if (outcome != DONE)
         return outcome;
     if (draft->converts && upload->written + bytes.length == upload->change.size)
@@ -182,6 +184,7 @@ encrypted_finish(struct backend *self, struct upload *upload, struct report *rep
     struct draft *draft = upload->draft;
     enum outcome outcome = DONE;
 
+    draft->inner.place.fiber = upload->place.fiber;
     if (draft->decryptor)
         outcome = decryptor_end(draft->decryptor, &draft->out, report);
     else if (draft->converts && !draft->encryptor)
@@ -197,6 +200,8 @@ void
 encrypted_drop(struct backend *self, struct draft *draft)
 {
     (void) self;
+    if (draft->inner.place.kind && (draft->inner.place.kind->traits & HAS_NO_NETWORK))
+        draft->inner.place.fiber = NULL; /* that job may have ended */
     upload_end(&draft->inner, RETRY, NULL);
     encrypted_wipe(&draft->buffered);
     (draft->decryptor ? encrypted_wipe : bytes_free)(&draft->out);

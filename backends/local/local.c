@@ -252,8 +252,8 @@ local_directory(struct backend *self)
 
 const struct backend_kind backend_local = {
     .name = "local",
-    .traits =
-        RENAMES_ATOMICALLY | STORES_MODES | IS_PERSISTENT | HAS_NO_NETWORK | EXTENDS | RESUMES,
+    .traits = RENAMES_ATOMICALLY | STORES_MODES | IS_PERSISTENT | HAS_NO_NETWORK | EXTENDS |
+        RESUMES | SHARES,
     .open = local_open,
     .close = local_close,
     .begin = local_begin,

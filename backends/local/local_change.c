@@ -6,6 +6,7 @@
 
 #include "backends/request.h"
 #include "base/mtime.h"
+#include "base/names/object.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -119,6 +120,20 @@ remove_path(struct backend *self, const struct change *change, struct report *re
     return outcome;
 }
 
+/*
+ * Return true if the file has other names that must keep their metadata. A stage or a part has other
+ * names only for its slots (local_slots.c).
+ */
+static bool
+needs_copy(const struct stat *found, const struct change *change)
+{
+    const struct view path = view_of(change->path);
+
+    return S_ISREG(found->st_mode) && found->st_nlink > 1 && !path_is_in_uploads(path) &&
+        !path_is_under(path, view_of(STAGE_DIRECTORY)) &&
+        !path_is_under(path, view_of(PARTIAL_DIRECTORY));
+}
+
 /* Copy a file that has hard links, because the other names must not get the new mode. */
 static enum outcome
 copy_with_mode(struct backend *self, int dir, const struct change *change, struct report *report)
@@ -160,8 +175,8 @@ set_attributes(struct backend *self, int dir, int fd, const struct change *chang
 
     if (disk->stat(fd, &found) != 0)
         return local_failed(self, errno, "look at", change->path, report);
-    outcome = found.st_nlink > 1 ? copy_with_mode(self, dir, change, report)
-                                 : change_mode_of(self, fd, &found, change, report);
+    outcome = needs_copy(&found, change) ? copy_with_mode(self, dir, change, report)
+                                         : change_mode_of(self, fd, &found, change, report);
     return outcome == DONE ? attributes_replace(self, dir, change, report) : outcome;
 }
 
@@ -183,7 +198,7 @@ set_mode(struct backend *self, int dir, int fd, const struct change *change, str
         set_directory_time(dir, change);
     if (mode_of(&found) == mode || self->limits.has_no_modes)
         return DONE;
-    if (S_ISREG(found.st_mode) && found.st_nlink > 1)
+    if (needs_copy(&found, change))
         return copy_with_mode(self, dir, change, report);
     return change_mode_of(self, fd, &found, change, report);
 }

@@ -10,6 +10,7 @@
  *     local_temporary.c  writes a file atomically: create, fill, publish
  *     local_put.c        PUT
  *     local_partial.c    a temporary file that a later PUT continues
+ *     local_slots.c      the parts of an upload, inside the file that they will become
  *     local_extend.c     appends to a file
  *     local_change.c     MKDIR, REMOVE, REMOVE_TREE, CHMOD
  *     local_move.c       RENAME, LINK
@@ -27,6 +28,7 @@
 
 #include "backends/backend.h"
 #include "base/disk.h"
+#include "base/sums/sums.h"
 
 enum {
     PARENTS_MAX = 16,         /* directories kept open */
@@ -85,6 +87,7 @@ struct backend {
     uint64_t damaged_version;     /* of the last damaged file in the log */
     struct fs_limits limits;
     struct known_names *names; /* or NULL */
+    struct slots *assemblies;  /* in progress; see local_slots.c */
 
     struct parent *top;                  /* the root */
     struct parent *parents[PARENTS_MAX]; /* most recently used first */
@@ -186,6 +189,24 @@ enum outcome partial_open(struct backend *, struct temporary *, struct upload *,
 /* Call after the last byte. Returns 0, or -1 with errno. */
 int partial_seal(const struct backend *, struct temporary *, const struct change *);
 
+/* The open slot file of a PUT with change.slot. */
+struct slots;
+
+/* Open the slot file. NULL: the PUT must write an ordinary file. */
+struct slots *slots_open(struct backend *, const struct upload *);
+/* Take the slot of a part. The temporary becomes the stub. False: close, and use the temporary. */
+bool slots_claim(struct slots *, const struct temporary *);
+enum outcome slots_write(struct slots *, struct view, struct report *);
+/* Call after the last byte. An assembly gets its temporary here. */
+enum outcome slots_finish(struct slots *, struct temporary *, struct report *);
+void slots_close(struct slots **);
+bool slots_is_stub(int fd); /* a copy of a stub would have no content */
+/*
+ * If the source of the reading is a stub, let the source read its slot. The source then has a new
+ * fd, which the caller closes. Returns 0, or -1 with errno.
+ */
+int slots_follow(const struct backend *, const struct reading *, struct sums_source *);
+
 /* A file or tree under a temporary name, waiting for deletion. `name` is "" while unused. */
 struct trash {
     int dir;
@@ -225,6 +246,9 @@ enum outcome local_prepare(struct backend *, const struct change *, bool *is_noo
 enum outcome local_begin(struct backend *, struct upload *, struct report *);
 enum outcome local_write(struct backend *, struct upload *, struct view, struct report *);
 enum outcome local_finish(struct backend *, struct upload *, struct report *);
+/* Send a large file to the disk in steps. Call after each write of a file that begins at `start`. */
+int local_write_behind(const struct backend *, int fd, uint64_t start, uint64_t written,
+    size_t length);
 void local_drop(struct backend *, struct draft *);
 enum outcome local_patch(struct backend *, const char *path, uint64_t version, const void *bytes,
     size_t length, struct report *);

@@ -4,6 +4,9 @@
  * pwrite, linkat and close, and fstat and fsetxattr for its checksums. Long runs of zeros become
  * holes.
  *
+ * With a hint, the temporary file begins as a clone of another file, or its bytes lie in slots
+ * (local_slots.c). The caller still passes every byte, and only the differences are written.
+ *
  * A flush may happen between any two pieces, and covers only the earlier pieces. So every piece,
  * and the end, marks the place dirty again.
  */
@@ -34,6 +37,8 @@ enum {
 struct draft {
     struct temporary temporary; /* without a parent: published or dropped */
     struct summing summing;
+    struct slots *slots; /* or NULL */
+    bool is_clone;
 };
 
 static int
@@ -107,10 +112,13 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
     struct temporary *temporary = &upload->draft->temporary;
     enum outcome outcome = names_allow(self, change->path, NULL, report); /* check again */
 
-    if (outcome == DONE && change->partial && partial_seal(self, temporary, change) != 0)
-        return local_failed(self, errno, "finish", change->path, report);
+    if (outcome == DONE && upload->draft->slots)
+        outcome = slots_finish(upload->draft->slots, temporary, report);
     if (outcome != DONE)
         return outcome;
+    if ((temporary->is_partial && partial_seal(self, temporary, change) != 0) ||
+        (upload->draft->is_clone && disk->truncate(temporary->fd, (off_t) upload->written) != 0))
+        return local_failed(self, errno, "finish", change->path, report);
     if (change->whole > 0)
         return local_extend(self, temporary->parent->fd, temporary->name, change, report);
     if (finish_temporary(self, upload) != 0)
@@ -164,6 +172,46 @@ may_be_unnamed(const struct change *change)
     return change->size <= UNNAMED_MAX && !change->is_durable && !is_tail && is_readable;
 }
 
+struct cloning {
+    int from, to;
+    bool is_done;
+};
+
+static void
+run_clone(void *arg)
+{
+    struct cloning *cloning = arg;
+
+    cloning->is_done = disk->clone(cloning->from, cloning->to) == 0;
+}
+
+/*
+ * Let the new file share the blocks of the hinted file. The kernel first writes the dirty pages of
+ * that file, so a job leaves the call to a helper thread. A failed clone may leave some blocks.
+ */
+static enum outcome
+try_clone(struct backend *self, struct upload *upload, struct report *report)
+{
+    const struct change *change = &upload->change;
+    const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
+    struct cloning cloning = { .to = upload->draft->temporary.fd };
+
+    cloning.from =
+        change->clone ? disk->openat(self->root, change->clone + 1, flags, 0) : *change->clone_fd;
+    if (cloning.from < 0)
+        return DONE;
+    if (upload->place.fiber && self->pool)
+        pool_call(self->pool, upload->place.fiber, run_clone, NULL, &cloning);
+    else
+        run_clone(&cloning);
+    if (change->clone)
+        disk->close(cloning.from);
+    upload->is_shared = upload->draft->is_clone = cloning.is_done;
+    if (cloning.is_done || disk->truncate(cloning.to, 0) == 0)
+        return DONE;
+    return local_failed(self, errno, "create", change->path, report);
+}
+
 enum outcome
 local_begin(struct backend *self, struct upload *upload, struct report *report)
 {
@@ -176,37 +224,57 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     draft = upload->draft = memory_new(sizeof *draft);
     if (needs_sums(self, change))
         summing_init(&draft->summing);
-    if (change->partial)
+    draft->slots = change->slot.directory ? slots_open(self, upload) : NULL;
+    upload->is_shared = draft->slots && change->slot.number == 0;
+    if (upload->is_shared)
+        return DONE;
+    if (change->partial && !draft->slots)
         return partial_open(self, &draft->temporary, upload, report);
-    draft->temporary.is_unnamed = self->has_unnamed && may_be_unnamed(change);
+    draft->temporary.is_unnamed = self->has_unnamed && may_be_unnamed(change) && !draft->slots;
     outcome =
         temporary_create(self, &draft->temporary, change->path, change->seq, change->mode, report);
-    if (outcome == DONE && preallocate(draft->temporary.fd, change->size) != 0)
+    if (outcome != DONE || (draft->slots && slots_claim(draft->slots, &draft->temporary)))
+        return outcome;
+    slots_close(&draft->slots);
+    if ((change->clone || change->clone_fd) && disk->clone)
+        outcome = try_clone(self, upload, report);
+    if (outcome == DONE && !draft->is_clone && preallocate(draft->temporary.fd, change->size) != 0)
         return local_failed(self, errno, "reserve space for", change->path, report);
     return outcome;
 }
 
 /*
- * Append bytes to the temporary file. A flush waits for all unwritten data. So a large file goes to
- * the disk as the bytes arrive, and the flush has little left to do. A backup then frees the cache
- * for the next bytes. The primary keeps the cache, because the backups read the file next.
+ * A flush waits for all unwritten data. So a large file goes to the disk as the bytes arrive, and
+ * the flush has little left to do. A backup then frees the cache for the next bytes. The primary
+ * keeps the cache, because the backups read the file next.
  */
+int
+local_write_behind(const struct backend *self, int fd, uint64_t start, uint64_t written,
+    size_t length)
+{
+    const off_t begin = (off_t) (written / STEP_BYTES * STEP_BYTES);
+    const off_t full = (off_t) ((written + length) / STEP_BYTES * STEP_BYTES) - begin;
+    const enum writeout last = self->is_primary ? WRITEOUT_WAIT : WRITEOUT_DROP;
+
+    if (full == 0 || self->skips_syncs)
+        return 0;
+    if (disk->writeout(fd, (off_t) start + begin, full, WRITEOUT_START) != 0)
+        return -1;
+    return begin < AHEAD_BYTES
+        ? 0
+        : disk->writeout(fd, (off_t) start + begin - AHEAD_BYTES, full, last);
+}
+
 static int
 append_bytes(const struct backend *self, struct upload *upload, const void *bytes, size_t length)
 {
-    const off_t begin = (off_t) (upload->written / STEP_BYTES * STEP_BYTES);
     const int fd = upload->draft->temporary.fd;
-    const enum writeout last = self->is_primary ? WRITEOUT_WAIT : WRITEOUT_DROP;
-    off_t full;
+    const off_t offset = (off_t) upload->written;
+    const int result = upload->draft->is_clone
+        ? disk_write_changed(fd, bytes, length, offset, false)
+        : disk_append_sparse(fd, bytes, length, offset);
 
-    if (disk_append_sparse(fd, bytes, length, (off_t) upload->written) != 0)
-        return -1;
-    full = (off_t) ((upload->written + length) / STEP_BYTES * STEP_BYTES) - begin;
-    if (full == 0 || self->skips_syncs)
-        return 0;
-    if (disk->writeout(fd, begin, full, WRITEOUT_START) != 0)
-        return -1;
-    return begin < AHEAD_BYTES ? 0 : disk->writeout(fd, begin - AHEAD_BYTES, full, last);
+    return result == 0 ? local_write_behind(self, fd, 0, upload->written, length) : -1;
 }
 
 enum outcome
@@ -218,6 +286,8 @@ local_write(struct backend *self, struct upload *upload, struct view bytes, stru
         assert(bytes.length <= upload->kept - upload->written);
         return DONE;
     }
+    if (upload->draft->slots)
+        return slots_write(upload->draft->slots, bytes, report);
     if (append_bytes(self, upload, bytes.at, bytes.length) != 0)
         return local_failed(self, errno, "write", upload->change.path, report);
     return DONE;
@@ -240,6 +310,7 @@ local_drop(struct backend *self, struct draft *draft)
     (void) self;
     if (draft->temporary.parent)
         temporary_drop(&draft->temporary);
+    slots_close(&draft->slots);
     summing_fini(&draft->summing);
     free(draft);
 }

@@ -128,11 +128,29 @@ report_mismatch(struct backend *self, int fd, const struct reading *reading, str
         self->name, path_excerpt(reading->path).text, self->is_primary ? "primary" : "backup");
 }
 
+/* Like sums_read. The bytes of a stub come from its slot. */
+static ssize_t
+read_bytes(const struct backend *self, int fd, const struct sums *sums,
+    const struct reading *reading, size_t length)
+{
+    struct sums_source source = { fd, disk_read_all, .is_bounded = reading->is_bounded };
+    ssize_t got;
+    int error;
+
+    if (slots_follow(self, reading, &source) != 0)
+        return -1;
+    got = sums_read(sums, &source, reading->into, length, reading->offset);
+    error = errno;
+    if (source.fd != fd)
+        disk->close(source.fd);
+    errno = error;
+    return got;
+}
+
 static enum outcome
 read_content(struct backend *self, int fd, const struct stat *found, struct reading *reading,
     struct report *report)
 {
-    const struct sums_source source = { fd, disk_read_all, reading->is_bounded };
     const uint64_t size = reading->entry.size;
     uint64_t length = reading->length;
     /* After a torn append, a prior has wrong checksums but right heads. Its readers know a hash. */
@@ -149,7 +167,7 @@ read_content(struct backend *self, int fd, const struct stat *found, struct read
         return DONE;
     if (length > size - reading->offset)
         length = size - reading->offset; /* saves a read at the end */
-    got = sums_read(&sums, &source, reading->into, (size_t) length, reading->offset);
+    got = read_bytes(self, fd, &sums, reading, (size_t) length);
     if (got < 0 && sums.shift > 0 && errno == EBADMSG)
         return report_mismatch(self, fd, reading, report);
     if (got < 0 && reading->is_bounded && errno == EAGAIN)

@@ -94,7 +94,7 @@ make_file(struct temporary *temporary, void *context)
     temporary->is_unnamed = temporary->fd >= 0;
     if (!temporary->is_unnamed)
         temporary->fd = disk->openat(dir, temporary->name,
-            O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, target->mode);
+            O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, target->mode);
     return temporary->fd < 0 ? -1 : 0;
 }
 
@@ -309,7 +309,9 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
 {
     struct temporary temporary = { .is_unnamed = false };
     struct stat source;
-    enum outcome outcome = temporary_create(self, &temporary, path, seq, mode, report);
+    enum outcome outcome = slots_is_stub(from)
+        ? local_failed(self, EIO, "link a part to", path, report)
+        : temporary_create(self, &temporary, path, seq, mode, report);
 
     if (outcome != DONE)
         return outcome;

@@ -213,6 +213,15 @@ fault_linkat(int from_dir, const char *from, int to_dir, const char *to)
     return is_stopped(&fault) ? -1 : ended(&fault, below->linkat(from_dir, from, to_dir, to));
 }
 
+static int
+fault_clone(int from, int to)
+{
+    if (below->clone)
+        return below->clone(from, to);
+    errno = EOPNOTSUPP;
+    return -1;
+}
+
 static bool
 fault_has_unnamed(int dir)
 {
@@ -307,6 +316,7 @@ static const struct disk disk_fault = {
     .mkdirat = fault_mkdirat,
     .renameat = fault_renameat,
     .linkat = fault_linkat,
+    .clone = fault_clone,
     .has_unnamed = fault_has_unnamed,
     .unlinkat = fault_unlinkat,
     .chmod = fault_chmod,

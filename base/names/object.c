@@ -1,10 +1,12 @@
 #include "base/names/object.h"
 
+#include "base/memory.h"
 #include "base/names/path.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
-enum { BUCKET_BYTES_MIN = 3, BUCKET_BYTES_MAX = 63, ESCAPE_BYTES = 4 };
+enum { BUCKET_BYTES_MIN = 3, BUCKET_BYTES_MAX = 63, ESCAPE_BYTES = 4, PART_DIGITS = 5 };
 
 static bool
 is_digit(char c)
@@ -116,6 +118,28 @@ path_is_in_uploads(struct view path)
         path_next(&rest, &part) && path_next(&rest, &part) && view_is(part, BUCKETS_SCOPE);
 
     return is_in_buckets && path_next(&rest, &part) && view_is(part, UPLOADS_BUCKET);
+}
+
+unsigned
+part_number_of(struct view path)
+{
+    const struct view name = path_name(path);
+    unsigned number = 0;
+
+    if (name.length != PART_DIGITS || !path_is_in_uploads(path))
+        return 0;
+    for (size_t i = 0; i < name.length; i++) {
+        if (!is_digit(name.at[i]))
+            return 0;
+        number = 10 * number + (unsigned) (name.at[i] - '0');
+    }
+    return number;
+}
+
+char *
+part_path(const char *directory, uint64_t number)
+{
+    return memory_print("%s/%0*" PRIu64, directory, PART_DIGITS, number);
 }
 
 bool

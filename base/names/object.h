@@ -30,7 +30,7 @@
 #define SNAPSHOT_DIRECTORY "/default/" BUCKETS_SCOPE "/" SNAPSHOT_BUCKET
 #define SNAPSHOT_LIST SNAPSHOT_DIRECTORY "/list"
 
-enum { OBJECT_KEY_BYTES_MAX = 1024 };
+enum { OBJECT_KEY_BYTES_MAX = 1024, PARTS_MAX = 10000 };
 
 /* The reason why S3 forbids the name ("has fewer than 3 characters"), or NULL. */
 const char *bucket_name_flaw(struct view name);
@@ -49,6 +49,11 @@ bool path_is_in_buckets(struct view path);
 
 /* True for the directory /{account}/buckets/.uploads and for all paths below. */
 bool path_is_in_uploads(struct view path);
+
+/* Return the number of the part at this path; 0: the path is no part of an upload. */
+unsigned part_number_of(struct view path);
+/* Return the path or the URI of a part, on the heap. */
+char *part_path(const char *directory, uint64_t number);
 
 /* True for SNAPSHOT_DIRECTORY and for all paths below. */
 bool path_is_in_snapshot(struct view path);

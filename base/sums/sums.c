@@ -178,6 +178,12 @@ fail(int error)
     return -1;
 }
 
+static ssize_t
+read_source(const struct sums_source *source, void *into, size_t bytes, uint64_t offset)
+{
+    return source->read(source->fd, into, bytes, (off_t) (source->start + offset));
+}
+
 /* Read a whole block, and store its wanted bytes. Returns 0, or -1 with errno. */
 static int
 read_block(struct part *part, uint64_t offset, uint32_t *hash)
@@ -192,7 +198,7 @@ read_block(struct part *part, uint64_t offset, uint32_t *hash)
     if (!is_wanted && !part->scratch)
         part->scratch = memory_resize(NULL, BLOCK_BYTES);
     bytes = is_wanted ? part->into + (offset - part->from) : part->scratch;
-    got = part->source->read(part->source->fd, bytes, length, (off_t) offset);
+    got = read_source(part->source, bytes, length, offset);
     if (got != (ssize_t) length)
         return got < 0 ? -1 : fail(EBADMSG);
     *hash = hash_block(bytes, length, offset);
@@ -311,8 +317,7 @@ static int
 read_unchecked(const struct part *part)
 {
     const size_t length = (size_t) (part->to - part->from);
-    const ssize_t got =
-        part->source->read(part->source->fd, part->into, length, (off_t) part->from);
+    const ssize_t got = read_source(part->source, part->into, length, part->from);
 
     return got == (ssize_t) length ? 0 : got < 0 ? -1 : fail(EBADMSG);
 }
@@ -325,7 +330,7 @@ sums_read(const struct sums *sums, const struct sums_source *source, void *into,
     int result = 0, error;
 
     if (sums->shift == 0)
-        return source->read(source->fd, into, bytes, (off_t) offset);
+        return read_source(source, into, bytes, offset);
     part.identity = sums->identity;
     while (result == 0 && part.to < least(offset + bytes, sums->size)) {
         part.from = part.to;

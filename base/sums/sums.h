@@ -61,6 +61,7 @@ struct sums_source {
     int fd;
     ssize_t (*read)(int fd, void *into, size_t bytes, off_t offset); /* like disk_read_all */
     bool is_bounded; /* fail with EAGAIN instead of reading a large range for a small part */
+    uint64_t start;  /* the offset in `fd` of the file's first byte */
 };
 
 /*

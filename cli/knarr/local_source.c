@@ -8,6 +8,7 @@
 #include "cli/knarr/call.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
+#include "client/put.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -235,14 +236,15 @@ source_put(struct local_source *self, struct knarr *knarr, const char *uri,
 {
     const uint64_t left =
         self->size - (self->size == KNARR_SIZE_UNKNOWN ? 0 : (uint64_t) self->offset);
+    const int whole_fd = self->offset == 0 ? self->fd : -1;
 
     progress_begin(&self->progress, local_name(self->name), left);
     self->progress.whole = self->whole;
-    knarr_put(knarr, uri, left, read_more, self, write_options, result);
+    put_file(knarr, uri, whole_fd, left, read_more, self, write_options, result);
     for (int i = 1; i < LEADERS_MAX && goes_to_next_leader(self, write_options, result); i++) {
         knarr_result_clear(result);
         start_again(self);
-        knarr_put(knarr, uri, left, read_more, self, write_options, result);
+        put_file(knarr, uri, whole_fd, left, read_more, self, write_options, result);
     }
     progress_end(&self->progress);
     if (self->error)

@@ -1,11 +1,11 @@
 /*
  * complete - CompleteMultipartUpload: the listed parts become one file, with one change in the
- * journal.
+ * journal.  The server assembles the content (actors/journal/changes/assemblies.h).
  */
 
 #include "base/attributes.h"
+#include "client/put.h"
 #include "gateway/request.h"
-#include "gateway/s3/join.h"
 #include "gateway/s3/metadata.h"
 #include "gateway/s3/uploads.h"
 
@@ -13,7 +13,7 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 
-#define PART "CompleteMultipartUpload/Part"
+#define PART_ELEMENT "CompleteMultipartUpload/Part"
 
 enum { SIZES_BYTES_MAX = 200, MD5_BYTES = 16 };
 
@@ -21,6 +21,8 @@ struct part { /* as the client lists it */
     uint64_t number;
     char etag[ETAG_BYTES];
     char sum[CHECKSUM_TEXT_BYTES];
+
+    uint64_t size; /* of the stored part */
     uint8_t stored_sum[CHECKSUM_BYTES_MAX];
 };
 
@@ -30,8 +32,8 @@ struct completion {
     struct part *parts; /* one more than `count`, for the part that is being read */
     size_t count;
     bool is_malformed;
-    struct piece *pieces;
-    size_t found; /* number of pieces */
+    struct put_part *stored;
+    size_t found; /* number of stored parts */
     struct object_source source;
 };
 
@@ -43,14 +45,14 @@ on_element(void *context, const char *path, char *text)
     struct completion *self = context;
     struct part *part = &self->parts[self->count];
 
-    if (strcmp(path, PART "/PartNumber") == 0) {
+    if (strcmp(path, PART_ELEMENT "/PartNumber") == 0) {
         self->is_malformed |= !text_to_number(text, &part->number);
-    } else if (strcmp(path, PART "/ETag") == 0) {
+    } else if (strcmp(path, PART_ELEMENT "/ETag") == 0) {
         text += *text == '"';
         snprintf(part->etag, sizeof part->etag, "%.*s", (int) strcspn(text, "\""), text);
-    } else if (view_begins(view_of(path), PART "/Checksum")) {
+    } else if (view_begins(view_of(path), PART_ELEMENT "/Checksum")) {
         snprintf(part->sum, sizeof part->sum, "%s", text);
-    } else if (strcmp(path, PART) == 0) {
+    } else if (strcmp(path, PART_ELEMENT) == 0) {
         self->is_malformed |= self->count == PARTS_MAX;
         self->count += self->count < PARTS_MAX;
         self->parts = memory_resize(self->parts, (self->count + 1) * sizeof *self->parts);
@@ -104,8 +106,8 @@ on_stored(void *context, const struct knarr_entry *entry)
         return true;
     if (number > part->number || !is_listed_part(self, part, entry))
         return false;
-    self->pieces[self->found++] =
-        (struct piece){ view_dup(view_of(entry->uri)), entry->version, 0, entry->size };
+    part->size = entry->size;
+    self->stored[self->found++] = (struct put_part){ number, entry->version };
     return self->found < self->count;
 }
 
@@ -115,7 +117,7 @@ find_parts(struct completion *self)
     struct call *call = self->call;
     struct knarr_result result;
 
-    self->pieces = memory_new(self->count * sizeof *self->pieces);
+    self->stored = memory_new(self->count * sizeof *self->stored);
     knarr_list_names(call->knarr, self->upload.uri, "", 0, on_stored, self, &result);
     if (!call_succeeded(call, &result))
         return false;
@@ -124,10 +126,10 @@ find_parts(struct completion *self)
             "Part %" PRIu64 " was not uploaded, or has another ETag or checksum.",
             self->parts[self->found].number);
     for (size_t i = 0; i + 1 < self->count; i++)
-        if (self->pieces[i].length < PART_BYTES_MIN)
+        if (self->parts[i].size < PART_BYTES_MIN)
             return refuse(&call->refusal, S3_ENTITY_TOO_SMALL,
                 "Part %" PRIu64 " has %" PRIu64 " bytes. Only the last part may be below 5 MiB.",
-                self->parts[i].number, self->pieces[i].length);
+                self->parts[i].number, self->parts[i].size);
     return true;
 }
 
@@ -170,7 +172,7 @@ add_checksum(struct completion *self)
         if (self->upload.is_composite)
             checksum_add(&all, (struct view){ (char *) self->parts[i].stored_sum, kind->bytes });
         else
-            checksum_add_value(&all, self->parts[i].stored_sum, self->pieces[i].length);
+            checksum_add_value(&all, self->parts[i].stored_sum, self->parts[i].size);
     checksum_end(&all);
     checksum_base64(&all, text);
     checksum_fini(&all);
@@ -194,10 +196,10 @@ add_sizes(struct completion *self)
     size_t first = 0;
 
     for (size_t i = 1; i <= self->count; i++) {
-        if (i < self->count && self->pieces[i].length == self->pieces[first].length)
+        if (i < self->count && self->parts[i].size == self->parts[first].size)
             continue;
         sizes.length += (size_t) sprintf(bytes_more(&sizes, 48), "%s%zu*%" PRIu64, first ? " " : "",
-            i - first, self->pieces[first].length);
+            i - first, self->parts[first].size);
         first = i;
     }
     if (sizes.length <= SIZES_BYTES_MAX)
@@ -221,18 +223,31 @@ meets_headers(const struct completion *self)
                 "%s cannot be checked: the upload did not begin with this algorithm.",
                 kind->header);
     for (size_t i = 0; i < self->count; i++)
-        size += self->pieces[i].length;
+        size += self->parts[i].size;
     return !given || (text_to_number(given, &expected) && expected == size) ||
         refuse(refusal, S3_INVALID_REQUEST,
             "The parts have %" PRIu64 " bytes, not the number in x-amz-mp-object-size.", size);
 }
 
 static bool
-join_parts(struct completion *self, const char *etag)
+put_on_server(struct object_source *source, const char *uri,
+    const struct knarr_write_options *options, struct knarr_result *result)
+{
+    const struct completion *self = source->context;
+
+    put_assemble(self->call->knarr, uri, self->upload.uri, self->stored, self->count, options,
+        result);
+    if (result->seq == 0 && result_is(result, CAUSE_INVALID_OPERATION))
+        refuse(&self->call->refusal, S3_INVALID_PART, "%s. Upload that part again.",
+            result->reason);
+    return true;
+}
+
+static bool
+assemble(struct completion *self, const char *etag)
 {
     struct call *call = self->call;
     char *attributes = self->source.attributes;
-    struct join join = { .pieces = self->pieces, .count = self->count };
     struct knarr_result result;
     bool is_done;
 
@@ -240,9 +255,11 @@ join_parts(struct completion *self, const char *etag)
     metadata_add(attributes, "etag", view_of(etag));
     metadata_add(attributes, "upload", view_of(call_query(call, "uploadId")));
     add_sizes(self);
-    is_done = (!self->upload.sum_kind || add_checksum(self)) &&
-        join_begin(&join, call, &self->source) && object_store(call, &self->source);
-    join_end(&join);
+    self->source.put_on_server = put_on_server;
+    self->source.context = self;
+    for (size_t i = 0; i < self->count; i++)
+        self->source.size += self->parts[i].size;
+    is_done = (!self->upload.sum_kind || add_checksum(self)) && object_store(call, &self->source);
     if (is_done) { /* after a failure here, the parts go with the old uploads */
         multipart_remove(call->knarr, self->upload.uri, &result);
         knarr_result_clear(&result);
@@ -251,15 +268,18 @@ join_parts(struct completion *self, const char *etag)
 }
 
 /*
- * Return true if an earlier request with the same list has made the object.  Otherwise the refusal
- * stays.
+ * Return true if another request with the same list has made the object, and has removed the parts.
+ * Otherwise the refusal stays.
  */
 static bool
 was_completed(struct completion *self, const char *etag)
 {
     struct call *call = self->call;
-    struct object object;
-    const bool is_same = object_find(call, &call->bucket, call->key, &object) && object.exists &&
+    struct object object = { .exists = false };
+    const bool lacks_parts =
+        call->refusal.error == S3_NO_SUCH_UPLOAD || call->refusal.error == S3_INVALID_PART;
+    const bool is_same = lacks_parts && object_find(call, &call->bucket, call->key, &object) &&
+        object.exists &&
         view_is(attributes_get(object.attributes, "upload"), call_query(call, "uploadId")) &&
         strcmp(object.etag, etag) == 0;
 
@@ -277,13 +297,14 @@ complete(struct completion *self)
     struct call *call = self->call;
     struct bytes *document = &call->reply.body;
     char etag[CHECKSUM_TEXT_BYTES];
+    bool is_done;
 
     if (!read_list(self))
         return false;
     make_etag(self, etag);
-    if (multipart_find(call, &self->upload)
-            ? !find_parts(self) || !meets_headers(self) || !join_parts(self, etag)
-            : call->refusal.error != S3_NO_SUCH_UPLOAD || !was_completed(self, etag))
+    is_done = multipart_find(call, &self->upload) && find_parts(self) && meets_headers(self) &&
+        assemble(self, etag);
+    if (!is_done && !was_completed(self, etag))
         return false;
     document_begin(document, "CompleteMultipartUploadResult");
     document_text(document, "Location", call->request->path);
@@ -301,9 +322,7 @@ complete_upload(struct call *call)
     struct completion self = { .call = call };
     const bool is_done = complete(&self);
 
-    for (size_t i = 0; i < self.found; i++)
-        free(self.pieces[i].uri);
-    free(self.pieces);
+    free(self.stored);
     free(self.parts);
     multipart_fini(&self.upload);
     return is_done;

@@ -1,12 +1,11 @@
 /*
- * copy - CopyObject and UploadPartCopy.  The content passes through the gateway, which computes the
- * MD5.
+ * copy - CopyObject and UploadPartCopy.
  */
 
 #include "base/attributes.h"
 #include "base/clock.h"
 #include "gateway/http/range.h"
-#include "gateway/s3/join.h"
+#include "gateway/s3/copier.h"
 #include "gateway/s3/metadata.h"
 #include "gateway/s3/objects.h"
 #include "gateway/s3/uploads.h"
@@ -135,17 +134,14 @@ copy_content(struct call *call, const struct original *original, struct object_s
 {
     const struct object *object = &original->object;
     const char *algorithm = call_header(call, "x-amz-checksum-algorithm");
-    const struct piece whole = { object->uri, object->version, 0, object->size };
     struct view sum;
-    struct join join = { .pieces = &whole,
-        .count = 1,
+    struct copier copier = { object, .length = object->size,
         .sum_kind =
             algorithm ? checksum_find(algorithm) : metadata_checksum(object->attributes, &sum),
-        .hashes = true,
         .etag = strchr(object->etag, '-') ? NULL : object->etag };
-    const bool is_done = join_begin(&join, call, source) && object_store(call, source);
+    const bool is_done = copier_begin(&copier, call, source) && object_store(call, source);
 
-    join_end(&join);
+    copier_end(&copier);
     return is_done;
 }
 
@@ -186,19 +182,19 @@ copy_object(struct call *call)
  * inside the object.
  */
 static bool
-choose_range(struct call *call, const struct object *object, struct piece *piece)
+choose_range(struct call *call, const struct object *object, struct copier *copier)
 {
     const char *header = call_header(call, "x-amz-copy-source-range");
     const char *dash = header ? strchr(header, '-') : NULL;
 
-    *piece = (struct piece){ object->uri, object->version, 0, object->size };
+    *copier = (struct copier){ object, .length = object->size };
     if (!header)
         return true;
-    if (range_parse(header, UINT64_MAX, &piece->offset, &piece->length) != RANGE_PART ||
+    if (range_parse(header, UINT64_MAX, &copier->offset, &copier->length) != RANGE_PART ||
         dash[-1] == '=' || !dash[1])
         return refuse(&call->refusal, S3_INVALID_ARGUMENT,
             "x-amz-copy-source-range must be bytes=FIRST-LAST.");
-    return piece->offset + piece->length <= object->size ||
+    return copier->offset + copier->length <= object->size ||
         refuse(&call->refusal, S3_INVALID_RANGE,
             "The range is outside of the source, which has %" PRIu64 " bytes.", object->size);
 }
@@ -209,17 +205,16 @@ copy_part(struct call *call)
     struct original original = { .key = NULL };
     struct multipart upload = { .uri = NULL };
     struct object_source source = { .size = 0 };
-    struct piece piece;
-    struct join join = { .pieces = &piece, .count = 1, .hashes = true };
+    struct copier copier = { .call = NULL };
     bool is_done = multipart_find(call, &upload) && find_original(call, &original) &&
-        choose_range(call, &original.object, &piece);
+        choose_range(call, &original.object, &copier);
 
-    join.sum_kind = upload.sum_kind;
+    copier.sum_kind = upload.sum_kind;
     part_note_start(call, &source);
-    is_done = is_done && join_begin(&join, call, &source) && part_store(call, &upload, &source);
+    is_done = is_done && copier_begin(&copier, call, &source) && part_store(call, &upload, &source);
     if (is_done)
         reply_result(call, "CopyPartResult", &source);
-    join_end(&join);
+    copier_end(&copier);
     multipart_fini(&upload);
     original_fini(&original);
     return is_done;

@@ -337,6 +337,8 @@ source_put(struct call *call, struct object_source *self, const char *uri,
         relay_finish(call, uri, &options, result);
         return;
     }
+    if (self->put_on_server && self->put_on_server(self, uri, &options, result))
+        return;
     self->begin(self);
     knarr_put(call->knarr, uri, self->size, self->more, self, &options, result);
 }

@@ -69,6 +69,9 @@ struct object_source {
     uint64_t size;
     void (*begin)(struct object_source *);
     ssize_t (*more)(void *source, void *into, size_t capacity); /* -1: the call has a refusal */
+    /* Optional: write the file from files on the server.  False: use `more`. */
+    bool (*put_on_server)(struct object_source *, const char *uri,
+        const struct knarr_write_options *, struct knarr_result *);
     char attributes[KNARR_ATTRIBUTES_BYTES + 1];
     void *context;
 };

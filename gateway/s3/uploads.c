@@ -203,12 +203,6 @@ part_number(struct call *call, uint64_t *number)
             PARTS_MAX);
 }
 
-static char *
-part_uri(const struct multipart *upload, uint64_t number)
-{
-    return memory_print("%s/%05" PRIu64, upload->uri, number);
-}
-
 /*
  * Store a part, unless a later request has stored the part.  A client repeats a slow request.  The
  * old request must not replace the part afterwards.
@@ -247,7 +241,8 @@ part_store(struct call *call, const struct multipart *upload, struct object_sour
     uint64_t number;
     char *key;
 
-    if (!part_number(call, &number) || !store_unless_newer(call, part_uri(upload, number), source))
+    if (!part_number(call, &number) ||
+        !store_unless_newer(call, part_path(upload->uri, number), source))
         return false;
     key = read_key(call, upload->uri);
     if (key || call->refusal.error) {
@@ -275,7 +270,7 @@ part_destination(struct call *call, struct destination *to)
     uint64_t number;
     const bool is_found = part_number(call, &number) && multipart_find(call, &upload);
 
-    *to = (struct destination){ is_found ? part_uri(&upload, number) : NULL, without_waiting };
+    *to = (struct destination){ is_found ? part_path(upload.uri, number) : NULL, without_waiting };
     multipart_fini(&upload);
     return is_found;
 }

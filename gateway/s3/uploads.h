@@ -15,9 +15,10 @@
  * again.  `parts` has the sizes as COUNT*BYTES: "3*5242880 1*17".
  */
 
+#include "base/names/object.h"
 #include "gateway/s3/objects.h"
 
-enum { PARTS_MAX = 10000, PART_BYTES_MIN = 5 << 20 };
+enum { PART_BYTES_MIN = 5 << 20 };
 
 struct multipart {
     char *uri; /* of the directory */

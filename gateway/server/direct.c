@@ -5,6 +5,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "base/names/object.h"
 #include "base/names/uri.h"
 #include "base/system/nofollow.h"
 #include "gateway/gateway.h"
@@ -49,7 +50,9 @@ find_path(const struct request *request, const char *uri, char path[PATH_BYTES_M
     struct report report;
 
     return request->gateway->root >= 0 &&
-        uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, &report) == DONE;
+        uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, &report) ==
+        DONE &&
+        !path_is_in_uploads(view_of(path)); /* only the backend can read a part */
 }
 
 static bool

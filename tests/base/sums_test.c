@@ -108,7 +108,7 @@ load(struct sums *sums)
 static int
 try_read(size_t offset, size_t length, bool is_bounded)
 {
-    const struct sums_source source = { fd, read_counted, is_bounded };
+    const struct sums_source source = { fd, read_counted, .is_bounded = is_bounded };
     struct sums sums;
     ssize_t result;
 

@@ -28,7 +28,7 @@ import traceback
 # How long one step may take.
 TIMEOUT_SECONDS = int(os.environ.get("KNARR_STORY_TIMEOUT", 240))
 SEED = int(os.environ.get("KNARR_SEED", 1))  # ./check --long sets a fresh seed
-LINK_PROTOCOL = 16  # as in transport/link.h
+LINK_PROTOCOL = 17  # as in transport/link.h
 AT_WORKERS = bool(os.environ.get("KNARR_STORY_WORKERS"))
 END_SECONDS = 20
 CLONE_NEWNS = 0x20000
@@ -203,7 +203,7 @@ class Site:
         self.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
 
     def disk(self, file_system, path):
-        """Mount a new small disk, "exfat" or "ntfs", until close()."""
+        """Mount a new small disk, "exfat", "ntfs" or "xfs", until close()."""
         self.disks.append(path)
         subprocess.run([DISK, file_system, path], check=True, stdout=subprocess.DEVNULL)
 

@@ -31,6 +31,7 @@ changes_open(struct journal *self)
 {
     self->changes = memory_new(sizeof *self->changes);
     self->changes->stage_jobs = (struct fibers){ .owner = self, .limit = SIZE_MAX };
+    self->changes->assembly_jobs = (struct fibers){ .owner = self, .limit = SIZE_MAX };
 }
 
 void

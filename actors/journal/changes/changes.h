@@ -51,6 +51,10 @@ void stagings_take_result(struct journal *, unsigned backup, const struct messag
 uint64_t stagings_work(struct journal *); /* returns the next due time */
 void stagings_cancel(struct journal *);   /* before the primary closes */
 
+/* assemblies.c */
+uint64_t assemblies_work(struct journal *); /* returns the next due time */
+void assemblies_cancel(struct journal *);   /* after the jobs that may wait for an assembly */
+
 /* space.c */
 uint64_t space_reserve_bytes(struct space); /* that stages leave to the log and the catalog */
 void on_recall_request(void *, struct envelope *); /* leads to on_recall() */

@@ -17,6 +17,8 @@ struct changes {
     struct stage_left *stages; /* in seq order */
     struct staging *stagings;  /* by request, in the order of arrival */
     struct fibers stage_jobs;
+    struct assembly *ahead; /* see assemblies.h */
+    struct fibers assembly_jobs;
 
     uint64_t full_until_ms;  /* the next attempt after no space for a segment; 0: not full */
     bool lacks_space;        /* for new content, when the group began */

@@ -10,6 +10,7 @@
 
 #include "actors/journal/changes/changes_internal.h"
 
+#include "actors/journal/changes/assemblies.h"
 #include "actors/journal/core/upward.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
@@ -286,16 +287,18 @@ static void
 primary_done(struct journal *self, struct op *op)
 {
     const uint64_t position = catalog_head(self->catalog), digest = catalog_digest(self->catalog);
+    uint64_t held_until_ms;
 
     catalog_change_begin(self->catalog, op->path, op->to);
     rows_note(self, op);
     redirected_note(self, op);
     catalog_change_end(self->catalog);
     macs_note_change(self, op->seq, digest);
+    held_until_ms = assemblies_note(self, op);
     if (self->standby)
         standby_end_row(self, op->request, DONE, NULL);
     else
-        waits_begin(self, op, position);
+        waits_begin(self, op, position, held_until_ms);
 }
 
 /*

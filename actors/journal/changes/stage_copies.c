@@ -58,7 +58,9 @@ static void
 send_request(struct journal *journal, const struct stage *stage, unsigned b)
 {
     struct bytes item = { NULL, 0, 0 };
+    struct body parts;
 
+    body_copy(&parts, stage->parts);
     message_append(
         &(struct message){ .tag = ITEM,
             .item = { .path = view_of(stage->owner),
@@ -73,8 +75,9 @@ send_request(struct journal *journal, const struct stage *stage, unsigned b)
                 .item = bytes_view(&item),
                 .hash = content_hash_view(stage->hash),
                 .head = stage->head,
-                .former_path = view_of(stage->former_path ? stage->former_path : "") } },
-        NULL);
+                .former_path = view_of(stage->former_path ? stage->former_path : ""),
+                .from = view_of(stage->from ? stage->from : "") } },
+        &parts);
     bytes_free(&item);
 }
 

@@ -21,6 +21,8 @@ struct stage {
     uint64_t ticket;
     const char *path, *owner;
     const char *former_path; /* of a move; else NULL */
+    const char *from;        /* of an assembly; else NULL */
+    struct view parts;       /* likewise */
     uint64_t size;           /* of the whole file, like the hash */
     uint8_t hash[CONTENT_HASH_BYTES];
     uint64_t head; /* not 0: the stage has only the bytes from here on */

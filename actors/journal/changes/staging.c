@@ -6,7 +6,8 @@
  * The log cannot hold large content. So the content is durable in a stage before the change gets
  * its record. A link publishes the stage, and the next checkpoint removes the stage's own name.
  *
- * The stage of an append may have only the new bytes, the tail. The base is then only hashed.
+ * The stage of an append may have only the new bytes, the tail. The base is then only hashed. A stage
+ * may also be made of other files (assemblies.h).
  *
  * With redirects, the disk is only a buffer for the targets. Stages then get their space in the
  * order of their arrival, and wait while content leaves the disk (space.c).
@@ -15,6 +16,7 @@
 #include "actors/journal/changes/changes_internal.h"
 
 #include "actors/backup/transfer/partials.h"
+#include "actors/journal/changes/assemblies.h"
 #include "actors/journal/changes/stage_copies.h"
 #include "actors/journal/redirect/redirect.h"
 #include "backends/place/prefixes.h"
@@ -23,6 +25,7 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 #include <utlist.h>
 
 enum { SLICE_BYTES = 1 << 20 }; /* of the base; other work may follow each slice */
@@ -37,6 +40,9 @@ struct staging {
     struct journal *journal;
     struct message_stage asked; /* without its views */
     char *path, *base, *owner;
+    char *from; /* of an assembly, else NULL */
+    struct body parts;
+    int clone_fd; /* or -1 */
     struct blocking place;
     struct upload upload;
     struct piece *pieces;
@@ -87,11 +93,17 @@ bytes_to_come(const struct staging *self)
     return self->asked.whole > written ? self->asked.whole - written : 0;
 }
 
-/* Remove the files that a leader has staged in its time as a standby, if the space is needed. */
+/*
+ * If the space is needed, drop the assemblies that run ahead, and the files that a leader has staged
+ * in its time as a standby.
+ */
 static void
-sweep_partials(struct journal *journal, uint64_t bytes)
+make_space(struct journal *journal, uint64_t bytes)
 {
-    if (journal->leader && space_is_short(journal, bytes))
+    if (!(journal->leader || journal->changes->ahead) || !space_is_short(journal, bytes))
+        return;
+    assemblies_drop(journal);
+    if (journal->leader)
         partials_sweep(&(struct partials){ .in_use = NULL }, primary_place(journal, NULL),
             (struct sweep_facts){ .is_place_full = true });
 }
@@ -99,7 +111,7 @@ sweep_partials(struct journal *journal, uint64_t bytes)
 static enum outcome
 await_space(struct staging *self, uint64_t bytes, struct report *report)
 {
-    sweep_partials(self->journal, bytes);
+    make_space(self->journal, bytes);
     self->wanted_bytes = self->journal->conf->redirects ? bytes : 0;
     self->space_wait = space_wait_begin(self->journal);
     while (self->wanted_bytes > 0 && goes_on(self)) {
@@ -290,6 +302,14 @@ copy_pieces(struct staging *self, struct report *report)
     return DONE;
 }
 
+static void
+close_clone(struct staging *self)
+{
+    if (self->clone_fd >= 0)
+        close(self->clone_fd);
+    self->clone_fd = -1;
+}
+
 static enum outcome
 write_stage(struct staging *self, struct report *report)
 {
@@ -297,7 +317,10 @@ write_stage(struct staging *self, struct report *report)
 
     if (outcome != DONE)
         return outcome;
+    if (self->asked.size == self->asked.whole)
+        self->upload.change.slot = slot_of_part(self->journal, self->owner, self->asked.whole);
     upload_start(&self->upload, self->place);
+    close_clone(self);
     if (self->asked.is_tail)
         skip_known_head(self);
     outcome = copy_base(self, self->asked.head, report);
@@ -309,6 +332,35 @@ write_stage(struct staging *self, struct report *report)
     if (outcome == DONE && self->asked.tail)
         outcome = copy_base(self, UINT64_MAX, report);
     return upload_end(&self->upload, goes_on(self) || self->has_failed ? outcome : RETRY, report);
+}
+
+static enum outcome
+await_assembly_space(void *staging, uint64_t bytes, struct report *report)
+{
+    struct staging *self = staging;
+
+    self->asked.whole = bytes;
+    return await_space(self, bytes, report);
+}
+
+static bool
+assembly_goes_on(void *staging)
+{
+    return goes_on(staging);
+}
+
+static enum outcome
+assemble_stage(struct staging *self, struct report *report)
+{
+    struct assembly_request request = { self->from, body_view(&self->parts), self->upload.change,
+        self, await_assembly_space, assembly_goes_on, .hash = self->hash };
+    const enum outcome outcome =
+        assembly_finish(self->journal, self->place.fiber, &request, report);
+
+    self->size = request.size;
+    if (outcome != DONE && report->cause == CAUSE_INVALID_OPERATION)
+        self->refusal = *report; /* no failure of the primary */
+    return outcome;
 }
 
 /* ---- the job -------------------------------------------------------------------------------- */
@@ -347,6 +399,10 @@ staging_free(struct staging *self)
     free(self->path);
     free(self->base);
     free(self->owner);
+    free(self->from);
+    body_clear(&self->parts);
+    slot_free(&self->upload.change.slot);
+    close_clone(self);
     free(self);
 }
 
@@ -358,7 +414,8 @@ static struct stage_copies *
 begin_copies(const struct staging *self)
 {
     struct catalog *catalog = self->journal->catalog;
-    struct stage stage = { self->asked.request, self->path, self->owner, .size = self->size };
+    struct stage stage = { self->asked.request, self->path, self->owner, .from = self->from,
+        .parts = body_view(&self->parts), .size = self->size };
     struct catalog_row row;
 
     if (self->asked.links) {
@@ -385,9 +442,10 @@ stage_job(struct fiber *fiber, void *journal, void *arg, struct report *report)
     enum outcome outcome;
 
     self->place = primary_place(self->journal, fiber);
-    outcome = self->upload.change.kind == LINK
-        ? blocking_change(self->place, &self->upload.change, NULL, report)
-        : write_stage(self, report);
+    if (self->upload.change.kind == LINK)
+        outcome = blocking_change(self->place, &self->upload.change, NULL, report);
+    else
+        outcome = self->from ? assemble_stage(self, report) : write_stage(self, report);
     if (outcome != DONE)
         journal_touch(journal); /* a checkpoint shows whether the primary can still flush */
     if (self->is_dropped || fiber_is_cancelled(fiber)) {
@@ -463,6 +521,8 @@ on_stage(void *arg, struct envelope *envelope)
         .path = view_dup(m->path),
         .base = view_dup(m->base),
         .owner = view_dup(m->owner),
+        .from = m->from.length > 0 ? view_dup(m->from) : NULL,
+        .clone_fd = (int) m->clone - 1,
         .has_all_pieces = m->size == 0,
         .hash = content_hash_new(),
         .tail_hash = m->is_tail && journal->leader ? content_hash_new() : NULL };
@@ -474,8 +534,10 @@ on_stage(void *arg, struct envelope *envelope)
         .is_durable = true,
         .owner = self->owner,
         .expected = m->whole,
+        .clone_fd = m->clone > 0 ? &self->clone_fd : NULL,
         .mode = (uint32_t) m->mode,
         .mtime_ns = links ? 0 : m->mtime_ns };
+    body_move(&self->parts, envelope_body(envelope));
     HASH_ADD(hh, journal->changes->stagings, asked.request, sizeof m->request, self);
     fiber_start(&journal->changes->stage_jobs, stage_job, NULL, self);
 }

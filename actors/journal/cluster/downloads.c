@@ -12,6 +12,7 @@
 #include "actors/journal/cluster/node_internal.h"
 
 #include "actors/encryption/form.h"
+#include "actors/journal/changes/assemblies.h"
 #include "actors/journal/changes/changes.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
@@ -30,7 +31,8 @@ struct stage_copy {
     struct stage_copy *prev, *next;
     uint64_t ticket;
     struct item item;
-    char *stage, *former_path;
+    char *stage, *former_path, *from; /* the last two may be NULL */
+    struct body parts;
     uint64_t head;
     uint8_t hash[CONTENT_HASH_BYTES];
     struct partial staged;
@@ -78,7 +80,10 @@ download_to_file(struct downloads *self, struct transfer *transfer, struct chang
     change.expected = transfer->item->row.size;
     change.owner = transfer->item->path;
     change.is_durable = true;
+    if (transfer->offset == 0)
+        change.slot = slot_of_part(self->journal, change.owner, change.expected);
     outcome = transfer_to_file(transfer, change, report);
+    slot_free(&change.slot);
     content_hash_free(&transfer->hash);
     return outcome;
 }
@@ -128,35 +133,19 @@ is_staged(struct blocking place, const struct partial *staged, uint64_t size)
     return blocking_lookup(place, &found, &ignored) == DONE && found.entry.size == size;
 }
 
-/* Give the staged file the op's mode and time, and a durable second name. */
-static bool
-link_staged(struct journal *journal, struct blocking place, const char *staged, const struct op *op,
-    const char *path)
-{
-    const struct change metadata = { CHMOD, staged, .seq = primary_number(journal),
-        .mode = op->mode, .mtime_ns = copy_mtime_ns(op->mtime_ns), .sets_attributes = true };
-    const struct change link = { LINK, staged, path, primary_number(journal), .is_durable = true };
-    struct report ignored;
-
-    if (blocking_change(place, &metadata, NULL, &ignored) == DONE &&
-        blocking_change(place, &link, NULL, &ignored) == DONE)
-        return true;
-    place.fiber = NULL; /* which may be cancelled */
-    partial_remove(place, path);
-    return false;
-}
-
 bool
 download_take_staged(struct downloads *self, struct blocking place, const struct op *op,
     uint64_t head, const char *path)
 {
     struct journal *journal = self->journal;
+    const struct change put = { PUT, path, .mode = op->mode, .mtime_ns = op->mtime_ns };
     struct partial staged;
+    struct report ignored;
     bool is_taken;
 
     hold_staged(journal, &staged, op->to ? op->to : op->path, op->hash, head);
     is_taken = is_staged(place, &staged, op->size - head) &&
-        link_staged(journal, place, staged.path, op, path);
+        primary_link_staged(journal, place, staged.path, &put, &ignored) == DONE;
     if (is_taken)
         partial_remove(place, staged.path);
     for (struct stage_copy *copy = self->copies; copy && is_taken; copy = copy->next)
@@ -195,6 +184,7 @@ make_space(struct journal *journal, struct blocking place, const struct item *it
     resumed.path = partial.path;
     blocking_lookup(encrypted_unwrap(place), &resumed, report);
     bytes = item->row.size - MIN(resumed.entry.size, item->row.size);
+    assemblies_drop(journal);
     partials_sweep(partials, place, (struct sweep_facts){ .is_place_full = true });
     while (lacks_space(journal, bytes) && changes_drop_stages_soon(journal, seq) &&
         pool_wait(&waiter, clock_ms() + SPACE_CHECK_MS))
@@ -215,6 +205,54 @@ has_content(struct journal *journal, struct blocking place, const struct stage_c
         mirror_has_content(journal, place, path, content_hash_view(copy->hash));
 }
 
+/* The assembly of a staged file from this node's own files. */
+struct own_assembly {
+    struct journal *journal;
+    struct blocking place;
+    struct stage_copy *copy;
+};
+
+static enum outcome
+await_space(void *context, uint64_t bytes, struct report *report)
+{
+    const struct own_assembly *self = context;
+
+    (void) bytes;
+    return make_space(self->journal, self->place, &self->copy->item, report);
+}
+
+static bool
+note_progress(void *context)
+{
+    ((struct own_assembly *) context)->copy->moved_ms = clock_ms();
+    return true;
+}
+
+/*
+ * Assemble the content as the leader did. False: pull the content. The file gets the name of a staged
+ * file only with the right hash.
+ */
+static bool
+assemble(struct journal *journal, struct blocking place, struct stage_copy *copy)
+{
+    char *path = memory_print(STAGE_DIRECTORY "/%" PRIx64, primary_number(journal));
+    struct assembly_request request = { copy->from, body_view(&copy->parts),
+        { PUT, path, .mode = 0600, .is_durable = true, .owner = copy->item.path },
+        &(struct own_assembly){ journal, place, copy }, await_space, note_progress,
+        .hash = content_hash_new() };
+    struct report ignored;
+    const bool is_done = assembly_finish(journal, place.fiber, &request, &ignored) == DONE &&
+        content_hash_is(request.hash, copy->hash) &&
+        primary_link_staged(journal, place, path,
+            &(struct change){ PUT, copy->staged.path, .mode = 0600 }, &ignored) == DONE;
+
+    place.fiber = NULL; /* which may be cancelled */
+    partial_remove(place, path);
+    content_hash_free(&request.hash);
+    free(path);
+    return is_done;
+}
+
 static enum outcome
 copy_job(struct fiber *fiber, void *downloads, void *arg, struct report *report)
 {
@@ -225,7 +263,8 @@ copy_job(struct fiber *fiber, void *downloads, void *arg, struct report *report)
         .stage = copy->stage,
         .is_awaited = true,
         .busy_since_ms = &copy->moved_ms };
-    const bool is_needed = !has_content(self->journal, transfer.place, copy);
+    const bool is_needed = !has_content(self->journal, transfer.place, copy) &&
+        !(copy->from && assemble(self->journal, transfer.place, copy));
     enum outcome outcome =
         is_needed ? make_space(self->journal, transfer.place, &copy->item, report) : DONE;
 
@@ -251,11 +290,14 @@ copy_free(struct downloads *self, struct stage_copy *copy)
     item_fini(&copy->item);
     free(copy->stage);
     free(copy->former_path);
+    free(copy->from);
+    body_clear(&copy->parts);
     free(copy);
 }
 
 void
-downloads_take_request(struct downloads *self, const struct message_copy_stage *m)
+downloads_take_request(struct downloads *self, const struct message_copy_stage *m,
+    struct body *take_parts)
 {
     struct item item = { .path = NULL };
     struct view packed = m->item;
@@ -271,8 +313,10 @@ downloads_take_request(struct downloads *self, const struct message_copy_stage *
         .item = item,
         .stage = view_dup(m->stage),
         .former_path = path_flaw(m->former_path) ? NULL : view_dup(m->former_path),
+        .from = path_flaw(m->from) ? NULL : view_dup(m->from),
         .head = m->head,
         .job = { .owner = self, .limit = 1 } };
+    body_move(&copy->parts, take_parts);
     content_hash_from(copy->hash, m->hash);
     hold_staged(self->journal, &copy->staged, item.path, copy->hash, copy->head);
     DL_APPEND(self->copies, copy);

@@ -105,7 +105,8 @@ void downloads_cancel(struct downloads *);                      /* with the end 
 void downloads_work(struct downloads *);
 bool downloads_hang(const struct downloads *, uint64_t since_ms); /* on this node's disk */
 void downloads_take_piece(struct downloads *, struct envelope *);
-void downloads_take_request(struct downloads *, const struct message_copy_stage *);
+void downloads_take_request(struct downloads *, const struct message_copy_stage *,
+    struct body *take_parts);
 /* Run a transfer. The caller sets at least the place and the item. */
 enum outcome download_to_file(struct downloads *, struct transfer *, struct change,
     struct report *);

@@ -584,7 +584,7 @@ on_leader_message(void *arg, struct envelope *envelope)
     else if (m->tag == OFFERED)
         take_offered(journal, &m->offered);
     else if (m->tag == COPY_STAGE)
-        downloads_take_request(self->downloads, &m->copy_stage);
+        downloads_take_request(self->downloads, &m->copy_stage, body);
     else if (m->tag == TASK)
         take_task(journal, &m->task);
     else if (m->tag == SCAN)

@@ -28,7 +28,7 @@ struct wait {
     uint64_t targets, excluded, pending, refusing; /* sets of backups */
     uint64_t awaited;                              /* the targets that count for `required` */
     uint64_t whole_seq;                            /* OF_TREE: the last change before the wait */
-    uint64_t required, deadline_ms;
+    uint64_t required, deadline_ms, held_until_ms;
     uint64_t unconfirmed; /* the last row, until the standbys have the change; else 0 */
     char *file;           /* after the change, for the policies; or NULL */
     uint64_t size;
@@ -401,6 +401,10 @@ waits_answer(struct journal *self)
 
         if (wait->unconfirmed > 0 && !confirm(self, wait))
             continue;
+        if (now < wait->held_until_ms) {
+            due = wait->held_until_ms < due ? wait->held_until_ms : due;
+            continue;
+        }
         if (count_of(wait->awaited & ~wait->pending) < wait->required &&
             count_of(possible) >= wait->required && now < wait->deadline_ms) {
             due = wait->deadline_ms < due ? wait->deadline_ms : due;
@@ -462,7 +466,7 @@ count_change(struct journal *self, struct wait *wait, const struct op *op, unsig
 }
 
 void
-waits_begin(struct journal *self, const struct op *op, uint64_t position)
+waits_begin(struct journal *self, const struct op *op, uint64_t position, uint64_t held_until_ms)
 {
     struct beginning beginning = { .journal = self, .op = op };
     struct wait *wait;
@@ -474,6 +478,7 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
         wait->awaited &= conf_durable_receivers(self->conf);
     wait->required = required_of(op->acks, wait->awaited);
     wait->after = position;
+    wait->held_until_ms = held_until_ms;
     wait->is_release = op->kind == RELEASE;
     wait->size = op->size;
     if (!op->is_directory && op->kind != MKDIR && op->kind != REMOVE_TREE && op->kind != RELEASE)
@@ -488,7 +493,7 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
     }
     if (self->backup_count > 0)
         catalog_rows_after(self->catalog, position, offer_new_row, &beginning);
-    if (wait->required == 0 && !self->leader) {
+    if (wait->required == 0 && !self->leader && held_until_ms == 0) {
         send_answer(self, wait);
         wait_free(self, wait);
         return;
@@ -499,6 +504,16 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position)
         add_awaited(&wait->trees, op->to, 0, 0);
     if (!self->leader)
         send_unlock(self, wait);
+}
+
+void
+waits_release(struct journal *self, const char *directory)
+{
+    for (struct wait *wait = self->feeds->waits; wait; wait = wait->next)
+        if (wait->held_until_ms > 0 && path_is_under(view_of(wait->file), view_of(directory))) {
+            wait->held_until_ms = 0;
+            host_wake_at(self->host, 0);
+        }
 }
 
 /* ---- `knarr sync wait` --------------------------------------------------------------------- */

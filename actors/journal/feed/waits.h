@@ -23,9 +23,10 @@
 
 /*
  * Offer the rows of an applied change, which follow the position. Answer its client, or begin a
- * wait.
+ * wait. The answer also waits until `held_until_ms`, or until waits_release() of its directory.
  */
-void waits_begin(struct journal *, const struct op *, uint64_t position);
+void waits_begin(struct journal *, const struct op *, uint64_t position, uint64_t held_until_ms);
+void waits_release(struct journal *, const char *directory);
 void waits_review(struct journal *, unsigned backup); /* the backup's state has changed */
 uint64_t waits_answer(struct journal *);              /* returns the next deadline */
 void waits_renumber(struct journal *, const unsigned old_index[]); /* after a reload */

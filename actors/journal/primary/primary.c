@@ -1,5 +1,6 @@
 #include "actors/journal/primary/primary_internal.h"
 
+#include "actors/backup/transfer/partials.h"
 #include "actors/journal/rows/findings.h"
 #include "backends/place/aside.h"
 #include "backends/place/marker.h"
@@ -37,6 +38,12 @@ primary_space(const struct journal *self)
     return (struct space){ UINT64_MAX, UINT64_MAX, UINT64_MAX };
 }
 
+bool
+primary_shares(const struct journal *self)
+{
+    return (self->primary_kind->traits & SHARES) && !self->conf->primary.is_encrypted;
+}
+
 void
 primary_begin_epoch(struct journal *self)
 {
@@ -47,6 +54,24 @@ uint64_t
 primary_number(struct journal *self)
 {
     return OWN_NUMBER | self->primary->next_number++;
+}
+
+enum outcome
+primary_link_staged(struct journal *self, struct blocking place, const char *staged,
+    const struct change *put, struct report *report)
+{
+    const struct change metadata = { CHMOD, staged, .seq = primary_number(self), .mode = put->mode,
+        .mtime_ns = copy_mtime_ns(put->mtime_ns), .sets_attributes = true };
+    const struct change link = { LINK, staged, put->path, primary_number(self),
+        .is_durable = true };
+    enum outcome outcome = blocking_change(place, &metadata, NULL, report);
+
+    if (outcome == DONE)
+        outcome = blocking_change(place, &link, NULL, report);
+    place.fiber = NULL; /* which may be cancelled */
+    if (outcome != DONE)
+        partial_remove(place, put->path);
+    return outcome;
 }
 
 /* ---- the order of steps --------------------------------------------------------------------- */

@@ -55,6 +55,7 @@ void primary_close(struct journal *);
 struct blocking primary_place(const struct journal *, struct fiber *);
 struct prefixes *primary_prefixes(const struct journal *);
 struct space primary_space(const struct journal *); /* unknown unless the primary is a disk */
+bool primary_shares(const struct journal *);        /* a PUT may have hints such as a slot */
 void primary_begin_epoch(struct journal *);         /* at a start, before primary_number() */
 uint64_t primary_number(struct journal *);          /* differs from every seq and content id */
 void primary_start(struct journal *, struct step);
@@ -63,6 +64,9 @@ bool primary_has_steps(const struct journal *); /* long steps do not count */
 bool primary_resume(struct journal *); /* one slice of the jobs; true: call again at once */
 /* Make all earlier changes durable. */
 void primary_flush(struct journal *, void (*ended)(struct journal *, struct step *));
+/* In a job: give a staged file the mode and the time of the PUT, and its path as a durable name. */
+enum outcome primary_link_staged(struct journal *, struct blocking, const char *staged,
+    const struct change *put, struct report *);
 /* Remove a file or a tree of knarr itself. The log has no record of that. */
 void primary_remove(struct journal *, const char *path);
 

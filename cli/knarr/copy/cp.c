@@ -11,6 +11,7 @@
 #include "cli/knarr/output/entry.h"
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/receipt.h"
+#include "client/put.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -44,7 +45,9 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     if (*source.attributes) /* they must belong to the content */
         relay.read_options.version = source.entry.version;
     progress_begin(&progress, local_name(entry->uri), entry->size);
-    relay_put(&relay, self->writer, to, &write_options, result);
+    source.entry.uri = entry->uri;
+    if (!put_copy(self->writer, to, &source.entry, &write_options, result))
+        relay_put(&relay, self->writer, to, &write_options, result);
     progress_end(&progress);
     receipt_print(to, result, self->source.is_directory);
 }

@@ -4,7 +4,7 @@
 /*
  * relay - writes a file with the content of another file on the server, for cp.
  *
- * The protocol has no request for a copy, so the content passes through the client. A connection
+ * For files that the server does not copy by itself (client/put.h). A connection
  * carries a single transfer, so a second connection reads. All reads ask for the same version. If
  * the source is replaced, the copy fails and the target stays unchanged.
  */

@@ -10,11 +10,11 @@ import re
 import signal
 
 import paths  # noqa: F401
-from cluster_support import in_cluster
+from cluster_support import in_cluster, with_encryption
 from one_machine import with_gateways
 from s3_web_story import policy
 from services import Service
-from support import TIMEOUT_SECONDS, has, main, same, until
+from support import TIMEOUT_SECONDS, content_of, has, main, same, until
 
 DAV = "/webdav/resources/"
 
@@ -32,7 +32,7 @@ class Gateway(Service):
 
     def send(self, method, path, query="", body=None, has_key=True, **headers):
         if has_key:
-            headers.update(self.signed(method, path, query) if self.purpose == "s3" else {"X-API-Key": self.user_key})
+            headers.update(self.signed(method, path, query, **headers) if self.purpose == "s3" else {"X-API-Key": self.user_key})
         connection = http.client.HTTPConnection(self.host, self.port, timeout=TIMEOUT_SECONDS)
         with self.rig.net.inside("out"):
             connection.request(method, path + "?" * bool(query) + query, body, headers)
@@ -147,9 +147,44 @@ def unfinished_work(rig):
         s3.expect(503, "DELETE", "/photos/large")
 
 
+def parts_cross_once(*amendments):
+    @in_cluster(with_gateways, *amendments)
+    def story(rig):
+        def received(name):
+            lines = content_of("/proc/%d/net/dev" % rig.processes["knarrd", name].pid).decode().splitlines()[2:]
+            return sum(int(line.split()[1]) for line in lines if line.split()[0] != "lo:")
+
+        leader = rig.await_complete()
+        s3 = Gateway(rig, leader, "s3")
+        parts, listed = {number: os.urandom(5 << 20) for number in (2, 1, 3)}, {}
+        s3.expect(200, "PUT", "/photos")
+        upload = "uploadId=" + re.search(r"<UploadId>(\w+)", s3.expect(200, "POST", "/photos/large", "uploads=").body.decode())[1]
+        before = {name: received(name) for name in rig.others(leader)}
+        for number in *parts, 3:  # the same bytes again are only a change of the part's time
+            etag = s3.expect(200, "PUT", "/photos/large", "partNumber=%d&%s" % (number, upload), parts[number]).headers["ETag"]
+            listed[number] = "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>" % (number, etag)
+        slot_files = {name: [os.stat(path).st_ino for path in glob.glob(
+            rig.path(name, "data/viking/*/buckets/.uploads/*/.knarr-parts-%d" % (5 << 20)))] for name in "abc"}
+        s3.expect(200, "POST", "/photos/large", upload,
+                  "<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % "".join(listed[number] for number in sorted(listed)))
+        for name in "abc" * (not amendments):
+            same(slot_files[name], [os.stat(rig.path(name, "data/viking/default/buckets/photos/large")).st_ino], name)
+        s3.expect(200, "PUT", "/photos/part", body=parts[1])
+        s3.expect(200, "PUT", "/photos/copy", **{"x-amz-copy-source": "photos/part"})
+        for name, earlier in before.items():
+            assert 20 << 20 < received(name) - earlier < 23 << 20, (name, received(name) - earlier)
+        rig.stop(leader)
+        s3 = Gateway(rig, rig.await_complete(), "s3")
+        assert s3.expect(200, "GET", "/photos/large").body == parts[1] + parts[2] + parts[3]
+        assert s3.expect(200, "GET", "/photos/copy").body == parts[1]
+    return story
+
+
 if __name__ == "__main__":
     main([
         ("only the leader answers: no standby, and no woken leader", only_the_leader),
         ("added and revoked keys, and policies, are the same at the next leader", keys_follow_the_leader),
         ("the next leader completes an upload in parts, and undoes half a copy", unfinished_work),
+        ("a part crosses each link once, and a copy crosses no link", parts_cross_once()),
+        ("the same with encryption", parts_cross_once(with_encryption)),
     ])

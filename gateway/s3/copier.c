@@ -1,6 +1,7 @@
-#include "gateway/s3/join.h"
+#include "gateway/s3/copier.h"
 
 #include "base/disk.h"
+#include "client/put.h"
 #include "gateway/request.h"
 #include "gateway/s3/metadata.h"
 #include "gateway/server/direct.h"
@@ -12,11 +13,9 @@
 static bool
 add_sums(struct object_source *source)
 {
-    struct join *self = source->context;
+    struct copier *self = source->context;
     char etag[CHECKSUM_TEXT_BYTES];
 
-    if (!self->hashes)
-        return true;
     checksum_end(&self->md5);
     if (self->sum_kind)
         checksum_end(&self->sum);
@@ -28,24 +27,7 @@ add_sums(struct object_source *source)
 }
 
 static void
-begin(struct object_source *source)
-{
-    struct join *self = source->context;
-
-    self->next = 0;
-    self->left = source->size;
-    self->reader.length = 0;
-    source->attributes[self->given] = '\0';
-    if (self->hashes)
-        checksum_begin(&self->md5, &checksum_md5);
-    if (self->sum_kind)
-        checksum_begin(&self->sum, self->sum_kind);
-    if (self->left == 0)
-        add_sums(source);
-}
-
-static void
-close_piece(struct join *self)
+close_object(struct copier *self)
 {
     if (self->fd >= 0)
         disk->close(self->fd);
@@ -53,31 +35,36 @@ close_piece(struct join *self)
 }
 
 static void
-open_piece(struct join *self, const struct piece *piece)
+begin(struct object_source *source)
 {
+    struct copier *self = source->context;
+
     self->reader = (struct reader){ .knarr = self->reader.knarr,
-        .uri = piece->uri,
-        .offset = piece->offset,
-        .length = piece->length,
-        .version = piece->version,
+        .uri = self->object->uri,
+        .offset = self->offset,
+        .length = self->length,
+        .version = self->object->version,
         .consistency = KNARR_PRIMARY };
-    close_piece(self);
-    self->fd = direct_open(&self->own_request, piece->uri, &(struct stat){ 0 });
-    if (self->own_request.direct.version != piece->version)
-        close_piece(self);
+    close_object(self);
+    self->fd = direct_open(&self->own_request, self->object->uri, &(struct stat){ 0 });
+    if (self->own_request.direct.version != self->object->version)
+        close_object(self);
+    source->attributes[self->given] = '\0';
+    checksum_begin(&self->md5, &checksum_md5);
+    if (self->sum_kind)
+        checksum_begin(&self->sum, self->sum_kind);
+    if (self->length == 0)
+        add_sums(source);
 }
 
 static ssize_t
 more(void *context, void *into, size_t capacity)
 {
     struct object_source *source = context;
-    struct join *self = source->context;
+    struct copier *self = source->context;
     struct reader *reader = &self->reader;
-    ssize_t got;
+    ssize_t got = reader_more_direct(reader, &self->own_request, self->fd, into, capacity);
 
-    while (reader->length == 0 && self->next < self->count)
-        open_piece(self, &self->pieces[self->next++]);
-    got = reader_more_direct(reader, &self->own_request, self->fd, into, capacity);
     if (got < 0)
         got = reader_more(reader, into, capacity);
     if (got < 0)
@@ -86,12 +73,29 @@ more(void *context, void *into, size_t capacity)
         return got;
     checksum_add(&self->md5, (struct view){ into, (size_t) got });
     checksum_add(&self->sum, (struct view){ into, (size_t) got });
-    self->left -= (uint64_t) got;
-    return self->left > 0 || add_sums(source) ? got : -1;
+    return reader->length > 0 || add_sums(source) ? got : -1;
+}
+
+/* Let the server copy a whole object whose sums stay the same. */
+static bool
+put_on_server(struct object_source *source, const char *uri,
+    const struct knarr_write_options *options, struct knarr_result *result)
+{
+    const struct copier *self = source->context;
+    const struct object *object = self->object;
+    const struct knarr_entry entry = { .uri = object->uri,
+        .size = object->size,
+        .version = object->version };
+
+    if (!self->etag || self->sum_kind != metadata_checksum(object->attributes, &(struct view){ 0 }))
+        return false;
+    source->attributes[self->given] = '\0';
+    metadata_copy_sums(source->attributes, object->attributes);
+    return put_copy(self->call->knarr, uri, &entry, options, result);
 }
 
 bool
-join_begin(struct join *self, struct call *call, struct object_source *source)
+copier_begin(struct copier *self, struct call *call, struct object_source *source)
 {
     const struct identity *who = &call->request->identity;
     struct knarr_result result;
@@ -105,9 +109,8 @@ join_begin(struct join *self, struct call *call, struct object_source *source)
     source->begin = begin;
     source->more = more;
     source->context = self;
-    source->size = 0;
-    for (size_t i = 0; i < self->count; i++)
-        source->size += self->pieces[i].length;
+    source->put_on_server = put_on_server;
+    source->size = self->length;
     begin(source);
     self->reader.knarr =
         session_take(call->service->gateway->sessions, who->account, who->user, &result);
@@ -115,7 +118,7 @@ join_begin(struct join *self, struct call *call, struct object_source *source)
 }
 
 void
-join_end(struct join *self)
+copier_end(struct copier *self)
 {
     const struct identity *who;
 
@@ -124,7 +127,7 @@ join_end(struct join *self)
     who = &self->call->request->identity;
     session_return(self->call->service->gateway->sessions, &self->reader.knarr, who->account,
         who->user);
-    close_piece(self);
+    close_object(self);
     checksum_fini(&self->md5);
     checksum_fini(&self->sum);
 }
