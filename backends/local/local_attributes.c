@@ -1,7 +1,8 @@
 /*
  * local_attributes - stores the attributes of files.
  *
- * The attributes of a file are one extended attribute. An empty value means no attributes.
+ * The attributes of a file are one extended attribute. An empty value means no attributes. The
+ * value of a small file may be packed (base/sums/packed.h).
  *
  * A backup without extended attributes has an attribute file beside each file with attributes:
  *
@@ -56,6 +57,7 @@ attributes_read(int fd, struct attributes *into)
     if (!into)
         return 0;
     length = disk->getxattr(fd, ATTRIBUTES_XATTR, into->bytes, sizeof into->bytes);
+    length = packed_expand(into->bytes, length, sizeof into->bytes);
     into->length = length > 0 ? (size_t) length : 0;
     into->are_unsupported = length < 0 && is_unsupported(errno);
     /* ERANGE: another program wrote the value. */
@@ -72,6 +74,17 @@ attributes_write(const struct backend *self, int fd, struct view text)
         return error;
     errno = error;
     return !self->is_primary && (is_unsupported(error) || error == E2BIG) ? 0 : -1;
+}
+
+int
+attributes_write_new(const struct backend *self, int fd, struct view text, const struct sums *sums)
+{
+    char value[PACKED_BYTES];
+    const size_t length = sums_pack(sums, fd, text, value);
+
+    if (length > 0)
+        return attributes_write(self, fd, (struct view){ value, length });
+    return text.length > 0 && attributes_write(self, fd, text) != 0 ? -1 : sums_store(sums, fd);
 }
 
 /* ---- attribute files ------------------------------------------------------------------------- */
@@ -256,6 +269,8 @@ attributes_follow(struct backend *self, const struct change *change, struct repo
 static int
 write_over(const struct backend *self, int fd, const struct change *change)
 {
+    if (sums_unpack(fd) != 0)
+        return -1;
     if (attributes_write(self, fd, change->attributes) == 0)
         return 0;
     if (errno != ENOSPC)

@@ -260,6 +260,9 @@ enum outcome local_link(struct backend *, const struct change *, struct report *
 /* Read or write the extended attribute. Both return 0, or -1 with errno. `into` may be NULL. */
 int attributes_read(int fd, struct attributes *into);
 int attributes_write(const struct backend *, int fd, struct view);
+/* Write the attributes and the checksums of a new file, which has its final time. */
+struct sums;
+int attributes_write_new(const struct backend *, int fd, struct view, const struct sums *);
 /* Give the file at the change's path the attributes, in place. A CHMOD also sets the time. */
 enum outcome attributes_replace(struct backend *, int dir, const struct change *, struct report *);
 /* Like attributes_read, for the open file at `path`; also looks for an attribute file. */

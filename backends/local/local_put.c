@@ -90,10 +90,9 @@ finish_temporary(const struct backend *self, const struct upload *upload)
     const bool has_attributes = change->attributes.length > 0;
 
     summing_fini(&upload->draft->summing);
-    if (has_attributes && attributes_write(self, temporary->fd, change->attributes) != 0)
-        return -1;
     if (set_time(upload, change) != 0 ||
-        sums_store(&upload->draft->summing.sums, temporary->fd) != 0)
+        attributes_write_new(self, temporary->fd, change->attributes,
+            &upload->draft->summing.sums) != 0)
         return -1;
     if (temporary->is_elsewhere)
         return self->skips_syncs || !has_target(self, change) ? 0 : disk->sync(temporary->fd);

@@ -3,8 +3,8 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/sums/little.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -47,21 +47,17 @@ range_count(uint64_t size, unsigned shift)
 
 /* ---- the record -------------------------------------------------------------------------- */
 
-static void
-put_number(uint8_t *at, uint64_t number, size_t bytes)
+static bool
+read_packed(struct sums *sums, int fd, uint64_t mtime_ns)
 {
-    const uint64_t little = htole64(number);
+    struct packed_sum packed;
 
-    memcpy(at, &little, bytes);
-}
-
-static uint64_t
-get_number(const uint8_t *at, size_t bytes)
-{
-    uint64_t little = 0;
-
-    memcpy(&little, at, bytes);
-    return le64toh(little);
+    if (!packed_read_sum(fd, &packed) || packed.mtime_ns != mtime_ns || packed.size > BLOCK_BYTES)
+        return false;
+    sums->shift = SHIFT_MIN;
+    sums->size = packed.size;
+    sums->of[0] = packed.sum;
+    return true;
 }
 
 /* Read the record. False, and `sums` is unchanged, unless the record has this time. */
@@ -74,16 +70,18 @@ read_record(struct sums *sums, int fd, uint64_t mtime_ns)
         record[1] >= SHIFT_MIN && record[1] <= SHIFT_MAX;
     uint64_t size, count;
 
-    if (!has_header || get_number(record + 12, 8) != mtime_ns)
+    if (length < 0 && errno == ENODATA)
+        return read_packed(sums, fd, mtime_ns);
+    if (!has_header || little_get(record + 12, 8) != mtime_ns)
         return false;
-    size = get_number(record + 4, 8);
+    size = little_get(record + 4, 8);
     count = range_count(size, record[1]);
     if ((uint64_t) length != HEADER_BYTES + 4 * count)
         return false;
     sums->shift = record[1];
     sums->size = size;
     for (size_t i = 0; i < count; i++)
-        sums->of[i] = (uint32_t) get_number(record + HEADER_BYTES + 4 * i, 4);
+        sums->of[i] = (uint32_t) little_get(record + HEADER_BYTES + 4 * i, 4);
     return true;
 }
 
@@ -124,20 +122,46 @@ sums_store(const struct sums *sums, int fd)
     if (sums->shift == 0 || sums->size == 0 || disk->stat(fd, &found) != 0)
         return 0;
     count = (size_t) range_count(sums->size, sums->shift);
-    put_number(record, FORMAT | sums->shift << 8, 4);
-    put_number(record + 4, sums->size, 8);
-    put_number(record + 12, disk_ns(&found.st_mtim), 8);
+    little_put(record, FORMAT | sums->shift << 8, 4);
+    little_put(record + 4, sums->size, 8);
+    little_put(record + 12, disk_ns(&found.st_mtim), 8);
     for (size_t i = 0; i < count; i++)
-        put_number(record + HEADER_BYTES + 4 * i, sums->of[i], 4);
+        little_put(record + HEADER_BYTES + 4 * i, sums->of[i], 4);
     return disk_write_xattr(fd, SUMS_XATTR, record, HEADER_BYTES + 4 * count) < 0 ? -1 : 0;
+}
+
+size_t
+sums_pack(const struct sums *sums, int fd, struct view text, char value[PACKED_BYTES])
+{
+    struct packed_sum packed = { 0, 0, 0 };
+    struct stat found;
+
+    if (text.length == 0 || sums->size > BLOCK_BYTES || disk->stat(fd, &found) != 0)
+        return 0;
+    if (sums->shift > 0)
+        packed = (struct packed_sum){ sums->size, disk_ns(&found.st_mtim), sums->of[0] };
+    return packed_encode(value, &packed, text);
+}
+
+int
+sums_unpack(int fd)
+{
+    struct stat found;
+    struct sums sums;
+
+    return packed_read_sum(fd, &(struct packed_sum){ 0 }) && disk->stat(fd, &found) == 0 &&
+            sums_load(&sums, fd, &found)
+        ? sums_store(&sums, fd)
+        : 0;
 }
 
 int
 sums_drop(int fd)
 {
     uint8_t record[RECORD_BYTES];
+    const ssize_t length = disk->getxattr(fd, SUMS_XATTR, record, sizeof record);
 
-    if (disk->getxattr(fd, SUMS_XATTR, record, sizeof record) <= 0)
+    if (length == 0 || (length < 0 && !packed_read_sum(fd, &(struct packed_sum){ 0 })))
         return 0;
     if (disk_write_xattr(fd, SUMS_XATTR, "", 0) < 0)
         return -1;

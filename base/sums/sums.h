@@ -23,7 +23,11 @@
  * The largest record and the largest attributes (base/attributes.h) fit into a block of ext4
  * together. That limits the number of ranges. A check reads a whole range, so the size of a range
  * is limited, too. A file of more than 25 GiB has no record.
+ *
+ * A small file may have its record inside of its attributes: base/sums/packed.h.
  */
+
+#include "base/sums/packed.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -52,6 +56,13 @@ bool sums_load(struct sums *, int fd, const struct stat *found);
  * its mode.
  */
 int sums_store(const struct sums *, int fd);
+/*
+ * Pack the record and the attributes of a new file, instead of sums_store(). Returns the length of the
+ * value for ATTRIBUTES_XATTR; 0: the file needs the usual values.
+ */
+size_t sums_pack(const struct sums *, int fd, struct view attributes, char value[PACKED_BYTES]);
+/* Save a packed record, before a change of the attributes. Returns like sums_store(). */
+int sums_unpack(int fd);
 /* Remove the record. Returns 1, 0 if the file has no record, or -1 with errno. */
 int sums_drop(int fd);
 

@@ -7,6 +7,7 @@
 #include "base/mtime.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
+#include "base/sums/packed.h"
 #include "base/system/nofollow.h"
 #include "gateway/gateway.h"
 
@@ -17,6 +18,8 @@
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
+
+enum { TO_READ = O_RDONLY | O_CLOEXEC | O_NONBLOCK };
 
 int
 direct_root(const struct conf *conf)
@@ -84,7 +87,10 @@ direct_open(struct request *request, const char *uri, struct stat *stat)
 
     if (!find_path(request, uri, path))
         return -1;
-    fd = open_path(request, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    /* A new access time would cost a write of the inode.  Only the file's owner may prevent that. */
+    fd = open_path(request, path, TO_READ | O_NOATIME);
+    if (fd < 0 && errno == EPERM)
+        fd = open_path(request, path, TO_READ);
     if (fd < 0)
         return -1;
     if (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) || !is_size_final(fd, stat) ||
@@ -101,7 +107,8 @@ char *
 direct_attributes(int fd)
 {
     char text[ATTRIBUTES_BYTES];
-    const ssize_t got = disk->getxattr(fd, ATTRIBUTES_XATTR, text, sizeof text);
+    const ssize_t got =
+        packed_expand(text, disk->getxattr(fd, ATTRIBUTES_XATTR, text, sizeof text), sizeof text);
 
     if (got < 0 && errno != ENODATA && errno != ENOTSUP)
         return NULL;

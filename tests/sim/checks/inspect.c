@@ -5,6 +5,7 @@
 #include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
+#include "base/sums/packed.h"
 #include "tests/history/whole.h"
 #include "tests/sim/bucket/http.h"
 #include "tests/sim/bucket/objects.h"
@@ -224,6 +225,8 @@ inspect_attributes(unsigned place, const char *path, struct attributes *found)
         read_labels(place, path, found);
     else
         attributes_fill(found, sim_disk_xattr(whole));
+    found->length =
+        (size_t) packed_expand(found->bytes, (ssize_t) found->length, sizeof found->bytes);
     if (keys && found->length > 0 && !attributes_are_encrypted(attributes_view(found)))
         world_fail("I8 plain", "place %u has plain attributes for %s", place, path);
     if (keys)

@@ -14,6 +14,7 @@ import urllib.parse
 import zlib
 
 import paths  # noqa: F401
+from packed import stored_attributes
 from http_support import download, await_gateway
 from s3_api_support import ALL, Client, after, configure, md5, md5_header, serve
 from support import TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, main, same, tree, until
@@ -108,7 +109,8 @@ def cached_objects_follow_every_change(site):
         "x-amz-copy-source": "photos/described", "x-amz-metadata-directive": "REPLACE", "Content-Type": "b/b"})
     s3.do("DELETE", "/photos/removed")
     site.knarr("mv", "s3://photos/moved", "s3://photos/elsewhere")
-    os.setxattr(site.path("data/viking/default/buckets/photos/touched"), "user.knarr", b"content-type: b/b\n")
+    touched = site.path("data/viking/default/buckets/photos/touched")
+    os.setxattr(touched, "user.knarr", os.getxattr(touched, "user.knarr").replace(b"a/a", b"b/b"))
     same(read("same", {"Range": "bytes=1-3"}), {(206, "a/a", b"irs")})
     same(read("replaced"), {(200, "a/a", b"other")})
     for key in ("described", "touched"):
@@ -198,7 +200,7 @@ def backups_follow_through_faults(site):
             copy = site.path(name, "default/buckets", os.fsdecode(path))
             if content is not None:
                 same(content_of(copy) == content, True, copy)
-                has(os.getxattr(copy, "user.knarr").decode(), md5(content).strip('"'))
+                has(stored_attributes(copy).decode(), md5(content).strip('"'))
 
 
 def a_removed_key_stays_away(site):

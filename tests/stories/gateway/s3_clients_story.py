@@ -4,6 +4,7 @@
 Clients repeat no request where they have such an option, because a second attempt would hide a fault.
 """
 
+import glob
 import hashlib
 import json
 import os
@@ -14,6 +15,7 @@ import urllib.request
 
 import paths  # noqa: F401
 import registries
+from packed import fits_inode
 from s3_endpoint import Endpoint, files, same_files
 from support import TIMEOUT_SECONDS, LeftOut, content_of, has, main, needs_root, same, until
 
@@ -238,6 +240,19 @@ def by_s3fs(site):
     same_files(s3.stored("disk", "a"), {**files(top), **markers})
 
 
+def small_objects(site):
+    s3 = Endpoint(site)
+    for name in "a.txt", "a.jpg", "a.json", "a.md", "a.pdf", "a":
+        put(site.path("files", name), os.urandom(1000))
+    client(s3, "rclone", "--config", "", "--s3-provider", "Other", "--s3-env-auth", "--s3-endpoint", s3.url)(
+        "copy", "files", ":s3:small/rclone")
+    aws = client(s3, "aws", "--endpoint-url", s3.url)
+    aws("s3", "cp", "--recursive", "files", "s3://small/aws")
+    aws("s3api", "put-object", "--bucket", "small", "--key", "crc/a", "--body", "files/a", "--checksum-algorithm", "CRC32")
+    stored = glob.glob(site.path("data/viking/default/buckets/small/*/*"))
+    same((len(stored), [path for path in stored if not fits_inode(path)]), (13, []))
+
+
 stories = [
     ("rclone copies, checks hashes, syncs, sets times, moves and cleans up", by_rclone),
     ("s3cmd puts, syncs, copies, signs a link and deletes", by_s3cmd),
@@ -246,6 +261,7 @@ stories = [
     ("the newest boto3 uses TLS, host names and trailing checksums", by_newest_boto3),
     ("restic backs up, prunes, checks and restores, also from knarr's backup", by_restic),
     ("s3fs mounts a bucket", by_s3fs),
+    ("the small objects of rclone and aws have packed attributes", small_objects),
 ]
 
 if __name__ == "__main__":

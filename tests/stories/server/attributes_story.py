@@ -17,6 +17,7 @@ import zmq
 import paths  # noqa: F401
 from encryption_story import SECRET, finds_nothing
 from encryption_story import configure as encrypt
+from packed import fits_inode, stored_attributes
 from proxy import Proxy
 from redirect_story import ZIP, has_only
 from remote_story import FAR, Worker
@@ -311,7 +312,7 @@ def encrypted(site):
     has_only(site, "primary", *FILES)
     all_have(site, "plain", expected=expected)
     finds_no_attribute()
-    same(os.getxattr(at(site, "plain", "small"), "user.knarr").decode(), attributes_for("small"))
+    same(stored_attributes(at(site, "plain", "small")).decode(), attributes_for("small"))
     same(site.stop(), 0)
     same(site.run("key", "rotate", name="knarrd").returncode, 0)
     site.start()
@@ -398,8 +399,31 @@ def small_metadata(site):
         has(site.logged(), "attributes_too_large")
 
 
+def packed(site):
+    """One file for each later change, because a change may end the packing."""
+    text = "content-type: image/jpeg\netag: %s\nx-amz-checksum-crc32: 6Le+Qw==\n" % (32 * "a")
+    contents = {"empty": b"", "same": b"same", "described": b"described", "moved": b"moved", "block": LARGE[:65536]}
+    site.configure()
+    site.start()
+    for name, content in contents.items():
+        same(write(site, name, content, text), "none")
+    all_have(site, "b1", expected=dict.fromkeys(contents, text))
+    for path in (at(site, where, name) for where in (PRIMARY, "b1") for name in contents):
+        same((fits_inode(path), stored_attributes(path).decode()), (True, text), path)
+    same(replace(site, "described", "a: b\n"), "none")
+    site.knarr("mv", ROOT + "moved", ROOT + "renamed")
+    all_have(site, "b1", expected={"described": "a: b\n", "renamed": text})
+    site.stop()
+    site.configure([])
+    site.start()
+    for name in "same", "described", "renamed", "block":
+        rot(at(site, PRIMARY, name))
+        has(site.refused("read", ROOT + name), "damaged")
+
+
 stories = [
     ("attributes stay with the content on every backup, and end with the content", everywhere),
+    ("a small file has its attributes and its checksum in one short value", packed),
     ("clients see attributes, and attributes of another form are refused", shown),
     ("of several changes that expect one version, only one succeeds", conditions),
     ("new attributes need no copy of the content, unless a backup is behind", not_copied),
