@@ -10,10 +10,12 @@
 #include <assert.h>
 #include <errno.h>
 #include <openssl/crypto.h>
+#include <sys/param.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 
 enum {
-    TICK_MS = 250,
+    LINGER_MS = 250,
     AT_ONCE = 1000, /* messages */
     WORKERS_MAX = 256,
     FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
@@ -119,6 +121,16 @@ hub_listen(struct hub *self, const char *endpoint, const char *curve_dir, struct
     return order.outcome;
 }
 
+/* Send data that waited for bandwidth.  Returns the time that the loop may sleep; -1: no limit. */
+static long
+send_more(struct hub *self)
+{
+    const uint64_t sessions_ms = sessions_pump(self), relay_ms = relay_due_ms(self);
+    const uint64_t due_ms = MIN(sessions_ms, relay_ms), now_ms = clock_ms();
+
+    return due_ms == UINT64_MAX ? -1 : (long) (MAX(due_ms, now_ms) - now_ms);
+}
+
 static void
 thread_main(zsock_t *pipe, void *arg)
 {
@@ -130,13 +142,14 @@ thread_main(zsock_t *pipe, void *arg)
         { zsock_resolve(self->mailbox), -1, ZMQ_POLLIN, 0 },
     };
 
+    prctl(PR_SET_NAME, "hub"); /* for top and perf */
     outlet_open(&self->journal, "journal");
     outlet_open(&self->reader, "reader");
     outlet_open(&self->verifier, "verifier");
     outlet_open(&self->restore, "restore");
     zsock_signal(pipe, 0);
     while (!(items[0].revents & ZMQ_POLLIN) || take_order(self, pipe)) {
-        zmq_poll(items, 4, sessions_pump(self, TICK_MS));
+        zmq_poll(items, 4, send_more(self));
         receive_some(self);
         sessions_tick(self);
         relay_tick(self);
@@ -164,7 +177,7 @@ listen_at(struct hub *self, const struct hub_args *args, struct report *report)
     zsock_set_sndhwm(socket, 0); /* windows limit the data under way */
     zsock_set_router_mandatory(socket, 1);
     zsock_set_ipv6(socket, 1);
-    zsock_set_linger(socket, TICK_MS);
+    zsock_set_linger(socket, LINGER_MS);
     self->limit = connection_limit_open(zsock_resolve(socket), WORKERS_MAX);
     if (args->endpoint && bind_for_workers(self, args->endpoint, args->curve_dir, report) != DONE)
         return REFUSED;

@@ -71,6 +71,7 @@ void relay_to_worker(struct hub *, struct envelope **); /* may take the envelope
 void relay_to_server(struct hub *, struct session *, struct parcel *);
 void relay_end(struct hub *, const struct session *, const char *reason);
 void relay_tick(struct hub *); /* pass reads on, and answer for backups without a worker */
+uint64_t relay_due_ms(const struct hub *); /* of the next tick; or UINT64_MAX */
 void relay_free(struct hub *);
 
 /* hub_session.c */
@@ -82,10 +83,8 @@ void session_receive(struct hub *, struct parcel *);
 bool is_vacant(const struct hub *, const char *backup);
 void sessions_free(struct hub *);
 void sessions_tick(struct hub *);
-/*
- * Send data that waited for bandwidth.  Returns the time until the next call, at most timeout_ms.
- */
-int sessions_pump(struct hub *, int timeout_ms);
+/* Send data that waited for bandwidth.  Returns the time of the next call or tick; or UINT64_MAX. */
+uint64_t sessions_pump(struct hub *);
 
 enum { REASON_BYTES = 512 };
 #define NODE_KEY "node" /* stands for the key of the cluster */

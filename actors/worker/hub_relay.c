@@ -12,10 +12,12 @@
 #include "actors/backup/backup.h"
 #include "base/clock.h"
 
+#include <sys/param.h>
 #include <uthash.h>
 #include <utlist.h>
 
 enum { DOWN_REPORT_MS = 2000 };
+enum { VACANT_POLL_MS = 250 }; /* while a read or a report may wait for a worker */
 
 struct assignment {
     struct assignment *prev, *next;
@@ -264,6 +266,18 @@ relay_tick(struct hub *self)
             keys_explain(self, a->name, reason);
             report_down(self, a, reason);
         }
+}
+
+uint64_t
+relay_due_ms(const struct hub *self)
+{
+    const uint64_t soon_ms = clock_ms() + VACANT_POLL_MS;
+    uint64_t due_ms = self->accesses ? soon_ms : UINT64_MAX;
+
+    for (const struct assignment *a = self->assignments; a; a = a->next)
+        if (!session_for(self, a->name))
+            due_ms = MIN(due_ms, MAX(a->report_ms, soon_ms));
+    return due_ms;
 }
 
 void

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <openssl/rand.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 enum {
@@ -335,19 +336,21 @@ session_receive(struct hub *self, struct parcel *parcel)
         relay_to_server(self, session, parcel);
 }
 
-int
-sessions_pump(struct hub *self, int timeout_ms)
+uint64_t
+sessions_pump(struct hub *self)
 {
+    uint64_t due_ms = self->vacancies ? self->vacancies->until_ms : UINT64_MAX;
     struct session *session;
 
     DL_FOREACH(self->sessions, session)
     {
         const int wait_ms = link_pump(&session->link, zsock_resolve(self->workers), &session->peer);
 
-        if (wait_ms >= 0 && wait_ms < timeout_ms)
-            timeout_ms = wait_ms;
+        due_ms = MIN(due_ms, session->beat_ms + BEAT_MS);
+        if (wait_ms >= 0)
+            due_ms = MIN(due_ms, clock_ms() + (uint64_t) wait_ms);
     }
-    return timeout_ms;
+    return due_ms;
 }
 
 void

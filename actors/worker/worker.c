@@ -11,11 +11,13 @@
 #include <inttypes.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
+#include <sys/param.h>
 
 enum {
     BEAT_MS = 1000,
     SILENT_MS = 4000, /* then the session ends, before the server gives the worker up */
     WINDOW_PARTS = 4, /* of a second: the content on the way, with a limited bandwidth */
+    SEARCH_MS = 250,  /* between two turns without a session */
     RECONNECT_MS = 500,
     NODE_RECONNECT_MS = 20, /* a new leader is about to listen */
     WARN_MS = 60000,
@@ -308,14 +310,25 @@ keep_alive(struct worker *self)
         send_hello(self); /* the last HELLO may have gone to a server that was stopping */
 }
 
-/* Send data that waited for bandwidth.  Returns the time until the next call. */
+/* Return the time until keep_alive() has work. */
+static int
+keep_alive_in_ms(const struct worker *self)
+{
+    const int64_t beat_in_ms = (int64_t) (self->beat_ms + BEAT_MS - clock_ms());
+    const int64_t lost_in_ms = (int64_t) (self->received_ms + SILENT_MS - clock_boot_ms());
+
+    return self->link.session ? (int) MAX(0, MIN(beat_in_ms, lost_in_ms)) : SEARCH_MS;
+}
+
+/* Send data that waited for bandwidth.  Returns the time that the loop may sleep. */
 static int
 send_more(struct worker *self)
 {
     const int wait_ms =
         self->link.session ? link_pump(&self->link, zsock_resolve(self->server), NULL) : -1;
+    const int most_ms = keep_alive_in_ms(self);
 
-    return wait_ms >= 0 && wait_ms < BEAT_MS / 4 ? wait_ms : BEAT_MS / 4;
+    return wait_ms >= 0 && wait_ms < most_ms ? wait_ms : most_ms;
 }
 
 static void
