@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 enum { FAILED_MS = 5000, LEADER_FREE_BYTES = 1 << 20, SUCCESSOR_FREE_BYTES = 16 << 20 };
 enum { LOG_MS = 500 }; /* between two ACKNOWLEDGEDs; with two beats, still less than a second */
@@ -228,12 +229,21 @@ on_members(void *arg, struct envelope *envelope)
 
 /* ---- differences between the nodes --------------------------------------------------------- */
 
+/* Send a NODE_REPORT. In an open session no message gets lost, so only a new state is sent. */
 static void
 send_report(struct journal *self)
 {
-    const struct node *node = self->node;
+    struct node *node = self->node;
+    const uint64_t session = standby_open_session(self->standby);
+    const uint64_t state[] = { session, node->keys.version,
+        XXH3_64bits(node->keys.failure.text, strlen(node->keys.failure.text)),
+        XXH3_64bits(bytes_view(&node->settings).at, node->settings.length) };
+    const uint64_t hash = XXH3_64bits(state, sizeof state);
     struct body settings;
 
+    if (session != 0 && hash == node->reported)
+        return;
+    node->reported = hash;
     body_copy(&settings, bytes_view(&node->settings));
     standby_post(self,
         (struct message){ .tag = NODE_REPORT,

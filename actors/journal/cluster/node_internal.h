@@ -25,6 +25,7 @@ struct node {
     bool is_ahead;             /* as in the last FEED */
     uint64_t acknowledged_seq; /* the newest acknowledged change of the present term; or 0 */
     uint64_t logged_ms;        /* of the last ACKNOWLEDGED */
+    uint64_t reported;         /* a hash of the last NODE_REPORT and its session */
 
     /* keys.c */
     struct {
@@ -94,6 +95,7 @@ void settings_compare(struct journal *, unsigned node, struct report *difference
 struct standby *standby_new(struct journal *);
 void standby_free(struct standby **);
 void standby_work(struct journal *, bool is_beat);
+uint64_t standby_open_session(const struct standby *); /* 0: no session is open */
 void standby_add_result(struct journal *, struct message_result);
 void standby_note_aside(struct journal *, const char *path, uint64_t size);
 

@@ -632,6 +632,12 @@ standby_work(struct journal *journal, bool is_beat)
         host_wake_at(journal->host, 0);
 }
 
+uint64_t
+standby_open_session(const struct standby *self)
+{
+    return self->phase == OPEN ? self->session : 0;
+}
+
 struct standby *
 standby_new(struct journal *journal)
 {
