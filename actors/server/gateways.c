@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/inotify.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -21,15 +22,15 @@ enum {
     BACKOFF_MIN_MS = 200,   /* doubled after every short run of a gateway */
     BACKOFF_MAX_MS = 10000, /* also between two attempts to listen at a used port */
     STANDBY_MS = 1500,      /* until a load balancer knows that this node no longer leads */
-    USERS_MS = 1000,        /* between two checks for new users and groups */
+    USERS_MS = 1000,        /* at least, between two starts for new users and groups */
     POLL_MS = 10,
 };
 
 void
 gateways_init(struct gateway_process all[GATEWAYS])
 {
-    all[GATEWAY_API] = (struct gateway_process){ .listener = -1 };
-    all[GATEWAY_S3] = (struct gateway_process){ .listener = -1, .is_s3 = true };
+    all[GATEWAY_API] = (struct gateway_process){ .listener = -1, .users_watch = -1 };
+    all[GATEWAY_S3] = (struct gateway_process){ .listener = -1, .users_watch = -1, .is_s3 = true };
 }
 
 static void
@@ -165,6 +166,25 @@ stamp_of(const char *path)
     return stat(path, &found) == 0 ? found.st_ino + (uint64_t) found.st_ctim.tv_nsec : 0;
 }
 
+/* Ask for a SIGIO at the next change of users or groups. False: the system refuses. */
+static bool
+watch_users(struct gateway_process *self)
+{
+    const uint32_t changes = IN_MODIFY | IN_ATTRIB | IN_MOVE_SELF; /* IN_ATTRIB: a lost name */
+    char events[1024];
+
+    if (self->users_watch < 0)
+        self->users_watch = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
+    if (self->users_watch < 0)
+        return false;
+    while (read(self->users_watch, events, sizeof events) > 0)
+        continue;
+    return fcntl(self->users_watch, F_SETOWN, getpid()) == 0 &&
+        fcntl(self->users_watch, F_SETFL, O_NONBLOCK | O_ASYNC) == 0 &&
+        inotify_add_watch(self->users_watch, "/etc/passwd", changes) >= 0 &&
+        inotify_add_watch(self->users_watch, "/etc/group", changes) >= 0;
+}
+
 /*
  * Replace the gateway after a change of users or groups. Without keys, the gateway looks up the
  * groups of a user. usermod replaces the files, and the sandbox allows only the old inodes. Returns
@@ -173,17 +193,22 @@ stamp_of(const char *path)
 static int
 follow_users(struct gateway_process *self, const struct conf *conf)
 {
+    const uint64_t age_ms = clock_ms() - self->began_ms;
     uint64_t stamp;
+    bool is_watched;
 
     if (self->is_s3 || conf->http.root_key)
         return -1;
+    if (self->pid > 0 && age_ms < USERS_MS)
+        return (int) (USERS_MS - age_ms);
+    is_watched = watch_users(self);
     stamp = stamp_of("/etc/passwd") + stamp_of("/etc/group");
     if (self->pid > 0 && stamp != self->users_stamp) {
         kill(self->pid, SIGHUP);
         self->pid = 0;
     }
     self->users_stamp = stamp;
-    return USERS_MS;
+    return is_watched ? -1 : USERS_MS;
 }
 
 /* Start the gateway if necessary. Returns the time until the next call, or -1. */
@@ -310,6 +335,8 @@ gateways_stop(struct gateway_process all[GATEWAYS], uint64_t by_ms)
         }
         free(self->running);
         json_decref(self->keys);
-        *self = (struct gateway_process){ .listener = -1, .is_s3 = self->is_s3 };
+        if (self->users_watch >= 0)
+            close(self->users_watch);
     }
+    gateways_init(all);
 }

@@ -31,6 +31,7 @@ struct gateway_process {
     uint64_t delay_ms;    /* delay of the next start */
     bool is_logged;       /* the log has the reason for missing HTTP */
     uint64_t users_stamp; /* of /etc/passwd and /etc/group, before the start of `pid` */
+    int users_watch;      /* an inotify descriptor for these files, or -1 */
 };
 
 /* Every function takes both gateways. */
@@ -38,7 +39,7 @@ void gateways_init(struct gateway_process[GATEWAYS]);
 
 /*
  * Start the gateways if necessary; for the supervisor's loop.  Returns the longest time until the
- * next call in ms; -1: no limit.
+ * next call in ms; -1: no limit.  The caller must block SIGIO, and call again after that signal.
  */
 int gateways_supervise(struct gateway_process[GATEWAYS], const struct conf *);
 

@@ -142,7 +142,7 @@ receive_signal(struct server *s)
             s->wants_reload = true;
         else if (info.ssi_signo == SIGCHLD)
             reap(s);
-        else
+        else if (info.ssi_signo != SIGIO) /* SIGIO only ends the wait: gateways.h */
             s->is_stopping = s->is_ending = true;
     }
 }
@@ -408,6 +408,7 @@ open_signals(void)
     sigaddset(&set, SIGINT);
     sigaddset(&set, SIGHUP);
     sigaddset(&set, SIGCHLD);
+    sigaddset(&set, SIGIO);
     pthread_sigmask(SIG_BLOCK, &set, NULL);
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
