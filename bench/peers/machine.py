@@ -13,6 +13,7 @@ import time
 ACCESS, SECRET = 'GK' + '0123456789abcdef01234567', 'a1' * 32
 KIB, MIB = 1 << 10, 1 << 20
 LIBC = ctypes.CDLL(None)
+PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
 clock = time.monotonic
 BEGIN = clock()
 WORK = os.environ.get('PEERS_WORK')  # set only inside the namespaces
@@ -68,6 +69,22 @@ def sync():
     LIBC.syncfs(fd)
     os.close(fd)
     return clock() - start
+
+
+def drop_caches(pids):
+    """Empty the page cache of the machine.  The kernel keeps mapped pages, so first take the mapped files of the disk
+    from these processes: else a database like Garage's would stay in memory."""
+    for pid in pids:
+        process = os.pidfd_open(pid)
+        for line in read(f'/proc/{pid}/maps').splitlines():
+            begin, end = (int(number, 16) for number in line.split()[0].split('-'))
+            if DISK in line:  # one call takes less than 2 GiB, and a map may be far larger than its file
+                pages = (ctypes.c_size_t * 2)(begin, min(end - begin, 1 << 30))
+                if LIBC.syscall(PROCESS_MADVISE, process, pages, ctypes.c_size_t(1), MADV_PAGEOUT, 0) < 0:
+                    raise Failed(f'the kernel keeps {line.split()[-1]} in memory')
+        os.close(process)
+    with open('/proc/sys/vm/drop_caches', 'w') as control:
+        control.write('3')
 
 
 def load(mode, **options):

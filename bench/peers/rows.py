@@ -10,7 +10,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from machine import DISK, KIB, MIB, WORK, Failed, checked, clock, is_late, load, read, scaled, sync, without_flushes
+from machine import (DISK, KIB, MIB, WORK, Failed, checked, clock, drop_caches, is_late, load, read, scaled, sync,
+                     without_flushes)
 from s3 import S3, element
 from systems import but, servers
 from table import warn, turns
@@ -115,18 +116,29 @@ def fill(shape):
 
 
 def row_f():
-    """GET of 1 KiB over 20,000 different objects"""
-    def measure(system, turn):
-        count, cpu = min(scaled(20000), system.fills['flat']['n']), system.cpu()
-        first = asked.get(system, 0) % count  # goes on where the last turn ended
-        result = checked(load('get', port=system.port, bucket=system.filled, prefix='flat',
-                              first=first, count=count, ring=count, clients=clients, seconds=1))
-        asked[system] = first + result['n']
+    """GET of 1 KiB; warm: 2,000 objects that were just read; cold: each object once, after a drop of all caches"""
+    def get(system, ring, **options):
+        ring = min(ring, system.fills['flat']['n'])
+        return checked(load('get', port=system.port, bucket=system.filled, prefix='flat',
+                            **{'ring': ring, 'count': ring, **options}))
+
+    def measure(system, ring, **options):
+        cpu = system.cpu()
+        result = get(system, ring, clients=clients, seconds=1, **options)
         return {'files/s': result['n'] / result['seconds'], 'p99 ms': result['p99'],
                 'CPU ms each': 1e3 * (system.cpu() - cpu) / result['n']}
-    systems, asked = fill('flat'), {}
-    for clients in 1, 16:
-        turns(f'f GET 1 KiB x{clients}', systems, measure)
+
+    def warm(system, turn):  # more objects than knarr's gateway keeps in its own memory
+        get(system, 2000, clients=16, seconds=20)
+        return measure(system, 2000, count=100000)
+
+    def cold(system, turn):
+        drop_caches(system.tree())
+        return measure(system, 20000)
+    systems = fill('flat')
+    for state in warm, cold:
+        for clients in 1, 16:
+            turns(f'f GET 1 KiB {state.__name__} x{clients}', systems, state)
 
 
 def list_all(shape, system, turn):
