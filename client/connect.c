@@ -161,6 +161,7 @@ greet(struct knarr *self, struct report *report)
             .account = view_of(self->account),
             .user = view_of(self->user),
             .is_watcher = self->is_watcher,
+            .is_monitor = self->is_monitor,
         },
     };
     struct envelope *envelope = NULL;

@@ -391,6 +391,7 @@ filter_message(struct knarr *self, struct span span, struct silence *silence,
         on_answered(self);
     if (is_in(span, id))
         return DONE;
+    self->has_news |= message->tag == NEWS;
     if (message->tag == LEAVING) {
         self->is_leaving = true;
         outcome = repeat_request(self, span, message->leaving.last_id, "was stopped", report);

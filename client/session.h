@@ -29,8 +29,9 @@ enum {
 };
 
 struct knarr {
-    bool is_confined; /* client/confine.h */
-    bool is_watcher;  /* client/folder.h */
+    bool is_confined;          /* client/confine.h */
+    bool is_watcher;           /* client/folder.h */
+    bool is_monitor, has_news; /* client/news.h */
     char *endpoint, *account, *user, *client;
     char *nodes; /* a cluster's endpoints, with commas; or NULL. `endpoint` is the last tried */
     char *server_key, *public_key, *secret_key; /* empty: no encryption */

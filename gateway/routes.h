@@ -19,6 +19,8 @@ enum {              /* flags of a row */
      */
     QUICK = 16,
     BY_LINK = 32, /* a signature takes the place of the key: gateway/users/link.h */
+    /* The handler reads the monitor.  Like INLINE, but after a rest of the monitor like NO_SESSION. */
+    MONITORED = 64,
 };
 
 struct route {

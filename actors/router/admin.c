@@ -227,6 +227,8 @@ on_folders(void *arg, struct envelope *envelope)
             &(struct message){ .tag = FOLDERS,
                 .folders = { r->number, view_of(r->path ? r->path : ""), m->order } },
             NULL);
+    if (m->order != FOLDER_LIST)
+        sessions_send_news(arg, NEWS_OF_FOLDERS);
 }
 
 static struct view
@@ -243,6 +245,7 @@ on_watcher_report(void *arg, struct envelope *envelope)
 
     if (!r || !request_paths(r, m.uri, view_of("")))
         return;
+    session_subscribe(r->router, r->session, NEWS_OF_FOLDERS);
     m.id = r->number;
     m.uri = view_of(r->path);
     m.code = health_code_find(m.code) < HEALTH_CODES ? m.code : view_of("");

@@ -134,6 +134,7 @@ on_committed(void *arg, struct envelope *envelope)
     const struct message_committed *m = &envelope_message(envelope)->committed;
     struct request *r = request_find(arg, m->request);
 
+    sessions_send_news(arg, NEWS_OF_FILES);
     if (!r)
         return;
     if (r->has_lock) {

@@ -277,8 +277,6 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
         disk_may_clone(a->primary_kind->directory(self->primary)))
         self->handover = handover_open(a->endpoint);
     self->locks = path_locks_new();
-    self->check_ms = clock_ms() + CHECK_MS;
-    host_wake_at(host, self->check_ms);
     return DONE;
 }
 
@@ -323,6 +321,8 @@ router_after_batch(void *arg)
 
     if (fibers_resume(&self->fibers))
         host_wake_at(self->host, clock_ms());
+    if (self->requests)
+        host_wake_at(self->host, self->check_ms);
 }
 
 static void
@@ -336,7 +336,6 @@ router_woken(void *arg)
         sessions_probe(self);
         self->check_ms = clock_ms() + CHECK_MS;
     }
-    host_wake_at(self->host, self->check_ms);
     answers_woken(self);
     named_reads_expire(self);
 }
@@ -354,6 +353,7 @@ on_reconfigure(void *arg, struct envelope *envelope)
     self->conf = self->conf->next;
     host_allow(self->host, self->args->connections_max);
     named_reads_reconfigure(self);
+    sessions_send_news(self, NEWS_OF_FOLDERS);
     send_in_order(self, &(struct message){ .tag = RECONFIGURED }, NULL);
 }
 

@@ -11,7 +11,7 @@
  *               READ_RESPONSE READS                             from the reader
  *               BACKUP_RESPONSE                                 from the verifier
  *               PAGE_RESPONSE ADMIN_RESPONSE                    from the actor that was asked
- *     sends     WELCOME GO ANSWER CONTENT PAGE LEAVING          to clients
+ *     sends     WELCOME GO ANSWER CONTENT PAGE NEWS LEAVING     to clients
  *               COMMIT AWAIT RECONFIGURED FINISH                to the policy, for the journal
  *               STAGE DATA UNSTAGE RECALL ROUTE                 to the journal
  *               READ_REQUEST                                    to the reader

@@ -40,13 +40,16 @@ enum {
     RUNNING_LOOKUPS_MAX = 8,     /* per session; further lookups wait */
 };
 
+enum news_topic { NEWS_OF_FILES, NEWS_OF_FOLDERS, NEWS_TOPICS }; /* as in NEWS */
+
 /* One client's connection. */
 struct session {
     UT_hash_handle hh;           /* by peer */
     struct session *prev, *next; /* least recently active first */
     struct request *requests;    /* by the client's id */
     char *account, *user;
-    bool is_watcher; /* as in GREET */
+    bool is_watcher, is_monitor; /* as in GREET */
+    bool awaits_news[NEWS_TOPICS];
     uint64_t active_ms;
     uint64_t credit_bytes; /* as sent to the client */
     uint64_t last_id;      /* the highest request id */
@@ -178,8 +181,9 @@ struct router {
     struct durations answer_times[MESSAGE_TAGS];
     uint64_t quorum_missed;
     uint64_t check_ms;
-    bool stores_attributes; /* the primary is known to store attributes */
-    bool is_closing;        /* no new work begins */
+    bool is_news_awaited[NEWS_TOPICS]; /* by any session */
+    bool stores_attributes;            /* the primary is known to store attributes */
+    bool is_closing;                   /* no new work begins */
 };
 
 /* sessions.c */
@@ -188,6 +192,9 @@ void session_end(struct router *, struct session *);
 /* End the sessions that have open requests and a disconnected client. */
 void sessions_probe(struct router *);
 void sessions_send_leaving(struct router *);
+/* A subscribed session gets one NEWS, at the next sessions_send_news() for the topic. */
+void session_subscribe(struct router *, struct session *, enum news_topic);
+void sessions_send_news(struct router *, enum news_topic);
 void refuse_peer(struct router *, struct view peer, uint64_t id, const struct report *);
 void on_greet(void *, struct envelope *);
 

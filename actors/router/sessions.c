@@ -91,6 +91,29 @@ sessions_send_leaving(struct router *self)
     }
 }
 
+void
+session_subscribe(struct router *self, struct session *session, enum news_topic topic)
+{
+    session->awaits_news[topic] = self->is_news_awaited[topic] = true;
+}
+
+/* A NEWS is lost only if the client has unread messages. These messages wake the client, too. */
+void
+sessions_send_news(struct router *self, enum news_topic topic)
+{
+    const struct message message = { .tag = NEWS, .news = { topic } };
+
+    if (!self->is_news_awaited[topic])
+        return;
+    self->is_news_awaited[topic] = false;
+    for (struct session *session = self->by_age; session; session = session->next) {
+        if (session->awaits_news[topic])
+            host_reply(self->host, (struct view){ session->peer, session->peer_length }, &message,
+                NULL);
+        session->awaits_news[topic] = false;
+    }
+}
+
 /*
  * End a session if the server has `clients_max` sessions. Prefer a client that has disconnected,
  * and else the client with the longest silence.
@@ -195,6 +218,7 @@ on_greet(void *arg, struct envelope *envelope)
     host_welcome(self->host, envelope);
     session = session_new(self, peer, account, user);
     session->is_watcher = m->is_watcher;
+    session->is_monitor = m->is_monitor;
     session_send(self, session,
         &(struct message){
             .tag = WELCOME,
@@ -220,6 +244,8 @@ session_of(struct router *self, struct envelope *envelope)
     session->active_ms = clock_ms();
     DL_DELETE(self->by_age, session);
     DL_APPEND(self->by_age, session);
+    if (session->is_monitor)
+        session_subscribe(self, session, NEWS_OF_FILES);
     if (session_is_blocked(session))
         answers_flush(self, session);
     return session;

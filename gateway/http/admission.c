@@ -184,7 +184,12 @@ admission_sweep(struct admission *self)
 {
     const size_t open = self->gateway->connections, max = self->gateway->connections_max;
     const uint64_t now_ms = clock_ms();
+    /* After its connection limit, the library needs one more turn to accept again. */
+    const bool is_at_rest = !self->clients && !self->had_clients;
 
+    self->had_clients = self->clients != NULL;
+    if (is_at_rest)
+        return -1;
     if (now_ms >= self->swept_ms + (open >= max ? BUSY_SWEEP_MS : SWEEP_MS)) {
         self->swept_ms = now_ms;
         for (struct http_client *at = self->clients; at; at = at->next)

@@ -46,12 +46,13 @@ struct admission { /* begins with the gateway, and zeros */
     struct gateway *gateway;
     struct http_client *clients; /* the oldest first */
     uint64_t swept_ms;
+    bool had_clients; /* at the last sweep */
 };
 
 /* Add or remove a client.  The callback for MHD_OPTION_NOTIFY_CONNECTION. */
 void admission_on_connection(void *admission, struct MHD_Connection *, void **client,
     enum MHD_ConnectionNotificationCode);
-/* End connections over their budget.  Return the time until the next call. */
+/* End connections over their budget.  Return the time until the next call; -1: no limit. */
 int admission_sweep(struct admission *);
 
 struct http_client *http_client_of(struct MHD_Connection *);

@@ -144,7 +144,9 @@ exchange_with_session(struct exchange *self, void (*act)(void *), void *context)
     struct sessions *sessions = request->gateway->sessions;
     struct knarr_result result;
 
-    if (self->route->flags & NO_SESSION) {
+    if (self->route->flags & MONITORED)
+        monitor_await(request->gateway->monitor, true);
+    if (self->route->flags & (NO_SESSION | MONITORED)) {
         act(context);
         return true;
     }
@@ -386,6 +388,13 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
     return MHD_YES;
 }
 
+static bool
+is_inline(const struct exchange *self)
+{
+    return self->route->flags & INLINE ||
+        (self->route->flags & MONITORED && monitor_await(self->request.gateway->monitor, false));
+}
+
 enum MHD_Result
 exchange_continue(void *gateway, struct MHD_Connection *connection, const char *url,
     const char *method, const char *version, const char *bytes, size_t *length, void **exchange)
@@ -408,7 +417,7 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
         suspend_for_job(self, run_body_lookup);
         return MHD_YES;
     }
-    if (self->route->flags & INLINE && credential_is_current(&self->request)) {
+    if (is_inline(self) && credential_is_current(&self->request)) {
         handle(self);
         return respond(self);
     }

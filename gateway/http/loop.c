@@ -7,10 +7,12 @@
 #include "gateway/http/exchange.h"
 #include "gateway/quick.h"
 
+#include <limits.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 
 enum {
     IDLE_SECONDS = 120,
@@ -137,10 +139,7 @@ loop_resume(struct loop *self, struct MHD_Connection *connection)
         eventfd_write(self->wakeup, 1);
 }
 
-/*
- * Return the time that the loop may sleep.  The limit also lets the library accept again after its
- * connection limit, without an event.
- */
+/* Return the time that the loop may sleep.  -1 means no limit, also in max_ms. */
 static int
 sleep_ms(struct loop *self, int max_ms)
 {
@@ -148,9 +147,9 @@ sleep_ms(struct loop *self, int max_ms)
 
     if (self->has_resumed)
         return 0;
-    return MHD_get_timeout(self->daemon, &timeout_ms) == MHD_YES && timeout_ms < (unsigned) max_ms
-        ? (int) timeout_ms
-        : max_ms;
+    if (MHD_get_timeout(self->daemon, &timeout_ms) != MHD_YES)
+        return max_ms;
+    return (int) MIN(timeout_ms, (unsigned) (max_ms < 0 ? INT_MAX : max_ms));
 }
 
 static void
@@ -182,7 +181,7 @@ run_thread(void *context)
     for (;;) {
         const int sweep_ms = admission_sweep(&self->admission);
 
-        await_events(self, sweep_ms < HANDOVER_MS ? sweep_ms : HANDOVER_MS);
+        await_events(self, MIN(sweep_ms, HANDOVER_MS));
         poll_writes(self);
         self->has_resumed = false;
         MHD_run(self->daemon);

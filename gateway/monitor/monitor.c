@@ -3,8 +3,10 @@
 #include "base/clock.h"
 #include "base/health/assess.h"
 #include "base/memory.h"
+#include "base/system/thread.h"
 #include "client/backups/health.h"
 #include "client/folder.h"
+#include "client/news.h"
 #include "gateway/monitor/page_scan.h"
 
 #include <inttypes.h>
@@ -12,14 +14,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-enum { ANSWER_MS = 5000, SAMPLES_PER_SPACE_CHECK = 5 };
+enum {
+    ANSWER_MS = 5000,
+    AWAIT_MS = 1000,  /* for the first answer after a rest */
+    SPACE_MS = 10000, /* between two measurements of the places */
+};
 
 struct monitor {
     const struct conf *conf;
     struct knarr_identity identity;
     struct jobs *jobs;
-    pthread_mutex_t mutex; /* protects the members below */
+    struct wakeup *wakeup;
+    struct condition *answered;
+    struct mutex mutex;      /* protects the members below */
+    uint64_t await_until_ms; /* requests wait for the next answer until then; NO_DEADLINE: a rest */
     struct monitor_view view;
     char server[64];
     struct folders folders;
@@ -192,13 +202,16 @@ refresh(struct monitor *self, struct knarr **knarr)
     struct server_state answer = { .count = 0 };
     struct knarr_result result = { .outcome = KNARR_RETRY };
 
-    if (!*knarr)
+    if (!*knarr) {
         *knarr = knarr_open(self->conf->endpoint, &self->identity, &result);
+        if (*knarr)
+            news_become_monitor(*knarr);
+    }
     if (*knarr)
         ask_server(self, *knarr, &answer, &result);
     if (result.outcome != KNARR_DONE)
         answer.health = health_of_failure(self->conf->endpoint, &result);
-    pthread_mutex_lock(&self->mutex);
+    mutex_lock(&self->mutex);
     counters_fini(&self->view.counters);
     folders_fini(&self->folders);
     health_fini(&self->view.health);
@@ -216,7 +229,9 @@ refresh(struct monitor *self, struct knarr **knarr)
     }
     for (size_t i = 0; i < answer.count; i++)
         record_status(self, &answer.statuses[i]);
-    pthread_mutex_unlock(&self->mutex);
+    self->await_until_ms = 0;
+    condition_wake(self->answered);
+    mutex_unlock(&self->mutex);
     knarr_result_clear(&result);
 }
 
@@ -253,21 +268,54 @@ sleep_until(uint64_t due_ms)
     nanosleep(&pause, NULL);
 }
 
+/* Return true if the samples stay equal until the next change of a file. */
+static bool
+may_rest(const struct monitor *self)
+{
+    for (size_t i = 0; i < self->view.count; i++)
+        if (self->backups[i]->status.pending > 0)
+            return false;
+    return self->view.is_up;
+}
+
+/* Sleep until a file changes or a request comes.  Then add the samples of that time. */
+static void
+rest(struct monitor *self, struct knarr *knarr)
+{
+    struct pollfd wakeup = { wakeup_fd(self->wakeup), POLLIN, 0 };
+
+    if (news_await(knarr, &wakeup, 1, 0))
+        return;
+    mutex_lock(&self->mutex);
+    self->await_until_ms = NO_DEADLINE;
+    mutex_unlock(&self->mutex);
+    news_await(knarr, &wakeup, 1, -1);
+    mutex_lock(&self->mutex);
+    self->await_until_ms = clock_ms() + AWAIT_MS;
+    wakeup_clear(self->wakeup);
+    for (size_t i = 0; i < self->view.count; i++)
+        samples_repeat(&self->backups[i]->samples, clock_ms() - SAMPLE_MS / 2);
+    mutex_unlock(&self->mutex);
+}
+
 static void *
 run_thread(void *context)
 {
     struct monitor *self = context;
     struct knarr *knarr = NULL;
 
-    for (size_t round = 0;; round++) {
-        const uint64_t due_ms = clock_ms() + SAMPLE_MS;
+    for (uint64_t spaces_due_ms = 0;;) {
+        const uint64_t now_ms = clock_ms();
+        const bool is_scanning = knarr && page_scan_poll(knarr);
 
-        if (round % SAMPLES_PER_SPACE_CHECK == 0)
+        if (now_ms >= spaces_due_ms) {
             refresh_spaces(self);
-        if (knarr)
-            page_scan_poll(knarr);
+            spaces_due_ms = now_ms + SPACE_MS;
+        }
         refresh(self, &knarr);
-        sleep_until(due_ms);
+        sleep_until(now_ms + SAMPLE_MS);
+        if (!is_scanning && may_rest(self))
+            rest(self, knarr);
     }
     return NULL;
 }
@@ -292,8 +340,10 @@ monitor_start(const struct conf *conf, const struct knarr_identity *identity, st
     space_init(&self->primary, &conf->primary);
     for (size_t i = 0; i < conf->backup_count; i++)
         space_init(&self->spaces[i], &conf->backups[i]);
-    pthread_mutex_init(&self->mutex, NULL);
-    if (pthread_create(&thread, NULL, run_thread, self) != 0)
+    mutex_init(&self->mutex);
+    self->answered = condition_new();
+    self->wakeup = wakeup_new();
+    if (!self->wakeup || pthread_create(&thread, NULL, run_thread, self) != 0)
         memory_exhausted();
     pthread_detach(thread);
     return self;
@@ -301,17 +351,39 @@ monitor_start(const struct conf *conf, const struct knarr_identity *identity, st
 
 /* ---- access ------------------------------------------------------------------------------ */
 
+void
+monitor_wake(struct monitor *self)
+{
+    wakeup_set(self->wakeup);
+}
+
+bool
+monitor_await(struct monitor *self, bool may_wait)
+{
+    const uint64_t until_ms = clock_ms() + AWAIT_MS;
+    bool must_wait;
+
+    mutex_lock(&self->mutex);
+    if (self->await_until_ms == NO_DEADLINE)
+        monitor_wake(self);
+    while (may_wait && clock_ms() < MIN(until_ms, self->await_until_ms))
+        condition_wait(self->answered, &self->mutex, until_ms);
+    must_wait = !may_wait && clock_ms() < self->await_until_ms;
+    mutex_unlock(&self->mutex);
+    return !must_wait;
+}
+
 const struct monitor_view *
 monitor_lock(struct monitor *self)
 {
-    pthread_mutex_lock(&self->mutex);
+    mutex_lock(&self->mutex);
     return &self->view;
 }
 
 void
 monitor_unlock(struct monitor *self)
 {
-    pthread_mutex_unlock(&self->mutex);
+    mutex_unlock(&self->mutex);
 }
 
 const struct health *
@@ -324,10 +396,14 @@ bool
 monitor_is_late(struct monitor *self, char reason[REPORT_TEXT_BYTES])
 {
     const uint64_t max_lag_ms = self->conf->settings.ready_max_lag_s * 1000;
-    const struct monitor_view *view = monitor_lock(self);
+    const struct monitor_view *view;
     bool is_late = false;
 
-    for (size_t i = 0; i < view->count && max_lag_ms > 0 && !is_late; i++) {
+    if (max_lag_ms == 0)
+        return false;
+    monitor_await(self, true);
+    view = monitor_lock(self);
+    for (size_t i = 0; i < view->count && !is_late; i++) {
         const struct knarr_backup_status *status = &view->backups[i]->status;
 
         is_late = status->lag_ms > max_lag_ms && strcmp(status->state, "filling") != 0 &&

@@ -6,8 +6,11 @@
  *
  *     knarrd ◀──STATUS── monitor ──▶ /metrics, /ready, /api/v1/observer and the page
  *
- * One thread asks the server every two seconds, and requests read the last answer.  So no request
- * waits for a server that hangs, and a hundred open pages cost the server as much as one page.
+ * One thread asks the server, at most every two seconds, and requests read the last answer.  So a
+ * hundred open pages cost the server as much as one page.
+ *
+ * While no backup lacks a change, the thread rests until a file changes or a request comes.  Such a
+ * request waits for the next answer, but at most a second, because the server may hang.
  */
 
 #include "base/health/health.h"
@@ -46,6 +49,15 @@ struct monitor_view {
 /* Start the monitor.  The thread ends with the process. */
 struct monitor *monitor_start(const struct conf *, const struct knarr_identity *, struct jobs *);
 
+/* End a rest, and ask the server. */
+void monitor_wake(struct monitor *);
+
+/*
+ * Call before a request reads the answer.  After a rest, wait for the next answer.  False: that wait
+ * is necessary, but not allowed.
+ */
+bool monitor_await(struct monitor *, bool may_wait);
+
 /* Lock the last answer until monitor_unlock(): do not block before that call. */
 const struct monitor_view *monitor_lock(struct monitor *);
 void monitor_unlock(struct monitor *);
@@ -55,6 +67,7 @@ const struct health *monitor_health(const struct monitor_view *, bool is_operato
 
 /*
  * Return true if a backup lags more than ready_max_lag_s allows.  Then `reason` names the backup.
+ * May wait like monitor_await().
  */
 bool monitor_is_late(struct monitor *, char reason[REPORT_TEXT_BYTES]);
 

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "client/backups/operate.h"
 #include "gateway/answer.h"
+#include "gateway/gateway.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
 
@@ -43,15 +44,16 @@ send_step(struct knarr *knarr, enum scan_step step, struct knarr_result *result)
     pthread_mutex_unlock(&request_mutex);
 }
 
-void
+bool
 page_scan_poll(struct knarr *knarr)
 {
     struct knarr_result result;
 
     if (!is_busy)
-        return;
+        return false;
     send_step(knarr, SCAN_ONLY_REPORT, &result);
     knarr_result_clear(&result);
+    return is_busy;
 }
 
 json_t *
@@ -74,5 +76,6 @@ page_scan_begin(struct request *request)
     if (!request_flag(request, "content", &content))
         return;
     send_step(request->knarr, content ? SCAN_BEGIN_FULL : SCAN_BEGIN_QUICK, &result);
+    monitor_wake(request->gateway->monitor);
     answer_outcome(request, &result, "viking://", page_scan_json());
 }

@@ -12,7 +12,8 @@
 
 #include <jansson.h>
 
-void page_scan_poll(struct knarr *);
+/* Return true while the scan runs. */
+bool page_scan_poll(struct knarr *);
 
 /*
  * Return the progress or the result of this gateway's last scan; or null.  Never waits for the

@@ -8,6 +8,20 @@ samples_add(struct samples *self, const struct sample *sample)
     self->at[self->count++ % SAMPLE_COUNT] = *sample;
 }
 
+void
+samples_repeat(struct samples *self, uint64_t until_ms)
+{
+    struct sample sample;
+
+    if (self->count == 0)
+        return;
+    sample = *samples_back(self, 0);
+    if (sample.at_ms + SAMPLE_COUNT * SAMPLE_MS < until_ms)
+        sample.at_ms = until_ms - SAMPLE_COUNT * SAMPLE_MS;
+    while ((sample.at_ms += SAMPLE_MS) <= until_ms)
+        samples_add(self, &sample);
+}
+
 const struct sample *
 samples_back(const struct samples *self, size_t steps)
 {

@@ -32,6 +32,8 @@ struct rate {
 };
 
 void samples_add(struct samples *, const struct sample *);
+/* Repeat the newest sample for each SAMPLE_MS until this time. */
+void samples_repeat(struct samples *, uint64_t until_ms);
 /* Return an earlier sample, or NULL.  Step 0 is the newest sample. */
 const struct sample *samples_back(const struct samples *, size_t steps);
 

@@ -84,7 +84,24 @@ the_ring_holds_one_hour(void)
     free(samples);
 }
 
+static void
+a_rest_repeats_the_newest_sample_for_at_most_an_hour(void)
+{
+    struct samples *samples = calloc(1, sizeof *samples);
+
+    samples_repeat(samples, 3 * SAMPLE_MS);
+    check(samples->count == 0);
+    samples_add(samples, &(struct sample){ .applied = 7 });
+    samples_repeat(samples, 3 * SAMPLE_MS + 1);
+    check(samples->count == 4 && samples_back(samples, 0)->at_ms == 3 * SAMPLE_MS);
+    samples_repeat(samples, UINT64_C(1) << 50);
+    check(samples->count == 4 + SAMPLE_COUNT && samples_back(samples, 0)->applied == 7);
+    free(samples);
+}
+
 static const struct test tests[] = {
+    { "a rest repeats the newest sample, for at most an hour",
+        a_rest_repeats_the_newest_sample_for_at_most_an_hour },
     { "the remaining time follows from the last minute",
         the_remaining_time_follows_from_the_last_minute },
     { "a backlog without bytes ends, too", a_backlog_without_bytes_ends_too },

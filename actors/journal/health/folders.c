@@ -1,8 +1,9 @@
 /*
  * folders - the server's side of watched folders (cli/knarr/watch/watcher.h).
  *
- *     an operator ──FOLDERS──▶ the number of an order ◀──FOLDER_REPORT, each second── the watcher
+ *     an operator ──FOLDERS──▶ the number of an order ◀──FOLDER_REPORT── the watcher
  *
+ * The router tells the watcher of a new order, and the watcher then reports at once.
  * A folder is well only while its watcher says so. Two facts outlive a restart, in the catalog:
  *
  *     the baseline    with which directory and mounts the copy was last equal. A restore ends it

@@ -8,6 +8,7 @@
 #include "cli/knarr/commands/folder.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
+#include "client/news.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -176,6 +177,13 @@ is_idle(const struct watcher *self)
         work_is_done(self, URGENT) && work_is_done(self, BACKGROUND);
 }
 
+/* Return true if only an event or an order can change the next report. */
+static bool
+is_at_rest(const struct watcher *self)
+{
+    return is_idle(self) && self->identity != 0 && !self->failed && !self->guarded;
+}
+
 /* Count the failed paths that a retry has confirmed, and find the first. */
 static size_t
 count_failed(const struct watcher *self, const struct watch_job **first)
@@ -308,7 +316,8 @@ report(struct watcher *self, bool ends)
     if (folder_send_report(self->plan.knarr, m, &answer, &result) == KNARR_REFUSED)
         self->course = strcmp(result.cause, "not_found") == 0 ? WATCH_IS_REMOVED : WATCH_IS_REFUSED;
     self->plan.is_aborted = call_end(&result) != EXIT_DONE || answer.count != 1;
-    self->report_ms = clock_ms() + (self->plan.is_aborted ? RECONNECT_MS : FOLDER_REPORT_MS);
+    self->report_ms =
+        clock_ms() + (self->plan.is_aborted ? RECONNECT_MS : FOLDER_REPORT_AT_REST_MS);
     if (!ends)
         log_state(self, code, trouble);
     if (!self->plan.is_aborted && !ends)
@@ -319,17 +328,32 @@ report(struct watcher *self, bool ends)
 /* ---- the loop -------------------------------------------------------------------------------- */
 
 static void
+report_soon(struct watcher *self)
+{
+    const uint64_t soon_ms = clock_ms() + FOLDER_REPORT_MS;
+
+    self->report_ms = MIN(self->report_ms, soon_ms);
+}
+
+static void
 await_events(struct watcher *self, uint64_t due_ms)
 {
     struct pollfd waits[] = { { self->inotify, POLLIN, 0 },
         { wakeup_fd(self->wakeup), POLLIN, 0 } };
-    const nfds_t count = self->plan.is_aborted || self->identity == 0 ? 0 : 2;
+    const size_t count = self->plan.is_aborted || self->identity == 0 ? 0 : 2;
     const uint64_t now_ms = clock_ms();
 
+    if (!is_at_rest(self))
+        report_soon(self);
     due_ms = MIN(due_ms, self->report_ms);
-    if (now_ms < due_ms && !is_stopping && poll(waits, count, (int) (due_ms - now_ms)) > 0 &&
-        waits[0].revents)
+    if (now_ms >= due_ms || is_stopping)
+        return;
+    if (news_await(self->plan.knarr, waits, count, (int) (due_ms - now_ms)))
+        self->report_ms = 0;
+    if (waits[0].revents) {
+        report_soon(self);
         poll(NULL, 0, DEBOUNCE_MS);
+    }
 }
 
 /* Send all failed files now. Without events, only a comparison finds the changes. */
