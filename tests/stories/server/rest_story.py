@@ -10,6 +10,7 @@ import glob
 import os
 import re
 import shutil
+import signal
 import subprocess
 import time
 
@@ -113,6 +114,27 @@ def monitor_wakes(site):
     same(get("history")["backups"]["b1"]["lag_s"][-1], 0, "the rest is in the chart")
 
 
+def hung_server(site):
+    serve(site)
+    rests(site, REPORTS)
+    site.servers[-1].send_signal(signal.SIGSTOP)
+    try:
+        until(lambda: b"\nopenviking_service_readiness 0" in ask(site, "GET", "/metrics").body, "the metrics show the hang")
+    finally:
+        site.servers[-1].send_signal(signal.SIGCONT)
+    until(lambda: b"\nopenviking_service_readiness 1" in ask(site, "GET", "/metrics").body, "the metrics show the return")
+
+
+def access_time(site):
+    s3 = serve_s3(site)
+    s3.do("PUT", "/photos")
+    s3.do("PUT", "/photos/a", b"a")
+    site.in_sync()
+    path = site.path("data/viking/default/buckets/photos/a")
+    os.utime(path, ns=(0, os.stat(path).st_mtime_ns))
+    same((s3.do("GET", "/photos/a").body, os.stat(path).st_atime_ns), (b"a", 0))
+
+
 def new_groups(site):
     needs_private_mounts()
     shutil.copy("/etc/group", site.path("group"))
@@ -132,6 +154,8 @@ stories = [
     ("a worker wakes only for heartbeats, and a watcher only for its report", worker_and_watcher),
     ("the server tells a watcher of orders and of new settings", watcher_hears_orders),
     ("a request or a change ends the rest of the gateway's monitor", monitor_wakes),
+    ("the metrics show a server that begins to hang at rest", hung_server),
+    ("a GET writes no access time", access_time),
     ("a change of the groups replaces the gateway", new_groups),
 ]
 
