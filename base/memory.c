@@ -61,12 +61,14 @@ memory_large(size_t bytes)
 
 /* Free one large block. glibc then caches twice the size of that block: see mallopt(3). */
 void
-memory_keep_freed(uint64_t passed_bytes)
+memory_keep_freed(uint64_t buffer_bytes)
 {
-    static atomic_flag is_done = ATOMIC_FLAG_INIT;
+    enum { ENOUGH_BYTES = 32 << 20 };
+    static atomic_uint_least64_t passed_bytes;
+    const uint64_t before = atomic_fetch_add(&passed_bytes, buffer_bytes);
     void *volatile block = NULL;
 
-    if (passed_bytes >= 32 << 20 && !atomic_flag_test_and_set(&is_done))
+    if (before < ENOUGH_BYTES && before + buffer_bytes >= ENOUGH_BYTES)
         block = malloc(8 << 20);
     free(block);
 }

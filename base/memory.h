@@ -22,11 +22,11 @@ void *memory_resize(void *, size_t bytes); /* not zeroed */
  */
 void *memory_large(size_t bytes);
 /*
- * Let the allocator cache freed memory. Call during a transfer in large buffers, with the bytes so
- * far. After 32 MiB, the process keeps up to 16 MiB of freed memory in each heap, and the next
+ * Let the allocator cache freed memory. Call for each large buffer of a transfer, with its size.
+ * After 32 MiB in all, the process keeps up to 16 MiB of freed memory in each heap, and the next
  * buffers cost no page faults.
  */
-void memory_keep_freed(uint64_t passed_bytes);
+void memory_keep_freed(uint64_t buffer_bytes);
 void *memory_copy(const void *, size_t bytes); /* adds a NUL */
 char *memory_print(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

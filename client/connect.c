@@ -23,6 +23,7 @@ enum {
     NODE_MS = 200,     /* for one node, in the first round of a search */
     SEARCH_MS = 8000,  /* longer than a failover */
     CURVE_KEY_LENGTH = 40,
+    IPC_BUFFER_BYTES = 1 << 20, /* a whole piece passes with one call on each side */
     /*
      * Most answers arrive within this time. libzmq then waits with the fewest system calls, but
      * ignores the monitor.
@@ -94,6 +95,8 @@ open_socket(struct knarr *self, struct report *report)
     set_number(self->socket, ZMQ_LINGER, LINGER_MS);
     set_number(self->socket, ZMQ_RCVHWM, SESSION_FRAMES);
     set_number(self->socket, ZMQ_RCVTIMEO, (int) session_min(ANSWER_SOON_MS, self->timeout_ms));
+    if (view_begins(view_of(self->endpoint), "ipc://")) /* TCP adapts its buffer by itself */
+        set_number(self->socket, ZMQ_SNDBUF, IPC_BUFFER_BYTES);
     set_number(self->monitor, ZMQ_LINGER, 0);
     if (!(self->nodes && view_begins(view_of(self->endpoint), "ipc://")) && !take_keys(self))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,

@@ -158,7 +158,7 @@ send_chunk(struct put *self)
 static enum outcome
 on_go(struct put *self, uint64_t credit)
 {
-    memory_keep_freed(self->sent);
+    memory_keep_freed(credit);
     self->credit = credit > UINT64_MAX - self->credit ? UINT64_MAX : self->credit + credit;
     return DONE;
 }

@@ -118,6 +118,7 @@ upload_piece(struct request *r, struct body *take_body, bool is_last)
 {
     struct piece *piece;
 
+    memory_keep_freed(body_view(take_body).length);
     r->received_bytes += body_view(take_body).length;
     r->active_ms = clock_ms();
     if (r->takes_pieces) {
@@ -212,7 +213,6 @@ on_data(void *arg, struct envelope *envelope)
         return;
     if (body_view(body).length == 0 && !m->last)
         return;
-    memory_keep_freed(r->received_bytes);
     r->is_upload = !m->last && r->received_bytes + body_view(body).length != r->size;
     upload_piece(r, body, !r->is_upload);
 }

@@ -7,12 +7,15 @@
 #include "gateway/users/access.h"
 #include "gateway/users/identity.h"
 
+#include <sys/param.h>
+
 enum {
     JSON_BYTES_MAX = 32 << 20,
     JSON_WEIGHT_MAX = 4 << 20, /* more than ten times the largest batch */
     BUFFERED_MS_MAX = 10000,
     KEY_IN_BODY_BYTES = 24 << 10, /* a client sends this much within LOGIN_TIMEOUT_MS */
     QUICK_BYTES_MAX = 16 << 10,   /* of a body that the HTTP thread handles */
+    LARGE_BODY_BYTES = 64 << 10,  /* must arrive before the announced length is believed */
     WAITING_DIVISOR = 4,          /* connections_max / this: the waiting logins of an address */
 };
 
@@ -353,6 +356,20 @@ is_overdue(struct exchange *self)
         clock_ms() - self->buffered_ms > BUFFERED_MS_MAX;
 }
 
+/* Give the buffer of a large body its final size, so that no growth copies the bytes. */
+static void
+make_room(struct upload *upload, size_t bytes, size_t max)
+{
+    struct bytes *buffer = &upload->buffer;
+    const size_t whole = (size_t) MIN(upload->expected, max);
+
+    if (buffer->length + bytes <= MAX(buffer->capacity, LARGE_BODY_BYTES) ||
+        whole <= buffer->length)
+        return;
+    memory_keep_freed(whole);
+    bytes_more(buffer, whole - buffer->length);
+}
+
 /*
  * Add a piece of the body to the buffer.  If the buffer is full, the connection is suspended until
  * a job has moved the buffer to the file.  The library keeps the remaining bytes.  Otherwise it
@@ -379,6 +396,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
         *length = 0;
         return MHD_YES;
     }
+    make_room(&self->request.upload, taken, max);
     bytes_add(buffer, (struct view){ bytes, taken });
     atomic_fetch_add(&gateway->buffered, taken);
     self->buffered += taken;
