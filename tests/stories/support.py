@@ -203,7 +203,7 @@ class Site:
         self.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
 
     def disk(self, file_system, path):
-        """Mount a new small disk, "exfat", "ntfs" or "xfs", until close()."""
+        """Mount a new small disk (tests/services/disk) until close()."""
         self.disks.append(path)
         subprocess.run([DISK, file_system, path], check=True, stdout=subprocess.DEVNULL)
 

@@ -6,10 +6,14 @@ import os
 import random
 import re
 import signal
+import subprocess
+
+import msgpack
+import zmq
 
 import paths  # noqa: F401
 from s3_api_support import Client, after, md5, serve
-from support import content_of, has, main, same, until, without_checksums
+from support import DISK, content_of, has, main, needs_root, same, until, without_checksums
 
 MIB = 1 << 20
 PART = 5 * MIB
@@ -106,6 +110,70 @@ def after_a_crash(site):
     upload.send(2, bytes(PART))  # zeros over the bytes of the first attempt
     upload.complete()
     assert written(site) < PART + 3 * MIB, written(site)
+
+
+def on_own_disk(site, file_system):
+    needs_root()
+    site.disk(file_system, site.path("data"))
+
+
+def power_cuts(file_system):
+    def story(site):
+        def cut():
+            subprocess.run([DISK, "cut", site.path("data")], check=True)
+            site.stop(signal.SIGKILL)
+            until(lambda: subprocess.run([DISK, "again", site.path("data")], capture_output=True).returncode == 0, "the disk is back")
+            upload.s3 = after(site, site.start)
+
+        on_own_disk(site, file_system)
+        upload = begin(site)
+        for number in 2, 1:
+            upload.send(number)
+            cut()
+        upload.send(3, b"a small end, which the assembly writes")
+        same(upload.ask_to_complete().status, 200)
+        cut()
+        upload.complete()
+    return story
+
+
+def small_disk(site):
+    """The object takes two thirds of the disk."""
+    on_own_disk(site, "ext4")
+    upload = begin(site)
+    for number in range(1, 9):
+        upload.send(number)
+    upload.complete()
+
+
+def without_a_disk(site, **more):
+    upload = begin(site, **more)
+    upload.send(2, b"end")
+    upload.send(1)
+    same(upload.ask_to_complete().status, 200)
+    site.knarr("cp", "s3://photos/film", "s3://photos/copy")
+    for key in "film", "copy":
+        assert upload.s3.do("GET", "/photos/" + key).body == upload.contents[1] + b"end"
+
+
+def wrong_requests(site):
+    upload = begin(site)
+    upload.send(1)
+    parts = "s3://.uploads/photos_" + upload.id
+    with zmq.Context() as context, context.socket(zmq.DEALER) as client:
+        client.connect(site.endpoint())
+        client.send(msgpack.packb(["GREET", 1, "test", "", ""]))
+        client.recv_multipart()
+        for source, how, listed, cause in ((parts, 1, [(1, 0)], "invalid_argument"), (parts, 0, [], "invalid_argument"),
+                                           (parts, 0, [(2, 0), (1, 0)], "invalid_argument"), ("", 0, [(1, 0)], "invalid_argument"),
+                                           (parts, 0, [(0, 0), (1, 0)], "invalid_argument"), (parts, 0, [(10001, 0)], "invalid_argument"),
+                                           (parts, 0, [("x",)], "invalid_argument"), (parts + "/../..", 0, [(0, 0)], "permission_denied"),
+                                           (parts, 0, [(1, 5)], "invalid_operation"), (parts, 0, [(2, 0)], "invalid_operation"),
+                                           (parts, 0, [(0, 0)], "invalid_operation")):
+            client.send_multipart([msgpack.packb(["ASSEMBLE", 2, "viking://resources/file", source, how, 0, 0, 0, 0, 0, b""]),
+                                   b"".join(msgpack.packb(["PART", *part]) for part in listed)])
+            same(msgpack.unpackb(client.recv_multipart()[0])[2:4], [2, cause], (source, how, listed))
+    upload.complete()
 
 
 def irregular(site):
@@ -207,6 +275,11 @@ if __name__ == "__main__":
         ("Complete finds the object assembled", complete_reads_little(None)),
         ("the same with encryption", complete_reads_little(ENCRYPTED)),
         ("after a crash, the stored parts stay in place", after_a_crash),
+        ("power cuts lose no part and no object on ext4", power_cuts("ext4")),
+        ("nor on XFS", power_cuts("xfs")),
+        ("an object needs its size only once", small_disk),
+        ("a primary in memory assembles parts, too", lambda site: without_a_disk(site, agfs={"backend": "memory"})),
+        ("a wrong ASSEMBLE is refused, and harms no upload", wrong_requests),
         ("unequal, repeated and omitted parts give the right object", irregular),
         ("a late part never changes the object", late_part),
         ("an upload goes on after a refused Complete", refused_completion),

@@ -17,6 +17,7 @@ import buckets_story as buckets
 import redirect_map_story as maps
 import redirect_story as redirect
 from import_story import attributes, make
+from parts_story import without_a_disk
 from proxy import Proxy
 from read_story import reading
 from s3_api_story import listings_are_current
@@ -308,6 +309,7 @@ if __name__ == "__main__":
           ("a server sends no request while its lease is not renewed", not_renewed),
           ("only an empty directory is removed", in_a_bucket(buckets.only_empty)),
           ("a listing shows every change that was answered", in_a_bucket(listings_are_current)),
+          ("parts become an object, and the server copies the object", in_a_bucket(without_a_disk)),
           ("a forecast counts the files of a bucket", forecast),
           ("a file that was redirected to a bucket survives the loss of .knarr", only_in_a_bucket)] +
          [(sentence, in_a_bucket(story)) for sentence, story in stories if story in REUSED])
