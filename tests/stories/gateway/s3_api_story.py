@@ -459,22 +459,22 @@ def batches_answer_for_each_key(site):
 
 
 def damage_is_never_joined(site):
-    def damage(path):
+    def damage(path, offset):
         path = site.path("data/viking/default/buckets", path)
         before = os.stat(path)
         with open(path, "r+b") as file:
-            file.seek(2 * MIB)
+            file.seek(offset)
             file.write(b"rotten bytes")
         os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
     s3, content = with_bucket(site), os.urandom(3 * MIB)
     s3.do("PUT", "/photos/a", content, {"x-knarr-acks": "1"})
-    damage("photos/a")
+    damage("photos/a", 2 * MIB)
     upload = s3.begin_upload("/photos/b")
-    part = s3.do("PUT", "/photos/b", headers={"x-amz-copy-source": "photos/a"}, query={"uploadId": upload, "partNumber": 1})
+    part = s3.do("PUT", "/photos/b", headers={"x-amz-copy-source": "photos/a"}, query={"uploadId": upload, "partNumber": 2})
     same(part.text("ETag"), md5(content), "the backup has the bytes")
-    damage(".uploads/photos_%s/00001" % upload)
-    assert s3.complete("/photos/b", upload, [(1, md5(content))]).text("Code")
+    damage(".uploads/photos_%s/.knarr-parts-%d" % (upload, len(content)), 5 * MIB)
+    assert s3.complete("/photos/b", upload, [(2, md5(content))]).text("Code")
     same(s3.pages("photos"), ["a"])
 
 
