@@ -118,7 +118,8 @@ appends_in_place(struct request *r, uint64_t head)
         !primary->skips_syncs && !self->conf->redirects && !self->has_recalled;
 
     return extends_large_file && is_plain_tail && is_recoverable &&
-        (self->primary_kind->traits & EXTENDS) && has_no_attributes(r);
+        (self->primary_kind->traits & EXTENDS) && has_no_attributes(r) &&
+        !path_is_in_uploads(view_of(r->path)); /* the bytes of a part may lie elsewhere */
 }
 
 /* Write new bytes at offset `head` of the old file. `tail`: keep the old bytes that follow. */
@@ -179,6 +180,23 @@ has_lost_mode(const struct request *r, const struct entry *old)
     return r->is_staged && r->keeps_mode && old->version && old->mode != r->mode;
 }
 
+/* Return true if the stage is a part whose bytes may have gone with the directory of its upload. */
+static bool
+has_lost_upload(struct request *r)
+{
+    struct report report;
+    struct entry entry;
+    char *directory;
+    bool is_gone;
+
+    if (!r->is_staged || part_number_of(view_of(r->path)) == 0)
+        return false;
+    directory = view_dup(path_parent(view_of(r->path)));
+    is_gone = is_absent(request_lookup(r, directory, &entry, &report), &report);
+    free(directory);
+    return is_gone;
+}
+
 /*
  * Commit new attributes and a new time. A small file is simply written again. So is a redirected
  * file: its backups name the content after the change that wrote the file.
@@ -206,14 +224,14 @@ granted_write(struct request *r)
     struct entry old;
     enum outcome outcome = check_write(r, &old, &report);
 
+    if (outcome == DONE && has_lost_mode(r, &old))
+        outcome = report_set(&report, RETRY, CAUSE_CONFLICT,
+            "The file got another mode while it was written: %.400s", r->uri);
+    if (outcome == DONE && has_lost_upload(r))
+        outcome =
+            report_set(&report, REFUSED, CAUSE_NOT_FOUND, "The upload has ended: %.400s", r->uri);
     if (outcome != DONE) {
         request_answer(r, outcome, &report);
-        return;
-    }
-    if (has_lost_mode(r, &old)) {
-        report_set(&report, RETRY, CAUSE_CONFLICT,
-            "The file got another mode while it was written: %.400s", r->uri);
-        request_answer(r, RETRY, &report);
         return;
     }
     r->old = old;

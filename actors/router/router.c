@@ -210,7 +210,7 @@ request_abandon(struct request *request)
 {
     bool waits = request->tag == WAIT_SYNC || (request->is_committed && !request->has_lock);
 
-    if (request->is_upload)
+    if (request->is_upload || (request->from && !request->has_lock && !request->is_committed))
         request_free(request);
     else if (waits)
         send_in_order(request->router,

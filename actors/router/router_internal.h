@@ -189,6 +189,7 @@ struct router {
 /* sessions.c */
 struct session *session_of(struct router *, struct envelope *); /* NULL: no GREET yet */
 void session_end(struct router *, struct session *);
+bool session_end_if_gone(struct router *, struct session *); /* true: the client has disconnected */
 /* End the sessions that have open requests and a disconnected client. */
 void sessions_probe(struct router *);
 void sessions_send_leaving(struct router *);

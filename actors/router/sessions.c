@@ -60,6 +60,15 @@ is_connected(struct router *self, const struct session *session)
                NULL) != REPLY_NEVER;
 }
 
+bool
+session_end_if_gone(struct router *self, struct session *session)
+{
+    if (is_connected(self, session))
+        return false;
+    session_end(self, session);
+    return true;
+}
+
 void
 sessions_probe(struct router *self)
 {
@@ -70,8 +79,8 @@ sessions_probe(struct router *self)
     {
         if (now - session->active_ms < SILENT_MS)
             return;
-        if (session->requests && !is_connected(self, session))
-            session_end(self, session);
+        if (session->requests)
+            session_end_if_gone(self, session);
     }
 }
 

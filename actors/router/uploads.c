@@ -240,7 +240,8 @@ on_staged(void *arg, struct envelope *envelope)
     struct request *r = request_find(arg, m->request);
     struct report report = { .cause = m->cause };
 
-    if (!r)
+    /* An assembly takes long, and needs no client. An interrupted copy must not land afterwards. */
+    if (!r || (r->from && m->outcome == DONE && session_end_if_gone(r->router, r->session)))
         return;
     if (cause_is_absent(m->cause) && !r->takes_pieces && verify_first(r)) {
         r->is_staging = false; /* the base has vanished, and a backup may have the file */

@@ -184,6 +184,15 @@ run_clone(void *arg)
     cloning->is_done = disk->clone(cloning->from, cloning->to) == 0;
 }
 
+/* Return true for a file with checksums. That file may be a backup's copy, which must share nothing. */
+static bool
+is_from_a_place(int fd)
+{
+    struct stat found;
+
+    return disk->stat(fd, &found) != 0 || sums_load(&(struct sums){ .shift = 0 }, fd, &found);
+}
+
 /*
  * Let the new file share the blocks of the hinted file. The kernel first writes the dirty pages of
  * that file, so a job leaves the call to a helper thread. A failed clone may leave some blocks.
@@ -197,7 +206,7 @@ try_clone(struct backend *self, struct upload *upload, struct report *report)
 
     cloning.from =
         change->clone ? disk->openat(self->root, change->clone + 1, flags, 0) : *change->clone_fd;
-    if (cloning.from < 0)
+    if (cloning.from < 0 || (change->clone_fd && is_from_a_place(cloning.from)))
         return DONE;
     if (upload->place.fiber && self->pool)
         pool_call(self->pool, upload->place.fiber, run_clone, NULL, &cloning);

@@ -18,7 +18,8 @@
  *     3  A slot file with a second name is finished, and never changes.
  *
  * The bytes and the claim are durable before the stub gets its path. So the only state in memory is
- * the list of the assemblies in progress, and a crash needs no recovery.
+ * the list of the assemblies in progress, and a crash needs no recovery. But no log can bring
+ * the bytes back, so the caller must never repeat an earlier removal of the directory.
  */
 #include "backends/local/local_internal.h"
 
@@ -36,7 +37,12 @@
 #define SLOT_FILE INTERNAL_PREFIX "-parts-"
 #define STUB_XATTR "user.knarr.slot" /* "OFFSET PATH", with the path of the slot file */
 
-enum { CLAIM_BYTES = 64, STUB_BYTES = 24 + PATH_BYTES_MAX };
+enum {
+    CLAIM_BYTES = 64,
+    STUB_BYTES = 24 + PATH_BYTES_MAX,
+    COPIED_SLOTS = 2, /* see may_copy() */
+    COPIED_DIVISOR = 16,
+};
 
 struct slots {
     struct slots *next; /* in backend.assemblies */
@@ -47,7 +53,8 @@ struct slots {
     struct parent *parent;
     int fd;
     ino_t inode;
-    uint64_t start; /* the offset of the upload's first byte */
+    uint64_t copied; /* bytes that an assembly has written */
+    uint64_t start;  /* the offset of the upload's first byte */
 };
 
 static bool
@@ -226,8 +233,19 @@ write_at(const struct slots *self, struct view bytes, uint64_t written, struct r
     return local_failed(self->place, errno, "write", self->upload->change.path, report);
 }
 
+/*
+ * Return true if an assembly may write more bytes: the last part, and a few others. Such bytes take
+ * space until the upload ends. An ordinary temporary file is better for more, because it can go.
+ */
+static bool
+may_copy(struct slots *self, size_t bytes)
+{
+    self->copied += bytes;
+    return self->copied <= COPIED_SLOTS * self->slot.bytes + self->upload->written / COPIED_DIVISOR;
+}
+
 static enum outcome
-write_assembled(const struct slots *self, struct view rest, struct report *report)
+write_assembled(struct slots *self, struct view rest, struct report *report)
 {
     enum outcome outcome = DONE;
 
@@ -236,7 +254,8 @@ write_assembled(const struct slots *self, struct view rest, struct report *repor
         const struct view bytes = { rest.at, (size_t) MIN(rest.length, to_border) };
 
         if (find_claim(self, at / self->slot.bytes + 1) != IN_USE)
-            outcome = write_at(self, bytes, at, report);
+            outcome = may_copy(self, bytes.length) ? write_at(self, bytes, at, report)
+                                                   : report_conflict(self, report);
         else if (!disk_has_bytes(self->fd, bytes.at, bytes.length, (off_t) at))
             outcome = report_conflict(self, report);
         at += bytes.length;

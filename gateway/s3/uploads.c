@@ -224,14 +224,14 @@ store_unless_newer(struct call *call, char *take_uri, struct object_source *sour
     }
     key_unlock(call->service, &held);
     object_fini(&old);
-    if (!call->refusal.error)
+    if (!call->refusal.error && !result_is(&result, CAUSE_NOT_FOUND))
         return call_succeeded(call, &result);
     knarr_result_clear(&result);
-    return false;
+    return refuse_missing(call);
 }
 
 /*
- * Store a part, then check that its upload still exists.  A part that arrives after the end of its
+ * Store a part, then check that its upload still exists.  A small part that arrives after the end of its
  * upload creates the directory again.
  */
 bool

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/object.h"
+#include "base/names/uri.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -54,7 +55,7 @@ path_of(const char *from, uint64_t number)
     return number > 0 ? part_path(from, number) : view_dup(view_of(from));
 }
 
-/* Get the row of a part, without its path. False: the part is no file with a known hash. */
+/* Get the row of a part, without its path. False: no such file, or no hash is known yet. */
 static bool
 find_part(struct journal *journal, const char *from, uint64_t number, struct catalog_row *row)
 {
@@ -63,6 +64,7 @@ find_part(struct journal *journal, const char *from, uint64_t number, struct cat
 
     free(path);
     row->path = NULL;
+    row->kind = exists ? row->kind : REMOVE;
     return exists && row->kind != MKDIR && !row->is_uncertain &&
         content_hash_view(row->hash).length > 0;
 }
@@ -74,7 +76,8 @@ slot_of_part(struct journal *journal, const char *path, uint64_t size)
     struct part_slot slot = { .bytes = size, .number = part_number_of(view_of(path)) };
     struct catalog_row first;
 
-    if (slot.number == 0 || size == 0 || !primary_shares(journal))
+    if (slot.number == 0 || size == 0 || !primary_shares(journal) ||
+        journal->checkpoint_seq < journal->changes->uploads_removed_seq)
         return (struct part_slot){ .directory = NULL };
     slot.directory = view_dup(path_parent(view_of(path)));
     if (slot.number > 1 && find_part(journal, slot.directory, 1, &first))
@@ -96,6 +99,21 @@ refuse_part(uint64_t number, const char *flaw, struct report *report)
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION, "The source %s", flaw);
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION, "Part %" PRIu64 " %s", number,
         flaw);
+}
+
+/* Get the row of a listed part. A copy has another way than waiting for a hash. */
+static enum outcome
+find_listed(struct journal *journal, const char *from, const struct message_part *part,
+    struct catalog_row *row, struct report *report)
+{
+    const bool is_known = find_part(journal, from, part->number, row);
+
+    if (!is_known && part->number > 0 && row->kind != REMOVE && row->kind != MKDIR)
+        return report_set(report, RETRY, CAUSE_BUSY, "Part %" PRIu64 " has no hash yet",
+            part->number);
+    if (!is_known || read_version(row->size, row->mtime_ns) != part->version)
+        return refuse_part(part->number, "is missing, or has changed", report);
+    return DONE;
 }
 
 /* ---- one assembly --------------------------------------------------------------------------- */
@@ -177,7 +195,7 @@ read_slice(struct assembly *self, uint64_t number, const struct fingerprint *wan
 
     slice->length = (size_t) MIN(wanted->size - slice->offset, SLICE_BYTES);
     outcome = blocking_read(primary_place(self->journal, self->fiber), slice, report);
-    if (outcome != DONE && report->cause == CAUSE_DAMAGED)
+    if (outcome != DONE && (report->cause == CAUSE_DAMAGED || report->cause == CAUSE_IO))
         return refuse_part(number, "is damaged on the primary", report);
     if (outcome != DONE && report->cause != CAUSE_CONFLICT && outcome != REFUSED)
         return outcome;
@@ -323,6 +341,16 @@ is_outdated_by(const struct assembly *self, const struct op *op)
         (view_is(from, op->path) || path_is_under(from, view_of(op->path)));
 }
 
+/* Return true if the change removes the directory of all uploads of an account. */
+static bool
+removes_uploads(const struct op *op)
+{
+    const struct view path = view_of(op->path);
+
+    return op->kind == REMOVE_TREE &&
+        (path_is_in_uploads(path) ? !path_is_in_uploads(path_parent(path)) : path_is_scope(path));
+}
+
 static bool
 may_run_ahead(struct journal *journal)
 {
@@ -345,6 +373,8 @@ assemblies_note(struct journal *journal, const struct op *op)
         if (is_outdated_by(self, op))
             drop(self);
     }
+    if (removes_uploads(op))
+        journal->changes->uploads_removed_seq = op->seq;
     if (op->kind != PUT || part_number_of(view_of(op->path)) == 0 || !journal_is_serving(journal))
         return 0;
     self = find_ahead(journal, from);
@@ -417,18 +447,17 @@ check_parts(struct journal *journal, struct assembly_request *request, struct re
 {
     struct view rest = request->parts;
     struct catalog_row row;
+    enum outcome outcome;
     struct message m;
 
     request->size = 0;
     do {
         if (!message_next(&rest, &m) || m.tag != PART)
             return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "a PART is malformed");
-        if (!find_part(journal, request->from, m.part.number, &row) ||
-            read_version(row.size, row.mtime_ns) != m.part.version)
-            return refuse_part(m.part.number, "is missing, or has changed", report);
+        outcome = find_listed(journal, request->from, &m.part, &row, report);
         request->size += row.size;
-    } while (rest.length > 0);
-    return DONE;
+    } while (outcome == DONE && rest.length > 0);
+    return outcome;
 }
 
 /* Return the PARTs that the assembly has yet to read. Rewind an assembly with other parts. */
@@ -458,9 +487,9 @@ add_remaining(struct assembly *self, struct report *report)
     struct message m;
 
     while (outcome == DONE && rest.length > 0 && message_next(&rest, &m)) {
-        if (!find_part(self->journal, self->from, m.part.number, &row) ||
-            read_version(row.size, row.mtime_ns) != m.part.version)
-            return refuse_part(m.part.number, "is missing, or has changed", report);
+        outcome = find_listed(self->journal, self->from, &m.part, &row, report);
+        if (outcome != DONE)
+            return outcome;
         if (!self->hash)
             begin(self, request->change, m.part.number, row.size);
         if (!has_space && !self->upload.is_shared)
@@ -482,10 +511,11 @@ publish(struct assembly *self, struct report *report)
 
     content_hash_copy(self->request->hash, self->hash);
     content_hash_free(&self->hash);
-    if (outcome != DONE || !self->stage[0])
+    if (!self->stage[0])
         return outcome;
-    outcome =
-        primary_link_staged(self->journal, place, self->stage, &self->request->change, report);
+    if (outcome == DONE)
+        outcome =
+            primary_link_staged(self->journal, place, self->stage, &self->request->change, report);
     partial_remove((struct blocking){ place.kind, place.backend, NULL }, self->stage);
     return outcome;
 }

@@ -357,8 +357,9 @@ assemble_stage(struct staging *self, struct report *report)
     const enum outcome outcome =
         assembly_finish(self->journal, self->place.fiber, &request, report);
 
-    self->size = request.size;
-    if (outcome != DONE && report->cause == CAUSE_INVALID_OPERATION)
+    self->size = outcome == DONE ? request.size : 0;
+    if (outcome != DONE &&
+        (report->cause == CAUSE_INVALID_OPERATION || report->cause == CAUSE_BUSY))
         self->refusal = *report; /* no failure of the primary */
     return outcome;
 }

@@ -2,7 +2,9 @@
 """The server copies large files by itself. On XFS, the primary shares blocks, but never with a backup."""
 
 import fcntl
+import glob
 import os
+import signal
 import socket
 import struct
 import subprocess
@@ -66,6 +68,8 @@ def shares_blocks(site):
     for name, expected in ("imported/film", content), ("put", content):
         check_shared(site, name, expected)
     assert shared_bytes(primary(site, "copied")) > LARGE - MIB
+    site.knarr("put", "b1/default/resources/put", "back")
+    same([shared_bytes(path) for path in (primary(site, "back"), site.path("b1/default/resources/put"))], [0, 0])
     with open(site.path("home/film"), "r+b") as file:
         file.write(b"the user's file is still another file")
     assert content_of(primary(site, "put")) == content
@@ -133,11 +137,31 @@ def damaged_source(site):
     has(site.logged(), "file_damaged")
 
 
+def interrupted(site):
+    """The server stands still while the client ends."""
+    site.configure([], knarr={"checkpoint_interval_ms": 100})
+    site.start()
+    with open(site.path("film"), "wb") as file:
+        file.truncate(300 * MIB)
+    site.knarr("put", "film", "film")
+    stages = site.path("data/viking/.knarr-stage")
+    client = site.start_client("cp", "film", "copy")
+    until(lambda: glob.glob(stages + "/.knarr~*"), "the copy has begun")
+    site.servers[-1].send_signal(signal.SIGSTOP)
+    client.kill()
+    client.wait()
+    site.servers[-1].send_signal(signal.SIGCONT)
+    site.write("copy", "newer")
+    until(lambda: not glob.glob(stages + "/.knarr~*") and not os.listdir(stages), "the copy has ended")
+    same(site.knarr("cat", "copy"), "newer")
+
+
 if __name__ == "__main__":
     main([
         ("import, put and cp share blocks on XFS, and a backup has its own", shares_blocks),
         ("so does a watched folder", folder_shares_blocks),
         ("a wrong file as the hint changes no byte", wrong_hint),
         ("cp and CopyObject move no content through the client", copies_on_server),
+        ("an interrupted cp replaces no later write", interrupted),
         ("the copy of a damaged file comes from a backup", damaged_source),
     ])

@@ -33,12 +33,12 @@ class Upload:
         self.contents[number] = os.urandom(PART) if content is None else content
         self.s3.do("PUT", self.path, self.contents[number], query=self.query(number))
 
-    def send_half(self, number):
+    def send_half(self, number, content=None):
         """Return the connection, after the server has written some of the bytes."""
-        other, content, before = Client(self.s3.url), os.urandom(PART), written(self.site)
+        other, content, before = Client(self.s3.url), content or os.urandom(PART), written(self.site)
         target, headers = other.prepare("PUT", self.path, content, query=self.query(number))
         other.connection.request("PUT", target, content[:-MIB], {**headers, "Content-Length": str(PART)})
-        until(lambda: written(self.site) > before + MIB, "the part is on its way")
+        until(lambda: written(self.site) >= before + 2 * MIB, "the part is on its way")
         return other.connection, content[-MIB:]
 
     def ask_to_complete(self, numbers=None, headers=None):
@@ -194,17 +194,40 @@ def irregular(site):
 
 
 def late_part(site):
-    """A part on its way never changes the finished object."""
-    for key, number in ("beyond", 3), ("inside", 2):
-        upload = Upload(site, upload.s3, key) if number == 2 else begin(site)
+    """A part on its way never changes the finished object, not even if its slot has the right bytes so far."""
+    s3 = begin(site).s3
+    stored = os.urandom(2 * MIB) + bytes(3 * MIB)
+    for key, number, content in ("beyond", 3, None), ("inside", 2, None), ("equal", 2, stored[:-MIB] + os.urandom(MIB)):
+        upload = Upload(site, s3, key)
         upload.send(1)
-        connection, rest = upload.send_half(number)
-        upload.send(2)
+        connection, rest = upload.send_half(number, content)
+        upload.send(2, stored)
         whole = upload.complete()
         connection.send(rest)
         assert connection.getresponse().status != 200
         assert content_of(upload.file()) == whole
         same(glob.glob(upload.directory + "*"), [])
+
+
+def full_disk(site):
+    """The copies of unequal parts give way to further parts."""
+    on_own_disk(site, "ext4")
+    upload = begin(site)
+    for number in range(1, 7):
+        upload.send(number, os.urandom(PART + (number > 1)))
+    upload.ask_to_complete().fails(507, "InsufficientStorage")
+    site.write("small", "the disk has space")
+
+
+def repeated_removal(site):
+    """A start repeats the removal of all uploads."""
+    s3 = begin(site, knarr={"checkpoint_interval_ms": 600000}).s3
+    site.knarr("rm", "-r", "s3://.uploads")
+    upload = Upload(site, s3)
+    upload.send(1)
+    site.stop(signal.SIGKILL)
+    upload.s3 = after(site, site.start)
+    upload.complete()
 
 
 def refused_completion(site):
@@ -240,6 +263,10 @@ def ordinary_files(site):
     uri = "s3://.uploads/photos_%s/00002" % upload.id
     site.knarr("verify", "--content")
     site.knarr("cp", uri, "copy")
+    site.knarr("put", "-", uri, stdin=b"small")
+    site.knarr("put", "data/viking/default/resources/copy", uri[:-1] + "3")
+    site.knarr("write", uri[:-1] + "3", "--mode", "append", "--content", "more")
+    assert site.run("cat", uri[:-1] + "3").stdout == upload.contents[2] + b"more"
     has(site.refused("mv", uri, "moved"), "cannot be moved")
     upload.s3.do("DELETE", upload.path, query={"uploadId": upload.id})
     same(os.path.exists(upload.directory), False)
@@ -281,6 +308,8 @@ if __name__ == "__main__":
         ("a primary in memory assembles parts, too", lambda site: without_a_disk(site, agfs={"backend": "memory"})),
         ("a wrong ASSEMBLE is refused, and harms no upload", wrong_requests),
         ("unequal, repeated and omitted parts give the right object", irregular),
+        ("unequal parts do not fill the disk", full_disk),
+        ("a recovery removes no later part", repeated_removal),
         ("a late part never changes the object", late_part),
         ("an upload goes on after a refused Complete", refused_completion),
         ("a damaged part is named, and can be sent again", damaged),
