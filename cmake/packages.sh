@@ -16,7 +16,7 @@ packages_build="
 
 # Groups for the tests.  tests/parts.txt names the groups and the other packages of each part.
 packages_stories="python3 python3-zmq python3-msgpack python3-cryptography mount util-linux procps strace openssl"
-packages_disks="bindfs exfat-fuse exfatprogs ntfs-3g e2fsprogs xfsprogs"
+packages_disks="bindfs exfat-fuse exfatprogs ntfs-3g e2fsprogs xfsprogs btrfs-progs"
 packages_ceph="radosgw ceph-mon ceph-osd ceph-common"
 packages_swift="swift-proxy swift-account swift-container swift-object memcached"
 packages_clients="curl rclone cadaver davfs2 litmus s3cmd awscli python3-boto3 s3fs restic"

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The server copies large files by itself. On XFS, the primary shares blocks, but never with a backup."""
+"""The server copies large files by itself. On XFS and btrfs, the primary shares blocks, but never with a backup."""
 
 import fcntl
 import glob
@@ -29,10 +29,10 @@ def shared_bytes(path):
     return sum(length for _, _, length, flags in extents if flags & EXTENT_SHARED)
 
 
-def on_xfs(site):
+def on_one_disk(site, file_system="xfs"):
     """The workspace, the backup and the user's files are on one disk."""
     needs_root()
-    site.disk("xfs", site.path("disk"))
+    site.disk(file_system, site.path("disk"))
     for name in "data", "b1", "home":
         os.mkdir(site.path("disk", name))
         os.symlink(site.path("disk", name), site.path(name))
@@ -58,8 +58,8 @@ def check_shared(site, name, content):
     same((shared_bytes(primary(site, name)), shared_bytes(copy)), (len(content), 0), name)
 
 
-def shares_blocks(site):
-    content = on_xfs(site)
+def shares_blocks(site, file_system="xfs"):
+    content = on_one_disk(site, file_system)
     site.start()
     site.knarr("import", "disk/home", "imported")
     site.knarr("put", "home/film", "put")
@@ -77,7 +77,7 @@ def shares_blocks(site):
 
 
 def folder_shares_blocks(site):
-    content = on_xfs(site)
+    content = on_one_disk(site)
     site.start()
     site.knarr("folder", "add", site.path("disk/home"), "watched")
     until(lambda: os.path.exists(primary(site, "watched/film")), "the watcher has sent the file")
@@ -86,7 +86,7 @@ def folder_shares_blocks(site):
 
 def wrong_hint(site):
     """A client hands over another file than it sends."""
-    content = on_xfs(site)
+    content = on_one_disk(site)
     site.start()
     sent = content[:200000] + b"other bytes" + content[200011:MIB - 1]
     with open(site.path("home/film"), "rb") as file, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as side:
@@ -159,6 +159,7 @@ def interrupted(site):
 if __name__ == "__main__":
     main([
         ("import, put and cp share blocks on XFS, and a backup has its own", shares_blocks),
+        ("the same on btrfs", lambda site: shares_blocks(site, "btrfs")),
         ("so does a watched folder", folder_shares_blocks),
         ("a wrong file as the hint changes no byte", wrong_hint),
         ("cp and CopyObject move no content through the client", copies_on_server),

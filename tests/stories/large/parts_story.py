@@ -304,6 +304,7 @@ if __name__ == "__main__":
         ("after a crash, the stored parts stay in place", after_a_crash),
         ("power cuts lose no part and no object on ext4", power_cuts("ext4")),
         ("nor on XFS", power_cuts("xfs")),
+        ("btrfs has slots, too", lambda site: (on_own_disk(site, "btrfs"), any_order(site))),
         ("an object needs its size only once", small_disk),
         ("a primary in memory assembles parts, too", lambda site: without_a_disk(site, agfs={"backend": "memory"})),
         ("a wrong ASSEMBLE is refused, and harms no upload", wrong_requests),
