@@ -5,8 +5,8 @@ file(READ tests/parts.txt table)
 string(REGEX MATCHALL "\n[a-z][^ ]*" test_parts "${table}")
 list(TRANSFORM test_parts STRIP)
 
-# These quick tests never wait.  They run one after the other, beside the stories.
-set(computing_tests "sim/|/(random|local_states|wal_damage)_test$|conf/hostile_test$")
+# These tests take some ten seconds.  They begin before the short stories, so no test runs alone at the end.
+set(early_tests "^form/(install|clang_format)$|/(group|local_states|session|staging)_test$|/local_disks_test_")
 
 # Gives the test its labels (KIND, "quick" or "long", "part:PART") and its timeout.  A build with
 # sanitizers has a part of its own for all tests, unless KNARR_QUICK_NAMES matches the name.
@@ -26,9 +26,20 @@ function(test_in_part test kind part)
   endif()
   set_property(TEST ${test} APPEND PROPERTY LABELS ${kind} ${tier} part:${part})
   set_tests_properties(${test} PROPERTIES TIMEOUT ${seconds})
-  if(part STREQUAL "quick" AND test MATCHES "${computing_tests}")
-    set_tests_properties(${test} PROPERTIES RESOURCE_LOCK processor COST 300)
+  if(test MATCHES "${early_tests}")
+    set_tests_properties(${test} PROPERTIES COST 150)
   endif()
+endfunction()
+
+# Lets the sweeps of a quick test try only every seventh case (tests/check.h, tests/stories/support.py).
+# The part "sweeps" runs the command with all cases.  A build with sanitizers takes no samples.
+function(sample_in_quick_tier test kind)
+  if(KNARR_TEST_PART)
+    return()
+  endif()
+  set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT KNARR_TEST_SAMPLE=7)
+  add_test(NAME ${test}_all_cases COMMAND ${ARGN})
+  test_in_part(${test}_all_cases ${kind} sweeps)
 endfunction()
 
 # Refuses a test that ./check --long would run never, or twice.

@@ -20,6 +20,24 @@
         }                                                                                         \
     } while (0)
 
+/* A sweep tries one of so many cases. ./check sets KNARR_TEST_SAMPLE for the longest sweeps. */
+static inline unsigned
+sample_step(void)
+{
+    const char *const setting = getenv("KNARR_TEST_SAMPLE");
+
+    return setting && atoi(setting) > 1 ? (unsigned) atoi(setting) : 1;
+}
+
+/* Count a case of a sweep. Return true if this run tries the case. */
+static inline int
+is_in_sample(void)
+{
+    static unsigned cases;
+
+    return cases++ % sample_step() == 0;
+}
+
 struct test {
     const char *sentence;
     void (*run)(void);

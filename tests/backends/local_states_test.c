@@ -355,7 +355,8 @@ run_repeats(void)
     for (unsigned kind = 0; kind < STEP_KINDS * STEP_KINDS; kind++) {
         const unsigned first = kind / STEP_KINDS, between = kind % STEP_KINDS;
 
-        run_and_cut((unsigned[]){ first, between, first }, 3);
+        if (is_in_sample())
+            run_and_cut((unsigned[]){ first, between, first }, 3);
     }
 }
 

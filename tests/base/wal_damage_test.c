@@ -171,14 +171,15 @@ static void
 a_cut_at_any_byte_leaves_the_longest_whole_prefix(void)
 {
     make_image(cut_segment_bytes());
-    for (size_t length = 0; length < WAL_PAGE_BYTES; length++) {
+    for (size_t length = 0; length < WAL_PAGE_BYTES; length += sample_step()) {
         only_this(image, length);
         check(log_dir_open(&dir, &wal) == REFUSED && dir.report.cause == CAUSE_DAMAGED);
     }
-    for (size_t length = WAL_PAGE_BYTES; length <= image_bytes; length++)
+    for (size_t length = WAL_PAGE_BYTES; length < image_bytes; length += sample_step())
         check_whole(image, length);
+    check_whole(image, image_bytes);
     check(dir.count == record_count);
-    printf("   %zu cuts\n", image_bytes + 1);
+    printf("   %zu cuts\n", (image_bytes + 1) / sample_step());
     done();
 }
 
@@ -190,12 +191,13 @@ check_cuts_before(const char *behind)
 
     memcpy(mixed, image, WAL_PAGE_BYTES);
     for (size_t length = WAL_PAGE_BYTES; length <= image_bytes; length++) {
-        check_whole(mixed, image_bytes);
+        if (length == image_bytes || is_in_sample())
+            check_whole(mixed, image_bytes);
         if (length < image_bytes)
             mixed[length] = image[length];
     }
     check(dir.count == record_count);
-    printf("   %zu cuts\n", image_bytes + 1 - WAL_PAGE_BYTES);
+    printf("   %zu cuts\n", (image_bytes + 1 - WAL_PAGE_BYTES) / sample_step());
     free(mixed);
 }
 
@@ -313,7 +315,7 @@ no_flipped_bit_makes_a_wrong_record(void)
     keep_wanted();
     fd = openat(dir.fd, "0000000000000001.wal", O_RDWR | O_CLOEXEC);
     check(fd >= 0);
-    for (size_t bit = 0; bit < image_bytes * 8; bit += BIT_STEP)
+    for (size_t bit = 0; bit < image_bytes * 8; bit += BIT_STEP * sample_step())
         check_flip(fd, bit);
     close(fd);
     free(wanted);

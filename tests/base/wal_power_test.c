@@ -168,7 +168,7 @@ live_through_seeds(unsigned failing_one_in)
     dir.segment_bytes = POWER_FILE_BYTES_MAX;
     dir.records = calloc(READ_RECORDS_MAX, sizeof *dir.records);
     check(dir.records);
-    for (uint64_t i = seed ? strtoull(seed, NULL, 10) : 1; i <= SEEDS; i++) {
+    for (uint64_t i = seed ? strtoull(seed, NULL, 10) : 1; i <= SEEDS / sample_step(); i++) {
         live_through(i, failing_one_in);
         if (seed)
             break;

@@ -219,10 +219,12 @@ run(const unsigned *chosen, unsigned count)
     forget(&wal);
 }
 
+/* A sample has all workloads that are at least two steps shorter than the longest. */
 static void
 run_all(unsigned *chosen, unsigned count, unsigned most)
 {
-    run(chosen, count);
+    if (count + 2 <= most || is_in_sample())
+        run(chosen, count);
     for (unsigned kind = 0; count < most && kind < STEP_KINDS; kind++) {
         chosen[count] = kind;
         run_all(chosen, count + 1, most);

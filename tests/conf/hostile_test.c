@@ -55,8 +55,11 @@ no_changed_byte_loses_a_backup_silently(void)
 
     enter_new_directory();
     for (size_t at = 1; at < length; at++)
-        for (size_t i = 0; i < sizeof bytes_to_try && !is_indent(text + at); i++, tried++)
-            accepted += try_mutation(text, length, at, bytes_to_try[i], 3);
+        for (size_t i = 0; i < sizeof bytes_to_try && !is_indent(text + at); i++)
+            if (is_in_sample()) {
+                accepted += try_mutation(text, length, at, bytes_to_try[i], 3);
+                tried++;
+            }
     check(accepted > 0 && accepted < tried / 2);
     leave_directory();
     free(text);
@@ -71,7 +74,8 @@ no_byte_at_all_loses_the_only_backup_silently(void)
     enter_new_directory();
     for (size_t at = 0; at < length; at++)
         for (int byte = 0; byte < 256; byte++)
-            try_mutation(text, length, at, (char) byte, 1);
+            if (is_in_sample())
+                try_mutation(text, length, at, (char) byte, 1);
     leave_directory();
     free(text);
 }
@@ -89,7 +93,8 @@ no_missing_or_added_byte_loses_a_backup_silently(void)
         try_mutation(changed, length - 1, 0, at == 0 ? changed[0] : '{', 1);
         memcpy(changed + at + 1, text + at, length - at);
         for (size_t i = 0; i < sizeof bytes_to_try; i++)
-            try_mutation(changed, length + 1, at, bytes_to_try[i], 1);
+            if (is_in_sample())
+                try_mutation(changed, length + 1, at, bytes_to_try[i], 1);
     }
     leave_directory();
     free(changed);

@@ -28,6 +28,7 @@ import traceback
 # How long one step may take.
 TIMEOUT_SECONDS = int(os.environ.get("KNARR_STORY_TIMEOUT", 240))
 SEED = int(os.environ.get("KNARR_SEED", 1))  # ./check --long sets a fresh seed
+SAMPLE_STEP = int(os.environ.get("KNARR_TEST_SAMPLE", 1))  # a sweep tries one of so many cases: cmake/stories.cmake
 LINK_PROTOCOL = 17  # as in transport/link.h
 AT_WORKERS = bool(os.environ.get("KNARR_STORY_WORKERS"))
 END_SECONDS = 20

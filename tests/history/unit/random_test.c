@@ -190,7 +190,7 @@ run_history(const struct size *size, uint64_t seed, enum defect defect)
 static void
 run_without_defect(const struct size *size)
 {
-    for (uint64_t seed = 1; seed <= HISTORIES; seed++) {
+    for (uint64_t seed = 1; seed <= HISTORIES / sample_step(); seed++) {
         run_history(size, seed, NO_DEFECT);
         if (fixture.violations.total > 0)
             printf("seed %" PRIu64 "\n", seed);
@@ -217,13 +217,14 @@ a_correct_server_with_many_clients_causes_no_violation(void)
 static bool
 is_mostly_found(enum defect defect)
 {
+    const size_t histories = HISTORIES / sample_step();
     size_t done = 0, found = 0;
 
-    for (uint64_t seed = 1; seed <= HISTORIES; seed++) {
+    for (uint64_t seed = 1; seed <= histories; seed++) {
         done += run_history(&few, seed, defect);
         found += fixture.violations.total > 0;
     }
-    return done > HISTORIES / 10 && found > done / 2;
+    return done > histories / 10 && found > done / 2;
 }
 
 static void

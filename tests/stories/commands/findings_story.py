@@ -17,8 +17,8 @@ from monitoring_story import metrics_with
 from repair_story import LARGE, PRIMARY, ROOT, at, await_holders, begin, edit, put, repair, rot, sync_and_restart, verify
 from s3_endpoint import Endpoint
 from s3_story import store
-from support import (AT_WORKERS, Site, backup, content_of, flaky, has, main, needs_no_worker, needs_root, replace, same,
-                     tree, until)
+from support import (AT_WORKERS, SAMPLE_STEP, Site, backup, content_of, flaky, has, main, needs_no_worker, needs_root, replace,
+                     same, tree, until)
 
 
 def check(site, code=1):
@@ -354,7 +354,7 @@ def under_load(site):
     site.start()
     clients = site.workload()
     until(lambda: site.status()["applied"] > 50, "the clients write")
-    for options in [[], ["--content"]] * 5:
+    for options in [[], ["--content"]] * max(1, 5 // SAMPLE_STEP):
         pause = threading.Timer(1, clients.send_signal, [signal.SIGSTOP])
         pause.start()
         same(json.loads(site.run("verify", "--json", *options).stdout)["found"], [])

@@ -17,7 +17,7 @@ import paths  # noqa: F401
 from packed import stored_attributes
 from http_support import download, await_gateway
 from s3_api_support import ALL, Client, after, configure, md5, md5_header, serve
-from support import TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, main, same, tree, until
+from support import SAMPLE_STEP, TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, main, same, tree, until
 
 MIB = 1 << 20
 ENCRYPTED = {"encryption": {"enabled": True, "provider": "local", "local": {"key_file": "keys/master.key"}}}
@@ -137,7 +137,7 @@ def a_bucket_is_a_dictionary(site):
     def some_key():
         return "/".join(chance.choice(parts) for _ in range(chance.randint(1, 3))) or "a"
 
-    for step in range(700):
+    for step in range(700 // SAMPLE_STEP):
         key = chance.choice(sorted(model)) if model and chance.random() < 0.3 else some_key()
         if chance.random() < 0.3:
             s3.do("DELETE", "/photos/" + key)

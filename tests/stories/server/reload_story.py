@@ -10,7 +10,7 @@ import time
 
 import paths  # noqa: F401
 from crash import Lane
-from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, needs_no_worker, same, tree, until
+from support import SAMPLE_STEP, TIMEOUT_SECONDS, backup, content_of, flaky, has, main, needs_no_worker, same, tree, until
 
 RELOADS = 20
 KILLS = 40
@@ -367,7 +367,7 @@ def killed_in_a_reload(site):
     """Each kill comes a little later in the reload."""
     lane = Lane(site.programs, tempfile.mkdtemp(dir=site.directory), acks=1)
     try:
-        for number in range(KILLS):
+        for number in range(0, KILLS, SAMPLE_STEP):
             assert lane.start(), lane.log_tail()
             lane.snapshot_primary()
             lane.begin_workload(seed=number, threads=3)
