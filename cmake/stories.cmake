@@ -219,13 +219,12 @@ function(worker_stories part)
     story(at_workers/${name} ${part} env KNARR_STORY_WORKERS=1 /usr/bin/python3 ${script} ${programs})
   endforeach()
 endfunction()
-worker_stories(quick cursor)
-worker_stories(workers append attributes catalog clock damage disk encryption file_system idle limits migrate outage
-               pause places policy read redirect redirect_map reload findings repair replica restore restore_others
-               snapshot times versions whole)
+worker_stories(workers append attributes catalog clock cursor damage disk encryption file_system idle limits migrate
+               outage pause places policy read redirect redirect_map reload findings repair replica restore
+               restore_others snapshot times versions whole)
 
 # The longest quick stories begin early, so no story runs alone at the end.
-foreach(name restore start health replica redirect cluster move findings s3_api folders at_workers/cursor)
+foreach(name restore start health replica redirect cluster move findings s3_api folders)
   set_tests_properties(${KNARR_TEST_PREFIX}stories/${name} PROPERTIES COST 200)
 endforeach()
 
@@ -236,8 +235,8 @@ story(lost_primary_often crashes ${losses} many)
 story(at_workers/lost_primary_often workers env KNARR_STORY_WORKERS=1 ${losses} many)
 
 set(sweep ${stories}/faults/crash_sweep ${programs} --jobs 4)
-busy_story(crash_sweep quick ${sweep} --kills 150)
-busy_story(crash_sweep_more crashes ${sweep} --kills 600)
+busy_story(crash_sweep quick ${sweep} --kills 60 --rounds 6)
+busy_story(crash_sweep_more crashes ${sweep} --kills 690)
 busy_story(call_sweep crashes ${sweep} --kills 300 --modes calls)
 busy_story(crash_sweep_ceph crashes ${sweep} --kills 100 --store ceph)
 busy_story(crash_sweep_swift crashes ${sweep} --kills 100 --store swift)

@@ -1,12 +1,12 @@
 #!/bin/sh
 # A seed gives the same world each time, and in each build: the same messages at the same times.
 #
-#     same_again.sh knarr-sim [another build of it]
+#     same_again.sh "1 11" knarr-sim [another build of it]      ten worlds from each of these seeds on
 set -eu
 
-first=$1
-second=${2:-$1}
-for seed in 1 11 21 31; do
+first=$2
+second=${3:-$2}
+for seed in $1; do
     one=$("$first" --seeds 10 --from $seed --all | grep '^sum')
     other=$("$second" --seeds 10 --from $seed --all | grep '^sum')
     if [ "$one" != "$other" ]; then

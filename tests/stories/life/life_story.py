@@ -115,7 +115,7 @@ def run_seeds(options):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("programs")
-    parser.add_argument("--lives", type=int, default=8, help="the number of random lives; KNARR_SEED is the first seed")
+    parser.add_argument("--lives", type=int, default=2, help="the number of random lives; KNARR_SEED is the first seed")
     parser.add_argument("--jobs", type=int, default=4, help="lives at the same time")
     parser.add_argument("--themes", nargs="+", choices=THEMES, help="the themes of every life, instead of random themes")
     parser.add_argument("--buckets", action="store_true", help="start Ceph, and give each random life a bucket or two")
