@@ -71,15 +71,17 @@ def needs_no_worker(reason):
 
 
 def until(condition, what, seconds=TIMEOUT_SECONDS):
-    """Poll the condition, and return its first true result. `what` describes the condition in a failure."""
+    """Poll the condition, and return its first true result. `what` describes the condition in a failure.
+    A condition that starts a program gets longer pauses, which leave the processor to other tests."""
     end = time.monotonic() + seconds
     while True:
+        began = time.monotonic()
         found = condition()
         if found:
             return found
         if time.monotonic() > end:
             raise AssertionError("not within %d s: %s" % (seconds, what))
-        time.sleep(0.02)
+        time.sleep(min(max(0.02, 6 * (time.monotonic() - began)), 0.2))
 
 
 def seconds_of(act):
