@@ -4,13 +4,14 @@ set -eu
 . tests/form/files.sh
 status=0
 for file in $(tree_files '*.c' '*.h'); do
-    [ -f "$file" ] || continue
-    awk -v file="$file" '
-        /^\{/ { start = NR }
-        /^\}/ { if (start && NR - start > 61) { print file ":" start ": a function of " NR - start " lines"; bad = 1 } start = 0 }
-        END { if (NR > 800) { print file ": " NR " lines"; bad = 1 } exit bad }
-    ' "$file" || status=1
-done
+    [ ! -f "$file" ] || echo "$file"
+done | xargs awk '
+    FNR == 1 { start = 0 }
+    FNR == 801 { print FILENAME ": more than 800 lines"; bad = 1 }
+    /^\{/ { start = FNR }
+    /^\}/ { if (start && FNR - start > 61) { print FILENAME ":" start ": a function of " FNR - start " lines"; bad = 1 } start = 0 }
+    END { exit bad }
+' || status=1
 
 # A struct of the backup actor with more than 30 fields holds two ideas.
 for file in actors/backup/*.[ch] actors/backup/*/*.[ch] actors/journal/feed/*.[ch]; do
