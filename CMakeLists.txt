@@ -26,6 +26,7 @@ add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -fno-omit-fra
 include_directories(${CMAKE_SOURCE_DIR})
 if(KNARR_TESTS)
   add_compile_definitions(KNARR_FAULT_POINTS)
+  add_compile_options($<$<CONFIG:RelWithDebInfo>:-g1>) # the same code, but quicker to compile and link
 endif()
 if(KNARR_WERROR)
   add_compile_options(-Werror)

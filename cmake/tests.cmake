@@ -5,6 +5,13 @@ set(KNARR_TEST_PART "" CACHE STRING "The part of all tests of this build, in pla
 set(KNARR_QUICK_NAMES "^$" CACHE STRING "Tests whose names match this stay quick in spite of KNARR_TEST_PART")
 option(KNARR_STORIES "Also the tests that run whole programs, beside the soak and the commands" ON)
 
+# Some 200 test programs follow, and gold links them in half the time.  The product keeps the default linker.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=gold KNARR_HAS_GOLD)
+if(KNARR_HAS_GOLD AND NOT KNARR_SANITIZE)
+  add_link_options(-fuse-ld=gold)
+endif()
+
 # These tests read files of the source tree, and a compiler cache may shorten __FILE__.
 set_source_files_properties(tests/conf/support/parsed.c tests/transport/message_test.c
   tests/gateway/s3_request_test.c
@@ -30,6 +37,7 @@ foreach(layer base conf transport backends actors client gateway cli)
     endif()
     set(target ${layer}_${name})
     add_executable(${target} ${source})
+    target_compile_options(${target} PRIVATE -O0 -U_FORTIFY_SOURCE) # optimizing takes longer than the test
     if(name STREQUAL "http_test") # first, because the helpers replace the HTTP client
       target_link_libraries(${target} PRIVATE knarr_backends)
     endif()
