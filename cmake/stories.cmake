@@ -224,7 +224,8 @@ worker_stories(workers append attributes catalog clock cursor damage disk encryp
                restore_others snapshot times versions whole)
 
 # The longest quick stories begin early, so no story runs alone at the end.
-foreach(name restore start health replica redirect cluster move findings s3_api folders)
+foreach(name access catalog cluster config encryption findings folders health life move new_machine notify places redirect
+             reload replica restore restore_others s3_api start)
   set_tests_properties(${KNARR_TEST_PREFIX}stories/${name} PROPERTIES COST 200)
 endforeach()
 
