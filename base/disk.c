@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
@@ -472,4 +473,59 @@ disk_rename(int from_dir, const char *from, int to_dir, const char *to)
         return 0;
     errno = EIO;
     return -1;
+}
+
+/* ---- small files ----------------------------------------------------------------------------- */
+
+static void
+close_keeping_errno(int fd)
+{
+    const int error = errno;
+
+    if (fd >= 0)
+        disk->close(fd);
+    errno = error;
+}
+
+char *
+disk_read_file(const char *path, size_t most_bytes, size_t *length)
+{
+    /* With O_NONBLOCK, a FIFO fails instead of waiting for a writer. */
+    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0);
+    char *content = fd < 0 ? NULL : memory_new(most_bytes + 1);
+    const ssize_t got = fd < 0 ? -1 : disk_read_all(fd, content, most_bytes, 0);
+
+    close_keeping_errno(fd);
+    if (length)
+        *length = got < 0 ? 0 : (size_t) got;
+    if (got >= 0)
+        return content;
+    free(content);
+    return NULL;
+}
+
+bool
+disk_replace_file(const char *path, const void *from, size_t bytes)
+{
+    char *next = memory_print("%s.new", path);
+    const int fd = disk->openat(AT_FDCWD, next, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    const bool is_replaced = fd >= 0 && disk_write_all(fd, from, bytes, 0) == 0 &&
+        disk->sync(fd) == 0 && disk_rename(AT_FDCWD, next, AT_FDCWD, path) == 0 &&
+        disk_sync_parent(path);
+
+    close_keeping_errno(fd);
+    free(next);
+    return is_replaced;
+}
+
+bool
+disk_sync_parent(const char *path)
+{
+    char *copy = memory_print("%s", path);
+    const int fd = disk->openat(AT_FDCWD, dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    const bool is_synced = fd >= 0 && disk->sync(fd) == 0;
+
+    close_keeping_errno(fd);
+    free(copy);
+    return is_synced;
 }

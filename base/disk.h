@@ -117,6 +117,17 @@ int disk_write_changed(int fd, const void *from, size_t bytes, off_t offset, boo
 ssize_t disk_read_all(int fd, void *into, size_t bytes, off_t offset);
 
 /*
+ * Small files, by a trusted path. These functions fail with errno.
+ */
+
+/* Return up to `most_bytes` and a NUL, on the heap; or NULL. `length` may be NULL. */
+char *disk_read_file(const char *path, size_t most_bytes, size_t *length);
+/* Replace or create a file with the mode 0600, atomically and durably. Uses the name PATH.new. */
+bool disk_replace_file(const char *path, const void *from, size_t bytes);
+/* Make the creation, rename or removal of `path` durable. */
+bool disk_sync_parent(const char *path);
+
+/*
  * Set an extended attribute, also of a file without write permission. Returns 0, or the error of
  * the attribute, or -1 with errno if the file has lost its mode.
  */

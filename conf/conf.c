@@ -446,7 +446,7 @@ conf_replace(const char *file, const char *text, struct report *report)
     is_written = fd >= 0 && copy_rights(path, fd) &&
         disk_write_all(fd, text, strlen(text), 0) == 0 && disk->sync(fd) == 0;
     if (!is_written || disk->renameat(AT_FDCWD, next, AT_FDCWD, path) != 0 ||
-        !invitation_sync_parent(path))
+        !disk_sync_parent(path))
         outcome = report_errno(report, errno, "cannot replace %.200s%s", path,
             errno == EPERM && geteuid() != 0 ? " without sudo" : "");
     if (fd >= 0)

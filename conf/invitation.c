@@ -10,7 +10,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -104,19 +103,6 @@ invitation_parse(struct invitation *self, const char *line)
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
-bool
-invitation_sync_parent(const char *path)
-{
-    char *copy = memory_print("%s", path);
-    const int fd = disk->openat(AT_FDCWD, dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    const bool is_synced = fd >= 0 && disk->sync(fd) == 0;
-
-    if (fd >= 0)
-        disk->close(fd);
-    free(copy);
-    return is_synced;
-}
-
 enum outcome
 invitation_save(const char *path, const char *text, mode_t mode, uid_t owner, struct report *report)
 {
@@ -127,7 +113,7 @@ invitation_save(const char *path, const char *text, mode_t mode, uid_t owner, st
         return report_errno_at(report, errno, path, "cannot create %.200s", path);
     if (fchown(fd, owner, (gid_t) -1) != 0 || disk->chmod(fd, mode) != 0 ||
         disk_write_all(fd, text, strlen(text), 0) != 0 || disk->sync(fd) != 0 ||
-        !invitation_sync_parent(path)) {
+        !disk_sync_parent(path)) {
         outcome = report_errno(report, errno, "cannot write %.200s", path);
         disk->unlinkat(AT_FDCWD, path, 0);
     }

@@ -44,7 +44,6 @@ bool invitation_parse(struct invitation *, const char *line);
 
 #define OWNER_UNCHANGED ((uid_t) -1)
 
-bool invitation_sync_parent(const char *path); /* false: see errno */
 /* Create a durable file. An existing file is an error, and a failure leaves no file. */
 enum outcome invitation_save(const char *path, const char *text, mode_t, uid_t owner,
     struct report *);

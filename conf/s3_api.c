@@ -6,7 +6,6 @@
 #include "conf/text/schema.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <openssl/crypto.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,21 +43,18 @@ conf_s3_fini(struct conf_s3 *self)
 static char *
 read_secret(const struct conf_s3_key *key, struct report *report)
 {
-    const int fd = disk->openat(AT_FDCWD, key->secret_file, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0);
-    char *secret = memory_new(SECRET_BYTES_MAX + 1);
-    const ssize_t got = fd < 0 ? -1 : disk_read_all(fd, secret, SECRET_BYTES_MAX, 0);
+    char *secret = disk_read_file(key->secret_file, SECRET_BYTES_MAX, NULL);
 
-    if (got < 0)
+    if (!secret) {
         report_errno_at(report, errno, key->secret_file, "cannot read %s, the secret of '%s'",
             key->secret_file, key->access_key);
-    if (fd >= 0)
-        disk->close(fd);
+        return NULL;
+    }
     secret[strcspn(secret, "\r\n")] = '\0';
-    if (got >= 0 && *secret)
+    if (*secret)
         return secret;
-    if (got >= 0)
-        report_set(report, REFUSED, CAUSE_CONFIG, "%s, the secret of '%s', has an empty first line",
-            key->secret_file, key->access_key);
+    report_set(report, REFUSED, CAUSE_CONFIG, "%s, the secret of '%s', has an empty first line",
+        key->secret_file, key->access_key);
     free(secret);
     return NULL;
 }

@@ -180,29 +180,12 @@ read_cluster_key(const struct conf *conf, struct report *report)
 }
 
 static enum outcome
-replace_file(const char *file, struct view content, struct report *report)
-{
-    char *next = memory_print("%s.new", file);
-    const int fd = disk->openat(AT_FDCWD, next, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    const bool is_replaced = fd >= 0 && disk_write_all(fd, content.at, content.length, 0) == 0 &&
-        disk->sync(fd) == 0 && disk_rename(AT_FDCWD, next, AT_FDCWD, file) == 0 &&
-        invitation_sync_parent(file);
-    const enum outcome outcome =
-        is_replaced ? DONE : report_errno(report, errno, "cannot write %.200s", file);
-
-    if (fd >= 0)
-        disk->close(fd);
-    free(next);
-    return outcome;
-}
-
-static enum outcome
 remove_file(const char *file, struct report *report)
 {
     struct stat found;
 
     if (disk->statat(AT_FDCWD, file, &found) != 0 ||
-        (disk->unlinkat(AT_FDCWD, file, 0) == 0 && invitation_sync_parent(file)))
+        (disk->unlinkat(AT_FDCWD, file, 0) == 0 && disk_sync_parent(file)))
         return DONE;
     return report_errno(report, errno, "cannot remove %.200s", file);
 }
@@ -217,27 +200,13 @@ worker_keys_save(const struct conf *conf, struct view set, struct report *report
 
     if (keys) {
         cipher_encrypt(keys, OWNER, set, &sealed);
-        outcome = replace_file(file, bytes_view(&sealed), report);
+        outcome = disk_replace_file(file, sealed.at, sealed.length)
+            ? DONE
+            : report_errno(report, errno, "cannot write %.200s", file);
     }
     bytes_free(&sealed);
     keys_free(&keys);
     free(file);
-    return outcome;
-}
-
-static enum outcome
-read_file(const char *file, struct bytes *content, struct report *report)
-{
-    const int fd = disk->openat(AT_FDCWD, file, O_RDONLY | O_CLOEXEC, 0);
-    const ssize_t got =
-        fd < 0 ? -1 : disk_read_all(fd, bytes_more(content, COPY_BYTES_MAX), COPY_BYTES_MAX, 0);
-    const enum outcome outcome = got >= 0 || errno == ENOENT
-        ? DONE
-        : report_errno_at(report, errno, file, "cannot read %.200s", file);
-
-    content->length = got > 0 ? (size_t) got : 0;
-    if (fd >= 0)
-        disk->close(fd);
     return outcome;
 }
 
@@ -246,13 +215,17 @@ worker_keys_load(const struct conf *conf, struct bytes *set, struct report *repo
 {
     char *file = memory_print("%s" ROSTER_COPY, conf->workspace);
     struct keys *keys = read_cluster_key(conf, report);
-    struct bytes sealed = { NULL, 0, 0 };
-    const enum outcome outcome = keys ? read_file(file, &sealed, report) : REFUSED;
+    size_t length = 0;
+    char *sealed = keys ? disk_read_file(file, COPY_BYTES_MAX, &length) : NULL;
+    enum outcome outcome = keys ? DONE : REFUSED;
 
-    if (sealed.length > 0 && cipher_decrypt(keys, OWNER, bytes_view(&sealed), set, report) != DONE)
+    if (keys && !sealed && errno != ENOENT)
+        outcome = report_errno_at(report, errno, file, "cannot read %.200s", file);
+    if (length > 0 &&
+        cipher_decrypt(keys, OWNER, (struct view){ sealed, length }, set, report) != DONE)
         LOG(WARN, "worker_keys_ignored", "file=%s reason=%s", log_quote(file),
             log_quote("the file is damaged, or has another cluster key"));
-    bytes_free(&sealed);
+    free(sealed);
     keys_free(&keys);
     free(file);
     return outcome;

@@ -31,7 +31,7 @@ exchange(const struct hub *self, const struct roster_key *invitation, struct byt
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,
             "the leader's ov.conf has a mistake; run knarr doctor there");
     else if (disk->unlinkat(AT_FDCWD, invitation->file, 0) != 0 ||
-        !invitation_sync_parent(invitation->file))
+        !disk_sync_parent(invitation->file))
         outcome = report_errno(report, errno, "the leader cannot change its directory %.200s",
             self->invitations);
     else

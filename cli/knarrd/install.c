@@ -68,7 +68,7 @@ install_make_directory(struct view path, uid_t owner, struct report *report)
         outcome = install_make_directory(path_parent(path), owner, report);
         if (outcome == DONE &&
             (mkdir(directory, 0750) != 0 || lchown(directory, owner, (gid_t) -1) != 0 ||
-                !invitation_sync_parent(directory)))
+                !disk_sync_parent(directory)))
             outcome = report_errno_at(report, errno, directory, "cannot create %.200s", directory);
     }
     free(directory);

@@ -4,7 +4,6 @@
 #include "base/memory.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <openssl/pem.h>
 #include <string.h>
 
@@ -26,15 +25,8 @@ host_is_loopback(const char *host)
 static enum outcome
 read_pem(const char *path, char **text, struct report *report)
 {
-    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0);
-    enum outcome outcome = DONE;
-
-    *text = memory_new(PEM_BYTES_MAX + 1);
-    if (fd < 0 || disk_read_all(fd, *text, PEM_BYTES_MAX, 0) < 0)
-        outcome = report_errno_at(report, errno, path, "cannot read %s for TLS", path);
-    if (fd >= 0)
-        disk->close(fd);
-    return outcome;
+    *text = disk_read_file(path, PEM_BYTES_MAX, NULL);
+    return *text ? DONE : report_errno_at(report, errno, path, "cannot read %s for TLS", path);
 }
 
 /*

@@ -182,13 +182,11 @@ int
 workspace_read_text(const char *directory, const char *name, char *text, size_t capacity)
 {
     char *path = memory_print("%s/%s", directory, name);
-    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
-    const ssize_t got = fd < 0 ? -1 : disk_read_all(fd, text, capacity - 1, 0);
-    const int error = got < 0 ? errno : 0;
+    char *content = disk_read_file(path, capacity - 1, NULL);
+    const int error = content ? 0 : errno;
 
-    text[got > 0 ? got : 0] = '\0';
-    if (fd >= 0)
-        disk->close(fd);
+    strcpy(text, content ? content : "");
+    free(content);
     free(path);
     return error;
 }

@@ -106,20 +106,6 @@ path_of(const struct first_node *self, const char *name)
         : memory_print("%.*s/%s", VIEW(path_parent(view_of(self->file))), name);
 }
 
-/* Return the content of a small file, on the heap; NULL with errno. */
-static char *
-read_text(const char *path)
-{
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    char *text = fd < 0 ? NULL : memory_new(PEM_BYTES_MAX + 1);
-
-    if (fd >= 0) {
-        disk_read_all(fd, text, PEM_BYTES_MAX, 0);
-        close(fd);
-    }
-    return text;
-}
-
 /* Read a file for TLS. The server gets a copy, because its user may be unable to read the file. */
 static enum outcome
 take_tls_file(struct first_node *self, unsigned which, const char *given)
@@ -129,13 +115,13 @@ take_tls_file(struct first_node *self, unsigned which, const char *given)
 
     if (!given)
         return DONE;
-    self->tls_texts[which] = read_text(given);
+    self->tls_texts[which] = disk_read_file(given, PEM_BYTES_MAX, NULL);
     if (!self->tls_texts[which])
         return report_errno_at(self->report, errno, given, "cannot read %.200s", given);
     if (!strstr(self->tls_texts[which], "-----BEGIN "))
         return REFUSE("%.200s is not in the format PEM", given);
     self->tls_paths[which] = path_of(self, tls_names[which]);
-    present = read_text(self->tls_paths[which]);
+    present = disk_read_file(self->tls_paths[which], PEM_BYTES_MAX, NULL);
     differs = present && strcmp(present, self->tls_texts[which]) != 0;
     free(present);
     return differs
