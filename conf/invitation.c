@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -102,6 +103,28 @@ invitation_parse(struct invitation *self, const char *line)
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */
+
+enum outcome
+invitation_make_directory(struct view path, uid_t owner, struct report *report)
+{
+    char *directory = view_dup(path), *copy = view_dup(path);
+    const char *parent = dirname(copy);
+    enum outcome outcome = DONE;
+    struct stat found;
+
+    if (disk->statat(AT_FDCWD, directory, &found) != 0 && strcmp(parent, directory) != 0) {
+        outcome = invitation_make_directory(view_of(parent), owner, report);
+        if (outcome == DONE &&
+            (disk->mkdirat(AT_FDCWD, directory, 0750) != 0 ||
+                (owner != OWNER_UNCHANGED && lchown(directory, owner, (gid_t) -1) != 0) ||
+                !disk_sync_parent(directory)))
+            outcome = report_errno_at(report, errno, directory,
+                "cannot create the directory %.200s", directory);
+    }
+    free(copy);
+    free(directory);
+    return outcome;
+}
 
 enum outcome
 invitation_save(const char *path, const char *text, mode_t mode, uid_t owner, struct report *report)

@@ -17,6 +17,7 @@
  */
 
 #include "base/outcome.h"
+#include "base/view.h"
 
 #include <stdint.h>
 #include <sys/types.h>
@@ -44,6 +45,8 @@ bool invitation_parse(struct invitation *, const char *line);
 
 #define OWNER_UNCHANGED ((uid_t) -1)
 
+/* Create the missing directories of a path durably, with the mode 0750. */
+enum outcome invitation_make_directory(struct view path, uid_t owner, struct report *);
 /* Create a durable file. An existing file is an error, and a failure leaves no file. */
 enum outcome invitation_save(const char *path, const char *text, mode_t, uid_t owner,
     struct report *);

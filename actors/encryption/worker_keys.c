@@ -4,6 +4,7 @@
 #include "base/crypto/cipher.h"
 #include "base/disk.h"
 #include "base/log.h"
+#include "conf/invitation.h"
 #include "conf/roster.h"
 #include "transport/message.h"
 
@@ -131,20 +132,11 @@ write_key(const char *directory, const struct message_shared_key *m, struct repo
     return outcome;
 }
 
-static enum outcome
-make_directory(const char *directory, struct report *report)
-{
-    if (disk->mkdirat(AT_FDCWD, directory, 0750) == 0 || errno == EEXIST)
-        return DONE;
-    return report_errno_at(report, errno, directory, "cannot create the directory %.200s",
-        directory);
-}
-
 enum outcome
 worker_keys_apply(const struct conf *conf, struct view set, struct report *report)
 {
     const char *directory = worker_keys_directory(conf);
-    enum outcome outcome = make_directory(directory, report);
+    enum outcome outcome = invitation_make_directory(view_of(directory), OWNER_UNCHANGED, report);
     struct bytes present = { NULL, 0, 0 };
     struct report ignored;
     zcert_t *pair;

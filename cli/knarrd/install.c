@@ -59,23 +59,6 @@ install_owner(const struct conf *conf)
 }
 
 enum outcome
-install_make_directory(struct view path, uid_t owner, struct report *report)
-{
-    char *directory = view_dup(path);
-    enum outcome outcome = DONE;
-
-    if (access(directory, F_OK) != 0 && path.length > 1) {
-        outcome = install_make_directory(path_parent(path), owner, report);
-        if (outcome == DONE &&
-            (mkdir(directory, 0750) != 0 || lchown(directory, owner, (gid_t) -1) != 0 ||
-                !disk_sync_parent(directory)))
-            outcome = report_errno_at(report, errno, directory, "cannot create %.200s", directory);
-    }
-    free(directory);
-    return outcome;
-}
-
-enum outcome
 install_provide_root_key(const char *file, struct report *report)
 {
     struct keys *keys = NULL;

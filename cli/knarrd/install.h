@@ -18,8 +18,6 @@ const char *install_named_file(const char *config);
 enum outcome install_choose_file(const char *config, char **file, struct report *);
 
 uid_t install_owner(const struct conf *); /* the user of the server */
-/* Create the missing directories of a path, for that user. */
-enum outcome install_make_directory(struct view path, uid_t owner, struct report *);
 /* Make a root key. A key that lies there stays. */
 enum outcome install_provide_root_key(const char *file, struct report *);
 

@@ -128,18 +128,6 @@ owner_of(const struct conf *conf)
 }
 
 static enum outcome
-make_directory(const struct conf *conf, struct report *report)
-{
-    const char *directory = conf->worker_curve_dir;
-
-    if (access(directory, F_OK) == 0 ||
-        (zsys_dir_create("%s", directory) == 0 && chmod(directory, 0750) == 0 &&
-            lchown(directory, owner_of(conf), (gid_t) -1) == 0))
-        return DONE;
-    return report_errno(report, errno, "cannot create the directory %.200s", directory);
-}
-
-static enum outcome
 make_server_keys(const struct conf *conf, const char *file, struct report *report)
 {
     zcert_t *pair = zcert_new();
@@ -211,7 +199,10 @@ prepare(const struct call *call, const struct conf *conf, struct invitation *inv
     if (!is_well_formed)
         return call_usage(call, "'%s' is not an address; for example: --host storage.example.com",
             invitation->addresses);
-    return make_directory(conf, &report) == DONE ? EXIT_DONE : call_failed("%s", report.text);
+    return invitation_make_directory(view_of(conf->worker_curve_dir), owner_of(conf), &report) ==
+            DONE
+        ? EXIT_DONE
+        : call_failed("%s", report.text);
 }
 
 /* A node gets the server's key at its reload: the cluster may have a key already. */

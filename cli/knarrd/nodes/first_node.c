@@ -251,7 +251,7 @@ provide_file(struct first_node *self, const char *path, const char *text)
 {
     if (!path || access(path, F_OK) == 0)
         return DONE;
-    if (install_make_directory(path_parent(view_of(path)), self->owner, self->report) != DONE ||
+    if (invitation_make_directory(path_parent(view_of(path)), self->owner, self->report) != DONE ||
         invitation_save(path, text, 0600, self->owner, self->report) != DONE)
         return REFUSED;
     text_line(stderr, "Wrote %s.", path);

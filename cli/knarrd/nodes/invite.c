@@ -63,7 +63,7 @@ invite_print(const struct conf *conf, unsigned own, unsigned guest, struct repor
     enum outcome outcome = conf_read_cluster_key(&conf->cluster, &key, report);
 
     if (outcome == DONE)
-        outcome = install_make_directory(view_of(directory), owner, report);
+        outcome = invitation_make_directory(view_of(directory), owner, report);
     for (unsigned node = 0; node < conf->cluster.node_count && outcome == DONE; node++) {
         if (node == own || (guest != NODES_MAX && node != guest))
             continue;

@@ -16,6 +16,7 @@
 #include "base/names/path.h"
 #include "cli/knarr/output/restored.h"
 #include "conf/changes.h"
+#include "conf/invitation.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -153,7 +154,7 @@ begin_directory(struct recovery *self, const char *directory)
             ? recovery_refuse(self, "%.200s has files. Name a new or empty directory", directory)
             : report_errno_at(&self->report, errno, directory, "cannot open %.200s", directory);
     if (outcome == DONE)
-        outcome = install_make_directory(view_of(mark), self->owner, &self->report);
+        outcome = invitation_make_directory(view_of(mark), self->owner, &self->report);
     free(mark);
     return outcome;
 }

@@ -189,7 +189,7 @@ save_content(void *context, const char *entry, struct view content)
     char *text = view_dup(content);
 
     if (is_last == self->saves_last && !places_exists(path)) {
-        self->outcome = install_make_directory(path_parent(view_of(path)), self->recovery->owner,
+        self->outcome = invitation_make_directory(path_parent(view_of(path)), self->recovery->owner,
             &self->recovery->report);
         if (self->outcome == DONE) /* members of the group need the public keys */
             self->outcome =
@@ -240,7 +240,7 @@ save_key(struct recovery *self)
     const char *path = self->conf->key_file;
     char *retired = memory_print("%s.retired", path);
     enum outcome outcome =
-        install_make_directory(path_parent(view_of(path)), self->owner, &self->report);
+        invitation_make_directory(path_parent(view_of(path)), self->owner, &self->report);
 
     if (self->replaces_package && self->is_service)
         set_other_key_aside(self, path);

@@ -16,6 +16,7 @@
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/nodes/nodes.h"
 #include "cli/knarrd/recover/recover_internal.h"
+#include "conf/invitation.h"
 #include "conf/named_files.h"
 
 #include <czmq.h>
@@ -233,7 +234,7 @@ save(struct recovery *self, unsigned own)
     if (geteuid() == 0 && stat(workspace, &found) == 0 && found.st_uid == 0 && /* a new disk */
         chown(workspace, self->owner, (gid_t) -1) != 0)
         return report_errno(&self->report, errno, "cannot change the owner of %.200s", workspace);
-    if (install_make_directory(path_parent(view_of(self->file)), self->owner, &self->report) !=
+    if (invitation_make_directory(path_parent(view_of(self->file)), self->owner, &self->report) !=
             DONE ||
         files_save(self) != DONE ||
         nodes_save_name(self->conf, own, self->owner, &self->report) != DONE)

@@ -9,6 +9,7 @@
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "base/names/path.h"
+#include "conf/invitation.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -185,5 +186,5 @@ machine_prepare(struct recovery *self)
         return REFUSED;
     if (self->draft.disk)
         give_backup(self);
-    return install_make_directory(view_of(self->conf->workspace), self->owner, &self->report);
+    return invitation_make_directory(view_of(self->conf->workspace), self->owner, &self->report);
 }

@@ -483,7 +483,7 @@ settings_save(struct recovery *self)
         outcome = conf_replace(self->file, text, &self->report);
     else if (!self->keeps_file)
         outcome =
-            install_make_directory(path_parent(view_of(self->file)), self->owner, &self->report);
+            invitation_make_directory(path_parent(view_of(self->file)), self->owner, &self->report);
     if (outcome == DONE && !self->replaces_package && !self->keeps_file)
         outcome = invitation_save(self->file, text, self->is_service ? 0640 : 0600,
             self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);
