@@ -290,8 +290,13 @@ print_arranged(const struct knarr_result *result)
     struct json json = { stdout, false };
 
     if (!options.json) {
-        printf("%" PRIu64 " files and copies were not where the rules put them%s\n", result->count,
-            result->is_busy ? " so far; they are moved in the background" : ", and are moved");
+        if (result->is_busy) /* the first answer comes before the server has checked any file */
+            puts(
+                "files and copies are moved in the background; to wait: knarr plan --apply --wait");
+        else
+            printf("%" PRIu64
+                   " files and copies were not where the rules put them, and are moved\n",
+                result->count);
         return;
     }
     json_open(&json, NULL, '{');

@@ -77,6 +77,7 @@ def killed(site):
     begin(site)
     reload(site, ZIP)
     site.steer("two.control", "all down")
+    same(site.knarr("plan", "--apply").split(";")[0], "files and copies are moved in the background")
     same(apply(site)["status"], "moving")
     site.stop(signal.SIGKILL)
     site.start()
