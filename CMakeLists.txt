@@ -39,6 +39,11 @@ if(KNARR_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
 
+# CMake puts pkg-config's "-isystem" into other places when the answer comes from the cache, and the
+# changed commands would compile everything again.  So always ask for the libraries that have this option.
+unset(ZMQ_FOUND CACHE)
+unset(CZMQ_FOUND CACHE)
+
 if(KNARR_STATIC)
   include(cmake/static.cmake)
 endif()
