@@ -8,7 +8,7 @@ import signal
 import time
 
 import paths  # noqa: F401
-from support import TIMEOUT_SECONDS, backup, content_of, failed_operations, flaky, has, main, same, tree, until
+from support import TIMEOUT_SECONDS, backup, content_if_there, content_of, failed_operations, flaky, has, main, same, tree, until
 
 GUIDE = """{
 "storage": {
@@ -445,11 +445,15 @@ def json_log(site):
 def restarts_unnoticed(site):
     """The server answers the requests that it has received, and clients repeat the rest. A client repeats only a single
     message, so an upload of several pieces can fail."""
+    def answers():
+        return (content_if_there(site.path("history")) or b"").count(b"\ne ")
+
     site.configure()
     site.start()
-    clients = site.workload("--threads", "8")
+    clients = site.workload("--threads", "8", "--timeout", str(TIMEOUT_SECONDS * 1000))
     for i in range(10):
-        time.sleep(0.3)
+        goal = answers() + 30
+        until(lambda: answers() >= goal, "the clients get answers")
         same(site.stop(), 0)
         time.sleep(i % 3 * 2)  # longer than clients wait for a crashed server
         site.start()
