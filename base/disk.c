@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
@@ -21,6 +22,8 @@
 
 enum {
     COPY_CHUNK_BYTES = 64 << 10,
+    HELD_SHARE = 4, /* no file waits for its sync if this part of the descriptors is in use */
+    ZFS_MAGIC = 0x2fc12fc1,
     /* openat2 fails with EAGAIN during a concurrent rename of a directory in the path */
     OPEN_TRIES = 64,
 };
@@ -170,11 +173,30 @@ real_has_unnamed(int dir)
 bool
 disk_may_clone(int fd)
 {
-    const unsigned long bcachefs = 0xca451a4e, zfs = 0x2fc12fc1;
+    const unsigned long bcachefs = 0xca451a4e;
     struct statfs found;
     const unsigned long type = fstatfs(fd, &found) == 0 ? (uint32_t) found.f_type : 0;
 
-    return type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC || type == bcachefs || type == zfs;
+    return type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC || type == bcachefs ||
+        type == ZFS_MAGIC;
+}
+
+/* A new descriptor has the lowest free number, so the number shows how many are in use. */
+static bool
+real_may_hold(int fd)
+{
+    static const uint32_t types[] = { EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC,
+        F2FS_SUPER_MAGIC, ZFS_MAGIC, OVERLAYFS_SUPER_MAGIC, TMPFS_MAGIC };
+    struct rlimit limit;
+    struct statfs found;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || (rlim_t) fd >= limit.rlim_cur / HELD_SHARE ||
+        fstatfs(fd, &found) != 0)
+        return false;
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+        if ((uint32_t) found.f_type == types[i])
+            return true;
+    return false;
 }
 
 static int
@@ -266,6 +288,7 @@ const struct disk disk_real = {
     .renameat = renameat,
     .linkat = real_linkat,
     .has_unnamed = real_has_unnamed,
+    .may_hold = real_may_hold,
     .unlinkat = unlinkat,
     .chmod = real_chmod,
     .utimens = futimens,

@@ -49,6 +49,11 @@ struct disk {
     int (*linkat)(int from_dir, const char *from, int to_dir, const char *to);
     /* Is O_TMPFILE with linkat() known to work well on this file system? NULL: never. */
     bool (*has_unnamed)(int dir);
+    /*
+     * May this descriptor stay open for a later sync? Descriptors must be plenty, and the file system
+     * must allow the rename and the removal of an open file without a trace. NULL: never.
+     */
+    bool (*may_hold)(int fd);
     int (*unlinkat)(int dir, const char *name, int flags);
     int (*chmod)(int fd, mode_t mode); /* also with O_PATH */
     int (*utimens)(int fd, const struct timespec times[2]);

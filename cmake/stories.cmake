@@ -67,6 +67,7 @@ story(places quick)
 story(replica quick)
 story(cursor quick)
 story(whole quick)
+story(neighbours quick)
 story(outage quick)
 story(redirect quick)
 story(path_rules quick)
@@ -221,7 +222,7 @@ function(worker_stories part)
 endfunction()
 worker_stories(workers append attributes catalog clock cursor damage disk encryption file_system idle limits migrate
                outage pause places policy read redirect redirect_map reload findings repair replica restore
-               restore_others snapshot times versions whole)
+               restore_others snapshot times versions whole neighbours)
 
 # The longest quick stories begin early, so no story runs alone at the end.
 foreach(name access catalog cluster config encryption findings folders health life move new_machine notify places redirect

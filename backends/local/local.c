@@ -2,9 +2,9 @@
  * local - files in a directory of this machine.
  *
  * A file is written as a temporary file beside the target, and gets its name at the end. So the
- * file appears complete or not at all. Only a durable change has its own sync. flush() is one
- * syncfs for all changes since the last flush. A syncfs covers only one file system, so a change in
- * another file system mounted below the root is refused with an explanation.
+ * file appears complete or not at all. Only a durable change has its own sync. flush() syncs
+ * all changes since the last flush, often with one syncfs. A syncfs covers only one file system, so
+ * a change in another file system mounted below the root is refused with an explanation.
  */
 
 #include "backends/local/local_internal.h"
@@ -51,7 +51,7 @@ is_at_its_path(const struct backend *self)
     if (fd < 0)
         return false;
     is_same = disk->stat(self->root, &ours) == 0 && disk->stat(fd, &found) == 0 &&
-        ours.st_dev == found.st_dev && ours.st_ino == found.st_ino;
+        is_same_file(&ours, &found);
     disk->close(fd);
     return is_same;
 }
@@ -184,7 +184,7 @@ backend_new(const struct backend_args *args)
     self->top->references = 1;
     self->top->fd = -1;
     self->top->mode_asked = MODE_UNKNOWN;
-    self->is_dirty = true;
+    self->lacks_notes = true;
     self->root_changes = 1;
     self->pool = args->pool;
     self->trash_ns = clock_wall_ns();
@@ -202,6 +202,7 @@ local_close(struct backend **backend)
         return;
     if (self->root >= 0)
         disk->lock(self->root, LOCK_UN); /* a starting child process may share the descriptor */
+    notes_give_up(self);
     parents_forget(self);
     parent_release(&self->top);
     free(self->names);

@@ -266,7 +266,6 @@ local_prepare(struct backend *self, const struct change *change, bool *is_noop,
         outcome = check_names(self, change, is_noop, report);
     if (outcome != DONE)
         return outcome;
-    self->is_dirty = true; /* even if the change fails */
     self->root_changes += change->kind == MKDIR || change->kind == RENAME;
     return DONE;
 }
@@ -278,10 +277,12 @@ local_change(struct backend *self, struct fiber *fiber, const struct change *cha
     bool is_noop = false;
     enum outcome outcome = local_prepare(self, change, &is_noop, report);
 
-    if (outcome == DONE && !is_noop)
+    if (outcome == DONE && !is_noop) {
         outcome = changes[change->kind](self, change, report);
-    if (outcome == DONE && !is_noop)
-        outcome = attributes_follow(self, change, report);
+        if (outcome == DONE)
+            outcome = attributes_follow(self, change, report);
+        notes_add_change(self, change);
+    }
     if (change->kind == REMOVE && outcome == DONE)
         names_forget(self, change->path);
     else if (change->kind != CHMOD && change->kind != MKDIR)

@@ -50,12 +50,6 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct extension *running;
 static _Atomic uint64_t begun, ended;
 
-static bool
-is_same_file(const struct stat *one, const struct stat *other)
-{
-    return one->st_dev == other->st_dev && one->st_ino == other->st_ino;
-}
-
 /*
  * Give `found` the old size and time if the file is being extended. False: an extension has ended
  * since `before`, and `found` may show a part of its tail.

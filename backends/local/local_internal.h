@@ -55,6 +55,7 @@ struct parent {
 /* No file was created here yet, so the effect of umask and ACLs is unknown. */
 #define MODE_UNKNOWN ((mode_t) -1)
 
+struct open_file;
 struct known_names; /* cache of names known to exist */
 
 #define PROBE_DIRECTORY INTERNAL_PREFIX "-keeps"
@@ -93,8 +94,10 @@ struct backend {
     struct parent *parents[PARENTS_MAX]; /* most recently used first */
     uint64_t generation;                 /* increases when a directory is moved or removed */
 
-    bool is_dirty; /* the place may have changed since the last successful flush */
-    bool is_lost;  /* a flush failed: the handle is no longer trusted */
+    struct open_file *notes; /* the changed files and directories; see local_sync.c */
+    bool lacks_notes;        /* so the next flush is a syncfs */
+    uint64_t notes_paid_ms;  /* limits the rate of notes */
+    bool is_lost;            /* a flush failed: the handle is no longer trusted */
     struct report loss;
     struct pool *pool;                  /* or NULL */
     struct waiter *flushes;             /* a lock */
@@ -236,6 +239,12 @@ enum outcome local_removal_failed(struct backend *, const char *path, struct rep
 /* Remove the directory `name` if it contains only leftovers. Returns 0, or -1 with errno. */
 int local_remove_empty(struct backend *, int dir, const char *name);
 
+/* Note a changed file or directory for the next flush. Every change of the place needs a note. */
+void notes_add(struct backend *, struct view path);
+/* Note the paths of a change and their parents. Call after the change, also after a failure. */
+void notes_add_change(struct backend *, const struct change *);
+void notes_give_up(struct backend *); /* until the next flush */
+
 enum outcome local_flush(struct backend *, struct fiber *, struct report *);
 /* Make the file at the path durable, with its name. */
 enum outcome local_sync_file(struct backend *, struct fiber *, const char *path, struct report *);
@@ -287,6 +296,12 @@ enum outcome local_lookup(struct backend *, struct fiber *, struct lookup *, str
 enum outcome local_read(struct backend *, struct fiber *, struct reading *, struct report *);
 enum outcome local_list(struct backend *, struct fiber *, const struct listing *, struct names *,
     struct report *);
+
+static inline bool
+is_same_file(const struct stat *one, const struct stat *other)
+{
+    return one->st_dev == other->st_dev && one->st_ino == other->st_ino;
+}
 
 /* The last part of a legal path. */
 static inline const char *

@@ -16,8 +16,7 @@ is_same(const struct stat *source, int dir, const char *name)
 {
     struct stat found;
 
-    return disk->statat(dir, name, &found) == 0 && found.st_ino == source->st_ino &&
-        found.st_dev == source->st_dev;
+    return disk->statat(dir, name, &found) == 0 && is_same_file(&found, source);
 }
 
 /* Did rename(2) fail because of a removable file or directory at the target? */

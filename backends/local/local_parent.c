@@ -132,6 +132,7 @@ open_part(struct backend *self, struct parent *above, const char *name, bool mak
         if (fd >= 0 || !make || tries == TRIES_MAX)
             return fd;
         lend(self, above);
+        notes_add(self, view_of(above->path));
         self->root_changes += above == self->top;
         if (make_part(above->fd, name, error) != 0)
             return fd;

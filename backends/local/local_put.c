@@ -7,8 +7,7 @@
  * With a hint, the temporary file begins as a clone of another file, or its bytes lie in slots
  * (local_slots.c). The caller still passes every byte, and only the differences are written.
  *
- * A flush may happen between any two pieces, and covers only the earlier pieces. So every piece,
- * and the end, marks the place dirty again.
+ * A flush between two pieces need not cover the file. The file gets its note at the end.
  */
 #include "backends/local/local_internal.h"
 
@@ -288,7 +287,6 @@ append_bytes(const struct backend *self, struct upload *upload, const void *byte
 enum outcome
 local_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
 {
-    self->is_dirty = true;
     summing_add(&upload->draft->summing, bytes.at, bytes.length);
     if (upload->written < upload->kept) {
         assert(bytes.length <= upload->kept - upload->written);
@@ -306,7 +304,7 @@ local_finish(struct backend *self, struct upload *upload, struct report *report)
 {
     const enum outcome outcome = complete(self, upload, report);
 
-    self->is_dirty = true;
+    notes_add_change(self, &upload->change);
     if (outcome != DONE || !upload->change.is_durable)
         return outcome;
     return local_sync_file(self, upload->place.fiber, upload->change.path, report);
@@ -315,9 +313,10 @@ local_finish(struct backend *self, struct upload *upload, struct report *report)
 void
 local_drop(struct backend *self, struct draft *draft)
 {
-    (void) self;
-    if (draft->temporary.parent)
+    if (draft->temporary.parent) {
+        notes_add(self, view_of(draft->temporary.parent->path));
         temporary_drop(&draft->temporary);
+    }
     slots_close(&draft->slots);
     summing_fini(&draft->summing);
     free(draft);
@@ -352,7 +351,7 @@ local_patch(struct backend *self, const char *path, uint64_t version, const void
         (drop_sums(fd) != 0 || disk_write_all(fd, bytes, length, 0) != 0 ||
             local_set_time(fd, found.st_mtim) != 0))
         outcome = local_failed(self, errno, "write", path, report);
-    self->is_dirty = true;
+    notes_add(self, view_of(path));
     disk->close(fd);
     return outcome;
 }

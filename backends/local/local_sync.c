@@ -1,33 +1,180 @@
 /*
  * local_sync - makes changes durable.
  *
- * flush is one syncfs, which also waits for the unwritten data of other programs. A durable change
- * syncs only its file and the directories above. For a job, a helper thread makes these calls.
+ * A syncfs also writes the unwritten data of other programs, and waits for that data. So the handle
+ * notes each changed file and directory, and a flush syncs only these. Each sync costs the disk a
+ * request. So a flush is one syncfs if the changes come faster than a trickle, or if a note fails.
+ * A durable change syncs its file and the directories above at once. For a job, a helper thread
+ * makes these calls.
  *
- * After a failed syncfs, the kernel may have dropped the unwritten data, and will not report the
+ * A note is an open descriptor. The descriptor follows a rename. It also keeps the inode in memory:
+ * the kernel forgets a failed write when it evicts the inode, and a later fsync would succeed.
+ *
+ * After a failed sync, the kernel may have dropped the unwritten data, and will not report the
  * error again. So after a failed flush, every change since the last good flush must be applied
  * again, through a new handle. The old handle keeps failing with the same report and does not trust
- * a second syncfs: the handle cannot know whether the caller has repeated every change.
+ * a second sync: the handle cannot know whether the caller has repeated every change.
  *
- * A new handle starts dirty. A killed process may have left unflushed changes, and the next process
- * finds these changes done and counts them as applied.
+ * The first flush of a handle is a syncfs. A killed process may have left unflushed changes, and
+ * the next process finds these changes done and counts them as applied.
  */
 #include "backends/local/local_internal.h"
 
 #include "backends/request.h"
+#include "base/clock.h"
 #include "base/disk.h"
+#include "base/memory.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/param.h>
+#include <utlist.h>
 
-enum { SYNCED_MAX = 8 }; /* a file and its directories; a deeper file costs a flush */
+enum {
+    NOTES_FREE = 16, /* in each flush */
+    NOTES_MAX = 256,
+    NOTE_MS = 40,  /* a trickle adds a further note at most this often, on average */
+    DEPTH_MAX = 8, /* a durable file and its directories; a deeper file costs a flush */
+};
+
+struct open_file {
+    struct open_file *next;
+    int fd;
+    struct stat found;
+};
 
 struct syncing {
     struct backend *place;
-    int fds[SYNCED_MAX];
-    size_t count;
+    struct open_file *files;
 };
+
+/* ---- lists of open files -------------------------------------------------------------------- */
+
+/* Return a path of the place as a path below the root. The caller frees the result. */
+static char *
+relative_path(struct view path)
+{
+    return view_dup(path.length > 1 ? view_after(path, 1) : view_of("."));
+}
+
+/* Open the file or directory, and put it first in the list. */
+static bool
+add_file(const struct backend *self, struct open_file **files, const char *relative)
+{
+    const int fd =
+        disk->openat(self->root, relative, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
+    struct open_file *file;
+
+    if (fd < 0)
+        return false;
+    file = memory_new(sizeof *file);
+    file->fd = fd;
+    LL_PREPEND(*files, file);
+    return disk->stat(fd, &file->found) == 0;
+}
+
+static void
+close_first(struct open_file **files)
+{
+    struct open_file *first = *files;
+
+    *files = first->next;
+    disk->close(first->fd);
+    free(first);
+}
+
+static void
+close_all(struct open_file **files)
+{
+    while (*files)
+        close_first(files);
+}
+
+/* ---- notes ---------------------------------------------------------------------------------- */
+
+void
+notes_give_up(struct backend *self)
+{
+    close_all(&self->notes);
+    self->lacks_notes = true;
+}
+
+/* Return true if a trickle may have one more note. A pause saves up for a burst. */
+static bool
+may_add_note(struct backend *self, size_t count)
+{
+    const uint64_t now_ms = clock_ms();
+    const uint64_t paid_ms = MAX(self->notes_paid_ms, now_ms) + NOTE_MS;
+
+    if (count < NOTES_FREE)
+        return true;
+    if (count >= NOTES_MAX || paid_ms > now_ms + NOTES_MAX * NOTE_MS)
+        return false;
+    self->notes_paid_ms = paid_ms;
+    return true;
+}
+
+/* Return true if the path has a note now, or needs none. */
+static bool
+add_note(struct backend *self, const char *relative)
+{
+    struct stat found;
+    size_t count = 0;
+
+    if (disk->statat(self->root, relative, &found) != 0)
+        return errno == ENOENT || errno == ENOTDIR;
+    if (!S_ISREG(found.st_mode) && !S_ISDIR(found.st_mode))
+        return false;
+    for (const struct open_file *note = self->notes; note; note = note->next, count++)
+        if (is_same_file(&note->found, &found))
+            return true;
+    return may_add_note(self, count) && add_file(self, &self->notes, relative) && disk->may_hold &&
+        disk->may_hold(self->notes->fd);
+}
+
+void
+notes_add(struct backend *self, struct view path)
+{
+    char *relative;
+
+    if (self->lacks_notes)
+        return;
+    relative = relative_path(path);
+    if (!add_note(self, relative))
+        notes_give_up(self);
+    free(relative);
+}
+
+/* Close the files without a name. These need no sync, and an open file keeps its space. */
+static void
+drop_removed(struct backend *self)
+{
+    struct stat found;
+
+    for (struct open_file **at = &self->notes; *at;)
+        if (disk->stat((*at)->fd, &found) == 0 && found.st_nlink == 0)
+            close_first(at);
+        else
+            at = &(*at)->next;
+}
+
+void
+notes_add_change(struct backend *self, const struct change *change)
+{
+    const char *const paths[] = { change->path, change->to, change->partial };
+
+    drop_removed(self);
+    if (self->has_attribute_files)
+        notes_give_up(self);
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+        if (paths[i]) {
+            notes_add(self, path_parent(view_of(paths[i])));
+            notes_add(self, view_of(paths[i]));
+        }
+}
+
+/* ---- syncs ---------------------------------------------------------------------------------- */
 
 /* Fail if any sync of this handle has failed. Only one of two concurrent syncs may see an error. */
 static enum outcome
@@ -45,31 +192,45 @@ check_syncs(struct backend *self, struct report *report)
     return local_mark_lost(self, report);
 }
 
-static enum outcome
-run_sync(struct backend *self, struct fiber *fiber, void (*run)(void *), void *arg,
-    struct report *report)
+/*
+ * Sync the files; without a list, the file system. Not fdatasync: time, checksums and link count
+ * must be durable, too. All writes begin first, so that one commit of the file system covers them.
+ */
+static void
+sync_all(void *arg)
 {
-    if (!fiber || !self->pool)
-        run(arg);
-    else if (!pool_call(self->pool, fiber, run, NULL, arg))
-        return report_cancelled(report);
-    return check_syncs(self, report);
+    const struct syncing *syncing = arg;
+    struct backend *self = syncing->place;
+    const struct open_file *file;
+
+    if (!syncing->files && disk->syncfs(self->root) != 0)
+        self->sync_error = errno;
+    for (file = syncing->files; file; file = file->next)
+        if (S_ISREG(file->found.st_mode) && disk->writeout(file->fd, 0, 0, WRITEOUT_START) != 0)
+            self->sync_error = errno;
+    for (file = syncing->files; file && self->sync_error == 0; file = file->next)
+        if (disk->sync(file->fd) != 0)
+            self->sync_error = errno;
 }
 
-/* ---- the whole place ------------------------------------------------------------------------ */
-
-static void
-sync_place(void *arg)
+static enum outcome
+run_sync(struct backend *self, struct fiber *fiber, struct open_file *take_files,
+    struct report *report)
 {
-    struct backend *self = arg;
+    struct syncing syncing = { self, take_files };
+    bool has_run = true;
 
-    if (disk->syncfs(self->root) != 0)
-        self->sync_error = errno;
+    if (fiber && self->pool)
+        has_run = pool_call(self->pool, fiber, sync_all, NULL, &syncing);
+    else
+        sync_all(&syncing);
+    close_all(&syncing.files);
+    return has_run ? check_syncs(self, report) : report_cancelled(report);
 }
 
 /*
- * Sync the file system if the place has changed. Flushes take turns: the place is not clean until
- * the running flush has succeeded.
+ * Sync the changes, if any. Flushes take turns: the place is not clean until the running flush has
+ * succeeded.
  */
 enum outcome
 local_flush(struct backend *self, struct fiber *fiber, struct report *report)
@@ -78,45 +239,29 @@ local_flush(struct backend *self, struct fiber *fiber, struct report *report)
     enum outcome outcome =
         pool_lock(&self->flushes, &waiter) ? check_syncs(self, report) : report_cancelled(report);
 
-    if (outcome == DONE && self->is_dirty && !self->skips_syncs) {
+    if (outcome == DONE && (self->notes || self->lacks_notes) && !self->skips_syncs) {
+        struct open_file *const notes = self->notes;
+
         if (self->has_lent)
             parents_forget(self); /* restore the modes before the sync */
-        self->is_dirty = false;   /* a change during the sync needs the next flush */
-        outcome = run_sync(self, fiber, sync_place, self, report);
-        self->is_dirty |= outcome != DONE;
+        self->notes = NULL;       /* a change during the sync needs the next flush */
+        self->lacks_notes = false;
+        outcome = run_sync(self, fiber, notes, report);
+        if (outcome != DONE)
+            notes_give_up(self);
     }
     pool_unlock(&self->flushes, &waiter);
     return outcome;
 }
 
-/* ---- one file ------------------------------------------------------------------------------- */
-
-/* Sync the open files. Not fdatasync: time, checksums and link count must be durable, too. */
-static void
-sync_each(void *arg)
-{
-    const struct syncing *syncing = arg;
-
-    for (size_t i = 0; i < syncing->count && syncing->place->sync_error == 0; i++)
-        if (disk->sync(syncing->fds[i]) != 0)
-            syncing->place->sync_error = errno;
-}
-
 static bool
-add_path(struct syncing *syncing, struct view path)
+add_path(const struct backend *self, struct open_file **files, struct view path)
 {
-    char *relative;
-    int fd;
+    char *relative = relative_path(path);
+    const bool is_added = add_file(self, files, relative);
 
-    if (syncing->count == SYNCED_MAX)
-        return false;
-    relative = view_dup(path.length > 1 ? view_after(path, 1) : view_of("."));
-    fd = disk->openat(syncing->place->root, relative,
-        O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     free(relative);
-    if (fd >= 0)
-        syncing->fds[syncing->count++] = fd;
-    return fd >= 0;
+    return is_added;
 }
 
 /*
@@ -127,19 +272,21 @@ enum outcome
 local_sync_file(struct backend *self, struct fiber *fiber, const char *path, struct report *report)
 {
     const uint64_t root_changes = self->root_changes;
-    struct syncing syncing = { .place = self };
     bool has_all = !self->skips_syncs && !self->has_attribute_files;
+    struct open_file *files = NULL;
     enum outcome outcome;
+    size_t depth = 0;
 
     for (struct view at = view_of(path); has_all && at.length > 1; at = path_parent(at))
-        has_all = add_path(&syncing, at);
-    if (has_all && (syncing.count == 1 || self->root_synced != root_changes))
-        has_all = add_path(&syncing, view_of("/"));
-    outcome = has_all ? run_sync(self, fiber, sync_each, &syncing, report)
-                      : local_flush(self, fiber, report);
-    if (outcome == DONE)
+        has_all = depth++ < DEPTH_MAX && add_path(self, &files, at);
+    if (has_all && (depth == 1 || self->root_synced != root_changes))
+        has_all = add_path(self, &files, view_of("/"));
+    if (!has_all) {
+        close_all(&files);
+        notes_add_change(self, &(struct change){ .path = path }); /* a slot file has no note yet */
+    }
+    outcome = has_all ? run_sync(self, fiber, files, report) : local_flush(self, fiber, report);
+    if (outcome == DONE && has_all)
         self->root_synced = root_changes;
-    while (syncing.count > 0)
-        disk->close(syncing.fds[--syncing.count]);
     return outcome;
 }

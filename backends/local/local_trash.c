@@ -56,6 +56,7 @@ trash_move(struct backend *self, struct trash *trash, int dir, const char *name,
 {
     trash_discard(self, trash); /* another process has filled the name again */
     parents_forget(self);
+    notes_add(self, view_of("/"));
     trash->dir = self->root;
     for (int tries = 1;; tries++) {
         next_name(self, trash);

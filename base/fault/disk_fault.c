@@ -228,6 +228,12 @@ fault_has_unnamed(int dir)
     return below->has_unnamed && below->has_unnamed(dir);
 }
 
+static bool
+fault_may_hold(int fd)
+{
+    return below->may_hold && below->may_hold(fd);
+}
+
 static int
 fault_unlinkat(int dir, const char *name, int flags)
 {
@@ -318,6 +324,7 @@ static const struct disk disk_fault = {
     .linkat = fault_linkat,
     .clone = fault_clone,
     .has_unnamed = fault_has_unnamed,
+    .may_hold = fault_may_hold,
     .unlinkat = fault_unlinkat,
     .chmod = fault_chmod,
     .utimens = fault_utimens,

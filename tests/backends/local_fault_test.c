@@ -210,6 +210,15 @@ leftover_trash_is_deleted_when_the_place_is_opened(void)
     scene_end(&scene);
 }
 
+/* Flush, and return true if that has needed a sync of any kind. */
+static bool
+flush_syncs(struct scene *scene)
+{
+    fault_plan("");
+    check(flush(scene) == DONE);
+    return fault_count("sync") + fault_count("syncfs") > 0;
+}
+
 static void
 long_puts_outlive_a_flush(void)
 {
@@ -218,21 +227,17 @@ long_puts_outlive_a_flush(void)
 
     scene_begin(&scene, &subject);
     check(flush(&scene) == DONE);
-    fault_plan("");
     act_begin(&act, &scene, (struct change){ .kind = PUT, .path = "/f", .size = 4, .mode = 0644 });
     act_write(&act, "te", 2);
-    check(put(&scene, "/g", "x") == DONE && flush(&scene) == DONE);
-    check(fault_count("syncfs") == 1);
+    check(put(&scene, "/g", "x") == DONE && flush_syncs(&scene));
     act_write(&act, "xt", 2);
-    check(act_wait(&act) == DONE && flush(&scene) == DONE);
-    check(fault_count("syncfs") == 2);
+    check(act_wait(&act) == DONE && flush_syncs(&scene));
     act_begin(&act, &scene,
         (struct change){ .kind = PUT, .path = "/f", .size = SIZE_UNKNOWN, .mode = 0644 });
     act_write(&act, "text", 4);
-    check(flush(&scene) == DONE && fault_count("syncfs") == 3);
+    check(flush(&scene) == DONE);
     act_finish(&act);
-    check(act_wait(&act) == DONE && flush(&scene) == DONE);
-    check(fault_count("syncfs") == 4);
+    check(act_wait(&act) == DONE && flush_syncs(&scene));
     fault_plan(NULL);
     scene_end(&scene);
 }
@@ -256,7 +261,7 @@ failed_flush_is_remembered(void)
     scene.backend = scene_open(&scene, false);
     check(put(&scene, "/f", "x") == DONE && put(&scene, "/g", "x") == DONE);
     check(flush(&scene) == DONE && flush(&scene) == DONE);
-    check(fault_count("syncfs") == 2);
+    check(fault_count("syncfs") == 2); /* the first flush of a handle */
     fault_plan(NULL);
     scene_end(&scene);
 }
@@ -268,13 +273,9 @@ flush_syncs_only_changes(void)
 
     scene_begin(&scene, &subject);
     check(flush(&scene) == DONE);
-    fault_plan("");
-    check(lookup(&scene, "/") == DONE && flush(&scene) == DONE);
-    check(fault_count("syncfs") == 0);
-    check(put(&scene, "/f", "x") == DONE && flush(&scene) == DONE);
-    check(fault_count("syncfs") == 1);
-    check(drop(&scene, "/f") == DONE && flush(&scene) == DONE);
-    check(fault_count("syncfs") == 2);
+    check(lookup(&scene, "/") == DONE && !flush_syncs(&scene));
+    check(put(&scene, "/f", "x") == DONE && flush_syncs(&scene));
+    check(drop(&scene, "/f") == DONE && flush_syncs(&scene) && !flush_syncs(&scene));
     fault_plan(NULL);
     scene_end(&scene);
 }

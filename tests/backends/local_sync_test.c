@@ -5,6 +5,8 @@
 #include "tests/backends/support/scene.h"
 #include "tests/check.h"
 
+#include <sys/resource.h>
+
 static struct pool *pool;
 static struct fibers jobs = { .limit = 8 };
 static struct scene scene;
@@ -68,8 +70,91 @@ a_change_during_a_flush_needs_the_next_flush(void)
     begin("");
     fiber_start(&jobs, job, NULL, NULL);
     check(put(&scene, "/a", "x") == DONE && jobs.running);
-    check(run(NULL) == 2 && fault_count("syncfs") == 2);
-    check(run(NULL) == 1 && fault_count("syncfs") == 2);
+    check(run(NULL) == 2 && fault_count("syncfs") == 1 && fault_count("sync") == 2);
+    check(run(NULL) == 1 && fault_count("syncfs") == 1 && fault_count("sync") == 2);
+    end();
+}
+
+/* Flush, and compare the number of calls. */
+static bool
+flush_costs(uint64_t syncs, uint64_t syncfs_calls)
+{
+    fault_plan("");
+    return run(NULL) == 1 && fault_count("sync") == syncs && fault_count("syncfs") == syncfs_calls;
+}
+
+static void
+a_flush_syncs_only_the_changed_files_and_directories(void)
+{
+    static struct {
+        struct change change;
+        uint64_t syncs;
+    } rows[] = {
+        { { PUT, "/a/b/f", .mode = 0644 }, 4 },   /* the file, two new directories, the root */
+        { { PUT, "/a/b/f", .mode = 0644 }, 2 },   /* the file and its directory */
+        { { CHMOD, "/a/b/f", .mode = 0600 }, 2 }, /* the same */
+        { { LINK, "/a/b/f", "/a/g", .mode = 0600 }, 3 }, /* one file, and both directories */
+        { { RENAME, "/a/b/f", "/f", .mode = 0600 }, 3 }, /* the same */
+        { { REMOVE, "/f", .mode = 0600 }, 1 },           /* the directory */
+        { { MKDIR, "/a/b/c", .mode = 0755 }, 2 },        /* the directory and its parent */
+        { { REMOVE_TREE, "/a/b", .mode = 0755 }, 2 }, /* the parent, and the root with the trash */
+    };
+
+    begin("");
+    check(flush_costs(0, 1));
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        check(run(&rows[i].change) == 1 && flush_costs(rows[i].syncs, 0));
+    end();
+}
+
+static void
+a_flush_follows_a_rename_and_skips_removed_files(void)
+{
+    begin("");
+    check(put(&scene, "/d/old", "x") == DONE && flush_costs(0, 1));
+    check(put(&scene, "/d/f", "1") == DONE && put(&scene, "/d/f", "2") == DONE);
+    check(put(&scene, "/d/g", "x") == DONE && drop(&scene, "/d/g") == DONE);
+    check(run(&(struct change){ .kind = RENAME, .path = "/d", .to = "/e" }) == 1);
+    fault_plan("call=sync path=/e/f do=nothing");
+    check(run(NULL) == 1 && fault_count("matched") == 1 && fault_count("sync") == 3);
+    end();
+}
+
+static void
+many_changes_share_one_syncfs(void)
+{
+    char path[16];
+
+    begin("");
+    check(flush_costs(0, 1));
+    for (int i = 0; i < 300; i++) {
+        snprintf(path, sizeof path, "/%d", i);
+        check(put(&scene, path, "x") == DONE);
+    }
+    check(flush_costs(0, 1));
+    check(put(&scene, "/lone", "x") == DONE && flush_costs(2, 0));
+    end();
+}
+
+static void
+a_file_that_cannot_stay_open_costs_a_syncfs(void)
+{
+    struct rlimit limit;
+
+    begin("");
+    check(flush_costs(0, 1) && getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    check(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 16, limit.rlim_max }) == 0);
+    check(put(&scene, "/f", "x") == DONE && setrlimit(RLIMIT_NOFILE, &limit) == 0);
+    check(flush_costs(0, 1));
+    end();
+}
+
+static void
+a_failed_sync_of_one_file_fails_every_later_flush(void)
+{
+    begin("call=sync when=1 do=EIO");
+    check(run(NULL) == 1 && put(&scene, "/f", "x") == DONE);
+    check(run(NULL) == 0 && run(NULL) == 0 && fault_count("sync") + fault_count("syncfs") == 2);
     end();
 }
 
@@ -120,6 +205,14 @@ static const struct test tests[] = {
         a_durable_put_replaces_a_file_only_after_its_sync },
     { "a change during a flush needs the next flush",
         a_change_during_a_flush_needs_the_next_flush },
+    { "a flush syncs only the changed files and directories",
+        a_flush_syncs_only_the_changed_files_and_directories },
+    { "a flush follows a rename and skips removed files",
+        a_flush_follows_a_rename_and_skips_removed_files },
+    { "many changes share one syncfs", many_changes_share_one_syncfs },
+    { "a file that cannot stay open costs a syncfs", a_file_that_cannot_stay_open_costs_a_syncfs },
+    { "a failed sync of one file fails every later flush",
+        a_failed_sync_of_one_file_fails_every_later_flush },
     { "a second flush fails with the first", a_second_flush_fails_with_the_first },
     { "a durable change syncs its file and new directories",
         a_durable_change_syncs_its_file_and_new_directories },

@@ -425,6 +425,13 @@ sim_list_end(void **stream)
     *stream = NULL;
 }
 
+static bool
+sim_may_hold(int fd)
+{
+    (void) fd;
+    return true;
+}
+
 const struct disk disk_sim = {
     .openat = sim_openat,
     .close = sim_close,
@@ -442,6 +449,7 @@ const struct disk disk_sim = {
     .mkdirat = sim_mkdirat,
     .renameat = sim_renameat,
     .linkat = sim_linkat,
+    .may_hold = sim_may_hold,
     .unlinkat = sim_unlinkat,
     .chmod = sim_chmod,
     .utimens = sim_utimens,

@@ -21,6 +21,12 @@ sim_has_unnamed(int fd)
     return disks->devices[disk_node(fd)->device].is_ordered;
 }
 
+static bool
+sim_may_hold(int fd)
+{
+    return fd < FD_FIRST + FDS / 4;
+}
+
 const struct disk sim_disk = {
     .openat = sim_openat,
     .close = sim_close,
@@ -40,6 +46,7 @@ const struct disk sim_disk = {
     .renameat = sim_renameat,
     .linkat = sim_linkat,
     .has_unnamed = sim_has_unnamed,
+    .may_hold = sim_may_hold,
     .unlinkat = sim_unlinkat,
     .chmod = sim_chmod,
     .utimens = sim_utimens,

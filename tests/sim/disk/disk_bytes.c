@@ -115,9 +115,10 @@ sim_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
 static bool
 is_failed(struct node *node, const char *call)
 {
-    const bool is_bad = disk_refuses(node, call, "") ||
+    const bool is_bad = disk_refuses(node, call, "") || node->has_unseen_loss ||
         random_chance(disks->random, disk_device(node)->failed_syncs_per_mille);
 
+    node->has_unseen_loss = false;
     disk_take_time(node, SYNC_NS);
     if (is_bad)
         errno = EIO;

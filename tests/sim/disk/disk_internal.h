@@ -15,6 +15,7 @@
 
 #include <stddef.h>
 
+enum { FD_FIRST = 1000, FDS = 2048 };
 enum { CALL_NS = 2000, NAME_BYTES = 256 };
 enum { PAGE_BYTES = 4096, SECTOR_BYTES = 512, NODES_MAX = 1 << 16, CHANGES_MAX = 1 << 16 };
 
@@ -43,6 +44,7 @@ struct name {
 struct node {
     unsigned number, device;
     unsigned links;
+    bool has_unseen_loss; /* by a failed syncfs: the next sync of the node reports the loss */
     struct inode visible, durable;
     struct page *pages;
     size_t page_capacity;
@@ -90,7 +92,7 @@ void node_resize(struct node *, uint64_t size);
 
 void node_sync(struct node *, bool has_attributes);
 void node_evict_lost(struct node *); /* reads then show what a failed sync has lost */
-void node_drop(struct node *);       /* after a failed sync of the node */
+bool node_drop(struct node *);       /* after a failed sync of the node; true: pages are lost */
 void names_sync(const struct node *directory);
 void device_sync(unsigned device);
 void device_drop(unsigned device);

@@ -338,11 +338,15 @@ node_sync(struct node *node, bool has_attributes)
     }
 }
 
-void
+bool
 node_drop(struct node *node)
 {
+    bool has_loss = false;
+
     for (size_t i = 0; i < node->page_capacity; i++)
-        node->pages[i].is_lost |= node->pages[i].is_own && random_chance(disks->random, 500);
+        if (node->pages[i].is_own && random_chance(disks->random, 500))
+            has_loss = node->pages[i].is_lost = true;
+    return has_loss;
 }
 
 void
@@ -361,7 +365,7 @@ device_drop(unsigned device)
 {
     for (unsigned i = 0; i < disks->node_count; i++)
         if (disks->nodes[i]->device == device)
-            node_drop(disks->nodes[i]);
+            disks->nodes[i]->has_unseen_loss |= node_drop(disks->nodes[i]);
 }
 
 /* ---- power cuts ------------------------------------------------------------------------ */
@@ -395,6 +399,7 @@ cut_node(struct node *node, uint64_t kept_per_mille)
         node->durable.size = size;
     }
     node->visible = node->durable;
+    node->has_unseen_loss = false;
 }
 
 static void

@@ -13,8 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FD_FIRST = 1000, FDS = 2048 };
-
 void (*sim_disk_at_change)(const char *call, const char *path);
 void (*sim_disk_took)(uint64_t ns);
 
