@@ -763,11 +763,12 @@ apply_is_simple(struct job *job)
     const struct message_item *row = &job->item.row;
     const bool is_ordinary = !row->excluded && row->kind != NO_ROW && !path_is_internal(row->path);
     const bool needs_transfer = row->kind == PUT && !job->offer.inlined;
+    const bool may_change_past = row->seq <= job->backup->whole.saved.whole_seq;
     struct inspection here;
     struct report ignored;
 
     begin(job);
-    if (row->holds || job->old.row.holds)
+    if (row->holds || job->old.row.holds || may_change_past)
         return false;
     if (!is_ordinary || needs_transfer || moved_is_possible(job) || row_is_comparison(&job->facts))
         return false;

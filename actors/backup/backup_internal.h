@@ -123,7 +123,7 @@ struct rounds {
     uint64_t wanted_ms, latest_ms; /* when the last of these jobs came; the limit for the first */
     uint64_t written_ms, reported_ms, offered_ms;
     uint64_t announced_ms, pace_ms; /* the last announcement; the time since the one before */
-    uint64_t flush_ms;              /* the duration of the last flush */
+    uint64_t flush_ms;              /* the duration of the last flush or logged group */
     struct read_position cursor;
     uint64_t saved;       /* the cursor in the last durable segment */
     struct bytes results; /* packed; their jobs are not sealed yet */
@@ -368,6 +368,7 @@ enum outcome job_defer(struct job *, const char *reason, struct report *);
 void rounds_begin(struct backup *);
 void rounds_want(struct backup *, bool at_once);
 void rounds_note_offer(struct backup *, const struct message_offer *, bool at_once);
+void rounds_hurry(struct backup *);    /* for `sync wait` */
 uint64_t rounds_work(struct backup *); /* returns the next due time */
 fiber_job rounds_finish;               /* before a pause or the end */
 /* Wait until the changes so far are durable; with `in_manifest`, also their items. */

@@ -147,9 +147,8 @@ manifest_logged(struct manifest *self)
     self->is_news.fresh = false;
 }
 
-/* Return true if the old segments are incomplete, or must go. */
-static bool
-needs_rewrite(const struct manifest *self)
+bool
+manifest_needs_rewrite(const struct manifest *self)
 {
     return self->has_segments && (self->has_gap || self->has_secrets || self->may_be_replaced);
 }
@@ -159,7 +158,8 @@ manifest_has_news(const struct manifest *self)
 {
     const bool has_items = self->is_news.ready || self->ready.length > FORGOTTEN_BYTES_MAX;
 
-    return has_items || self->sweep.first > 0 || needs_rewrite(self) || manifest_wants_save(self);
+    return has_items || self->sweep.first > 0 || manifest_needs_rewrite(self) ||
+        manifest_wants_save(self);
 }
 
 /* ---- segments ------------------------------------------------------------------------------ */
@@ -176,7 +176,7 @@ manifest_begin_sweep(struct manifest *self, bool is_idle)
 {
     const bool has_grown = self->bytes >= SWEEP_FROM_BYTES + SWEEP_GROWTH * self->swept_bytes;
 
-    if (self->sweep.first > 0 || !((has_grown && !is_idle) || needs_rewrite(self)))
+    if (self->sweep.first > 0 || !((has_grown && !is_idle) || manifest_needs_rewrite(self)))
         return false;
     self->is_erasing |= self->has_secrets;
     self->has_secrets = self->may_be_replaced = false;

@@ -139,6 +139,7 @@ bool manifest_has_news(const struct manifest *); /* that a segment could take no
  * segment would follow, so only a repair begins a sweep.
  */
 bool manifest_begin_sweep(struct manifest *, bool is_idle);
+bool manifest_needs_rewrite(const struct manifest *); /* old segments have a gap, or must go */
 /* Call between a write and the seal: the next segment repeats some items of the index. */
 void manifest_sweep(struct manifest *, bool is_idle);
 /* Write the next segment. `log` has rows of the segment, or is NULL. `seq` is as in a change. */

@@ -191,7 +191,8 @@ on_retry_now(void *arg, struct envelope *envelope)
 
     if (self->phase == FOLLOWING && !path_flaw(wanted))
         catalog_items_make_due(self->manifest.index, path, CAUSES);
-    self->retries.due_ms = self->open_ms = self->rounds.written_ms = 0;
+    self->retries.due_ms = self->open_ms = 0;
+    rounds_hurry(self);
     free(path);
 }
 

@@ -10,11 +10,11 @@
  * gets these rows again. A lone change costs two segments, and each change of a steady stream costs
  * one segment. A round without news has no segment.
  *
- * Small rows that a client waits for take a shorter way on a disk that has no other work. The rows
- * go into the log with their content (intake.h), and are applied and reported without a flush. The
- * next round empties the log. Every other row needs a round first, so the rules of the log hold. A
- * logged group leads from one whole point to the next, and needs no priors. With keep_days, the log
- * also has the old rows and the old content.
+ * Small rows take a shorter way on a disk that has no other work, if they are few or a client waits
+ * for them. Instead of their round, the rows go into the log with their content (intake.h), and are
+ * applied and reported without a flush. The next round empties the log. Every other row needs a
+ * round first, so the rules of the log hold. A logged group leads from one whole point to the next,
+ * and needs no priors. With keep_days, the log also has the old rows and the old content.
  *
  * If the place has no space for a segment, the rows go on without the segment. Otherwise no removal
  * could free space. With keep_days, files wait for their segment. Logged files cannot wait, so the
@@ -37,9 +37,16 @@ enum {
     RESULTS_BYTES = 64 << 10, /* in one PROGRESS */
     LOGGED_BYTES_MAX = 64 << 10, /* of a file; for a larger file, a flush is cheaper */
     GROUP_BYTES_MAX = 2 << 20,
+    UNAWAITED_MAX = 16, /* rows in a group; a round serves more rows better, and skips versions */
     LOGGED_ITEMS_BYTES_MAX = INTAKE_RESERVE_BYTES / 2, /* the rest is for new rows and a sweep */
     ITEM_BYTES = 512, /* in the log, without its path and its attributes */
 };
+
+static bool
+has_logged_changes(const struct backup *self)
+{
+    return self->intake && !intake_is_empty(self->intake);
+}
 
 /* ---- reports ------------------------------------------------------------------------------- */
 
@@ -87,7 +94,8 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .complete_ms = cursor->complete.at_ms,
                 .whole_seq = self->whole.saved.whole_seq,
                 .whole_ns = self->whole.saved.whole_ns,
-                .has_newer = !self->rounds.is_full && whole_has_news(self),
+                .has_newer =
+                    has_logged_changes(self) || (!self->rounds.is_full && whole_has_news(self)),
                 .was_full = self->whole.lacks_room } },
         &body);
     bytes_free(&largest);
@@ -208,12 +216,6 @@ segment_due_ms(const struct backup *self)
         return 0;
     return MAX(rounds->written_ms + SEGMENT_MS,
         backup_has(self, HAS_NO_NETWORK) ? 0 : bucket_segment_due_ms(self));
-}
-
-static bool
-has_logged_changes(const struct backup *self)
-{
-    return self->intake && !intake_is_empty(self->intake);
 }
 
 static enum outcome
@@ -439,7 +441,7 @@ may_log(struct backup *self)
 {
     const bool needs_round = self->rounds.is_urgent || self->rounds.is_full ||
         self->rounds.results.length > 0 || self->manifest.ready.length > LOGGED_ITEMS_BYTES_MAX;
-    size_t bytes = 0;
+    size_t bytes = 0, rows = 0, unawaited = 0;
 
     if (!self->intake || !self->jobs.unannounced || !intake_accepts_changes(self->intake) ||
         needs_round)
@@ -447,10 +449,14 @@ may_log(struct backup *self)
     for (const struct job *job = self->jobs.all; job && job->state != JOB_OFFERED;
          job = job->newer) {
         bytes += body_view(&job->body).length + job->item.row.path.length;
-        if (job->state != JOB_UNANNOUNCED || !job->offer.awaited ||
+        rows++;
+        unawaited += !job->offer.awaited;
+        if (job->state != JOB_UNANNOUNCED || job->run != apply_row || unawaited > UNAWAITED_MAX ||
             job->item.row.size > LOGGED_BYTES_MAX || bytes > GROUP_BYTES_MAX)
             return false;
     }
+    if (unawaited == rows && !intake_is_affordable(self->intake))
+        return false;
     for (struct job *job = self->jobs.unannounced; job; job = job->next)
         if (!apply_is_simple(job))
             return false;
@@ -465,6 +471,7 @@ may_log(struct backup *self)
 static void
 log_and_apply(struct backup *self)
 {
+    const uint64_t began_ms = clock_ms();
     struct message_segment head;
     enum outcome outcome = whole_after_jobs(self, &head) ? DONE : RETRY;
     struct report report;
@@ -479,6 +486,7 @@ log_and_apply(struct backup *self)
     if (outcome != DONE || intake_commit(self->intake, &head, &report) != DONE ||
         claim_check_path(self, &report) != DONE)
         return;
+    self->rounds.flush_ms = clock_ms() - began_ms;
     while (self->jobs.unannounced && apply_simply(self->jobs.unannounced, &report) == DONE)
         job_record(self->jobs.unannounced, DONE, NULL);
     if (self->jobs.unannounced && self->jobs.ended)
@@ -486,9 +494,12 @@ log_and_apply(struct backup *self)
     manifest_logged(&self->manifest);
     results = seal_jobs(self);
     end_sealed(self);
-    if (!self->jobs.unannounced)
+    if (!self->jobs.unannounced) {
+        record_point(self);
         whole_note_saved(self);
+    }
     report_results(self, &results);
+    self->manifest.head.cursor = self->rounds.cursor.position;
     self->rounds.waiting = self->jobs.unannounced != NULL;
 }
 
@@ -539,6 +550,17 @@ rounds_note_offer(struct backup *self, const struct message_offer *offer, bool a
     rounds_want(self, at_once || offer->awaited || is_alone);
 }
 
+/* Write the next segment without a delay, and empty the log. */
+void
+rounds_hurry(struct backup *self)
+{
+    self->rounds.written_ms = 0;
+    if (!has_logged_changes(self))
+        return;
+    self->rounds.is_urgent = true;
+    rounds_want(self, true);
+}
+
 enum outcome
 job_await_flush(struct job *job, bool in_manifest, struct report *report)
 {
@@ -565,7 +587,12 @@ round_due_ms(const struct backup *self)
 
     if (rounds->waiting > 0)
         return MIN(rounds->wanted_ms + self->tune.flush_delay_ms, rounds->latest_ms);
-    return has_logged_changes(self) ? intake_due_ms(self->intake) : segment_due_ms(self);
+    if (!has_logged_changes(self))
+        return segment_due_ms(self);
+    /* A scan waits for this work, and the work waits for an empty log. */
+    if (manifest_needs_rewrite(&self->manifest) || target_has_review(self))
+        return MIN(intake_due_ms(self->intake), segment_due_ms(self));
+    return intake_due_ms(self->intake);
 }
 
 /* Start the expiry of priors. That changes the place without a row, so the log must be empty. */
@@ -590,7 +617,7 @@ rounds_work(struct backup *self)
     if (rounds->fibers.running || self->phase != FOLLOWING)
         return UINT64_MAX;
     start_own_work(self);
-    if (may_log(self))
+    if (clock_ms() >= round_due_ms(self) && may_log(self))
         log_and_apply(self);
     due_ms = round_due_ms(self);
     if (clock_ms() >= due_ms) {

@@ -19,9 +19,9 @@ enum {
     SEGMENT_BYTES = 4 << 20, /* logged between two flushes; up to four on disk */
     FIRST_EPOCH = 1,         /* a log is opened for writing only once */
     HEADER_CAPACITY = 2 * PATH_BYTES_MAX + ATTRIBUTES_STORED_BYTES,
-    IDLE_MS = 200,   /* flush after this time without a new record */
-    LATE_MS = 5000,  /* flush at the latest after this time */
-    AGAIN_MS = 60000 /* the log stays off this long after a failure */
+    AMPLE_BYTES = 256 << 20, /* of free space; the log takes up to 20 MiB until the stop */
+    LATE_MS = 5000,          /* from the first record to the flush */
+    AGAIN_MS = 60000         /* the log stays off this long after a failure */
 };
 
 struct intake {
@@ -32,7 +32,7 @@ struct intake {
     uint64_t seq;
     uint64_t first_segment;
     uint64_t records; /* since the log was last empty */
-    uint64_t first_ms, last_ms;
+    uint64_t first_ms;
     uint64_t off_until_ms;
     bool lacks_reserve; /* a segment has taken the reserve, and a new reserve did not fit */
 };
@@ -214,14 +214,12 @@ intake_add(struct intake *intake, const struct message_item *row, struct view co
 enum outcome
 intake_commit(struct intake *intake, const struct message_segment *head, struct report *report)
 {
-    const uint64_t now = clock_ms();
     char end[HEADER_CAPACITY];
     const size_t length =
         message_pack(&(struct message){ .tag = SEGMENT, .segment = *head }, end, sizeof end);
 
     if (intake->records++ == 0)
-        intake->first_ms = now; /* even a failed commit may survive a crash */
-    intake->last_ms = now;
+        intake->first_ms = clock_ms(); /* even a failed commit may survive a crash */
     if (wal_append(intake->wal, INTAKE_WHOLE, ++intake->seq, (struct view){ end, length },
             view_of(""), report) == DONE &&
         wal_commit(intake->wal, report) == DONE)
@@ -298,14 +296,20 @@ intake_accepts_changes(const struct intake *intake)
     return !is_full && clock_ms() >= intake->off_until_ms;
 }
 
+bool
+intake_is_affordable(const struct intake *intake)
+{
+    struct statvfs found;
+
+    return intake->wal ||
+        (disk->space(intake->root, &found) == 0 &&
+            (uint64_t) found.f_bavail * found.f_frsize >= AMPLE_BYTES);
+}
+
 uint64_t
 intake_due_ms(const struct intake *intake)
 {
-    const uint64_t idle = intake->last_ms + IDLE_MS, late = intake->first_ms + LATE_MS;
-
     if (intake->records == 0)
         return UINT64_MAX;
-    if (!intake_accepts_changes(intake))
-        return 0;
-    return idle < late ? idle : late;
+    return intake_accepts_changes(intake) ? intake->first_ms + LATE_MS : 0;
 }

@@ -2,13 +2,14 @@
 #define ACTORS_BACKUP_INTAKE_INTAKE_H
 
 /*
- * intake - a log in a backup's own place, for small changes that a client waits for.
+ * intake - a log in a backup's own place, for small changes that come alone, or that a client
+ * waits for.
  *
  * To make one small file durable at its path, a journaling file system writes twice, to several
- * blocks. A record in a preallocated log needs one write to one block. So an awaited change
- * is logged, applied, and acknowledged without a flush. The flush follows after a short idle time,
- * or when the log is full. Then a "flushed" record says that all earlier changes are durable at
- * their paths.
+ * blocks. A record in a preallocated log needs one write to one block. So such a change is
+ * logged, applied, and acknowledged without a flush. The flush follows after some seconds, for
+ * `sync wait`, or when the log is full. Then a "flushed" record says that all earlier changes are
+ * durable at their paths.
  *
  *     intake_add* ──▶ intake_commit ──▶ applied, acknowledged ─ ─ ▶ flush ──▶ intake_flushed
  *                                                 │
@@ -63,6 +64,8 @@ void intake_free(struct intake **);
 bool intake_is_empty(const struct intake *); /* every logged change is flushed */
 /* True if the log accepts more changes. False for a while after a failure. */
 bool intake_accepts_changes(const struct intake *);
+/* True if the log exists, or a new log would take little of the free space. */
+bool intake_is_affordable(const struct intake *);
 /* The time for the flush that empties the log. UINT64_MAX: the log is empty. */
 uint64_t intake_due_ms(const struct intake *);
 

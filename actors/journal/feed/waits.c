@@ -182,7 +182,8 @@ is_permanent(enum cause cause)
 
 /*
  * Return true if the backup must still save a whole point, and ask the backup to do so now. After
- * `sync wait`, a restore must find the whole point that the backup has reached.
+ * `sync wait`, a restore must find the whole point that the backup has reached, and no file may
+ * depend on the intake log.
  */
 static bool
 awaits_whole_point(struct journal *self, const struct wait *wait, unsigned b)

@@ -69,7 +69,7 @@ rename_file(const char *from, const char *to, const char *content)
     check(result_of(++position) == DONE);
 }
 
-/* Reach a new point with a new directory, and so begin the reviews. */
+/* Reach a new point with a new directory, and so begin the reviews. A comparison needs a round. */
 static void
 tick(void)
 {
@@ -77,7 +77,7 @@ tick(void)
 
     snprintf(path, sizeof path, "/tick%d", (int) ++position);
     skipped_ns += SECOND_NS;
-    offer_row(row_at(position, path, MKDIR), NULL, plain);
+    offer_row(row_at(position, path, MKDIR), NULL, (struct message_offer){ .checks = true });
     check(result_of(position) == DONE);
 }
 
@@ -251,16 +251,44 @@ a_new_series_and_a_prune_of_files_destroy_no_version(void)
     end_backup();
 }
 
+/* Begin with an empty log. No round begins by itself, because the time stands still. */
+static void
+begin_frozen(void)
+{
+    begin();
+    send_to_backup((struct message){ .tag = RETRY_NOW }, view_of(""));
+    while (reported.saved < 1)
+        receive_report();
+    frozen_ns = monotonic_ns();
+}
+
+static void
+a_lone_row_costs_one_sync(void)
+{
+    begin_frozen();
+    fault_plan("");
+    change("/b", "new");
+    change("/c", "new");
+    change("/b", NULL);
+    check(fault_count("datasync") == 3 && fault_count("sync") == 0 && fault_count("syncfs") == 0);
+    check(in_place("grep -qx new c") && !manifest_says("/c", 3, ITEM_APPLIED));
+
+    send_to_backup((struct message){ .tag = RETRY_NOW }, view_of("")); /* as for `sync wait` */
+    while (reported.has_newer)
+        receive_report();
+    check(manifest_says("/c", 3, ITEM_APPLIED));
+    check(fault_count("sync") > 0 && fault_count("syncfs") == 0);
+    frozen_ns = 0;
+    end_backup();
+}
+
 /* The power cut keeps only the log: no prior, and no segment since the first file. */
 static void
 the_intake_log_keeps_the_versions_of_awaited_changes(void)
 {
     struct item old;
 
-    begin();
-    while (reported.saved < 1)
-        receive_report();
-    frozen_ns = monotonic_ns(); /* no round empties the log */
+    begin_frozen();
     offer_file(2, "/a", "new", (struct message_offer){ .inlined = true, .awaited = true });
     check(result_of(2) == DONE);
     offer_file(3, "/a", NULL, (struct message_offer){ .awaited = true });
@@ -280,10 +308,7 @@ the_intake_log_keeps_the_versions_of_awaited_changes(void)
 static void
 a_full_place_keeps_the_rows_of_its_intake_log(void)
 {
-    begin();
-    while (reported.saved < 1)
-        receive_report();
-    frozen_ns = monotonic_ns(); /* no round empties the log */
+    begin_frozen();
     offer_file(2, "/b", "new", (struct message_offer){ .inlined = true, .awaited = true });
     check(result_of(2) == DONE && !manifest_says("/b", 2, ITEM_APPLIED));
     fault_plan("call=write path=/.knarr-manifest do=ENOSPC");
@@ -365,6 +390,7 @@ static const struct test tests[] = {
     { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },
     { "redirected content stays for the term, whatever its row says",
         redirected_content_stays_for_the_term },
+    { "a lone row costs one sync", a_lone_row_costs_one_sync },
     { "the intake log keeps the versions of awaited changes",
         the_intake_log_keeps_the_versions_of_awaited_changes },
     { "a full place keeps the rows of its intake log",

@@ -40,6 +40,7 @@ on_progress(const struct message_progress *progress, struct view results)
     reported.is_down = progress->reason.length > 0;
     reported.cursor = progress->cursor;
     reported.saved = progress->saved;
+    reported.has_newer = progress->has_newer;
     while (message_next(&results, &m)) {
         if (m.result.kind == RESULT_FAILED)
             reported.failed = m.result.position;

@@ -17,7 +17,7 @@ struct reported {
         bool has_ended, is_orphaned;
         enum outcome outcome;
     } rows[ROWS_MAX]; /* by position */
-    bool is_open, is_down, was_accessed;
+    bool is_open, is_down, has_newer, was_accessed;
     enum outcome access;
     char read[8];
 };

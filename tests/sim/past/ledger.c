@@ -28,6 +28,7 @@ static struct ledger {
     struct noted_version *versions;
     struct noted_point *points;     /* the newest first */
     struct message_segment attempt; /* the head at the last write */
+    uint64_t replaced_ns;           /* the end of that head's point, before the next write; or 0 */
 } * ledgers;
 
 void
@@ -105,8 +106,31 @@ note_head(struct ledger *self, const struct message_segment *next)
     else if (self->points && self->points->arrival == next->point_arrival)
         self->points->end_ns = 0;
     else if (self->points && self->points->end_ns == 0)
-        self->points->end_ns = next->use_ns;
+        self->points->end_ns = self->replaced_ns > 0 ? self->replaced_ns : next->use_ns;
     self->attempt = *next;
+    self->replaced_ns = 0;
+}
+
+static struct ledger *
+ledger_of(const struct backup *owner)
+{
+    return &ledgers[owner->args.backend.name[1] - '0'];
+}
+
+/* A logged group ends a point without a segment. The linker leads these calls here. */
+void __real_record_point(struct backup *);
+void __wrap_record_point(struct backup *);
+
+void
+__wrap_record_point(struct backup *owner)
+{
+    const struct message_segment *head = &owner->manifest.head;
+    struct ledger *self = ledger_of(owner);
+    const bool had_written_point = head->point_arrival == self->attempt.point_arrival;
+
+    __real_record_point(owner);
+    if (had_written_point && head->point_arrival != self->attempt.point_arrival)
+        self->replaced_ns = head->use_ns;
 }
 
 /* The linker leads each write of a segment through this wrapper (cmake/sim.cmake). */
@@ -120,7 +144,7 @@ __wrap_manifest_write(struct manifest *manifest, struct blocking place, struct i
     uint64_t seq, struct report *report)
 {
     const struct backup *owner = (void *) ((char *) manifest - offsetof(struct backup, manifest));
-    struct ledger *self = &ledgers[owner->args.backend.name[1] - '0'];
+    struct ledger *self = ledger_of(owner);
     struct item item = { .path = NULL };
 
     if (manifest->head.keep_days > 0) {

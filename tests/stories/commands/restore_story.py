@@ -465,6 +465,12 @@ def two_that_fail(site):
     site.in_sync()
 
 
+def drop_logs(site, *backups):
+    """A flaky backup writes its intake log even while changes fail. A failing disk would not."""
+    for name in backups:
+        shutil.rmtree(site.path(name, ".knarr-intake"), ignore_errors=True)
+
+
 def has_last(site, **files):
     """Assert that each place has these files after a start."""
     site.steer("b.control", "")
@@ -485,6 +491,7 @@ def on_another_backup(site):
     site.knarr("rm", "-r", ROOT + "d")
     until(lambda: site.status("c")["state"] == "idle", "c has the changes")
     same(site.stop(), 0)
+    drop_logs(site, "b")
     lose_primary(site)
     has(site.knarr("restore", "b"), "restored 2 files")
     same(tree(site.path("data/viking")), tree(site.path("c")))
@@ -502,6 +509,7 @@ def in_the_journal(site):
     site.knarr("put", "-", ROOT + "lost", stdin=b"x" * (1 << 20))
     site.write(ROOT + "new", "new")
     site.stop(signal.SIGKILL)
+    drop_logs(site, "b", "c")
     lose_primary(site)
     for _ in range(2):
         has(site.knarr("restore", code=1), "missing (1)", ROOT + "lost")
