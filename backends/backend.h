@@ -235,6 +235,7 @@ struct listing {
     const char *after; /* begin after this name; NULL: after the last page */
     size_t limit;      /* of names; > 0 */
     bool is_raw; /* one page in any order, also with links and devices; the entries mean nothing */
+    bool sweeps; /* also remove the temporary files that are older than the handle */
     struct flat_listing *flat; /* a hint: the caller walks the whole place; or NULL */
 };
 

@@ -408,7 +408,10 @@ list_page(struct scanner *self, struct blocking place, struct level *level)
 {
     struct report report;
     const enum outcome outcome = blocking_list(place,
-        &(struct listing){ .path = level->directory, .limit = PAGE_NAMES, .flat = &self->flat },
+        &(struct listing){ .path = level->directory,
+            .limit = PAGE_NAMES,
+            .sweeps = true,
+            .flat = &self->flat },
         &level->page, &report);
 
     level->at = 0;

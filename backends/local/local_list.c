@@ -6,6 +6,7 @@
 #include "backends/local/local_internal.h"
 
 #include "backends/request.h"
+#include "base/clock.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -57,9 +58,23 @@ later_pages_next(struct names *names, size_t limit, const char **name)
     return true;
 }
 
+/*
+ * Remove the file if a crash has left it. A write in progress has changed its file since the handle
+ * opened. That shows nothing while the clock is set back.
+ */
+static void
+remove_if_stale(const struct backend *self, int dir, const char *name)
+{
+    struct stat found;
+
+    if (name_is_temporary(name) && disk->statat(dir, name, &found) == 0 && S_ISREG(found.st_mode) &&
+        disk_ns(&found.st_ctim) < self->swept_ns && self->swept_ns < clock_wall_ns())
+        disk->unlinkat(dir, name, 0);
+}
+
 /* Read and sort all names. This function and the next two return 0, or -1 with errno. */
 static int
-read_names(int dir, struct names *names)
+read_names(const struct backend *self, int dir, const struct listing *listing, struct names *names)
 {
     struct bytes all = { NULL, 0, 0 };
     void *stream = NULL;
@@ -67,8 +82,11 @@ read_names(int dir, struct names *names)
     unsigned char type;
     int more = disk->list(dir, &stream, &name, &type);
 
-    for (; more > 0; more = disk->list(dir, &stream, &name, &type))
+    for (; more > 0; more = disk->list(dir, &stream, &name, &type)) {
+        if (listing->sweeps)
+            remove_if_stale(self, dir, name);
         bytes_add(&all, (struct view){ name, strlen(name) + 1 });
+    }
     disk->list_end(&stream);
     if (more == 0)
         later_pages_fill(names, &all);
@@ -77,14 +95,14 @@ read_names(int dir, struct names *names)
 }
 
 static int
-list_sorted(const struct backend *self, int dir, size_t limit, struct names *names)
+list_sorted(const struct backend *self, int dir, const struct listing *listing, struct names *names)
 {
     const char *name;
     struct stat found;
 
-    if (names->rest.length == 0 && read_names(dir, names) != 0)
+    if (names->rest.length == 0 && read_names(self, dir, listing, names) != 0)
         return -1;
-    while (later_pages_next(names, limit, &name)) {
+    while (later_pages_next(names, listing->limit, &name)) {
         if (local_stat(dir, name, &found) != 0) {
             if (errno != ENOENT)
                 return -1;
@@ -129,7 +147,7 @@ local_list(struct backend *self, struct fiber *fiber, const struct listing *list
     if (dir < 0)
         return local_failed(self, errno, "list", listing->path, report);
     if ((listing->is_raw ? list_raw(dir, listing->limit, names)
-                         : list_sorted(self, dir, listing->limit, names)) != 0)
+                         : list_sorted(self, dir, listing, names)) != 0)
         outcome = local_failed(self, errno, "list", listing->path, report);
     disk->close(dir);
     return outcome;

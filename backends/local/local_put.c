@@ -28,9 +28,8 @@ enum {
      * is so coarse that two versions of equal size could get the same time and the same inode.
      */
     OWN_TIME_MIN = 64 << 10,
-    UNNAMED_MAX = 256 << 10, /* bytes; a failed link costs a copy */
-    STEP_BYTES = 8 << 20,    /* of a large file, sent to the disk at once */
-    AHEAD_BYTES = 32 << 20,  /* that may be on the way to the disk */
+    STEP_BYTES = 8 << 20,   /* of a large file, sent to the disk at once */
+    AHEAD_BYTES = 32 << 20, /* that may be on the way to the disk */
 };
 
 struct draft {
@@ -160,14 +159,14 @@ needs_sums(const struct backend *self, const struct change *change)
     return self->makes_sums && change->whole == 0 && is_content;
 }
 
-/* Return true if the file of a PUT needs no temporary name. */
+/* Return true if the file of a PUT needs no temporary name. A crash then leaves no file. */
 static bool
 may_be_unnamed(const struct change *change)
 {
     const bool is_tail = change->whole > 0;          /* is opened by its name */
     const bool is_readable = change->mode & S_IRUSR; /* a copy must read the attributes */
 
-    return change->size <= UNNAMED_MAX && !change->is_durable && !is_tail && is_readable;
+    return !change->is_durable && !is_tail && is_readable;
 }
 
 struct cloning {

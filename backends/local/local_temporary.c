@@ -4,11 +4,11 @@
  *     create ──▶ written by the owner ──▶ publish   renamed over anything at the target
  *                                 └─────▶ drop      removed
  *
- * A small file for a free path needs no temporary name: the file is created unnamed (O_TMPFILE),
+ * A file for a free path needs no temporary name: the file is created unnamed (O_TMPFILE),
  * and linked to the target. So the directory changes once instead of three times.
  *
  * The name contains the change's seq. An existing file with this name is the leftover of a crashed
- * attempt, and is removed.
+ * attempt, and is removed. A scan removes the leftovers of changes that are not repeated.
  *
  * The directory may be moved while the file is written, and the temporary moves along. So if the
  * cached parent is no longer certain, the parent is looked up again. The file is then renamed from

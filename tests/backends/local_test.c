@@ -1,4 +1,5 @@
 #include "base/clock.h"
+#include "base/disk.h"
 #include "base/memory.h"
 #include "tests/backends/support/folder.h"
 #include "tests/backends/support/scene.h"
@@ -116,6 +117,24 @@ temporary_files_from_a_crash_are_replaced(void)
     check(is_file(&scene, "/f", "two") && folder_temporaries(scene.place) == 0);
     free(file);
     free(directory);
+    scene_end(&scene);
+}
+
+/* A crash during a long recall must leave no file in the tree. */
+static void
+a_large_new_file_has_no_temporary_name(void)
+{
+    struct scene scene;
+    struct act act;
+
+    scene_begin(&scene, &subject);
+    act_begin(&act, &scene,
+        (struct change){ .kind = PUT, .path = "/d/f", .size = SIZE_UNKNOWN, .mode = 0644 });
+    act_write(&act, "text", 4);
+    check(folder_temporaries(scene.place) == 0 ||
+        !disk->has_unnamed(scene.kind->directory(scene.backend)));
+    act_finish(&act);
+    check(act_wait(&act) == DONE && is_file(&scene, "/d/f", "text"));
     scene_end(&scene);
 }
 
@@ -297,6 +316,7 @@ static const struct test tests[] = {
         an_impossible_place_is_refused_with_its_name },
     { "no descriptor stays open after a change", no_descriptor_stays_open_after_a_change },
     { "temporary files from a crash are replaced", temporary_files_from_a_crash_are_replaced },
+    { "a large new file has no temporary name", a_large_new_file_has_no_temporary_name },
     { "a directory with left temporaries only is empty", left_temporaries_are_no_content },
     { "modes are as asked whatever the umask, without set-id bits", modes_defy_the_umask },
     { "a pipe is neither file nor directory, and reading it does not wait",

@@ -178,9 +178,8 @@ class Rig(Cluster):
             return file.read()
 
     def large_files(self, name):
-        """Return the node's files that with_bucket() would redirect. A crash may leave a temporary file."""
-        found = subprocess.run(["find", self.path(name, "data/viking/default"), "-size", "+1024k", "-type", "f", "!", "-name", ".knarr~*"],
-                               capture_output=True)
+        """Return the node's files that with_bucket() would redirect."""
+        found = subprocess.run(["find", self.path(name, "data/viking/default"), "-size", "+1024k", "-type", "f"], capture_output=True)
         return found.stdout.decode().split()
 
     def await_rest(self, leader="a"):

@@ -246,7 +246,24 @@ def redirected_download(site):
         rot(at(site, damaged, "a.pdf"))
 
 
+def leftovers(site):
+    """A recall, a repair and a backup never repeat the name of a temporary file."""
+    def leave(name):
+        for place in PRIMARY, "b1":
+            open(at(site, place, name), "w").close()
+
+    begin(site)
+    put(site, "a", b"x")
+    leave(".knarr~8000000100000001")
+    sync_and_restart(site)
+    leave(".knarr~2a")  # as of a write in progress
+    same(verify(site), {})
+    for place in PRIMARY, "b1":
+        same(sorted(os.listdir(at(site, place, ""))), [".knarr~2a", "a"])
+
+
 stories = [
+    ("a scan removes the temporary files from before the start", leftovers),
     ("damaged and missing copies are repaired, and unknown files stay", backups_repaired),
     ("the primary is repaired from the backup with the recorded hash", primary_repaired),
     ("without a copy that is known to be right, nothing changes", nothing_changed),
