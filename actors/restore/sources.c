@@ -415,8 +415,8 @@ read_manifest(struct restore_run *self, struct restore_source *source, struct fi
 }
 
 /*
- * Warn of a missing manifest, and of an intake log. The actor of a backup has applied the log by
- * now, if the disk allows changes.
+ * Warn of a missing manifest, and of changes in an intake log. The actor of a backup has applied
+ * the log by now, if the disk allows changes.
  */
 static void
 warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fiber *fiber)
@@ -427,7 +427,8 @@ warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fib
         summary_warn(self, "the manifest of '%s' is missing or damaged", source->name);
     if (!self->is_beside_server && !source->backup->is_read_only &&
         blocking_lookup(source_place(source, fiber), &(struct lookup){ .path = "/" INTAKE_NAME },
-            &ignored) == DONE)
+            &ignored) == DONE &&
+        (backup_has_worker(source->backup) || !intake_is_flushed(source->backup->place)))
         summary_warn(self,
             "the last changes of '%s' may be only in its log " INTAKE_NAME
             ". Make the place writable, and repeat the command",

@@ -16,6 +16,7 @@
 #include "base/wal/wal.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <uthash.h>
 #include <utlist.h>
 
@@ -144,6 +145,32 @@ read_log(struct redoing *self, int directory, struct report *report)
 
     wal_close(&wal);
     return outcome;
+}
+
+static enum outcome
+note_last_type(void *type, const struct wal_record *record, struct report *report)
+{
+    (void) report;
+    *(uint8_t *) type = record->type;
+    return DONE;
+}
+
+bool
+intake_is_flushed(const char *place)
+{
+    const int root = disk->openat(AT_FDCWD, place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    const int directory = root < 0 ? -1 : intake_directory(root);
+    uint8_t type = INTAKE_FLUSHED;
+    struct wal_found found;
+    struct report ignored;
+    const bool is_read =
+        directory >= 0 && wal_read(directory, note_last_type, &type, &found, &ignored) == DONE;
+
+    if (directory >= 0)
+        disk->close(directory);
+    if (root >= 0)
+        disk->close(root);
+    return is_read && type == INTAKE_FLUSHED;
 }
 
 /* ---- redo ----------------------------------------------------------------------------- */

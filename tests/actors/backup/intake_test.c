@@ -142,6 +142,18 @@ spoil(const char *bytes)
 /* ---- tests ----------------------------------------------------------------------------------- */
 
 static void
+a_reader_sees_whether_the_log_has_changes(void)
+{
+    set_up();
+    log_put("/f", "text");
+    check(!intake_is_flushed(place));
+    check(intake_flushed(intake, &report) == DONE && intake_is_flushed(place));
+    log_put("/g", "text");
+    check(!intake_is_flushed(place));
+    tear_down();
+}
+
+static void
 the_last_committed_change_of_each_path_is_redone(void)
 {
     set_up();
@@ -347,6 +359,7 @@ places_without_a_directory_have_none(void)
 }
 
 static const struct test tests[] = {
+    { "a reader sees whether the log has changes", a_reader_sees_whether_the_log_has_changes },
     { "the last committed change of each path is redone",
         the_last_committed_change_of_each_path_is_redone },
     { "a redo never replaces a newer version", a_redo_never_replaces_a_newer_version },

@@ -535,6 +535,24 @@ def after_a_power_cut(site):
     same(content_of(site.path("data/viking/default/resources/a")), b"whole")
 
 
+def read_only_with_a_log(site):
+    """Each crash leaves a log, but only a log with changes matters."""
+    needs_no_worker("the server does not read a worker's log")
+    with Mounted(site, "b", 64 << 20) as disk:
+        site.configure([backup("b", site.path("b"))])
+        site.start()
+        site.write(ROOT + "first", "x", "--wait")
+        site.in_sync()
+        site.write(ROOT + "a", "text", "--wait")
+        site.in_sync()
+        site.stop(signal.SIGKILL)
+        disk.remount("ro")
+        lose_primary(site, catalog=True)
+        assert os.path.exists(site.path("b/.knarr-intake"))
+        site.knarr("restore")
+        same(content_of(site.path("data/viking/default/resources/a")), b"text")
+
+
 def read_only(site):
     with Mounted(site, "b", 32 << 20) as disk:
         two(site)
@@ -724,6 +742,7 @@ stories = [
     ("a wrong name or place is refused, and the place is not touched", no_backup),
     ("changes that the backup lacked come from another one", on_another_backup),
     ("changes that no backup has come from the journal", in_the_journal),
+    ("an empty intake log on a read-only disk is no fault", read_only_with_a_log),
     ("changes that a power cut took from a backup come from its intake log", after_a_power_cut),
     ("a backup that is mounted read-only is enough", read_only),
     ("a restore from an outdated backup takes no file from a newer backup", long_away),
