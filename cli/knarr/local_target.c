@@ -254,19 +254,24 @@ temporary_write(const struct knarr_file *file, const char *target)
     return self;
 }
 
-/* Sync the file system of each complete file.  Usually all files are on the same device. */
+/*
+ * Sync the complete files.  Many files share a syncfs, which also writes the data of other programs.
+ * Usually all files are on the same device.
+ */
 static bool
 temporaries_sync(const struct temporary *temporaries, size_t count)
 {
+    enum { SINGLY_MAX = 16 };
+    const bool is_few = count <= SINGLY_MAX;
     const struct temporary *synced = NULL;
 
     for (const struct temporary *temporary = temporaries; temporary < temporaries + count;
          temporary++) {
         if (!temporary->is_complete || (synced && synced->device == temporary->device))
             continue;
-        if (syncfs(temporary->fd) != 0)
+        if ((is_few ? fsync : syncfs)(temporary->fd) != 0)
             return false;
-        synced = temporary;
+        synced = is_few ? NULL : temporary;
     }
     return true;
 }
