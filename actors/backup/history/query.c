@@ -366,6 +366,24 @@ add_other_names(struct manifest *manifest, const struct message_item *row, struc
     bytes_free(&items);
 }
 
+/*
+ * Guess the prior of a copy that has the row as its head. A crash may have come after the copy was
+ * replaced or removed, and before the item of its prior.
+ */
+static void
+add_unlisted_priors(struct view items, const struct message_item *row, struct bytes *found)
+{
+    struct item item = { .path = NULL };
+    char prior[PRIOR_PATH_BYTES];
+
+    while (row->chain > 0 && item_next(&items, &item))
+        if (item.copy.exists && !item_is_prior(&item))
+            add_source((struct item){ .row = { .path = view_of(prior_path(item.copy.hash, prior)),
+                                          .kind = NO_ROW } },
+                row->hash, found);
+    item_fini(&item);
+}
+
 /* The prior's name comes last, because a job may just move the content there. */
 static void
 add_sources(struct manifest *manifest, const struct message_item *row, struct bytes *found)
@@ -382,6 +400,7 @@ add_sources(struct manifest *manifest, const struct message_item *row, struct by
     item.row.path = row->path;
     add_source(item, row->hash, found);
     add_other_names(manifest, row, found);
+    add_unlisted_priors(bytes_view(&items), row, found);
     item.row.path = view_of(prior_path((const uint8_t *) row->hash.at, prior));
     add_source(item, row->hash, found);
     bytes_free(&items);
