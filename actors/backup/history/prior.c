@@ -500,6 +500,26 @@ parse_name(const char *name, uint8_t hash[CONTENT_HASH_BYTES])
     return true;
 }
 
+/*
+ * Return the chain of a recorded copy with this content; or 0. In a full place, a removal moves the
+ * copy to its prior without a segment. After a crash, the row has then not ended yet.
+ */
+static uint64_t
+chain_of_copies(struct manifest *manifest, const struct copy *copy)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    uint64_t chain = 0;
+
+    manifest_find(manifest, copy, 0, PAGE_NAMES, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
+        if (copy_has(&item.copy, content_hash_view(copy->hash)))
+            chain = MAX(chain, item.copy.chain);
+    item_fini(&item);
+    bytes_free(&found);
+    return chain;
+}
+
 /* Give a prior its item again. Its time is unknown, so with keep_days the file stays for the term. */
 static enum outcome
 adopt(struct job *job, char *path, const struct name *file, struct report *report)
@@ -521,6 +541,8 @@ adopt(struct job *job, char *path, const struct name *file, struct report *repor
                     manifest_key(content_hash_view(prior.copy.stored.hash))
                                       : chain_of_rows(&self->manifest, &prior.copy);
             prior.row.origin = job->old.row.origin;
+        } else {
+            prior.copy.chain = chain_of_copies(&self->manifest, &prior.copy);
         }
         prior.row.end_ns = 0;
         manifest_put(&self->manifest, &prior, 0);
