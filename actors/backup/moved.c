@@ -71,6 +71,16 @@ is_safe_twin(const struct job *job, const struct item *other)
         !job_of_path(job->backup, other->path);
 }
 
+/* Return true if an append may be under way that knows nothing of the old name's version. */
+static bool
+may_be_extending(const struct job *job, const struct item *other)
+{
+    const struct backup *self = job->backup;
+
+    return backup_keeps_versions(self) && backup_has(self, EXTENDS) &&
+        job_of_path(self, other->path);
+}
+
 /* Return true if the content has its new name. Both rows of a rename have the same seq. */
 static bool
 has_arrived(const struct job *job)
@@ -85,7 +95,7 @@ has_arrived(const struct job *job)
         is_there |= other.copy.seq == job->item.row.seq &&
             strcmp(other.path, job->item.path) != 0 &&
             copy_has(&other.copy, content_hash_view(job->old.copy.hash)) &&
-            (trusts_rows || is_safe_twin(job, &other));
+            (trusts_rows ? !may_be_extending(job, &other) : is_safe_twin(job, &other));
     bytes_free(&found);
     return is_there;
 }
