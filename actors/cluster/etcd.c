@@ -49,7 +49,9 @@ new_handle(const struct conf_cluster *conf)
     if (!curl)
         memory_exhausted();
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
     curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* waits for no name server */
+#endif
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
     curl_easy_setopt(curl, CURLOPT_SSLCERT, conf->etcd_cert_file);
     curl_easy_setopt(curl, CURLOPT_SSLKEY, conf->etcd_key_file);

@@ -25,6 +25,7 @@ struct transfer {
     struct curl_slist *headers;
     char error[CURL_ERROR_SIZE];
     struct report no_lease;
+    bool is_in_head;  /* between the status line and the empty line */
     bool is_too_long; /* the response exceeds the limit */
     bool is_start;    /* only the start of the response fits, which is enough */
 };
@@ -62,6 +63,29 @@ on_body(char *bytes, size_t size, size_t count, void *context)
     if (transfer->is_too_long)
         return 0;
     bytes_add(&call->answer, (struct view){ bytes, count });
+    return count;
+}
+
+/* Keep a header of the last response. Interim responses and trailers do not count. */
+static size_t
+on_header(char *bytes, size_t size, size_t count, void *context)
+{
+    struct transfer *transfer = context;
+    char *line = memory_copy(bytes, count), *value = line;
+
+    (void) size; /* always 1 */
+    for (char *end = line + strlen(line); end > line && strchr(" \t\r\n", end[-1]); end--)
+        end[-1] = '\0';
+    if (view_begins(view_of(line), "HTTP/")) {
+        transfer->call->fields.length = 0;
+        transfer->is_in_head = true;
+    }
+    if (!*line)
+        transfer->is_in_head = false;
+    strsep(&value, ":");
+    if (transfer->is_in_head && value)
+        http_header_add(transfer->call, line, value + strspn(value, " \t"));
+    free(line);
     return count;
 }
 
@@ -124,11 +148,18 @@ set_all(const struct http *http, struct transfer *transfer)
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, transfer->error);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, transfer);
+    curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
+    curl_easy_setopt(easy, CURLOPT_HEADERDATA, transfer);
+    curl_easy_setopt(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
     curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_sending);
     curl_easy_setopt(easy, CURLOPT_PREREQDATA, transfer);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(easy, CURLOPT_PATH_AS_IS, 1L);
+#if CURL_AT_LEAST_VERSION(7, 85, 0)
     curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+#else
+    curl_easy_setopt(easy, CURLOPT_PROTOCOLS, (long) (CURLPROTO_HTTP | CURLPROTO_HTTPS));
+#endif
     curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long) http->settings.connect_ms);
     curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
@@ -194,15 +225,12 @@ outcome_of(const struct transfer *transfer, CURLcode code, struct report *report
 }
 
 static void
-take_head(CURL *easy, struct http_call *call)
+take_status(CURL *easy, struct http_call *call)
 {
-    struct curl_header *header = NULL;
     long status = 0;
 
     curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
     call->status = (int) status;
-    while ((header = curl_easy_nextheader(easy, CURLH_HEADER, -1, header)))
-        http_header_add(call, header->name, header->value);
 }
 
 /* ---- the client ----------------------------------------------------------------------------- */
@@ -237,7 +265,7 @@ http_do(struct http *http, struct http_call *call, struct report *report)
         memory_exhausted();
     outcome = outcome_of(&transfer, perform(http, &transfer), report);
     if (call->sent > 0) /* else the handle may still have the previous response */
-        take_head(http->easy, call);
+        take_status(http->easy, call);
     curl_multi_remove_handle(http->multi, http->easy);
     curl_easy_reset(http->easy);
     curl_slist_free_all(transfer.headers);

@@ -43,6 +43,14 @@ static const char http_remedy[] =
     "stop the program that has the port ('ss -ltnp' names it), or set "
     "server.port; then run: knarr reload";
 
+static size_t
+on_header(char *bytes, size_t size, size_t count, void *is_knarr)
+{
+    if (view_begins((struct view){ bytes, size * count }, "Server: knarr/"))
+        *(bool *) is_knarr = true;
+    return size * count;
+}
+
 /*
  * Return true if knarr's gateway answers at the address.  Skip the certificate, which is for the
  * public name.
@@ -53,8 +61,7 @@ is_gateway(const struct conf_http *http)
     char *url = memory_print(strchr(http->host, ':') ? "%s://[%s]:%u/health" : "%s://%s:%u/health",
         conf_listener_scheme(&http->listener), http->host, (unsigned) http->port);
     CURL *curl = curl_easy_init();
-    struct curl_header *server;
-    bool is_knarr;
+    bool is_knarr = false;
 
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_NOBODY, 1L);
@@ -62,9 +69,9 @@ is_gateway(const struct conf_http *http)
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long) ANSWER_SECONDS);
-    is_knarr = curl_easy_perform(curl) == CURLE_OK &&
-        curl_easy_header(curl, "Server", 0, CURLH_HEADER, -1, &server) == CURLHE_OK &&
-        view_begins(view_of(server->value), "knarr/");
+    curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_header);
+    curl_easy_setopt(curl, CURLOPT_HEADERDATA, &is_knarr);
+    curl_easy_perform(curl);
     curl_easy_cleanup(curl);
     free(url);
     return is_knarr;

@@ -4,6 +4,10 @@
 #include "backends/s3/request/http.h"
 #include "tests/check.h"
 
+#include <arpa/inet.h>
+#include <pthread.h>
+#include <unistd.h>
+
 static void
 a_date_that_does_not_fit_a_signature_is_invalid(void)
 {
@@ -25,7 +29,51 @@ a_date_that_does_not_fit_a_signature_is_invalid(void)
         check(http_date(rows[i].text) == rows[i].time_s);
 }
 
+static void *
+answer_once(void *listener)
+{
+    static const char response[] = "HTTP/1.1 103 Early Hints\r\nETag: early\r\nLink: x\r\n\r\n"
+                                   "HTTP/1.1 200 OK\r\netag: \t\"a:b c\" \r\nEmpty:\r\nBare:lf\n"
+                                   "Transfer-Encoding: chunked\r\n\r\n"
+                                   "0\r\nTrailer-Field: late\r\n\r\n";
+    const int fd = accept(*(int *) listener, NULL, NULL);
+    char request[1024];
+
+    check(read(fd, request, sizeof request) > 0);
+    check(write(fd, response, strlen(response)) == (ssize_t) strlen(response));
+    close(fd);
+    return NULL;
+}
+
+static void
+only_the_head_of_the_last_response_counts(void)
+{
+    struct sockaddr_in address = { .sin_family = AF_INET, .sin_addr = { htonl(INADDR_LOOPBACK) } };
+    struct http *http = http_new(&(struct http_settings){ .connect_ms = 60000, .stall_ms = 60000 });
+    int listener = socket(AF_INET, SOCK_STREAM, 0);
+    char url[64];
+    struct http_call call = { .method = HTTP_GET, .url = url };
+    struct report report;
+    pthread_t server;
+
+    check(bind(listener, (void *) &address, sizeof address) == 0 && listen(listener, 1) == 0);
+    check(getsockname(listener, (void *) &address, &(socklen_t){ sizeof address }) == 0);
+    snprintf(url, sizeof url, "http://127.0.0.1:%d/", ntohs(address.sin_port));
+    setenv("no_proxy", "127.0.0.1", 1);
+    check(pthread_create(&server, NULL, answer_once, &listener) == 0);
+    check(http_do(http, &call, &report) == DONE && call.status == 200);
+    check(strcmp(http_header(&call, "ETag"), "\"a:b c\"") == 0);
+    check(strcmp(http_header(&call, "Empty"), "") == 0);
+    check(strcmp(http_header(&call, "Bare"), "lf") == 0);
+    check(!http_header(&call, "Link") && !http_header(&call, "Trailer-Field"));
+    pthread_join(server, NULL);
+    close(listener);
+    http_call_fini(&call);
+    http_free(&http);
+}
+
 static const struct test tests[] = {
+    { "only the head of the last response counts", only_the_head_of_the_last_response_counts },
     { "a date that does not fit a signature is invalid",
         a_date_that_does_not_fit_a_signature_is_invalid },
 };
