@@ -23,6 +23,7 @@ enum {
     GROUPS_MAX = 1024,
     FIRST_PERSON = 1000, /* lower user numbers belong to services */
     EXFAT_MAGIC = 0x2011bab0,
+    FUSE_MAGIC = 0x65735546,
     NTFS_MAGIC = 0x7366746e,
 };
 
@@ -139,7 +140,7 @@ has_owners(const struct denial *denial)
     case MSDOS_SUPER_MAGIC:
     case EXFAT_MAGIC:
     case NTFS_MAGIC: return false;
-    case FUSE_SUPER_MAGIC: return major(denial->stat.st_dev) == 0;
+    case FUSE_MAGIC: return major(denial->stat.st_dev) == 0;
     default: return true;
     }
 }

@@ -125,10 +125,11 @@ follow_top(struct watcher *self)
 static bool
 is_on_network(const char *path)
 {
+    const uint32_t cifs_magic = 0xff534d42, smb2_magic = 0xfe534d42; /* not in older headers */
     struct statfs system;
     const uint32_t type = statfs(path, &system) == 0 ? (uint32_t) system.f_type : 0;
 
-    return type == NFS_SUPER_MAGIC || type == CIFS_SUPER_MAGIC || type == SMB2_SUPER_MAGIC;
+    return type == NFS_SUPER_MAGIC || type == cifs_magic || type == smb2_magic;
 }
 
 static bool
