@@ -1,6 +1,12 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 project(knarr VERSION 1.0.0 LANGUAGES C
         DESCRIPTION "Multi-write storage: one primary, any number of named backups")
+
+# Sizes of files, offsets and times must have 64 bits, also in size_t and long.
+if(NOT CMAKE_SIZEOF_VOID_P EQUAL 8)
+  message(FATAL_ERROR "knarr needs a 64-bit system, and ${CMAKE_C_COMPILER} makes 32-bit programs. "
+                      "Use a 64-bit Linux and its compiler. A Raspberry Pi 3 or later can run a 64-bit system.")
+endif()
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)
@@ -48,26 +54,7 @@ if(KNARR_STATIC)
   include(cmake/static.cmake)
 endif()
 
-find_package(PkgConfig REQUIRED)
-pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET libzmq)
-pkg_check_modules(CZMQ REQUIRED IMPORTED_TARGET libczmq)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
-pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
-pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
-pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
-pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
-pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
-pkg_check_modules(POPT REQUIRED IMPORTED_TARGET popt)
-pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.73)
-pkg_check_modules(ZIP REQUIRED IMPORTED_TARGET libzip)
-pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
-pkg_check_modules(ARGON2 REQUIRED IMPORTED_TARGET libargon2)
-pkg_check_modules(SECCOMP REQUIRED IMPORTED_TARGET libseccomp)
-# Debian 12 and 13 have different names for msgpack-c, and Debian 13's file for pkg-config is broken.
-find_path(MSGPACK_INCLUDE_DIRECTORY msgpack.h REQUIRED)
-find_library(MSGPACK_LIBRARY NAMES msgpack-c msgpackc REQUIRED)
-include_directories(SYSTEM ${MSGPACK_INCLUDE_DIRECTORY})
+include(cmake/libraries.cmake)
 
 # One library per layer; an include that points up or sideways does not link.
 function(layer name)
@@ -94,10 +81,10 @@ file(GLOB page CONFIGURE_DEPENDS gateway/page/*.html gateway/page/*.css gateway/
 set_source_files_properties(gateway/page/page.c PROPERTIES OBJECT_DEPENDS "${page}") # base/system/embed.h
 
 include(cmake/programs.cmake)
+include(cmake/install.cmake)
 if(KNARR_STATIC)
   return()
 endif()
-include(cmake/install.cmake)
 include(cmake/docs.cmake)
 include(cmake/bench.cmake)
 if(KNARR_TESTS OR KNARR_FUZZ)

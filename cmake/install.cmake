@@ -24,17 +24,6 @@ install(CODE "
        DESTINATION \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_DATADIR}/zsh/\${directory}\")
 ")
 
-# libknarr: the client with its lower layers.  Only knarr_* is exported.
-add_library(knarr_shared SHARED $<TARGET_OBJECTS:knarr_client>)
-target_link_libraries(knarr_shared PRIVATE knarr_transport knarr_base)
-target_link_options(knarr_shared PRIVATE LINKER:--as-needed
-                    LINKER:--version-script=${CMAKE_SOURCE_DIR}/cmake/libknarr.map)
-set_target_properties(knarr_shared PROPERTIES OUTPUT_NAME knarr LINKER_LANGUAGE C
-                      VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}
-                      LINK_DEPENDS ${CMAKE_SOURCE_DIR}/cmake/libknarr.map)
-install(TARGETS knarr_shared LIBRARY)
-install(FILES client/knarr.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
-
 # Installs a template.  The variables are filled in at install time, when the prefix is known.
 function(install_filled from directory)
   cmake_path(GET from STEM LAST_ONLY name)
@@ -51,7 +40,6 @@ function(install_filled from directory)
   ")
 endfunction()
 
-install_filled(packaging/knarr.pc.in ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 install_filled(packaging/knarr.service.in ${unit_directory})
 install_filled(packaging/knarr-worker@.service.in ${unit_directory})
 install_filled(packaging/knarr-folder@.service.in ${unit_directory})
@@ -86,6 +74,23 @@ install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN generators EX
 install(DIRECTORY docs/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docker/kubernetes DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 
+if(KNARR_STATIC)
+  install(FILES packaging/ov.conf DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples) # for packaging/install
+  return() # the archive has no client libraries
+endif()
+
+# libknarr: the client with its lower layers.  Only knarr_* is exported.
+add_library(knarr_shared SHARED $<TARGET_OBJECTS:knarr_client>)
+target_link_libraries(knarr_shared PRIVATE knarr_transport knarr_base)
+target_link_options(knarr_shared PRIVATE LINKER:--as-needed
+                    LINKER:--version-script=${CMAKE_SOURCE_DIR}/cmake/libknarr.map)
+set_target_properties(knarr_shared PROPERTIES OUTPUT_NAME knarr LINKER_LANGUAGE C
+                      VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}
+                      LINK_DEPENDS ${CMAKE_SOURCE_DIR}/cmake/libknarr.map)
+install(TARGETS knarr_shared LIBRARY)
+install(FILES client/knarr.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+install_filled(packaging/knarr.pc.in ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
+
 # The Python client, with the metadata that pip would write: fsspec finds viking:// there.
 set(python_directory lib/python3/dist-packages)
 set(python_metadata ${CMAKE_BINARY_DIR}/install/knarr-${PROJECT_VERSION}.dist-info)
@@ -110,6 +115,7 @@ set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "python3, python3-zmq, python3-msgpack")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS python3-fsspec)
+set(CPACK_DEBIAN_PACKAGE_ARCHITECTURE $ENV{DEB_HOST_ARCH}) # by default, this machine's
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)

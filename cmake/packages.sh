@@ -7,12 +7,12 @@
 # network and no root.  Tests start their own servers, so the services of new
 # packages are neither started nor left enabled.
 
-packages_build="
-    gcc libc6-dev cmake ninja-build pkg-config
-    libzmq3-dev libczmq-dev libmsgpack-dev libjansson-dev
+packages_libraries="
+    libc6-dev libzmq3-dev libczmq-dev libmsgpack-dev libjansson-dev
     libxxhash-dev libpcre2-dev libsqlite3-dev libpopt-dev libssl-dev libcurl4-openssl-dev
     libexpat1-dev uthash-dev libmicrohttpd-dev libzip-dev zlib1g-dev libargon2-dev libseccomp-dev
 "
+packages_build="gcc cmake ninja-build pkg-config $packages_libraries"
 
 # Groups for the tests.  tests/parts.txt names the groups and the other packages of each part.
 packages_stories="python3 python3-zmq python3-msgpack python3-cryptography mount util-linux procps strace openssl"
@@ -36,10 +36,10 @@ packages_test="
 packages_tsan="g++ dpkg-dev libsodium-dev"
 
 # packaging/release: the static programs, and the Python client's wheel.
-packages_release="
-    g++ make autoconf automake libtool bison git openssl $packages_deb xz-utils libsodium-dev nettle-dev libtasn1-6-dev libtasn1-bin
-    python3-pip python3-setuptools python3-wheel
-"
+packages_static_tools="make autoconf automake libtool bison libtasn1-bin git xz-utils"
+packages_static_libraries="libsodium-dev nettle-dev libtasn1-6-dev"
+packages_static="g++ $packages_static_tools $packages_static_libraries $packages_deb"
+packages_release="$packages_static python3-pip python3-setuptools python3-wheel"
 
 # Side by side with knarr in bench/: what people use today, and where time goes.
 packages_bench="
@@ -50,6 +50,11 @@ packages_bench="
 # docker/rig: an engine where there is none, and what its containers have inside.
 packages_rig="docker.io docker-compose debootstrap iptables python3"
 packages_rig_tools="python3 iproute2 libfaketime $packages_swift"
+
+has_program()
+{
+    command -v "$1" >/dev/null 2>&1
+}
 
 packages_missing()
 {
@@ -63,7 +68,7 @@ as_root()
 {
     if [ "$(id -u)" -eq 0 ]; then
         "$@"
-    elif command -v sudo >/dev/null 2>&1; then
+    elif has_program sudo; then
         sudo -n "$@"
     else
         echo "This needs root or sudo: $*" >&2
@@ -92,17 +97,17 @@ services_disable()
 
 packages_install()
 {
+    if ! has_program apt-get || ! has_program dpkg-query; then
+        echo "This system has no apt, so nothing is installed. cmake/packages.sh has Debian's names of all packages."
+        return 0
+    fi
     missing=$(packages_missing "$@" | sort -u)
     [ -n "$missing" ] || return 0
-    if ! command -v apt-get >/dev/null 2>&1; then
-        echo "No apt-get here. Please install what Debian calls:" $missing >&2
-        return 1
-    fi
     echo "These Debian packages will be installed, with their dependencies:"
     echo $missing | fold -s -w 96 | sed 's/^/    /'
     echo "No service of these packages will be started or stay enabled."
     # Ask for the password only on a terminal.
-    if [ "$(id -u)" -ne 0 ] && [ -t 0 ] && command -v sudo >/dev/null 2>&1; then
+    if [ "$(id -u)" -ne 0 ] && [ -t 0 ] && has_program sudo; then
         sudo -v
     fi
     # With the last two variables, systemd and System V's init ignore a package's request to start.
@@ -119,12 +124,18 @@ packages_install()
     return $apt_status
 }
 
+# packages_sources deb|deb-src: print this machine's lines of apt for Debian and its security updates.
+packages_sources()
+{
+    apt-get indextargets --no-release-info --format "$1"' $(REPO_URI) $(RELEASE) main' |
+        grep "/debian[^/ ]*/ $(. /etc/os-release && echo "$VERSION_CODENAME")\(-security\)\? " | sort -u
+}
+
 # Unpacks Debian's sources, with the security updates, into the working directory.
 packages_unpack()
 {
     mkdir -p lists/partial
-    apt-get indextargets --no-release-info --format 'deb-src $(REPO_URI) $(RELEASE) main' |
-        grep "/debian[^/ ]*/ $(. /etc/os-release && echo "$VERSION_CODENAME")\(-security\)\? " | sort -u >sources.list
+    packages_sources deb-src >sources.list
     apt="apt-get -qq -o Dir::Etc::sourcelist=$PWD/sources.list -o Dir::Etc::sourceparts=/dev/null"
     apt="$apt -o Dir::State::lists=$PWD/lists -o Dir::Cache=$PWD -o APT::Sandbox::User=root"
     $apt update

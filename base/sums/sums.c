@@ -11,7 +11,7 @@
 #include <string.h>
 
 /* Replaces the XXH3 functions with faster ones for this processor. The hashes stay the same. */
-#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>) && !defined(KNARR_STATIC)
+#ifdef HAS_XXH_DISPATCH
 #include <xxh_x86dispatch.h>
 #endif
 

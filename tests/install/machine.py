@@ -24,12 +24,15 @@ PREPARE = """
 mount -t tmpfs none /mnt
 mkdir /mnt/upper /mnt/work /mnt/root /mnt/cgroups
 mount -t overlay -o "lowerdir=$1,upperdir=/mnt/upper,workdir=/mnt/work" none /mnt/root
-cp "$2" /mnt/root/knarr.deb
+case $2 in
+    *.deb) cp "$2" /mnt/root/knarr.deb && package=/knarr.deb ;;
+    *) cp "$2" /mnt/root/ && package= ;; # the static archive
+esac
 cp /etc/resolv.conf /mnt/root/etc/
 echo "127.0.0.1 localhost" >>/mnt/root/etc/hosts
 ln -s /dev/null /mnt/root/etc/systemd/system/systemd-modules-load.service # fails in a namespace on Debian 13
 mount -t proc none /mnt/root/proc
-chroot /mnt/root apt-get -q -y --no-install-recommends install /knarr.deb $5
+chroot /mnt/root apt-get -q -y --no-install-recommends install $package $5
 umount /mnt/root/proc
 mount -t cgroup2 none /mnt/cgroups
 mkdir "/mnt/cgroups/$3"
@@ -89,20 +92,20 @@ class Unable(Exception):
     """This host cannot start a machine. The message has the reason."""
 
 
-def bare_root(directory, release="bookworm"):
-    """Return the directory of a bare Debian. The first call creates the directory atomically."""
+def bare_root(directory, release="bookworm", mirror=None, options=()):
+    """Return the directory of a bare Debian or Ubuntu. The first call creates the directory atomically."""
     root = os.path.join(directory, "root")
     if os.path.isdir(root):
         return root
-    mirror = subprocess.run(
+    mirror = mirror or subprocess.run(
         ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Label: Debian"],
         capture_output=True, text=True).stdout.split("\n")[0]
     shutil.rmtree(root + ".new", ignore_errors=True)
     os.makedirs(root + ".new")
-    done = subprocess.run(["debootstrap", "--variant=minbase", "--include=systemd-sysv", release, root + ".new",
+    done = subprocess.run(["debootstrap", "--variant=minbase", "--include=systemd-sysv", *options, release, root + ".new",
                            *([mirror] if mirror else [])], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
-        raise Unable("debootstrap cannot make a bare Debian:\n" + done.stdout[-2000:])
+        raise Unable("debootstrap cannot make a root of %s:\n%s" % (release, done.stdout[-2000:]))
     os.rename(root + ".new", root)
     return root
 
@@ -176,7 +179,7 @@ class Machine:
         root = "/proc/%s/root" % self.init()
         command = words if user == "root" else ("runuser", "-u", user, "--", *words)
         return ["nsenter", "--target", self.init(), "--all", "--root=" + root, "--wd=" + root, "env", "-i",
-                "PATH=/usr/sbin:/usr/bin", *command]
+                "PATH=/usr/local/bin:/usr/sbin:/usr/bin", *command]
 
     def run(self, *words, user="root", **more):
         return subprocess.run(self.inside(*words, user=user), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
