@@ -76,6 +76,14 @@ as_root()
     fi
 }
 
+# as_root never asks.  Ask before, and only on a terminal.
+ask_for_password()
+{
+    if [ "$(id -u)" -ne 0 ] && [ -t 0 ] && has_program sudo; then
+        sudo -v
+    fi
+}
+
 packages_present()
 {
     dpkg-query -W -f='${db:Status-Status} ${binary:Package}\n' |
@@ -106,10 +114,7 @@ packages_install()
     echo "These Debian packages will be installed, with their dependencies:"
     echo $missing | fold -s -w 96 | sed 's/^/    /'
     echo "No service of these packages will be started or stay enabled."
-    # Ask for the password only on a terminal.
-    if [ "$(id -u)" -ne 0 ] && [ -t 0 ] && has_program sudo; then
-        sudo -v
-    fi
+    ask_for_password
     # With the last two variables, systemd and System V's init ignore a package's request to start.
     apt="env DEBIAN_FRONTEND=noninteractive SYSTEMD_OFFLINE=1 RUNLEVEL=1"
     apt="$apt apt-get -qq -o Dpkg::Use-Pty=0 -o Acquire::Retries=3"

@@ -12,6 +12,7 @@ cd "$prefix/sources"
 packages_unpack zeromq3 czmq curl libzip gnutls28
 export PKG_CONFIG_PATH="$prefix/lib/pkgconfig" CFLAGS="-O2 -fPIC -fstack-protector-strong -D_FORTIFY_SOURCE=2"
 export CXXFLAGS="$CFLAGS"
+cc=${CC:-cc}
 
 build()
 {
@@ -31,15 +32,15 @@ build curl-*/ -DHTTP_ONLY=ON -DBUILD_CURL_EXE=OFF -DCURL_USE_OPENSSL=ON -DCURL_C
 sed -i 's/^Libs: .*/Libs: -L${libdir} -lcurl/' "$prefix/lib/pkgconfig/libcurl.pc" # the line names shared libraries
 
 # libsodium has inner functions with the same names as libargon2.
-ld -r --whole-archive "$(cc -print-file-name=libargon2.a)" -o argon2.o
-objcopy --keep-global-symbol=argon2id_verify argon2.o
+"$($cc -print-prog-name=ld)" -r --whole-archive "$($cc -print-file-name=libargon2.a)" -o argon2.o
+"$($cc -print-prog-name=objcopy)" --keep-global-symbol=argon2id_verify argon2.o
 ar rcs "$prefix/lib/libargon2.a" argon2.o
 printf 'Name: libargon2\nDescription:\nVersion: 0\nLibs: -L%s/lib -largon2\n' "$prefix" >"$prefix/lib/pkgconfig/libargon2.pc"
 
 # Debian's patches change the input of automake.
 cd gnutls28-*/
 AUTOPOINT=true GTKDOCIZE=true autoreconf -fi
-./configure --prefix="$prefix" --enable-static --with-included-unistring --with-system-priority-file=/etc/gnutls/config \
+./configure --prefix="$prefix" --host="$($cc -dumpmachine)" --enable-static --with-included-unistring --with-system-priority-file=/etc/gnutls/config \
     $(printf -- '--disable-%s ' shared doc tools tests cxx nls libdane guile) $(printf -- '--without-%s ' p11-kit idn tpm tpm2 zlib brotli zstd)
 make -j "$(nproc)" install
 touch "$prefix/complete"

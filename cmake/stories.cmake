@@ -208,10 +208,13 @@ set_tests_properties(${KNARR_TEST_PREFIX}stories/service ${KNARR_TEST_PREFIX}sto
                      ${KNARR_TEST_PREFIX}stories/openviking_service ${KNARR_TEST_PREFIX}stories/cluster_service
                      PROPERTIES RESOURCE_LOCK package)
 busy_story(household household /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/household_story.py ${CMAKE_BINARY_DIR})
-foreach(release bookworm trixie) # Debian 12 and 13
+foreach(release bookworm trixie jammy) # Debian 12 and 13, Ubuntu 22.04
   busy_story(quickstart_${release} quickstart /usr/bin/python3
              ${CMAKE_SOURCE_DIR}/tests/install/quickstart_story.py ${CMAKE_BINARY_DIR} ${release})
 endforeach()
+busy_story(archive archive /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/archive_story.py ${CMAKE_BINARY_DIR})
+busy_story(arm64 arm64 ${CMAKE_SOURCE_DIR}/cmake/arm64.sh tests/install/arm64.sh tests)
+busy_story(arm64_release arm64_dist ${CMAKE_SOURCE_DIR}/cmake/arm64.sh tests/install/arm64.sh release)
 
 # The stories about backups again, with every backup at a worker (tests/stories/support.py).
 function(worker_stories part)

@@ -17,6 +17,8 @@ set_source_files_properties(tests/conf/support/parsed.c tests/transport/message_
   tests/gateway/s3_request_test.c
   PROPERTIES COMPILE_DEFINITIONS TESTS_DIRECTORY="${CMAKE_SOURCE_DIR}/tests")
 
+add_custom_target(unit_tests)
+
 # Each x_test.c below tests/<layer>/ is one program and one ctest entry, linked with its layer.
 foreach(layer base conf transport backends actors client gateway cli)
   file(GLOB_RECURSE tests CONFIGURE_DEPENDS tests/${layer}/*_test.c)
@@ -38,6 +40,7 @@ foreach(layer base conf transport backends actors client gateway cli)
     set(target ${layer}_${name})
     add_executable(${target} ${source})
     target_compile_options(${target} PRIVATE -O0 -U_FORTIFY_SOURCE) # optimizing takes longer than the test
+    add_dependencies(unit_tests ${target})
     if(name STREQUAL "http_test") # first, because the helpers replace the HTTP client
       target_link_libraries(${target} PRIVATE knarr_backends)
     endif()
