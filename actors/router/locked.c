@@ -413,9 +413,9 @@ target_takes_file(const struct request *r, struct report *report)
 {
     struct view uri = view_of(r->to_uri);
 
-    if (path_is_in_uploads(view_of(r->path)))
+    if (part_number_of(view_of(r->path)) > 0)
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
-            "A file in " URI_S3 UPLOADS_BUCKET " cannot be moved. Copy the file");
+            "A part of an upload cannot be moved. Copy the part");
     if (uri.at[uri.length - 1] == '/') /* a MOVE ignores a final slash */
         uri.length--;
     return uri_permits(URI_FILE, uri, view_of(r->to), report);
