@@ -77,7 +77,7 @@ def described(result):
 
 def table(results):
     """Markdown: where, how often, and every row."""
-    lines = ['# What was measured', '', 'Made by `bench/run --record`; docs/reference/performance.md says '
+    lines = ['# What was measured', '', 'Made by `bench/run --record`; docs/contributors/benchmarks.md says '
              'what is behind each.', '']
     lines += sorted({f'- {described(result)}' for result in results})
     lines += ['', '| bench | commit | pairs | seconds of a side | took, s | failure |',
