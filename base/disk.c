@@ -498,6 +498,21 @@ disk_rename(int from_dir, const char *from, int to_dir, const char *to)
     return -1;
 }
 
+int
+disk_unlink(int dir, const char *name)
+{
+    struct stat found;
+
+    if (disk->unlinkat(dir, name, 0) == 0)
+        return 0;
+    if (errno != EIO)
+        return -1;
+    if (disk->statat(dir, name, &found) != 0 && errno == ENOENT)
+        return 0;
+    errno = EIO;
+    return -1;
+}
+
 /* ---- small files ----------------------------------------------------------------------------- */
 
 static void

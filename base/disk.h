@@ -102,6 +102,9 @@ extern _Thread_local const char *disk_site;
  */
 int disk_rename(int from_dir, const char *from, int to_dir, const char *to);
 
+/* The same for the removal of a file. */
+int disk_unlink(int dir, const char *name);
+
 /* Write all bytes, or fail. These functions continue after EINTR and after short writes. */
 int disk_write_all(int fd, const void *from, size_t bytes, off_t offset);
 int disk_writev_all(int fd, struct iovec *from, int count, off_t offset); /* changes `from` */

@@ -97,7 +97,7 @@ make_directory(struct backend *self, const struct change *change, struct report 
 static enum outcome
 remove_at(struct backend *self, int dir, const char *path, struct report *report)
 {
-    if (disk->unlinkat(dir, name_of(path), 0) == 0 || errno == ENOENT)
+    if (disk_unlink(dir, name_of(path)) == 0 || errno == ENOENT)
         return DONE;
     if (errno == EISDIR && local_remove_empty(self, dir, name_of(path)) == 0)
         return DONE;

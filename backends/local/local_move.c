@@ -104,7 +104,7 @@ rename_to(struct backend *self, int from_dir, const struct stat *source,
         return outcome;
     if (!S_ISDIR(source->st_mode) && source->st_nlink > 1 &&
         is_same(source, to->fd, name_of(change->to)))
-        outcome = disk->unlinkat(from_dir, name_of(change->path), 0) == 0
+        outcome = disk_unlink(from_dir, name_of(change->path)) == 0
             ? DONE
             : rename_failed(self, change, report);
     else if (S_ISREG(source->st_mode) && sync_if_replacing(self, from_dir, to->fd, change) != 0)

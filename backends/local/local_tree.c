@@ -234,7 +234,7 @@ enum outcome
 local_remove_at(struct backend *self, int dir, const char *name, const char *path,
     struct report *report)
 {
-    if (disk->unlinkat(dir, name, 0) == 0 || errno == ENOENT)
+    if (disk_unlink(dir, name) == 0 || errno == ENOENT)
         return DONE;
     if (errno != EISDIR)
         return local_removal_failed(self, path, report);

@@ -513,12 +513,16 @@ a_rename_that_took_effect_counts_despite_an_error(void)
     check(drop_tree(&scene, "/tree") == DONE && is_nothing(&scene, "/tree"));
     fault_plan("call=rename do=EIO");
     check(move(&scene, "/file", "/source") == RETRY && is_file(&scene, "/file", "text"));
+    fault_plan("call=unlink do=EIO");
+    check(drop(&scene, "/file") == RETRY && is_file(&scene, "/file", "text"));
+    fault_plan("call=unlink do=EIO-after");
+    check(drop(&scene, "/file") == DONE && is_nothing(&scene, "/file"));
     fault_plan(NULL);
     scene_end(&scene);
 }
 
 static const struct test tests[] = {
-    { "a rename that took effect counts despite an error",
+    { "a rename or a removal that took effect counts despite an error",
         a_rename_that_took_effect_counts_despite_an_error },
     { "a large file goes to the disk as it comes", a_large_file_goes_to_the_disk_as_it_comes },
     { "only a backup drops a large file from the cache",

@@ -10,7 +10,9 @@
 A lane ends every server that it starts.  Times are CLOCK_MONOTONIC, as in the history.
 """
 
+import contextlib
 import datetime
+import glob
 import json
 import os
 import pathlib
@@ -20,6 +22,7 @@ import signal
 import subprocess
 import time
 
+import manifest
 import rows
 from support import tree
 
@@ -79,6 +82,18 @@ def configuration(directory, backups, acks, durability="power", ack_timeout_ms=5
             },
         }
     }
+
+
+def show_redirected(place):
+    """Give redirected content the path and the mode of its row. A bucket has the content only under its id."""
+    for path, row in manifest.rows_of(place).items():
+        file = place + os.fsdecode(path)
+        for content in glob.glob("%s/.knarr-kept/%016x-*" % (place, row.get("content_id", 0)))[:1]:
+            with contextlib.suppress(FileExistsError, NotADirectoryError):  # an older version has not gone yet
+                os.makedirs(os.path.dirname(file), exist_ok=True)
+                with open(file, "xb") as copy:
+                    copy.write(pathlib.Path(content).read_bytes())
+                os.chmod(file, row["mode"])
 
 
 class Lane:
@@ -343,6 +358,8 @@ class Lane:
             self.service.fetch(self.name + "/", place)
         except OSError as error:
             raise Broken("the bucket's objects form no tree: %s" % error)
+        if self.is_redirected and glob.glob(place + "/.knarr-manifest/*"):
+            show_redirected(place)
 
     def snapshot_backups(self, after_cut=False):
         self.fetch_store()

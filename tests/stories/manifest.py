@@ -11,7 +11,7 @@ from support import content_of, same
 SEGMENT = "tag format number first previous series since compares cursor whole_seq whole_ns whole_series".split()
 ITEM = "tag path position seq changed_ns kind size mode mtime_ns hash attributes label excluded state series"
 ITEM = (ITEM + " copy stored_size stored_hash copy_seq copy_hash copy_mtime_ns copy_label failures refused cause reason"
-        " until origin").split()
+        " until origin moved etag previous_seq arrival since_ns chain copy_chain end_arrival end_ns end_use_ns period_ns version_id content_id").split()
 FILE, DIRECTORY, TOMBSTONE, NO_ROW = range(4)
 ANNOUNCED, APPLIED, FAILED = range(3)
 
