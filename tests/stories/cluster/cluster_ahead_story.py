@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """No acknowledged change is given up unasked: the way out of a cluster and back, and disks that are set back."""
 
+import contextlib
 import glob
 import os
 import shutil
@@ -26,8 +27,13 @@ def set_aside(rig, name, path):
 
 
 def await_ahead(rig, name):
+    """Between two sessions of the node, the status has another problem."""
+    def remedy():
+        with contextlib.suppress(AssertionError):
+            return expect(rig, "node_ahead", name, "the node '%s' is ahead" % name)
+
     until(lambda: "ahead: has acknowledged" in rig.run("cluster").stdout.decode(), "the table names the node")
-    has(expect(rig, "node_ahead", name, "the node '%s' is ahead" % name), "promote %s --accept-loss" % name)
+    has(until(remedy, "all commands name the node as ahead"), "promote %s --accept-loss" % name)
 
 
 @in_cluster(with_worker)
