@@ -11,7 +11,7 @@
 
 #include <stdio.h>
 
-struct copier {
+struct tree_copy {
     struct request *request;
     struct copy *copy;
     char *from, *to;
@@ -40,7 +40,7 @@ options_of(const struct copy *copy, enum knarr_write_mode how, uint32_t mode)
 static bool
 on_attributes(void *context, const struct knarr_entry *entry)
 {
-    struct copier *self = context;
+    struct tree_copy *self = context;
 
     snprintf(self->attributes, sizeof self->attributes, "%s", entry->attributes);
     self->version = entry->version;
@@ -48,7 +48,7 @@ on_attributes(void *context, const struct knarr_entry *entry)
 }
 
 static enum knarr_outcome
-copy_file(struct copier *self, const char *from, const char *to, uint64_t size,
+copy_file(struct tree_copy *self, const char *from, const char *to, uint64_t size,
     const struct knarr_write_options *options)
 {
     struct reader reader = { .knarr = self->source, .uri = from, .length = size, .size = size };
@@ -117,7 +117,7 @@ copy_writable(const struct request *request, const char *uri)
 static bool
 copy_entry(void *context, const struct knarr_entry *entry)
 {
-    struct copier *self = context;
+    struct tree_copy *self = context;
     const struct knarr_write_options options = { .acks = 0, .mode = entry->mode };
     /* Begins with a slash. For viking:// and s3://, that slash is the end of the source's URI. */
     const char *below = entry->uri + strlen(self->from) - text_ends_with_slash(self->from);
@@ -133,7 +133,7 @@ copy_entry(void *context, const struct knarr_entry *entry)
 }
 
 static void
-fill_staged(struct copier *self, bool is_directory)
+fill_staged(struct tree_copy *self, bool is_directory)
 {
     const struct knarr_write_options options = { .mode = self->mode };
     struct knarr_result listed;
@@ -152,7 +152,7 @@ fill_staged(struct copier *self, bool is_directory)
 
 /* Copy to a name beside the target, then rename the copy. */
 static enum knarr_outcome
-copy_staged(struct copier *self, bool is_directory)
+copy_staged(struct tree_copy *self, bool is_directory)
 {
     const struct knarr_write_options options = options_of(self->copy, KNARR_REPLACE, 0);
     struct staging staging;
@@ -174,7 +174,7 @@ copy_staged(struct copier *self, bool is_directory)
 static bool
 on_source(void *context, const struct knarr_entry *entry)
 {
-    struct copier *self = context;
+    struct tree_copy *self = context;
 
     self->is_directory = entry->is_directory;
     self->mode = entry->mode;
@@ -187,7 +187,7 @@ on_source(void *context, const struct knarr_entry *entry)
  * directory.
  */
 static bool
-replaces_directory(struct copier *self)
+replaces_directory(struct tree_copy *self)
 {
     struct knarr_result result;
     const enum presence presence =
@@ -199,7 +199,7 @@ replaces_directory(struct copier *self)
 }
 
 static enum knarr_outcome
-copy_all(struct copier *self)
+copy_all(struct tree_copy *self)
 {
     const struct copy *copy = self->copy;
     struct knarr_write_options options;
@@ -217,7 +217,7 @@ copy_all(struct copier *self)
 enum knarr_outcome
 copy_tree(struct request *request, struct copy *copy, struct knarr_result *result)
 {
-    struct copier self = { .request = request, .copy = copy, .result = result };
+    struct tree_copy self = { .request = request, .copy = copy, .result = result };
     struct sessions *sessions = request->gateway->sessions;
     const struct identity *who = &request->identity;
 

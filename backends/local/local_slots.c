@@ -8,9 +8,9 @@
  * Outside this file, a part is an ordinary file: a read of the stub gets the bytes of the slot. The
  * files go with their directory. A part that gets no slot is written like any other file.
  *
- * An assembly is a PUT of all parts in a row. The assembly compares its bytes with the slots that are in
- * use, writes the other slots, and at last links the slot file to its path. Three rules keep all
- * bytes as their writers have left them:
+ * An assembly is a PUT of all parts in a row. The assembly compares its bytes with the slots that
+ * are in use, writes the other slots, and at last links the slot file to its path. Three rules keep
+ * all bytes as their writers have left them:
  *
  *     1  A slot is in use while its claim has another name: a temporary, a stage, a pin or a part.
  *        Only the PUT that has made the claim writes to such a slot.
@@ -18,8 +18,8 @@
  *     3  A slot file with a second name is finished, and never changes.
  *
  * The bytes and the claim are durable before the stub gets its path. So the only state in memory is
- * the list of the assemblies in progress, and a crash needs no recovery. But no log can bring
- * the bytes back, so the caller must never repeat an earlier removal of the directory.
+ * the list of the assemblies in progress, and a crash needs no recovery. But no log can bring the
+ * bytes back, so the caller must never repeat an earlier removal of the directory.
  */
 #include "backends/local/local_internal.h"
 
@@ -114,8 +114,8 @@ may_write(const struct slots *self, struct stat *found)
 /* ---- opening -------------------------------------------------------------------------------- */
 
 /*
- * Return true if a part should take its slot. After an interrupted attempt, a partial file is better,
- * because that file lets the next attempt resume.
+ * Return true if a part should take its slot. After an interrupted attempt, a partial file is
+ * better, because that file lets the next attempt resume.
  */
 static bool
 wants_slot(const struct slots *self)
@@ -293,7 +293,7 @@ finish_part(const struct slots *self, const struct temporary *stub, struct repor
     return outcome;
 }
 
-/* The slot file becomes the temporary. Bytes after the end belong to parts that the assembly omits. */
+/* The slot file becomes the temporary. Bytes after the end belong to omitted parts. */
 static enum outcome
 finish_assembly(struct slots *self, struct temporary *temporary, struct report *report)
 {
