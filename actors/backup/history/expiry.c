@@ -177,8 +177,8 @@ tombstone_until_ns(struct backup *self, const struct retention *r, const char *p
         .is_of_snapshot = path_is_in_snapshot(old->row.origin) };
     struct item other = { .path = NULL };
 
-    facts.ends_kept_row = history_row_before(manifest, path, old->row.arrival, &other) &&
-        other.row.end_arrival == old->row.arrival;
+    facts.is_oldest = !history_row_before(manifest, path, old->row.arrival, &other);
+    facts.ends_kept_row = !facts.is_oldest && other.row.end_arrival == old->row.arrival;
     facts.is_newest = !history_row_after(manifest, path, old->row.arrival, &other);
     item_fini(&other);
     return thinning_of_tombstone(r, &facts);

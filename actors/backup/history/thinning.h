@@ -74,6 +74,7 @@ struct tombstone_facts {
     bool ends_kept_row;
     bool is_newest; /* of its path */
     bool is_of_snapshot;
+    bool is_oldest; /* of its path */
 };
 
 uint64_t thinning_of_tombstone(const struct retention *, const struct tombstone_facts *);

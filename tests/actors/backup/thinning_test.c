@@ -117,6 +117,8 @@ a_tombstone_stays_with_the_version_before(void)
         { { NOON, .is_passed = false }, 900, true, "no point has the removal" },
         { { NOON, true, .is_newest = true }, 719, true, "the only trace of earlier versions" },
         { { NOON, true, .is_newest = true }, 720, false, "after the term" },
+        { { NOON, true, .is_oldest = true }, 719, true, "the only trace of the path's first life" },
+        { { NOON, true, .is_oldest = true }, 720, false, "the oldest row, after the term" },
         { { NOON, true, true, true, .is_of_snapshot = true }, 0, false, "a piece of a snapshot" },
         { { NOON, .is_of_snapshot = true }, 900, true, "no point has the removal of the piece" },
     };
