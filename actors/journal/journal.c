@@ -2,7 +2,7 @@
  * journal - the actor: its messages, and the order of the work after each batch of messages.
  *
  * Handlers only queue changes. journal_after_batch() logs them, makes their records durable
- * together, and applies the changes to the primary. Then each backup gets its next rows.
+ * together, and applies the changes to the primary. Then the next rows go to the backups.
  */
 
 #include "actors/journal/journal.h"

@@ -33,7 +33,7 @@ enum scan_depth {
 struct expected {
     enum {
         EXPECT_ANYTHING, /* a change is under way, or a copy is optional */
-        EXPECT_SKIPPED,  /* the same, and for all paths below */
+        EXPECT_SKIPPED,  /* like EXPECT_ANYTHING, also for all paths below */
         EXPECT_NOTHING,  /* `content` may describe a copy whose file a client has removed */
         EXPECT_DIRECTORY,
         EXPECT_FILE,

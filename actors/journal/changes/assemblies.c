@@ -101,7 +101,7 @@ refuse_part(uint64_t number, const char *flaw, struct report *report)
         flaw);
 }
 
-/* Get the row of a listed part. A copy has another way than waiting for a hash. */
+/* Get the row of a listed part. Only a part waits for a hash; the source of a copy is refused. */
 static enum outcome
 find_listed(struct journal *journal, const char *from, const struct message_part *part,
     struct catalog_row *row, struct report *report)

@@ -4,12 +4,12 @@
 /*
  * assemblies - makes a file of other files on the primary: the parts of an upload, or a copy.
  *
- *     part 1 has its row ──▶ read it ──▶ part 2 has its row ──▶ ...     ahead, in the background
+ *     row of part 1 ──▶ read part 1 ──▶ row of part 2 ──▶ ...           ahead, in the background
  *     ASSEMBLE ──▶ read the remaining parts ──▶ a stage                 assembly_finish()
  *
  * An assembly is a PUT that gets the checked bytes of each part, and hashes the whole. On a plain
- * disk, that PUT finds the parts in their slots and writes nothing (struct part_slot). With encryption, or
- * with unequal parts, the PUT writes the bytes again.
+ * disk, that PUT finds the parts in their slots and writes nothing (struct part_slot). With
+ * encryption, or with unequal parts, the PUT writes the bytes again.
  *
  * On a disk, an assembly runs ahead of the client's request, up to the first missing part. So the
  * request has little left to do. Running ahead is only a cache: after a restart, or if the client

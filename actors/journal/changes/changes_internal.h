@@ -48,7 +48,7 @@ enum space_outlook {
 struct space_request {
     uint64_t bytes;       /* with the bytes that other stages have yet to write */
     uint64_t other_bytes; /* of the other unfinished stages, at their end */
-    bool has_writers;     /* some of these stages have their space */
+    bool has_writers;     /* at least one unfinished stage has got space */
 };
 
 bool space_is_short(const struct journal *, uint64_t bytes); /* for new content of this size */

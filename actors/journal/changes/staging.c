@@ -168,7 +168,7 @@ request_of(const struct staging *self, const struct demand *demand)
     };
 }
 
-/* Refuse one stage. Its space may help the other stages. */
+/* Refuse one stage. The freed space may help the other stages. */
 static void
 refuse_space(struct staging *self, const struct report *report)
 {
