@@ -34,6 +34,16 @@ rate_charge(struct rate *self, uint64_t bytes, uint64_t now_ms)
     self->paid_ms += 1000 * (double) bytes / (double) self->bytes_per_s;
 }
 
+/* Take back the charge for bytes that were never sent. */
+static inline void
+rate_refund(struct rate *self, uint64_t bytes)
+{
+    if (self->bytes_per_s > 0)
+        self->paid_ms -= 1000 * (double) bytes / (double) self->bytes_per_s;
+    if (self->paid_ms < 0)
+        self->paid_ms = 0;
+}
+
 /* Change the rate, and forget the debt of the old rate. */
 static inline void
 rate_set(struct rate *self, uint64_t bytes_per_s)

@@ -230,8 +230,10 @@ pulls_receive(struct pulls *all, struct envelope *envelope)
             report_set(&pull->report, RETRY, CAUSE_INTERNAL, "the server has sent too many bytes");
     else
         add_piece(pull, m, envelope_body(envelope));
-    if (pull->outcome != DONE || pull->offset >= m->size)
+    if (pull->outcome != DONE || pull->offset >= m->size) {
+        rate_refund(&all->rate, pull->granted); /* a file that is gone must cost no time */
         stop(pull);
+    }
     pull->is_outdated = m->outdated;
     pull->has_news = true;
     fiber_wake_later(pull->fiber);
@@ -249,6 +251,15 @@ usable_window(const struct pulls *all)
     return all->fits_link ? window_size(&all->window, all->window_bytes) : all->window_bytes;
 }
 
+/* Return the most credit for one turn. */
+static uint64_t
+turn_bytes(const struct pulls *all)
+{
+    const uint64_t rate = all->rate.bytes_per_s;
+
+    return MIN(usable_window(all) / GRANT_PARTS, rate > 0 ? 1 + rate / RATE_PARTS : UINT64_MAX);
+}
+
 static bool
 awaits_late_start(const struct pull *pull)
 {
@@ -262,12 +273,11 @@ awaits_late_start(const struct pull *pull)
 static uint64_t
 credit_for(const struct pull *pull)
 {
-    const uint64_t window = usable_window(pull->all), rate = pull->all->rate.bytes_per_s;
-    const uint64_t part = MIN(window / GRANT_PARTS, rate > 0 ? 1 + rate / RATE_PARTS : UINT64_MAX);
-
     if (awaits_late_start(pull))
         return pull->is_sent ? 0 : 1;
-    return pull->granted + pull->buffered < window ? MIN(pull->wanted, part) : 0;
+    if (pull->granted + pull->buffered >= usable_window(pull->all))
+        return 0;
+    return MIN(pull->wanted, turn_bytes(pull->all));
 }
 
 /* Move the pull to the end of its queue. A rest that is as short as a small file keeps the turn. */
@@ -293,7 +303,7 @@ first_with_turn(struct pull *queue)
 static struct pull *
 next_turn(const struct pulls *all)
 {
-    const bool is_large_due = all->small_bytes >= usable_window(all);
+    const bool is_large_due = all->small_bytes >= GRANT_PARTS * turn_bytes(all);
     struct pull *pull = first_with_turn(is_large_due ? all->large : all->small);
 
     return pull ? pull : first_with_turn(is_large_due ? all->small : all->large);

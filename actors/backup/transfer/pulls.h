@@ -8,7 +8,7 @@
  * All pulls share one window of bytes on the way, and one rate. So the window also bounds the
  * delay of any other message on a worker's connection, and shrinks on a slow link (window.h). Small
  * files get their credit first. The other files take turns, with a part of the window in each turn.
- * After a whole window of small files, a large file has the next turn.
+ * After small files have had the credit of four turns, a large file has the next turn.
  */
 #include "actors/backup/backup.h"
 #include "actors/backup/item.h"

@@ -2,6 +2,7 @@
 
 #include "actors/backup/transfer/transfer.h"
 
+#include "base/clock.h"
 #include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
 
@@ -175,6 +176,82 @@ small_files_leave_turns_to_a_large_file(void)
     fibers_cancel(&fibers);
 }
 
+/* ---- a rate ---------------------------------------------------------------------------------- */
+
+enum { RATE = 300 << 10, QUEUED_FILES = 100 };
+
+static struct message_pull last_credit;
+
+static void
+note_credit(void *owner, struct message message)
+{
+    (void) owner;
+    if (message.pull.credit > 0)
+        last_credit = message.pull;
+}
+
+/* Wait until the rate allows the next credit. Returns the milliseconds of that wait. */
+static uint64_t
+await_credit(struct pulls *all)
+{
+    const uint64_t began_ms = clock_ms();
+
+    last_credit.ticket = 0;
+    for (pulls_work(all); last_credit.ticket == 0; pulls_work(all))
+        still_clock_pass_ms(1);
+    return clock_ms() - began_ms;
+}
+
+static void
+answer_with_not_found(struct pulls *all, uint64_t ticket)
+{
+    struct envelope *envelope = envelope_make(
+        &(struct message){ .tag = PIECE,
+            .piece = { .ticket = ticket, .outcome = REFUSED, .cause = CAUSE_NOT_FOUND } },
+        NULL);
+
+    pulls_receive(all, envelope);
+    envelope_close(&envelope);
+}
+
+static void
+removed_files_use_none_of_the_rate(void)
+{
+    const struct item file = { .row = { .path = view_of("/a"), .size = MIB } };
+    struct pulls all = { .post = note_credit, .window_bytes = 4 * MIB, .rate = { RATE } };
+
+    still_clock_begin();
+    fiber_start(&fibers, wait_forever, NULL, NULL);
+    for (size_t i = 0; i < QUEUED_FILES; i++) {
+        struct pull *pull = pull_begin(&all, idle, &(struct pull_request){ .item = &file });
+
+        check(await_credit(&all) <= 1);
+        answer_with_not_found(&all, last_credit.ticket);
+        pull_end(&pull);
+    }
+    fibers_cancel(&fibers);
+}
+
+static void
+a_large_file_has_a_turn_in_each_second_of_a_rate(void)
+{
+    const struct item large = { .row = { .path = view_of("/a"), .size = MIB } };
+    const struct item small = { .row = { .path = view_of("/b"), .size = SMALL_FILE_BYTES / 4 } };
+    struct pulls all = { .post = note_credit, .window_bytes = 4 * MIB, .rate = { RATE } };
+    struct pull *pulls[QUEUED_FILES];
+    uint64_t waited_ms = 0;
+
+    still_clock_begin();
+    for (size_t i = 0; i < QUEUED_FILES; i++)
+        pulls[i] = pull_begin(&all, NULL, &(struct pull_request){ .item = i ? &small : &large });
+    do
+        waited_ms += await_credit(&all);
+    while (last_credit.ticket != 1);
+    check(waited_ms > 100 && waited_ms < 1000);
+    for (size_t i = 0; i < QUEUED_FILES; i++)
+        pull_end(&pulls[i]);
+}
+
 /* ---- partial files --------------------------------------------------------------------------- */
 
 static void
@@ -204,6 +281,9 @@ static const struct test tests[] = {
     { "pulls take turns", pulls_take_turns },
     { "the window follows the link", the_window_follows_the_link },
     { "small files leave turns to a large file", small_files_leave_turns_to_a_large_file },
+    { "removed files use none of the rate", removed_files_use_none_of_the_rate },
+    { "a large file has a turn in each second of a rate",
+        a_large_file_has_a_turn_in_each_second_of_a_rate },
     { "a partial file stays only while a row may need it",
         a_partial_file_stays_only_while_a_row_may_need_it },
 };
