@@ -41,6 +41,7 @@
 #include "actors/journal/rows/rows.h"
 #include "actors/journal/sessions.h"
 #include "backends/shorthand.h"
+#include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
 
@@ -134,6 +135,34 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
 
 /* ---- the rows ---------------------------------------------------------------------- */
 
+/* Give an uncertain row the newest seq. The row keeps its position. */
+static bool
+renumber_if_uncertain(void *journal, const struct catalog_row *replayed)
+{
+    struct journal *self = journal;
+    struct catalog_row row = *replayed;
+
+    if (row.is_uncertain) {
+        row.seq = journal_done_seq(self);
+        row.changed_ns = clock_wall_ns();
+        row.is_append = false;
+        catalog_row_put(self->catalog, &row);
+    }
+    return true;
+}
+
+/*
+ * Make the uncertain rows after the position newer than every row of the last run. An inspection
+ * gives a row a new seq without a record, and a backup may have that row. The replay brings an older
+ * state of the path back, and the backup must not take that state for a restore.
+ */
+static void
+renumber_uncertain_rows(struct journal *self, uint64_t position)
+{
+    self->next_seq++;
+    catalog_rows_after(self->catalog, position, renumber_if_uncertain, self);
+}
+
 /*
  * Bring the rows up to the end of the log, and mark the maps of released files as outdated. A
  * repeated removal of a directory also removes a map that the checkpoint has written.
@@ -141,11 +170,15 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
 static void
 note_all_again(struct journal *self)
 {
+    const uint64_t position = catalog_head(self->catalog);
+    bool has_refusals = false;
+
     for (struct logged_change *logged = self->recovery->found; logged; logged = logged->hh.next) {
         const struct op *op = logged->op;
 
         if (logged->is_aborted) {
             rows_note_refused(self, op);
+            has_refusals |= op->stamp.position == 0; /* a standby's rows have the leader's seqs */
         } else if (!rows_have(self, op)) {
             rows_note(self, op);
             redirected_note(self, op);
@@ -153,6 +186,8 @@ note_all_again(struct journal *self)
         if (op->content_id != 0)
             map_changes(self, op->to ? op->to : op->path);
     }
+    if (has_refusals)
+        renumber_uncertain_rows(self, position);
 }
 
 /* ---- the primary -------------------------------------------------------------------- */
