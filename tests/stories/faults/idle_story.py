@@ -15,7 +15,7 @@ from http_support import ask, await_gateway
 from support import LeftOut, backup, content_of, has, main, needs_private_mounts, same, until
 
 ROOT = "viking://resources/"
-SETTLE_SECONDS = 8  # the last segment, the marker, and the first check of the idle place
+SETTLE_SECONDS = 14  # the end of the intake log after 5 s, the marker, and the first check of the idle place after 5 s more
 IDLE_SECONDS = 65  # longer than the timers of a minute
 
 
