@@ -64,7 +64,7 @@ const char *change_name(enum change_kind); /* "put" */
  * of its slot. The parts are then written only once (backends/local/local_slots.c).
  */
 struct part_slot {
-    const char *directory; /* of the parts; NULL: no slot */
+    struct view directory; /* of the parts; empty: no slot */
     uint64_t bytes;        /* of each part but the last */
     uint64_t number;       /* from 1; 0: the PUT assembles the parts */
 };

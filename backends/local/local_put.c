@@ -230,7 +230,7 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     draft = upload->draft = memory_new(sizeof *draft);
     if (needs_sums(self, change))
         summing_init(&draft->summing);
-    draft->slots = change->slot.directory ? slots_open(self, upload) : NULL;
+    draft->slots = change->slot.directory.length > 0 ? slots_open(self, upload) : NULL;
     upload->is_shared = draft->slots && change->slot.number == 0;
     if (upload->is_shared)
         return DONE;

@@ -165,7 +165,7 @@ slots_open(struct backend *place, const struct upload *upload)
     *self = (struct slots){ .place = place,
         .upload = upload,
         .slot = { .bytes = slot->bytes, .number = slot->number },
-        .path = memory_print("%s/" SLOT_FILE "%" PRIu64, slot->directory, slot->bytes),
+        .path = memory_print("%.*s/" SLOT_FILE "%" PRIu64, VIEW(slot->directory), slot->bytes),
         .fd = -1,
         .start = slot->number > 0 ? (slot->number - 1) * slot->bytes : 0 };
     if (place->has_attribute_files || slot->bytes == 0 || strlen(self->path) > PATH_BYTES_MAX ||

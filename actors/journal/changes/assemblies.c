@@ -32,6 +32,7 @@ struct assembly {
     char *from;
     struct assembly_request *request; /* NULL while the assembly runs ahead */
     struct fiber *fiber;              /* of the job that reads; or NULL */
+    bool is_idle;                     /* no job reads */
 
     struct upload upload; /* open if `hash` exists */
     struct content_hash *hash;
@@ -44,7 +45,6 @@ struct assembly {
     bool has_failed;      /* so do not run ahead again */
     bool is_dropped;      /* the job frees the assembly */
     struct fiber *waiter; /* takes the assembly after the present part; or NULL */
-    bool is_free;         /* for the waiter */
 };
 
 /* ---- parts ---------------------------------------------------------------------------------- */
@@ -73,23 +73,19 @@ find_part(struct journal *journal, const char *from, uint64_t number, struct cat
 struct part_slot
 slot_of_part(struct journal *journal, const char *path, uint64_t size)
 {
-    struct part_slot slot = { .bytes = size, .number = part_number_of(view_of(path)) };
+    const struct view directory = path_parent(view_of(path));
+    const uint64_t number = part_number_of(view_of(path));
     struct catalog_row first;
+    char *from;
 
-    if (slot.number == 0 || size == 0 || !primary_shares(journal) ||
+    if (number == 0 || size == 0 || !primary_shares(journal) ||
         journal->checkpoint_seq < journal->changes->uploads_removed_seq)
-        return (struct part_slot){ .directory = NULL };
-    slot.directory = view_dup(path_parent(view_of(path)));
-    if (slot.number > 1 && find_part(journal, slot.directory, 1, &first))
-        slot.bytes = MAX(size, first.size);
-    return slot;
-}
-
-void
-slot_free(struct part_slot *slot)
-{
-    free((void *) (uintptr_t) slot->directory);
-    slot->directory = NULL;
+        return (struct part_slot){ .number = 0 };
+    from = view_dup(directory);
+    if (number > 1 && find_part(journal, from, 1, &first))
+        size = MAX(size, first.size);
+    free(from);
+    return (struct part_slot){ directory, size, number };
 }
 
 static enum outcome
@@ -123,7 +119,7 @@ assembly_new(struct journal *journal, struct view from)
 {
     struct assembly *self = memory_new(sizeof *self);
 
-    *self = (struct assembly){ .journal = journal, .from = view_dup(from) };
+    *self = (struct assembly){ .journal = journal, .from = view_dup(from), .is_idle = true };
     return self;
 }
 
@@ -131,6 +127,7 @@ static void
 use_fiber(struct assembly *self, struct fiber *fiber)
 {
     self->fiber = self->upload.place.fiber = fiber;
+    self->is_idle = !fiber;
 }
 
 /* Forget all bytes. */
@@ -163,7 +160,7 @@ begin(struct assembly *self, struct change change, uint64_t number, uint64_t par
     if (shares && number == 0)
         change.clone = self->from;
     else if (shares && !self->avoids_slots)
-        change.slot = (struct part_slot){ self->from, .bytes = part_bytes };
+        change.slot = (struct part_slot){ view_of(self->from), .bytes = part_bytes };
     self->upload = (struct upload){ .change = change };
     self->hash = content_hash_new();
     upload_start(&self->upload, primary_place(self->journal, self->fiber));
@@ -264,14 +261,21 @@ leaves_slots(struct assembly *self, enum outcome outcome, const struct report *r
 
 /* ---- running ahead -------------------------------------------------------------------------- */
 
+/* Free the assembly now, or at the end of its job. */
+static void
+abandon(struct assembly *self)
+{
+    self->is_dropped = true;
+    if (self->is_idle)
+        assembly_free(self);
+}
+
 static void
 drop(struct assembly *self)
 {
     DL_DELETE(self->journal->changes->ahead, self);
     waits_release(self->journal, self->from);
-    self->is_dropped = true;
-    if (!self->fiber)
-        assembly_free(self);
+    abandon(self);
 }
 
 /* Read the next part. A second copy of the parts must leave space for further parts. */
@@ -308,7 +312,6 @@ run_ahead(struct fiber *fiber, void *journal, void *arg, struct report *report)
         rewind_assembly(self);
     use_fiber(self, NULL);
     self->used_ms = clock_ms();
-    self->is_free = true;
     waits_release(journal, self->from);
     if (self->waiter)
         fiber_wake_later(self->waiter);
@@ -336,7 +339,7 @@ is_outdated_by(const struct assembly *self, const struct op *op)
     const unsigned number = view_equal(path_parent(path), from) ? part_number_of(path) : 0;
 
     if (number > 0)
-        return number <= self->count + (self->fiber != NULL);
+        return number <= self->count + !self->is_idle;
     return op->kind != MKDIR && op->kind != CHMOD &&
         (view_is(from, op->path) || path_is_under(from, view_of(op->path)));
 }
@@ -384,9 +387,9 @@ assemblies_note(struct journal *journal, const struct op *op)
         self = assembly_new(journal, from);
         DL_APPEND(journal->changes->ahead, self);
     }
-    if (!self->fiber)
+    if (self->is_idle)
         fiber_start(&journal->changes->assembly_jobs, run_ahead, NULL, self);
-    return self->fiber ? clock_ms() + HOLD_MS : 0;
+    return self->is_idle ? 0 : clock_ms() + HOLD_MS;
 }
 
 void
@@ -404,9 +407,9 @@ assemblies_work(struct journal *journal)
 
     DL_FOREACH_SAFE(journal->changes->ahead, self, next)
     {
-        if (!self->fiber && clock_ms() >= self->used_ms + IDLE_MS)
+        if (self->is_idle && clock_ms() >= self->used_ms + IDLE_MS)
             drop(self);
-        else if (!self->fiber)
+        else if (self->is_idle)
             due = MIN(due, self->used_ms + IDLE_MS);
     }
     return due;
@@ -431,13 +434,10 @@ take(struct journal *journal, struct fiber *fiber, const char *from)
         return assembly_new(journal, view_of(from));
     DL_DELETE(journal->changes->ahead, self);
     self->waiter = fiber;
-    self->is_free = !self->fiber;
-    if (fiber_wait(fiber, &self->is_free) && self->is_free)
+    if (fiber_wait(fiber, &self->is_idle) && self->is_idle)
         return self;
     self->waiter = NULL;
-    self->is_dropped = true;
-    if (!self->fiber)
-        assembly_free(self);
+    abandon(self);
     return NULL;
 }
 

@@ -20,9 +20,8 @@
 
 #include "actors/journal/core/context.h"
 
-/* Return the slot for the part at the path; or zeros. Free the directory with slot_free(). */
+/* Return the slot for the part at the path; or zeros. The slot points into the path. */
 struct part_slot slot_of_part(struct journal *, const char *path, uint64_t size);
-void slot_free(struct part_slot *);
 
 struct assembly_request {
     const char *from;     /* as in ASSEMBLE */

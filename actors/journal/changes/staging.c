@@ -402,7 +402,6 @@ staging_free(struct staging *self)
     free(self->owner);
     free(self->from);
     body_clear(&self->parts);
-    slot_free(&self->upload.change.slot);
     close_clone(self);
     free(self);
 }

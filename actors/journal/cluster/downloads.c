@@ -83,7 +83,6 @@ download_to_file(struct downloads *self, struct transfer *transfer, struct chang
     if (transfer->offset == 0)
         change.slot = slot_of_part(self->journal, change.owner, change.expected);
     outcome = transfer_to_file(transfer, change, report);
-    slot_free(&change.slot);
     content_hash_free(&transfer->hash);
     return outcome;
 }
