@@ -68,7 +68,8 @@ sudo config set backup.disk.name usb; sudo backup rename disk usb
 """
 WITH_KEY = "sudo encrypt; sudo key rotate; write e --content secret --wait; cat e; key audit; doctor; drill"
 REFUSED = {"init --dir own": "the service has the configuration", "cluster": "cluster", "key init": "with sudo",
-           "folder watch photos": "is no watched folder"}
+           "folder watch photos": "is no watched folder", "cluster init a b --etcd http://127.0.0.1:2379": "with sudo",
+           "cluster invite b": "is for a single server", "cluster join LINE": "the line is damaged"}
 
 
 def lines_of(commands):
