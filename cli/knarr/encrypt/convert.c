@@ -126,6 +126,8 @@ audit_place(const struct conversion *self, const struct message_verified *m, str
 
     if (backup && !backup->is_encrypted) {
         add_line(text, m->place, memory_print("stays plain, as ov.conf says"));
+    } else if (backup && backup->is_volatile) {
+        add_line(text, m->place, memory_print("is in memory, and stores no file"));
     } else {
         obstacle = find_obstacle(self, backup, m);
         audit->has_plain |= m->plain > 0 || strstr(unseen, PLAIN_FILES_REMEDY);

@@ -48,14 +48,16 @@ def children(server):
 
 
 def running(site):
-    site.configure([backup("b1", site.path("b1"), keep_days=30), backup("open", "$HOME/open", encryption={"enabled": False})])
+    site.configure([backup("b1", site.path("b1"), keep_days=30), backup("open", "$HOME/open", encryption={"enabled": False}),
+                    {"name": "cache", "backend": "memfs", "operations": [{"operation": "read", "priority": 10}]}])
     site.write_conf("// a comment\n" + content_of(site.conf).decode())
     fill(site)
+    same(site.knarr("read", ROOT + "a"), SECRET, "a read that fills the cache")
     site.write(ROOT + "gone", "old", "--wait")
     before = moment(site)
     site.knarr("rm", ROOT + "gone", "--wait")
     has(site.knarr("encrypt"), site.path(".openviking/master.key"), "knarr drill --key COPY", "b1: all files are encrypted",
-        "b1: 1 kept version is not encrypted", "open: stays plain", DONE)
+        "b1: 1 kept version is not encrypted", "open: stays plain", "cache: is in memory", DONE)
     has(content_of(site.conf).decode(), "// a comment", "$HOME/open", '"legacy_plaintext": "refuse"')
     same(site.servers[0].poll(), None)
     is_encrypted(site, "b1")
