@@ -4,6 +4,7 @@ A check uses exit statuses and files, never the time that something takes.
 """
 
 import os
+import re
 
 from installation import poll
 from life import Abandoned
@@ -38,6 +39,13 @@ def names_a_paused_new_disk(life, text):
                                       for name in life.paused)
 
 
+def misses_only_pending_files(life, text):
+    """A pause may come between a row and its content. A restore must then name that file, and end with 1."""
+    missing = re.findall(r"^    viking://resources/(\S+)$", text.partition("no backup that was seen has a right copy")[2], re.M)
+    return missing and life.model.backups <= life.paused and all(
+        any(files.get(path) != life.model.files.get(path) for files in life.recent) for path in missing)
+
+
 def backups_restore_the_model(life):
     optional = life.model.excluded_everywhere()
     with life.real.clone() as clone:
@@ -51,7 +59,7 @@ def backups_restore_the_model(life):
     if not life.has_outage():
         expected = life.real.modes()
         compare(life, "restored mode differs", expected, modes, {*optional, *modes.keys() - expected})
-    if code != 0 and not optional and not names_a_paused_new_disk(life, text):
+    if code != 0 and not optional and not names_a_paused_new_disk(life, text) and not misses_only_pending_files(life, text):
         life.fail("complete restore fails", text)
 
 

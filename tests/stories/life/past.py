@@ -32,10 +32,10 @@ def may_change(step, path):
 
 
 def has_only_fair_doubts(life, mark, text):
-    """A backup can miss a change only if a second change follows."""
+    """A backup can miss a change only if a second change follows. A file that was set aside returns without a history."""
     doubted = doubted_paths(text)
     return doubted and not UNCOVERED.search(text) and all(
-        sum(may_change(step, path) for step in life.done[mark.steps:]) > 1 for path in doubted)
+        ".aside-" in path or sum(may_change(step, path) for step in life.done[mark.steps:]) > 1 for path in doubted)
 
 
 def is_right_or_says_so(life, mark, result, differences):
