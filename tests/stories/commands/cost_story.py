@@ -9,7 +9,7 @@ import paths  # noqa: F401
 from costs import WRITES, Knarr, Meter, each_second, make_files
 from s3_endpoint import Endpoint
 from services import Ceph
-from support import Site, main, same
+from support import Site, main, same, until
 from versions_s3_story import VERSIONING, set_up
 
 
@@ -44,12 +44,16 @@ def steady_writes(knarr, meter):
 
 
 def failing_file(knarr, meter):
+    def await_quarantine(files):
+        """The start of a quarantine is news."""
+        until(lambda: knarr.site.status("store")["quarantined"] == files, "the quarantine")
+
     knarr.start()
-    meter.bill(lambda: (knarr.begin_failure(), knarr.await_attempts(35)))  # the start of the quarantine is news
+    meter.bill(lambda: (knarr.begin_failure(), await_quarantine(1)))
     at_most(meter.bill(lambda: knarr.await_attempts(20)).about("segment"), 0, "20 attempts")
     knarr.put_large()
     knarr.site.knarr("mkdir", "d")
-    meter.bill(lambda: knarr.site.knarr("mv", "large", "d/denied"), 5)
+    meter.bill(lambda: (knarr.site.knarr("mv", "large", "d/denied"), await_quarantine(2)))
     at_most(meter.bill(lambda: knarr.await_attempts(20)).about("segment"), 0, "a rename that keeps failing")
 
 
