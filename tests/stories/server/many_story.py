@@ -14,9 +14,9 @@ from services import Ceph
 from support import TIMEOUT_SECONDS, main, same
 
 OBJECTS = int(os.environ.get("KNARR_STORY_OBJECTS", 20000))
-# The backlog's 16 MiB of bodies and 65,536 marks, and as much again for all else. Memory for each file would exceed
-# this limit. The 40 threads of the bucket's pool add about 10 MiB, for any number of files.
-MEMORY_KB = 74 << 10
+# The libraries, the caches of SQLite, the backlog's 16 MiB of bodies, the stacks of 768 jobs, and the 40 threads of the
+# bucket's pool. Each of these has a limit. 1 KiB more for each file would exceed this sum.
+MEMORY_KB = 96 << 10
 GIB = float(os.environ.get("KNARR_STORY_GIB", 0.5))
 LARGE_MEMORY_KB = 128 << 10  # for a file of any size
 PREFIX = "openviking/default/resources/many/"
