@@ -4,6 +4,7 @@
 
 #include "tests/sim/disk/disk_internal.h"
 
+#include "base/attributes.h"
 #include "base/memory.h"
 #include "base/sums/sums.h"
 #include "tests/sim/runtime/arena.h"
@@ -186,10 +187,13 @@ sim_utimens(int fd, const struct timespec times[2])
     return 0;
 }
 
+/* A simulated file has room for two extended attributes. NULL: any other name. */
 static struct view *
 xattr_of(struct node *node, const char *name)
 {
-    return strcmp(name, SUMS_XATTR) == 0 ? &node->visible.sums : &node->visible.attributes;
+    if (strcmp(name, SUMS_XATTR) == 0)
+        return &node->visible.sums;
+    return strcmp(name, ATTRIBUTES_XATTR) == 0 ? &node->visible.attributes : NULL;
 }
 
 ssize_t
@@ -197,8 +201,10 @@ sim_getxattr(int fd, const char *name, void *into, size_t capacity)
 {
     const struct view *value = xattr_of(disk_node(fd), name);
 
-    if (!value->at || value->length > capacity)
-        return disk_fail(value->at ? ERANGE : ENODATA);
+    if (!value || !value->at)
+        return disk_fail(ENODATA);
+    if (value->length > capacity)
+        return disk_fail(ERANGE);
     memcpy(into, value->at, value->length);
     return (ssize_t) value->length;
 }
@@ -207,10 +213,13 @@ int
 sim_setxattr(int fd, const char *name, const void *from, size_t bytes)
 {
     struct node *node = disk_node(fd);
+    struct view *value = xattr_of(node, name);
 
+    if (!value)
+        return disk_fail(ENOTSUP);
     if (disk_refuses(node, "setxattr", name))
         return -1;
-    *xattr_of(node, name) = (struct view){ memcpy(arena_new(bytes + 1), from, bytes), bytes };
+    *value = (struct view){ memcpy(arena_new(bytes + 1), from, bytes), bytes };
     return 0;
 }
 
