@@ -69,7 +69,8 @@ sudo config set backup.disk.name usb; sudo backup rename disk usb
 WITH_KEY = "sudo encrypt; sudo key rotate; write e --content secret --wait; cat e; key audit; doctor; drill"
 REFUSED = {"init --dir own": "the service has the configuration", "cluster": "cluster", "key init": "with sudo",
            "folder watch photos": "is no watched folder", "cluster init a b --etcd http://127.0.0.1:2379": "with sudo",
-           "cluster invite b": "is for a single server", "cluster join LINE": "the line is damaged"}
+           "cluster invite b": "is for a single server"}
+MISUSED = {"cluster join LINE": "the line is damaged"}
 
 
 def lines_of(commands):
@@ -94,12 +95,13 @@ def run_all(shell, commands):
 
 def every_command(_, shell):
     shell.compare(beginning)
-    tried = [line.removeprefix("sudo ") + " " for line in (*lines_of(COMMANDS + WITHOUT_SERVER + WITH_KEY), *REFUSED)]
+    tried = [line.removeprefix("sudo ") + " " for line in (*lines_of(COMMANDS + WITHOUT_SERVER + WITH_KEY), *REFUSED, *MISUSED)]
     names = re.findall(r"^  ((?:[a-z][-a-z0-9]*\b ?)+)", run_ok(shell, "knarr --help"), re.M)
     assert len(names) > 50, names
     same([name for name in names if not any(line.startswith(name.strip() + " ") for line in tried)], [])
-    for command, reason in REFUSED.items():
-        has(shell.run("knarr " + command)[1], reason, "[exit status 1]")
+    for status, reasons in (1, REFUSED), (2, MISUSED):
+        for command, reason in reasons.items():
+            has(shell.run("knarr " + command)[1], reason, "[exit status %d]" % status)
     run_all(shell, COMMANDS)
     run_ok(shell, "sudo systemctl stop knarr")
     run_all(shell, WITHOUT_SERVER)
