@@ -85,10 +85,18 @@ def configuration(directory, backups, acks, durability="power", ack_timeout_ms=5
 
 
 def show_redirected(place):
-    """Give redirected content the path and the mode of its row. A bucket has the content only under its id."""
+    """Give redirected content the path and the mode of its row. A bucket has the content only under its id.
+
+    Until the content of a row has arrived, the path shows the newest earlier version.
+    """
+    def contents(row):
+        return glob.glob("%s/.knarr-kept/%016x-*" % (place, row.get("content_id", 0)))
+
     for path, row in manifest.rows_of(place).items():
+        if row["kind"] == manifest.FILE and row["state"] != manifest.APPLIED and not contents(row):
+            row = next(filter(contents, manifest.versions_of(place, path)), row)
         file = place + os.fsdecode(path)
-        for content in glob.glob("%s/.knarr-kept/%016x-*" % (place, row.get("content_id", 0)))[:1]:
+        for content in contents(row)[:1]:
             with contextlib.suppress(FileExistsError, NotADirectoryError):  # an older version has not gone yet
                 os.makedirs(os.path.dirname(file), exist_ok=True)
                 with open(file, "xb") as copy:

@@ -56,6 +56,13 @@ def rows_of(place):
     return {path: row for path, row in items_of(place).items() if row["kind"] in (FILE, DIRECTORY) and not row.get("origin")}
 
 
+def versions_of(place, path):
+    """All rows of the file in any segment, the newest first."""
+    items = (dict(zip(ITEM, item)) for file in segment_files(place) for item in records_of(file)[1:])
+    rows = [item for item in items if item.get("kind") == FILE and (item.get("origin") or item["path"]) == path]
+    return sorted(rows, key=lambda row: row["seq"], reverse=True)
+
+
 def whole_of(place):
     """{path: content} at the whole point of a plain backup. Content that the place lacks is None."""
     head = head_of(place)
