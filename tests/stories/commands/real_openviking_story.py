@@ -7,6 +7,7 @@ Each version comes from PyPI, unless $KNARR_OPENVIKING_0_5_0 or $KNARR_OPENVIKIN
 import functools
 import json
 import os
+import re
 import subprocess
 
 import paths  # noqa: F401
@@ -88,6 +89,11 @@ class Journey:
         self.knarr_reads_all()
         self.site.in_sync()
         self.site.knarr("verify")
+        # OpenViking may stop before its backup has the last state of a task. knarr keeps the older copy.
+        aside = re.findall(r'version_set_aside place=b as="([^"]*)"', self.site.logged())
+        same([path for path in aside if "/_system/tasks/" not in path], [])
+        if aside:
+            self.site.knarr("prune", "b", "--yes")
 
     def knarr_changes_files(self):
         for name, text in {"a.md": "by knarr", "large.md": LARGE, "new.yaml": "by: knarr"}.items():
