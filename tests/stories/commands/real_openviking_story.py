@@ -89,7 +89,9 @@ class Journey:
         self.knarr_reads_all()
         self.site.in_sync()
         self.site.knarr("verify")
-        # OpenViking may stop before its backup has the last state of a task. knarr keeps the older copy.
+
+    def prune_old_tasks(self):
+        """OpenViking may stop before its backup has the last state of a task. knarr then keeps the older copy."""
         aside = re.findall(r'version_set_aside place=b as="([^"]*)"', self.site.logged())
         same([path for path in aside if "/_system/tasks/" not in path], [])
         if aside:
@@ -142,6 +144,7 @@ def journey(version, site):
     same("work/r.yaml" in site.on_primary(), not has_redirects)
 
     self.knarr_imports()
+    self.prune_old_tasks()
     self.knarr_changes_files()
     self.knarr_exports(later if has_redirects else {"name": "b", "backend": "local", "local": later["params"]})
 
