@@ -212,9 +212,9 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
             extras += catalog_finding_count(catalog, row.id, kind);
     if (extras > 0)
         fprintf(stderr,
-            "warning: '%s' has %" PRIu64 " files that the primary does not have. OpenViking 0.5.1 "
-            "or later can delete these files. `knarr prune %s` lists them.\n",
-            backup->name, extras, backup->name);
+            "warning: '%s' has %" PRIu64 " file%s that the primary does not have. OpenViking 0.5.1 "
+            "or later can delete such files. `knarr prune %s` lists them.\n",
+            backup->name, extras, extras == 1 ? "" : "s", backup->name);
     if (!backup->receives)
         fprintf(stderr,
             "warning: knarr does not write to '%s'. OpenViking 0.5.1 or later writes to every "

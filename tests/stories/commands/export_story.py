@@ -135,7 +135,7 @@ def risks_are_named(site):
     site.start()
     site.in_sync()
     same(site.stop(), 0)
-    has(exported(site), "does not name the account 'default'", "'b2' has 1 files that the primary does not have",
+    has(exported(site), "does not name the account 'default'", "'b2' has 1 file that the primary does not have",
         "'b1' keeps versions", "_backups/b1", '"local": {"workspace": "%s"}' % site.path("b1"))
     same(content_of(site.path("b2/default/resources/extra.txt")), b"the only copy")
 
