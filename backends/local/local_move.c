@@ -75,19 +75,22 @@ rename_at(struct backend *self, int from_dir, int to_dir, const struct change *c
     return outcome;
 }
 
+/* Sync the source before it replaces a file. Otherwise a power cut could leave that path torn. */
 static int
 sync_if_replacing(const struct backend *self, int from_dir, int to_dir, const struct change *change)
 {
+    struct stat old;
     int fd, result;
 
-    if (!self->never_tears)
+    if (!self->never_tears ||
+        (disk->statat(to_dir, name_of(change->to), &old) != 0 && errno == ENOENT))
         return 0;
     fd = disk->openat(from_dir, name_of(change->path),
         O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
-    result =
-        fd < 0 ? -1 : temporary_sync_if_replacing(self, fd, to_dir, name_of(change->to), false);
-    if (fd >= 0)
-        disk->close(fd);
+    if (fd < 0)
+        return -1;
+    result = disk->datasync(fd);
+    disk->close(fd);
     return result;
 }
 
@@ -158,15 +161,20 @@ link_to(struct backend *self, struct parent *from, const struct stat *source,
     struct temporary temporary = { .is_unnamed = false };
     struct parent *to;
     enum outcome outcome;
-    bool is_done;
 
     if (parent_open(self, change->to, true, &to, report) == DONE) {
-        is_done = is_same(source, to->fd, name_of(change->to));
+        const bool is_done = is_same(source, to->fd, name_of(change->to));
+        int error = 0;
+
         if (is_done)
             temporary_forget(to->fd, change->seq);
+        else if (sync_if_replacing(self, from->fd, to->fd, change) != 0)
+            error = errno;
         parent_release(&to);
         if (is_done)
             return DONE;
+        if (error != 0)
+            return local_failed(self, error, "sync", change->path, report);
     }
     /* A hard link can fail for many reasons. The copy then reports any real problem. */
     outcome = temporary_link(self, &temporary, change->to, change->seq, from, name_of(change->path),

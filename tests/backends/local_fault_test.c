@@ -314,8 +314,14 @@ with_never_tears_only_synced_content_replaces_a_file(void)
     check(put(&scene, "/f", "z") == DONE && fault_count("datasync") == 1);
     check(move(&scene, "/f", "/h") == DONE && fault_count("datasync") == 1);
     check(move(&scene, "/h", "/g") == DONE && fault_count("datasync") == 2);
+    check(put(&scene, "/new", "z") == DONE && link_file(&scene, "/new", "/i") == DONE);
+    check(fault_count("datasync") == 2);
+    check(link_file(&scene, "/new", "/g") == DONE && fault_count("datasync") == 3);
     fault_plan("call=datasync when=1 do=EIO");
     check(put(&scene, "/g", "lost") == RETRY && is_file(&scene, "/g", "z"));
+    check(put(&scene, "/lost", "lost") == DONE);
+    fault_plan("call=datasync when=1 do=EIO");
+    check(link_file(&scene, "/lost", "/g") == RETRY && is_file(&scene, "/g", "z"));
     fault_plan(NULL);
     scene_end(&scene);
 }
