@@ -129,8 +129,8 @@ enum outcome blocking_change(struct blocking, const struct change *, const void 
     struct report *);
 
 /*
- * Make all changes durable that have returned. After a failure, all changes since the last good
- * flush are uncertain: repeat them through a new handle.
+ * Make all completed changes durable. After a failure, all changes since the last good flush are
+ * uncertain: repeat them through a new handle.
  */
 enum outcome blocking_flush(struct blocking, struct report *);
 

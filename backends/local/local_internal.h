@@ -181,11 +181,10 @@ enum outcome temporary_copy(struct backend *, int from, const char *path, uint64
     uint32_t mode, struct report *);
 
 /*
- * Sync the file `fd` if it will replace `name`. An existing name must never refer to bytes that a
- * power cut can still destroy. Returns 0, or -1 with errno.
+ * Return true if a file must be synced before the file gets `name`. An existing name must never
+ * refer to bytes that a power cut can still destroy.
  */
-int temporary_sync_if_replacing(const struct backend *, int fd, int dir, const char *name,
-    bool has_attributes);
+bool temporary_needs_sync(const struct backend *, int dir, const char *name);
 
 /* Like temporary_create, for change.partial. Sets upload.kept. Drop the temporary after a failure. */
 enum outcome partial_open(struct backend *, struct temporary *, struct upload *, struct report *);

@@ -79,11 +79,9 @@ rename_at(struct backend *self, int from_dir, int to_dir, const struct change *c
 static int
 sync_if_replacing(const struct backend *self, int from_dir, int to_dir, const struct change *change)
 {
-    struct stat old;
     int fd, result;
 
-    if (!self->never_tears ||
-        (disk->statat(to_dir, name_of(change->to), &old) != 0 && errno == ENOENT))
+    if (!temporary_needs_sync(self, to_dir, name_of(change->to)))
         return 0;
     fd = disk->openat(from_dir, name_of(change->path),
         O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);

@@ -96,10 +96,10 @@ finish_temporary(const struct backend *self, const struct upload *upload)
         return self->skips_syncs || !has_target(self, change) ? 0 : disk->sync(temporary->fd);
     if (sync_replacement(self, temporary, change) != 0)
         return -1;
-    if (temporary->is_unnamed)
+    if (temporary->is_unnamed ||
+        !temporary_needs_sync(self, temporary->parent->fd, name_of(change->path)))
         return 0;
-    return temporary_sync_if_replacing(self, temporary->fd, temporary->parent->fd,
-        name_of(change->path), has_attributes);
+    return has_attributes ? disk->sync(temporary->fd) : disk->datasync(temporary->fd);
 }
 
 static enum outcome
@@ -182,7 +182,7 @@ run_clone(void *arg)
     cloning->is_done = disk->clone(cloning->from, cloning->to) == 0;
 }
 
-/* Return true for a file with checksums. That file may be a backup's copy, which must share nothing. */
+/* A file with checksums may be a backup's copy, and a backup must never share blocks. */
 static bool
 is_from_a_place(int fd)
 {

@@ -9,8 +9,8 @@
  * files go with their directory. A part that gets no slot is written like any other file.
  *
  * An assembly is a PUT of all parts in a row. The assembly compares its bytes with the slots that
- * are in use, writes the other slots, and at last links the slot file to its path. Three rules keep
- * all bytes as their writers have left them:
+ * are in use, writes the other slots, and at last links the slot file to its path. Three rules
+ * protect the stored bytes:
  *
  *     1  A slot is in use while its claim has another name: a temporary, a stage, a pin or a part.
  *        Only the PUT that has made the claim writes to such a slot.

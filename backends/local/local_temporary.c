@@ -231,17 +231,12 @@ place(struct backend *self, struct temporary *temporary, const char *path, struc
     return report_interference(self, path, report);
 }
 
-int
-temporary_sync_if_replacing(const struct backend *self, int fd, int dir, const char *name,
-    bool has_attributes)
+bool
+temporary_needs_sync(const struct backend *self, int dir, const char *name)
 {
     struct stat old;
 
-    if (!self->never_tears || (disk->statat(dir, name, &old) != 0 && errno == ENOENT))
-        return 0;
-    if (has_attributes)
-        return disk->sync(fd);
-    return disk->datasync(fd);
+    return self->never_tears && (disk->statat(dir, name, &old) == 0 || errno != ENOENT);
 }
 
 enum outcome
