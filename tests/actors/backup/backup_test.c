@@ -63,6 +63,25 @@ only_a_copy_with_the_right_hash_replaces_a_transfer(void)
     end_backup();
 }
 
+/* The two files differ in their modes, so a link is impossible. */
+static void
+a_rotten_copy_is_not_the_source_of_a_new_file(void)
+{
+    struct message_item row = row_at(2, "/b", PUT);
+
+    begin_backup();
+    check(in_place("printf bad >a && touch -d @1 a"));
+    row.mode = 0600;
+    reported.pull = 0;
+    offer_row(row, "old", plain);
+    while (!reported.pull && !reported.rows[2].has_ended)
+        receive_report();
+    check(reported.pull && in_place("test ! -e b"));
+    supply_content("old");
+    check(result_of(2) == DONE && in_place("grep -qx old b"));
+    end_backup();
+}
+
 static void
 the_old_name_stays_while_the_new_name_has_failed(void)
 {
@@ -497,6 +516,8 @@ static const struct test tests[] = {
         the_saved_cursor_passes_a_failed_row_only_with_the_failed_path },
     { "only a copy with the right hash replaces a transfer",
         only_a_copy_with_the_right_hash_replaces_a_transfer },
+    { "a rotten copy is not the source of a new file",
+        a_rotten_copy_is_not_the_source_of_a_new_file },
     { "the old name stays while the new name has failed",
         the_old_name_stays_while_the_new_name_has_failed },
     { "needed content survives a new file at its old name",

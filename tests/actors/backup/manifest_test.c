@@ -382,6 +382,22 @@ a_result_is_written_only_after_the_flush_of_its_file(void)
 }
 
 static void
+a_forgotten_item_waits_for_the_next_segment(void)
+{
+    begin();
+    write_segments(1, 1);
+    save();
+    manifest_forget(&manifest, path_of(1));
+    manifest_seal(&manifest);
+    manifest_flushed(&manifest);
+    check(!manifest_has_news(&manifest));
+    write_segments(2, 2);
+    reopen_after("rm -r index && mkdir index");
+    check(!has(1) && has(2));
+    end();
+}
+
+static void
 an_announcement_keeps_the_copy_and_a_late_result_keeps_the_announcement(void)
 {
     begin();
@@ -434,6 +450,7 @@ static const struct test tests[] = {
         a_sweep_keeps_all_items_and_its_segments_do_not_grow_with_their_number },
     { "a result is written only after the flush of its file",
         a_result_is_written_only_after_the_flush_of_its_file },
+    { "a forgotten item waits for the next segment", a_forgotten_item_waits_for_the_next_segment },
     { "an announcement keeps the copy, and a late result keeps the announcement",
         an_announcement_keeps_the_copy_and_a_late_result_keeps_the_announcement },
     { "an archived manifest is written again from the index",
