@@ -328,15 +328,21 @@ def slow_standby(rig):
     """If a write waited for any one standby, the slow standby would lead without the last writes."""
     leader = rig.await_complete()
     slow, quick = rig.others(leader)
-    load = Load(rig, 1)
+    load, is_acknowledged = Load(rig, 1), False
     load.await_changes()
+    load.stop()  # a pending rename would block the write for another reason
+    client = rig.client(leader, 0.5)
+    client.stat("probe")
     with cut(rig, [(leader, slow)]):
-        time.sleep(0.5)
+        with contextlib.suppress(OSError):
+            client.put(io.BytesIO(b"last"), "last")
+            is_acknowledged = True
         rig.stop(leader)
         rig.stop(quick)
         until(lambda: rig.leader() == slow, "the slow standby leads")
     rig.start_node(quick)
     load.check()
+    assert not is_acknowledged or rig.read(slow, "last") == b"last"
 
 
 if __name__ == "__main__":

@@ -128,16 +128,17 @@ def half_arrived(change):
         with rig.client(leader).open("file", "ab") as file:
             file.write(b"head")
         rig.net.link(quick, slow, rate_mbit=SLOW_MBIT)
-        rig.net.link(leader, quick, rate_mbit=8)
+        rig.net.link(leader, quick, rate_mbit=SLOW_MBIT)  # so the row comes only after the cut
         upload = Upload(rig, leader, "file", *change)
         until(lambda: staged_bytes(rig, slow) == len(change[0]), "a standby has the content")
         time.sleep(0.3)  # for its answer
         with open(rig.file(slow, "file"), "rb") as before:
             with cut(rig, [(leader, slow)]):
+                rig.net.link(leader, quick, rate_mbit=0)
                 until(lambda: os.path.getsize(rig.file(quick, "file")) != LARGE + 4, "the other standby has the row")
                 rig.stop(leader)
-            upload.join()
-            same(rig.write("small", b"1"), quick)
+                upload.join()
+                same(rig.write("small", b"1"), quick)  # without the cut, the dead leader's kernel would deliver the row
             same(os.path.samestat(os.fstat(before.fileno()), os.stat(rig.file(slow, "file"))), change[1] == "ab", "changed in place")
         same(rig.files(slow) == rig.files(quick), True)
     return story
