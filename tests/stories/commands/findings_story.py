@@ -301,7 +301,7 @@ def lost_manifest(site):
     begin(site)
     put(site, "a", b"x")
     sync_and_restart(site)
-    shutil.rmtree(site.path("b1/.knarr-manifest"))
+    shutil.rmtree(site.path("b1/.knarr-manifest"), ignore_errors=True)  # the backup may add a segment meanwhile
     rot(sorted(glob.glob(site.path("b2/.knarr-manifest/*")))[2])
     site.knarr("verify", "--content")
     same(site.logged().count("manifest_damaged") >= 2, True)

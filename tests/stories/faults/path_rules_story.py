@@ -125,7 +125,7 @@ def only_taker_is_paused(site):
     site.write(ROOT + "twice/x", "x")
     until(lambda: site.run("status", "--check").returncode == 0, "b has all files")
     move(site, "at-b", "once")
-    until(lambda: b"lacks 2 files" in site.run("status", "--check").stdout, "b no longer counts for the moved files")
+    lies_on(site, "once", "primary")  # until the recall, b holds the content, and the check may pass
     has(site.knarr("status", "--check", code=1), "lacks 2 files that no other backup has", "(knarr sync resume a)")
     site.knarr("sync", "resume", "a")
     await_placement(site, "once", WANTED["once"])
