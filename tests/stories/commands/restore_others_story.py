@@ -2,6 +2,7 @@
 """The primary's disk is dead, and the backups differ: a restore brings the newest files back, or names the missing
 files."""
 
+import glob
 import hashlib
 import json
 import os
@@ -396,7 +397,7 @@ def still_filling(site):
         replace(site.path(PRIMARY, str(number)), str(number))
     site.configure([flaky("b", site.path("b"), site.steer("control", "put slow 20"))])
     site.start()
-    until(lambda: os.path.exists(site.path("b/default/resources")), "the fill has begun")
+    until(lambda: glob.glob(site.path("b/default/resources/*")), "the manifest names a first file")
     site.stop(signal.SIGKILL)
     site.steer("control", "")
     has(site.knarr("drill", code=1), "has not finished its first copy")
