@@ -162,6 +162,10 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
             !facts.is_first && is_outermost(manifest, path, &old->row, history_row_after);
     } else if (!facts.is_passed && job_of_path(self, path)) {
         return r->now_ns + 1; /* the content may still arrive */
+    } else if (!self->expiry.has_adopted) {
+        /* An earlier session may have ended before its adoption, so the file may lack its item. */
+        self->expiry.may_have_unlisted = self->expiry.is_due = true;
+        return r->now_ns + 1;
     }
     until_ns = thinning_of_version(r, &facts);
     return until_ns > r->now_ns ? until_ns : review_points_of(self, r, &old->row);

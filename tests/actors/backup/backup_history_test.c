@@ -343,6 +343,31 @@ redirected_content_stays_for_the_term(void)
     end_backup();
 }
 
+/* The session after a crash has finished all rows, but has ended before its adoption. */
+static void
+a_version_without_an_item_survives_a_later_session(void)
+{
+    struct item old;
+
+    begin();
+    check(offer_pulls(++position, "/b", "first"));
+    supply_content("wrong");
+    check(result_of(position) != DONE);
+    change("/b", "new");
+    tick();
+    while (reported.saved < position)
+        receive_report();
+    stop_backup();
+    check(in_place("mkdir -p .knarr-prior && "
+                   "printf first >.knarr-prior/$(printf first | sha256sum | cut -c -64)"));
+    start_backup();
+    pass_days(2);
+    old = oldest_row("/b");
+    check(old.path && old.row.size == strlen("first") && keeps("first"));
+    item_fini(&old);
+    end_backup();
+}
+
 static void
 a_path_below_a_file_destroys_no_version(void)
 {
@@ -387,6 +412,8 @@ a_migration_keeps_an_unrecorded_version(void)
 static const struct test tests[] = {
     { "a migration keeps a version whose item a crash has lost",
         a_migration_keeps_an_unrecorded_version },
+    { "a version without an item survives a later session",
+        a_version_without_an_item_survives_a_later_session },
     { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },
     { "redirected content stays for the term, whatever its row says",
         redirected_content_stays_for_the_term },
