@@ -31,6 +31,7 @@ remove_file(struct job *job, const char *path, struct report *report)
         manifest_get(&job->backup->manifest, path, &job->old) &&
         !has_row(&job->old, &job->backup->manifest.head)) {
         record_left_behind(job->backup, &job->old);
+        target_note_id(job->backup, item_content_id(&job->old));
         manifest_put_copy(&job->backup->manifest, path, NULL);
     }
     return outcome;
