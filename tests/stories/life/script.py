@@ -38,6 +38,7 @@ REGRESSIONS = {
     "a lost catalog hides no version that a backup has missed": """
         begin ab plain; write 1.txt 10; mark; remove_backup a; write 1.txt 20; mark_at_once; lose_catalog; write 1.txt 30;
         add_backup a; replace_disk b""",
+    "a plain backup returns after the encryption": "begin aw plain; write 1.txt 10; mark; remove_backup w; encrypt; add_backup w",
     "a version with an unrecorded new key is not damaged":
         "begin ab encrypted; write 1.txt 5000; mark; new_key; interrupt_plan b 1.txt; write 1.txt 10",
 }

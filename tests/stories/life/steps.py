@@ -171,7 +171,8 @@ def save(life, path, size, server="running"):
     folder.put(life, path, random.Random(len(life.done)).randbytes(int(size)))
     if server == "killed":
         life.real.start()
-    folder.settle(life)
+    # After a restore, the watcher keeps the server's files until a first comparison. The kill may come before that.
+    folder.settle(life, may_be_held=server == "killed" and life.has_done("restore"))
 
 
 def rename(life, source, target):
@@ -224,6 +225,16 @@ def add_cache(life):
     life.real.knarr("config", "set", "storage.agfs.backups.items[]", json.dumps(CACHE))
 
 
+def has_missed_encryption(life, name):
+    """Has `knarr encrypt` run since the backup's last removal?"""
+    steps = [step[0] for step in life.done if step in [("encrypt",), ("remove_backup", name)]]
+    return "remove_backup" in steps and steps[-1] == "encrypt"
+
+
+def finish_encryption(life):
+    life.real.knarr("encrypt", *(["--force"] if life.has_done("replace_disk") else []))
+
+
 def add_backup(life, name):
     real = life.real
     require(name not in life.model.backups)
@@ -233,12 +244,20 @@ def add_backup(life, name):
         life.remedies.add("prune " + name)
     if real.is_local(name):
         is_added = real.succeeds("backup", "add", "disk", name, real.disk(name))
-        assert is_added or (name in life.paused and "knarr sync resume " + name in real.transcript[-1]), real.transcript[-1]
+        said = real.transcript[-1]
+        assert (is_added or (name in life.paused and "knarr sync resume " + name in said)
+                or (has_missed_encryption(life, name) and "run knarr encrypt" in said)), said
     else:
         real.knarr("config", "set", "storage.agfs.backups.items[]", json.dumps(real.item(name)))
     if real.is_remote(name):
         kill_worker(life)
     life.model.backups.add(name)
+    if has_missed_encryption(life, name):
+        recovery.end_outages(life)
+        real.run("encrypt")  # opens the backup, but cannot finish before the prune of its old files
+        recover(life)
+        finish_encryption(life)
+        life.marks = []  # at those times, the backup's rows had no MAC
 
 
 def set_rule(life, setting, rule, **more):
@@ -283,7 +302,7 @@ def encrypt(life):
     recover(life)
     if life.model.is_encrypted:
         life.real.run("key", "rotate")
-    life.real.knarr("encrypt", *(["--force"] if life.has_done("replace_disk") else []))
+    finish_encryption(life)
     life.model.is_encrypted, life.needs_plan = True, False
     life.marks = [earlier for earlier in life.marks if earlier.model.is_encrypted and not life.has_done("new_key")]
     recover(life)
