@@ -17,6 +17,11 @@ set_source_files_properties(tests/conf/support/parsed.c tests/transport/message_
   tests/gateway/s3_request_test.c
   PROPERTIES COMPILE_DEFINITIONS TESTS_DIRECTORY="${CMAKE_SOURCE_DIR}/tests")
 
+if(KNARR_SANITIZE MATCHES thread)
+  target_sources(knarrd PRIVATE tests/tsan_suppressions.c)
+  target_sources(knarr-worker PRIVATE tests/tsan_suppressions.c)
+endif()
+
 add_custom_target(unit_tests)
 
 # Each x_test.c below tests/<layer>/ is one program and one ctest entry, linked with its layer.
