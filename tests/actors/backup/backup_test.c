@@ -72,11 +72,7 @@ a_rotten_copy_is_not_the_source_of_a_new_file(void)
     begin_backup();
     check(in_place("printf bad >a && touch -d @1 a"));
     row.mode = 0600;
-    reported.pull = 0;
-    offer_row(row, "old", plain);
-    while (!reported.pull && !reported.rows[2].has_ended)
-        receive_report();
-    check(reported.pull && in_place("test ! -e b"));
+    check(offer_row_pulls(row, "old") && in_place("test ! -e b"));
     supply_content("old");
     check(result_of(2) == DONE && in_place("grep -qx old b"));
     end_backup();

@@ -180,13 +180,19 @@ result_of(uint64_t position)
 }
 
 bool
-offer_pulls(uint64_t position, const char *path, const char *content)
+offer_row_pulls(struct message_item row, const char *content)
 {
     reported.pull = 0;
-    offer_file(position, path, content, plain);
-    while (!reported.pull && !reported.rows[position].has_ended)
+    offer_row(row, content, plain);
+    while (!reported.pull && !reported.rows[row.position].has_ended)
         receive_report();
     return reported.pull != 0;
+}
+
+bool
+offer_pulls(uint64_t position, const char *path, const char *content)
+{
+    return offer_row_pulls(row_at(position, path, content ? PUT : REMOVE), content);
 }
 
 void

@@ -41,6 +41,7 @@ struct message_item row_at(uint64_t position, const char *path, uint64_t kind);
 void offer_file(uint64_t position, const char *path, const char *content, struct message_offer m);
 enum outcome result_of(uint64_t position);
 /* False: the row has ended without a transfer. */
+bool offer_row_pulls(struct message_item row, const char *content);
 bool offer_pulls(uint64_t position, const char *path, const char *content);
 void supply_content(const char *content);
 enum outcome ask_backup(uint64_t kind, const char *path);
