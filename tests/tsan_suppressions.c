@@ -3,7 +3,7 @@
  *
  * During a stop, an actor may connect to a mailbox that has just closed. zmq_ctx_term() completes
  * that connection, and reads the pipe's state while the reaper thread changes the state from
- * `active` to `waiting_for_delimiter`. The read does the same in both states.
+ * `active` to `waiting_for_delimiter`. The pipe is readable in either state.
  */
 
 const char *__tsan_default_suppressions(void);
