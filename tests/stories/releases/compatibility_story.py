@@ -4,6 +4,7 @@
     compatibility_story.py PROGRAMS --record VERSION     adds the directory of a new release
 
 A record never changes. Its archives have the directories of a server after kill -9, with keys that protect nothing.
+before-1.0 has only state. That state tests the code for earlier builds: rows without MACs, and .knarr-versions.
 """
 
 import glob
@@ -105,13 +106,19 @@ def start_on(site, archive, lost):
     same(content_of(site.path("b/default/resources/late.txt")).decode(), LATE["late.txt"])
 
 
-def checks(release):
+def state_checks(release):
     version = os.path.basename(release)
-    yield "the messages of %s are unchanged" % version, lambda _: same_messages(release)
     for archive in sorted(glob.glob(release + "/*.tar.xz")):
         for lost, outcome in ("", "starts"), ("data", "is restored"):
             yield ("%s state of %s %s" % (os.path.basename(archive).split(".")[0], version, outcome),
                    lambda site, archive=archive, lost=lost: start_on(site, archive, lost))
+
+
+def checks():
+    yield from state_checks(HERE + "/before-1.0")
+    for release in sorted(glob.glob(HERE + "/[0-9]*")):
+        yield "the messages of %s are unchanged" % os.path.basename(release), lambda _, release=release: same_messages(release)
+        yield from state_checks(release)
 
 
 def recordings(release):
@@ -124,5 +131,5 @@ if sys.argv[2:3] == ["--record"]:
     stories = recordings(os.path.join(HERE, sys.argv.pop()))
     sys.argv.pop()
 else:
-    stories = [check for release in sorted(glob.glob(HERE + "/[0-9]*")) for check in checks(release)]
+    stories = list(checks())
 main(stories)
