@@ -4,6 +4,8 @@ A row names a defect, the kind of failure, and the narrowest condition that expl
 with the defect.
 """
 
+import re
+
 
 def had_outage_and_new_rule(life, failure):
     return life.has_done("detach", failure.backup) and life.has_done("exclude", failure.backup)
@@ -18,6 +20,11 @@ def returned_to_new_catalog(life, failure):
     return life.has_done("add_backup", failure.backup) and (life.has_done("lose_catalog") or life.has_done("restore"))
 
 
+def lost_only_newer_versions(life, failure):
+    lost = re.findall(r'finding place=%s kind=lost path="(.*)"' % failure.backup, life.real.site.logged()[life.real.log_start:])
+    return lost and all(".aside-" in path for path in lost)
+
+
 def had_crash(life, _):
     return life.has_done("kill_server")
 
@@ -27,6 +34,7 @@ KNOWN = [
     ("after an outage and a new exclude, a renamed file's old copy may count as unknown", "own copy is held", had_outage_and_new_rule),
     ("after a new key and a lost catalog, --at doubts files that have not changed", "past is refused", lost_catalog_after_new_key),
     ("a removed backup returns to a new catalog, which knows no earlier removals", "files are reported as lost", returned_to_new_catalog),
+    ("a new catalog counts a newer version that was set aside as lost", "files are reported as lost", lost_only_newer_versions),
 ]
 
 
