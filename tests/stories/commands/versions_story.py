@@ -577,8 +577,9 @@ def pruned(site):
         assert site.run("cat", "a", "--at", first).stdout == LARGE[:300000]
         site.knarr("prune", "b", "--versions-before", second, "--yes")
         until(lambda: site.status("b")["state"] == "idle", "the backup has space")
-        has(site.refused("cat", "a", "--at", first), "may have had a version at that time")
-        assert history(site, "a") == [LARGE[:100000], b"third", b"second"]
+        has(site.refused("cat", "a", "--at", first), "no backup has this version")  # the row stays until its next review
+        has(site.knarr("versions", "a"), "300000  no backup has the content")
+        assert history(site, "a")[:3] == [LARGE[:100000], b"third", b"second"]
         until(lambda: site.status("b")["versions_bytes"] == 11, "the rest is counted")
 
 
