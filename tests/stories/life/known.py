@@ -17,7 +17,8 @@ def lost_catalog_after_new_key(life, failure):
 
 
 def returned_to_new_catalog(life, failure):
-    return life.has_done("add_backup", failure.backup) and (life.has_done("lose_catalog") or life.has_done("restore"))
+    has_new_catalog = any(map(life.has_done, ("lose_catalog", "restore", "restore_whole", "promote")))
+    return life.has_done("add_backup", failure.backup) and has_new_catalog
 
 
 def lost_only_newer_versions(life, failure):
