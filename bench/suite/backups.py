@@ -53,7 +53,8 @@ def b2(bench):
     few, some, many = (bench.many(count) for count in (10_000, 100_000, 1_000_000))
     results = [[large_workspace(bench, index, few, some, many) for index in (0, 1)]]
     yield absolute('B2', f'`knarr mv` of {some:,} files', results, 'move', 5, ' s')
-    yield absolute('B2', 'the same, until the backup is complete', results, 'moved', None, ' s')
+    yield absolute('B2', f'`knarr mv` of {some:,} files, until the backup is complete',
+                   results, 'moved', None, ' s')
     yield absolute('B2', f'peak memory with {many:,} pending paths', results, 'peak', 64, ' MiB')
     yield absolute('B2', f'drain of {few:,} paths, each', results, 'few', None, ' µs')
     yield absolute('B2', f'drain of {many:,} paths, each', results, 'many', None, ' µs')

@@ -70,4 +70,5 @@ def h1(bench):
             peer.close()
     yield Row('H1', '20 peers announcing 8 GiB, and bombs: VmSize, MiB', [grown[0] / MIB], 32,
               at_most=True, unit=' MiB')
-    yield Row('H1', 'the same: RSS, MiB', [grown[1] / MIB], 4, at_most=True, unit=' MiB')
+    yield Row('H1', '20 peers announcing 8 GiB, and bombs: RSS, MiB', [grown[1] / MIB], 4,
+              at_most=True, unit=' MiB')

@@ -25,8 +25,8 @@ def l1(bench):
                                  copied(server, target, files, few))
             yield row('L1', f'{files:,} × 1 KiB of backlog, files/s ÷ cp -r + syncfs', results,
                       rate, 0.5)
-            yield row('L1', f'the same ÷ rsync -a --fsync (of {few:,})', results, rate, 8,
-                      to=number('rsync'))
+            yield row('L1', f'{files:,} × 1 KiB of backlog, files/s ÷ rsync -a --fsync (of {few:,})',
+                      results, rate, 8, to=number('rsync'))
             yield visible(bench, server, target)
 
 

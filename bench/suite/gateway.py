@@ -230,6 +230,7 @@ def idle(bench):
             peer.close()
     yield Row('G3', f'{IDLE:,} idle connections: memory for each, KiB', [grown / IDLE / 1024], 40,
               at_most=True, unit=' KiB')
-    yield Row('G3', 'the same: CPU of the gateway, % of a core', [busy], 1, at_most=True, unit=' %')
-    yield row('G3', 'the same: CPU for a GET of 1 KiB ÷ without them', results, number('cpu_us'),
-              1.1, at_most=True)
+    yield Row('G3', f'{IDLE:,} idle connections: CPU of the gateway, % of a core', [busy], 1,
+              at_most=True, unit=' %')
+    yield row('G3', f'{IDLE:,} idle connections: CPU for a GET of 1 KiB ÷ no idle connections', results,
+              number('cpu_us'), 1.1, at_most=True)

@@ -182,9 +182,9 @@ def large(bench, store, place):
     results = interleave(bench.pairs, quiesce, put, put_by_curl)
     yield row('S2', 'put one object of 256 MiB, bytes/s ÷ four curls with a quarter each', results,
               number('bytes_rate'), 0.9)
-    yield row('S2', 'the same, CPU of each ÷ curl, which hashes nothing', results, number('cpu_us'), 2.0,
-              at_most=True)
-    yield row('S2', 'get it in pieces of 1 MiB, bytes/s ÷ four curls with a quarter each',
+    yield row('S2', 'put one object of 256 MiB, CPU time ÷ curl, which hashes nothing', results,
+              number('cpu_us'), 2.0, at_most=True)
+    yield row('S2', 'get 256 MiB in pieces of 1 MiB, bytes/s ÷ four curls with a quarter each',
               interleave(bench.pairs, lambda: None, get, get_by_curl), number('bytes_rate'), 0.9)
 
 
@@ -233,8 +233,8 @@ def far_away(bench, store, place):
         slow.choose_fault = lambda method, path: slowly
         results = interleave(bench.rounds(3), bench.image.quiesce, write(16), write(1))
         slow.choose_fault = lambda method, path: None
-        return row('S3', 'the same, a service that takes 100 ms for each request, 16 clients ÷ one', results,
-                   number('rate'), 14)
+        return row('S3', 'the primary in a bucket that takes 100 ms for each request, 16 clients ÷ 1 client',
+                   results, number('rate'), 14)
 
 
 def start_beside_dead_bucket(bench, place):

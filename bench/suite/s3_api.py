@@ -174,8 +174,9 @@ def large(bench, server, place):
                            json.dumps([server.port, path, server.signed('GET', path)])])
     yield compare(f'GetObject of {size} into a file, md5sum, bytes/s ÷ cp, md5sum', quiesce,
                   f'{download} {kept}', copied)
-    yield compare('the same with curl as the client', quiesce, f'{get} {kept}', copied)
+    yield compare(f'GetObject of {size} by curl into a file, md5sum, bytes/s ÷ cp, md5sum', quiesce,
+                  f'{get} {kept}', copied)
     root = os.path.join(server.workspace, 'viking/default/buckets')
     with Nginx(bench.image.directory(bench.unique('nginx')), root) as nginx:
-        yield compare('the same with curl ÷ curl with nginx', quiesce, f'{get} {kept}',
-                      f'curl -sSf {nginx.url}{path} {kept}')
+        yield compare(f'GetObject of {size} by curl into a file, md5sum, bytes/s ÷ nginx', quiesce,
+                      f'{get} {kept}', f'curl -sSf {nginx.url}{path} {kept}')
