@@ -21,12 +21,12 @@ FAR = {'name': 'far', 'backend': 'remote'}
 
 
 def f1(bench):
-    place = bench.image.directory(bench.unique('f1'))
     with Regions('home', 'far', programs=os.path.join(bench.faulty.build, 'bin')) as net:
         net.link('home', 'far', delay_ms=DELAY_MS)
-        yield from tree(bench, net, place)
+        yield from tree(bench, net)
         net.link('home', 'far', rate_mbit=LINK_MBIT)
-        yield from large(bench, net, place)
+        with bench.image_of('large') as image:  # the rounds keep 25 copies of the file
+            yield from large(bench, image, net)
     yield from beside(bench)
 
 
@@ -85,11 +85,11 @@ def moved(count, size, seconds):
     return {'rate': count / seconds, 'bytes_rate': count * size / seconds}
 
 
-def by_backlog(bench, net, source, count, size, again=False):
+def by_backlog(bench, image, net, source, count, size, again=False):
     """Time a backlog, from the start of the worker until the worker has all files.
     `again`: also time further files to the connected worker, from the end of the upload."""
     def run(_):
-        with Far(bench.programs, net, bench.image.directory(bench.unique('far'))) as far:
+        with Far(bench.programs, net, image.directory(bench.unique('far'))) as far:
             worker = far.worker()  # it was there before
             far.server.load('fill', 'first', count=1, drains='yes')
             worker.terminate()
@@ -111,10 +111,10 @@ def by_backlog(bench, net, source, count, size, again=False):
     return run
 
 
-def by_rsync(bench, net, source, count, size):
+def by_rsync(bench, image, net, source, count, size):
     """Copy to an rsync daemon, which is fastest because it does not encrypt."""
     def run(_):
-        place = bench.image.directory(bench.unique('rsync'))
+        place = image.directory(bench.unique('rsync'))
         conf = os.path.join(place, 'conf')
         with open(conf, 'w') as file:
             file.write(f'use chroot = no\nuid = 0\ngid = 0\n[there]\npath = {place}\nread only = no\n')
@@ -147,31 +147,32 @@ def by_rclone(bench, net, source, count, size):
     return run
 
 
-def tree(bench, net, place):
+def tree(bench, net):
     """rclone copies a fifth of them: 46 in a second, whether of 2,000 or of 10,000."""
+    place = bench.image.directory(bench.unique('f1'))
     count = bench.many(TREE)
     few = max(1, count // 5)
     source = files(place, 'tree', count, 4 * KIB)
     title = f'{count:,} files of 4 KiB, {2 * DELAY_MS} ms there and back, rate ÷ '
-    for name, base in (('rsync', by_rsync(bench, net, source, count, 4 * KIB)),
+    for name, base in (('rsync', by_rsync(bench, bench.image, net, source, count, 4 * KIB)),
                        ('rclone copy --transfers 32',
                         by_rclone(bench, net, files(place, 'few', few, 4 * KIB), few, 4 * KIB))):
         yield row('F1', title + name, interleave(
-            bench.rounds(3), bench.image.quiesce, by_backlog(bench, net, source, count, 4 * KIB), base),
+            bench.rounds(3), bench.image.quiesce, by_backlog(bench, bench.image, net, source, count, 4 * KIB), base),
             number('rate'), 5.0)
 
 
-def large(bench, net, place):
+def large(bench, image, net):
     """How much of the link one file uses; and with the time that it takes to connect, against rsync, which leaves it
     to the kernel when it is on the disk."""
-    source = files(place, 'large', 1, LARGE)
+    source = files(image.path, 'large', 1, LARGE)
     link = LINK_MBIT * 1e6 / 8
-    results = interleave(bench.rounds(3), bench.image.quiesce, by_backlog(bench, net, source, 1, LARGE, again=True),
-                         by_rsync(bench, net, source, 1, LARGE))
+    results = interleave(bench.rounds(3), image.quiesce, by_backlog(bench, image, net, source, 1, LARGE, again=True),
+                         by_rsync(bench, image, net, source, 1, LARGE))
     title = f'one file of {LARGE // MIB} MiB, {2 * DELAY_MS} ms there and back'
-    yield row('F1', f'{title}, the worker is there, bytes/s ÷ {LINK_MBIT} Mbit/s', results, number('link_rate'), 0.9,
+    yield row('F1', f'{title}, with a connected worker, bytes/s ÷ {LINK_MBIT} Mbit/s', results, number('link_rate'), 0.9,
               to=lambda _: link)
-    yield row('F1', f'{title}, from when it dials, bytes/s ÷ rsync', results, number('bytes_rate'), 1.0)
+    yield row('F1', f"{title}, from the worker's start, bytes/s ÷ rsync", results, number('bytes_rate'), 1.0)
 
 
 def worker_beside(bench, place, name, backup):
