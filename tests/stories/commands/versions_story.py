@@ -579,7 +579,7 @@ def pruned(site):
         until(lambda: site.status("b")["state"] == "idle", "the backup has space")
         has(site.refused("cat", "a", "--at", first), "no backup has this version")  # the row stays until its next review
         has(site.knarr("versions", "a"), "300000  no backup has the content")
-        assert history(site, "a")[:3] == [LARGE[:100000], b"third", b"second"]
+        assert history(site, "a") == [LARGE[:100000], b"third", b"second", b""]
         until(lambda: site.status("b")["versions_bytes"] == 11, "the rest is counted")
 
 

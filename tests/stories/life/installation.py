@@ -116,10 +116,13 @@ class Installation:
         same(self.worker.wait(), -signal.SIGKILL, "the worker's exit status")
         self.worker = None
 
+    def log_since_start(self):
+        return self.site.logged()[self.log_start:]
+
     def has_worker_joined(self):
         """Has the running worker reached the running server? For a moment after a restart, the status cannot tell."""
         return any(" worker_joined " in line and ':%d"' % self.worker.pid in line
-                   for line in self.site.logged()[self.log_start:].splitlines())
+                   for line in self.log_since_start().splitlines())
 
     def processes(self):
         return self.site.servers + ([self.worker] if self.worker else [])

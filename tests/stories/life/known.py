@@ -16,14 +16,17 @@ def lost_catalog_after_new_key(life, failure):
     return (life.has_done("new_key") or life.has_done("encrypt")) and has_lost_catalog and "may have had a version" in failure.text
 
 
+def has_new_catalog(life):
+    return any(map(life.has_done, ("lose_catalog", "lose_in_outage", "restore", "restore_whole", "promote")))
+
+
 def returned_to_new_catalog(life, failure):
-    has_new_catalog = any(map(life.has_done, ("lose_catalog", "restore", "restore_whole", "promote")))
-    return life.has_done("add_backup", failure.backup) and has_new_catalog
+    return life.has_done("add_backup", failure.backup) and has_new_catalog(life)
 
 
 def lost_only_newer_versions(life, failure):
-    lost = re.findall(r'finding place=%s kind=lost path="(.*)"' % failure.backup, life.real.site.logged()[life.real.log_start:])
-    return lost and all(".aside-" in path for path in lost)
+    lost = re.findall(r'finding place=%s kind=lost path="(.*)"' % failure.backup, life.real.log_since_start())
+    return has_new_catalog(life) and lost and all(".aside-" in path for path in lost)
 
 
 def had_crash(life, _):
