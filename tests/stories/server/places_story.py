@@ -290,7 +290,7 @@ def disk_is_replaced_while_it_runs(site):
     site.configure([backup("b", site.path("b"))], knarr=QUICK)
     site.start()
     site.write(ROOT + "a", "one", "--wait")
-    shutil.copytree(site.path("b"), site.path("again"))
+    shutil.copytree(site.path("b"), site.path("again"), ignore=shutil.ignore_patterns(".knarr~*"))  # temporary files may vanish
     until(lambda: shutil.rmtree(site.path("b"), ignore_errors=True) or not os.path.exists(site.path("b")), "the disk is gone")
     site.write(ROOT + "b", "two")
     await_down(site, "b")
