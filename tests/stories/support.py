@@ -11,6 +11,7 @@ A site ends every process that it starts. A wait polls a condition, with a deadl
 a busy machine may be a hundred times slower, so no story should depend on a duration.
 """
 
+import contextlib
 import ctypes
 import functools
 import json
@@ -235,6 +236,10 @@ class Site:
             server.stdout.close()
             self.workers.stop(how)
 
+    def frozen(self):
+        """Suspend the servers and the workers, so that no file appears or vanishes while a story copies a directory."""
+        return suspended([*self.servers, *self.workers.running.values()])
+
     def logged(self):
         """Return the log of all servers and workers."""
         return content_of(self.log.name).decode(errors="replace")
@@ -343,6 +348,19 @@ class Site:
         self.log.close()
         for path in self.disks:
             subprocess.run([DISK, "off", path], check=True)
+
+
+@contextlib.contextmanager
+def suspended(processes):
+    """Run the block after all threads of the child processes have stopped."""
+    try:
+        for process in processes:
+            process.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        yield
+    finally:
+        for process in processes:
+            process.send_signal(signal.SIGCONT)
 
 
 def terminate_or_kill(server):

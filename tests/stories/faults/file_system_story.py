@@ -145,8 +145,9 @@ def disk_that_comes_back(site):
     site.configure()
     site.start()
     site.write("viking://resources/a", "1", "--wait")
-    shutil.copytree(site.path("b1"), site.path("again"))
-    shutil.rmtree(site.path("b1"))
+    with site.frozen():
+        shutil.copytree(site.path("b1"), site.path("again"))
+        shutil.rmtree(site.path("b1"))
     site.write("viking://resources/b", "2")
     until(lambda: site.status()["state"] != "idle", "the backup is missed")
     shutil.rmtree(site.path("b1"), ignore_errors=True)

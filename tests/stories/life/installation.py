@@ -15,7 +15,7 @@ import time
 
 from bucket import BUCKETS, KEEP_DAYS, Bucket
 from model import ROOT, Files
-from support import TIMEOUT_SECONDS, Site, backup, content_of, replace, same, tree, until
+from support import TIMEOUT_SECONDS, Site, backup, content_of, replace, same, suspended, tree, until
 
 import knarr
 
@@ -131,16 +131,8 @@ class Installation:
         for process in self.processes():
             same(process.poll(), None, "the exit status of " + process.args[0])
 
-    @contextlib.contextmanager
     def frozen(self):
-        try:
-            for process in self.processes():
-                process.send_signal(signal.SIGSTOP)
-                os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-            yield
-        finally:
-            for process in self.processes():
-                process.send_signal(signal.SIGCONT)
+        return suspended(self.processes())
 
     # ---- clients ---------------------------------------------------------------------------
 

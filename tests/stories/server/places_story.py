@@ -191,8 +191,8 @@ def with_a_copy_of_the_same_run(site, path):
     site.write(ROOT + "a", "one", "--wait")
     site.write(ROOT + "r", "one", "--wait")
     site.knarr("rm", ROOT + "r", "--wait")
-    # Temporary files may vanish during the copy.
-    subprocess.run(["cp", "-a", site.path(path), site.path("copy")], stderr=subprocess.DEVNULL)
+    with site.frozen():
+        subprocess.run(["cp", "-a", site.path(path), site.path("copy")], check=True)
     site.write(ROOT + "a", "newer", "--wait")
     return write_seq(site, "r", "newer")
 
@@ -290,8 +290,9 @@ def disk_is_replaced_while_it_runs(site):
     site.configure([backup("b", site.path("b"))], knarr=QUICK)
     site.start()
     site.write(ROOT + "a", "one", "--wait")
-    shutil.copytree(site.path("b"), site.path("again"), ignore=shutil.ignore_patterns(".knarr~*"))  # temporary files may vanish
-    until(lambda: shutil.rmtree(site.path("b"), ignore_errors=True) or not os.path.exists(site.path("b")), "the disk is gone")
+    with site.frozen():
+        shutil.copytree(site.path("b"), site.path("again"))
+        shutil.rmtree(site.path("b"))
     site.write(ROOT + "b", "two")
     await_down(site, "b")
     shutil.rmtree(site.path("b"), ignore_errors=True)
@@ -590,7 +591,8 @@ def set_back_to_the_same_run(site):
     site.configure([backup("b", site.path("b"))])
     site.start()
     site.write(ROOT + "a", "one", "--wait")
-    shutil.copytree(site.path("data"), site.path("snapshot"), ignore=shutil.ignore_patterns("*.sock"))
+    with site.frozen():
+        shutil.copytree(site.path("data"), site.path("snapshot"), ignore=shutil.ignore_patterns("*.sock"))
     site.write(ROOT + "a", "newer", "--wait")
     same(site.stop(), 0)
     shutil.rmtree(site.path("data"))
