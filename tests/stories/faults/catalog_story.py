@@ -282,7 +282,7 @@ def damage_replaces_no_copy(site):
     site.knarr("sync", "resume", "b1")
     until(lambda: site.status()["state"] == "idle", "the backup has the mode")
     same(read(site, "a"), b"pay 100")
-    site.knarr("verify", "--content")
+    until(lambda: site.run("verify", "--content").returncode == 0, "the primary is repaired")
     forge(at(site, PRIMARY, "a"), content_of(at(site, PRIMARY, "b")))
     same(read(site, "a"), b"pay 100")
 
@@ -310,6 +310,8 @@ def huge_file(site):
     shutil.copy2(at(site, PRIMARY, "d/other"), at(site, PRIMARY, "d/a"))
     site.knarr("get", ROOT + "d/a", "a")
     same(content_of(site.path("a")) == HUGE, True)
+    same(site.stop(), 0)  # b2 may have fetched its copy from b1, and the server remembers that verification
+    site.start()
     rot(without_checksums(at(site, "b1", "d/a.pdf")), MIB)
     if not AT_WORKERS:  # a part of a huge, far copy has only its checksums
         same(read(site, "d/a.pdf", "--offset", str(MIB), "--limit", "9"), HUGE[MIB:MIB + 9])

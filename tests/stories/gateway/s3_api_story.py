@@ -384,8 +384,10 @@ def copies_keep_or_replace_metadata(site):
     s3.ask("PUT", "/other/b", headers={**source, "x-amz-copy-source-if-match": '"x"'}).fails(412, "PreconditionFailed")
     itself, path = {"x-amz-copy-source": "other/b"}, site.path("data/viking/default/buckets/other/b")
     s3.ask("PUT", "/other/b", headers=itself).fails(400, "InvalidRequest")
+    site.in_sync()
     site.stop()  # until a checkpoint, the journal has a hard link to the file
     s3 = after(site, site.start)
+    until(lambda: os.stat(path).st_nlink == 1, "the file has no other name")
     inode = os.stat(path).st_ino
     s3.do("PUT", "/other/b", headers={**itself, "x-amz-metadata-directive": "REPLACE", "x-amz-meta-b": "2"})
     headers = s3.do("HEAD", "/other/b").headers
