@@ -227,6 +227,12 @@ worker_stories(workers append attributes catalog clock cursor damage disk encryp
                outage pause places policy read redirect redirect_map reload findings repair replica restore
                restore_others snapshot times versions whole neighbours)
 
+# The quick stories again, with random delays in knarr's programs, to find races in the stories.
+add_library(delays MODULE EXCLUDE_FROM_ALL tests/services/delays.c)
+target_link_libraries(delays PRIVATE ${CMAKE_DL_LIBS})
+busy_story(delayed delays env -u KNARR_SEED LD_PRELOAD=$<TARGET_FILE:delays> ${CMAKE_CTEST_COMMAND}
+           --test-dir ${CMAKE_BINARY_DIR} -L "^story$" -L "^part:quick$" --no-tests=error --output-on-failure -j 12)
+
 # The longest quick stories begin early, so no story runs alone at the end.
 foreach(name access catalog cluster config encryption findings folders health life move new_machine notify places redirect
              reload replica restore restore_others s3_api start)
