@@ -1,6 +1,6 @@
 """R1: a read through the server, against the file opened directly plus a bare round trip.
 R2: a read that a backup in memory answers, against the same from the primary.  The primary is local,
-so the question to the journal and the way to another thread are all that differs.
+so the backup only adds costs: the question to the journal, the way to other threads, and a hash.
 R3: the requests of `ls -l` in a large directory, with its files on the primary, and elsewhere."""
 
 import json
