@@ -322,8 +322,9 @@ def drilled_manifest(site):
         site.run("drill")
         site.knarr("drill")
     os.remove(site.path("b1/.knarr-place"))
-    site.run("drill")
-    has(site.knarr("sync", "status", "--check", code=1), "b1")
+    has(site.refused("drill"), "a scan follows")
+    until(lambda: site.run("sync", "status", "--check").returncode == 1, "the scan misses the marker")
+    has(site.knarr("sync", "status", "--check", code=1), "b1 is down")
 
 
 def beyond_the_sample(site):
