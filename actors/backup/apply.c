@@ -757,14 +757,21 @@ apply_row(struct job *job, struct report *report)
     return inspect_and_apply(job, report);
 }
 
+/* Return true if apply_simply() would replace or remove a file that gets no prior. */
+static bool
+destroys_file(const struct job *job, const struct occupant *here)
+{
+    return job->old.copy.exists ? !backup_keeps_versions(job->backup) : here->kind == A_FILE;
+}
+
 bool
-apply_is_simple(struct job *job)
+apply_is_simple(struct job *job, bool is_last)
 {
     const struct message_item *row = &job->item.row;
     const bool is_ordinary = !row->excluded && row->kind != NO_ROW && !path_is_internal(row->path);
     const bool needs_transfer = row->kind == PUT && !job->offer.inlined;
     const bool may_change_past = row->seq <= job->backup->whole.saved.whole_seq;
-    struct inspection here;
+    struct inspection here = { .occupant.kind = NOT_LOOKED_UP };
     struct report ignored;
 
     begin(job);
@@ -774,6 +781,8 @@ apply_is_simple(struct job *job)
         return false;
     if (row->kind != MKDIR &&
         (look_up(job, &here, &ignored) != DONE || here.occupant.kind == A_DIRECTORY))
+        return false;
+    if (!is_last && destroys_file(job, &here.occupant))
         return false;
     return row->kind == REMOVE || check_parents(job, &ignored) == DONE;
 }

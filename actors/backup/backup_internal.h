@@ -378,7 +378,8 @@ void report_extra(struct backup *, enum result_kind, const char *path, uint64_t 
 
 /* apply.c */
 enum outcome apply_row(struct job *, struct report *);
-bool apply_is_simple(struct job *); /* one change applies the row, and destroys no needed bytes */
+/* True if one change applies the row, and destroys no needed bytes. `is_last`: of a logged group. */
+bool apply_is_simple(struct job *, bool is_last);
 enum outcome apply_simply(struct job *, struct report *);
 
 /* content.c */

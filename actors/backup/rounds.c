@@ -14,7 +14,8 @@
  * for them. Instead of their round, the rows go into the log with their content (intake.h), and are
  * applied and reported without a flush. The next round empties the log. Every other row needs a
  * round first, so the rules of the log hold. A logged group leads from one whole point to the next,
- * and needs no priors. With keep_days, the log also has the old rows and the old content.
+ * and needs no priors. A row may fail, and the old whole point must then stay. So only the last row
+ * of a group may destroy a file. With keep_days, the log also has the old rows and the old content.
  *
  * If the place has no space for a segment, the rows go on without the segment. Otherwise no removal
  * could free space. With keep_days, files wait for their segment. Logged files cannot wait, so the
@@ -458,7 +459,7 @@ may_log(struct backup *self)
     if (unawaited == rows && !intake_is_affordable(self->intake))
         return false;
     for (struct job *job = self->jobs.unannounced; job; job = job->next)
-        if (!apply_is_simple(job))
+        if (!apply_is_simple(job, !job->next))
             return false;
     return !self->jobs.running && !self->jobs.ended &&
         (!backup_keeps_versions(self) || may_log_versions(self));
@@ -489,8 +490,6 @@ log_and_apply(struct backup *self)
     self->rounds.flush_ms = clock_ms() - began_ms;
     while (self->jobs.unannounced && apply_simply(self->jobs.unannounced, &report) == DONE)
         job_record(self->jobs.unannounced, DONE, NULL);
-    if (self->jobs.unannounced && self->jobs.ended)
-        whole_give_up(self);
     manifest_logged(&self->manifest);
     results = seal_jobs(self);
     end_sealed(self);

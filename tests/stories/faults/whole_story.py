@@ -14,9 +14,10 @@ import encryption_story
 import manifest
 from cursor_story import INSIDE, LARGE, ROOT, on, pause, put, steered
 from disk_story import MIB, Mounted
-from support import backup, content_of, has, main, replace, same, until
+from support import TIMEOUT_SECONDS, backup, content_of, has, main, replace, same, until
 
 REFUSE = "put fail retry io path=/resources/late"
+OVERWRITE = "write", "a", "--content", "new"
 
 
 def is_whole(site):
@@ -206,6 +207,28 @@ def acknowledged(site):
     same((os.listdir(on(site, "data/viking", "")), content_of(on(site, "data/viking", "a"))), (["a"], b"new"))
 
 
+def failure_in_a_group(site, change, **settings):
+    """While "slow" blocks the backup, a change and a failing file queue up. Both are small enough for the intake log."""
+    encryption_story.configure(site, {**steered(site), **settings})
+    site.start()
+    put(site, "a", b"old", "--wait")
+    is_whole(site)
+    site.steer("control", "put slow %d path=/resources/slow" % (TIMEOUT_SECONDS * 1000))
+    put(site, "slow", b"slow")
+    site.knarr(*change)
+    put(site, "late", b"late")
+    site.steer("control", REFUSE)
+    until(lambda: "apply_failed" in site.logged(), "the last file fails")
+    put(site, "next", b"next", "--wait")
+    same(site.stop(), 0)
+    site.steer("control", "")
+    lose_and_restore(site)
+    site.start()
+    files = {name: site.knarr("read", name) for name in os.listdir(on(site, "data/viking", ""))}
+    after = {"a": change[-1]} if change[0] == "write" else {}
+    assert files in ({"a": "old"}, {"a": "old", "slow": "slow"}, {**after, "slow": "slow"}), files
+
+
 def lose_and_restore(site, *more, **how):
     shutil.rmtree(site.path("data"))
     return site.knarr("restore", "--whole", *more, **how)
@@ -341,6 +364,10 @@ if __name__ == "__main__":
         ("verify rewrites a lost segment, also without --content", lost_segment),
         ("a backup that lacks older files has no whole point", without_history),
         ("a logged change moves the whole point", acknowledged),
+        ("a small file that fails after an overwrite leaves a whole point", lambda site: failure_in_a_group(site, OVERWRITE)),
+        ("a small file that fails after a removal leaves a whole point", lambda site: failure_in_a_group(site, ("rm", "a"))),
+        ("a small file that fails leaves a whole point with keep_days, too",
+         lambda site: failure_in_a_group(site, OVERWRITE, keep_days=7)),
         ("a directory that is newer than the restored file is set aside", leftover_directory),
         ("a log comes back after many appends and its removal", rotated_logs),
         ("the name of a slow target gives a whole point with its redirected files", slow_target),
