@@ -13,6 +13,7 @@ A lane ends every server that it starts.  Times are CLOCK_MONOTONIC, as in the h
 import contextlib
 import datetime
 import glob
+import itertools
 import json
 import os
 import pathlib
@@ -87,14 +88,15 @@ def configuration(directory, backups, acks, durability="power", ack_timeout_ms=5
 def show_redirected(place):
     """Give redirected content the path and the mode of its row. A bucket has the content only under its id.
 
-    Until the content of a row has arrived, the path shows the newest earlier version.
+    Until the content of a row has arrived, the path shows the newest earlier version, unless that version was removed.
     """
     def contents(row):
         return glob.glob("%s/.knarr-kept/%016x-*" % (place, row.get("content_id", 0)))
 
     for path, row in manifest.rows_of(place).items():
         if row["kind"] == manifest.FILE and row["state"] != manifest.APPLIED and not contents(row):
-            row = next(filter(contents, manifest.versions_of(place, path)), row)
+            versions = itertools.takewhile(lambda old: old["kind"] == manifest.FILE, manifest.history_of(place, path))
+            row = next(filter(contents, versions), row)
         file = place + os.fsdecode(path)
         for content in contents(row)[:1]:
             with contextlib.suppress(FileExistsError, NotADirectoryError):  # an older version has not gone yet

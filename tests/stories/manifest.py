@@ -56,10 +56,10 @@ def rows_of(place):
     return {path: row for path, row in items_of(place).items() if row["kind"] in (FILE, DIRECTORY) and not row.get("origin")}
 
 
-def versions_of(place, path):
-    """All rows of the file in any segment, the newest first."""
+def history_of(place, path):
+    """All rows of the path in any segment, the newest first."""
     items = (dict(zip(ITEM, item)) for file in segment_files(place) for item in records_of(file)[1:])
-    rows = [item for item in items if item.get("kind") == FILE and (item.get("origin") or item["path"]) == path]
+    rows = [item for item in items if item.get("kind") in (FILE, DIRECTORY, TOMBSTONE) and (item.get("origin") or item["path"]) == path]
     return sorted(rows, key=lambda row: row["seq"], reverse=True)
 
 

@@ -202,7 +202,7 @@ def half_way(site):
     site.in_sync()
     bytes = random.Random(1).randbytes(64 * MIB)
     site.knarr("write", ROOT + "large", "-", "--wait", stdin=bytes)
-    site.steer("control", "read slow 10")
+    site.steer("control", "read slow 200")  # the rest of the download must outlast a status
     client = site.start_client("get", ROOT + "large", site.path("got"))
     until(lambda: hits(site) > 8, "the download has begun")
     site.steer("control", "read fail retry io")
