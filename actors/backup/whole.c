@@ -23,6 +23,8 @@
  */
 #include "actors/backup/backup_internal.h"
 
+#include <sys/param.h>
+
 enum {
     DENSE_MOMENTS = 64, /* further moments keep a distance */
     DISTANCE_NS = 500000000,
@@ -66,9 +68,28 @@ drop_moments(struct whole *self, uint64_t from_seq, uint64_t before_seq)
     self->moments.length = kept * sizeof *moments;
 }
 
+/* Return true if the job's row has replaced a row that was never offered. */
+static bool
+hides_change(struct backup *self, const struct job *job)
+{
+    const uint64_t previous_seq = job->offer.previous_seq;
+    struct item old = { .path = NULL };
+    bool is_hidden;
+
+    for (const struct job *other = self->jobs.all; other != job; other = other->newer)
+        if (other->run == apply_row && other->item.row.seq >= previous_seq &&
+            view_equal(other->item.row.path, job->item.row.path))
+            return false;
+    manifest_get(&self->manifest, job->item.path, &old);
+    is_hidden = old.row.seq < previous_seq;
+    item_fini(&old);
+    return is_hidden;
+}
+
 /*
  * Record a moment if the batch has reached the end of the catalog. A bucket as the primary ends
- * changes out of order, so a row may be ahead of the OFFERED's seq.
+ * changes out of order, so a row may be ahead of the OFFERED's seq. If such a row hides a change,
+ * the backup lacks a version of the states before that row.
  */
 void
 whole_note_offered(struct backup *backup, const struct message_offered *m)
@@ -76,9 +97,13 @@ whole_note_offered(struct backup *backup, const struct message_offered *m)
     struct whole *self = &backup->whole;
     struct moment moment;
 
-    for (const struct job *job = backup->jobs.offered; job; job = job->next)
-        if (job->run == apply_row && job->item.row.seq > self->newest_seq)
-            self->newest_seq = job->item.row.seq;
+    for (const struct job *job = backup->jobs.offered; job; job = job->next) {
+        const uint64_t seq = job->run == apply_row ? job->item.row.seq : 0;
+
+        self->newest_seq = MAX(self->newest_seq, seq);
+        if (seq > m->seq && seq > self->least_seq && hides_change(backup, job))
+            self->least_seq = seq;
+    }
     if (!backup->jobs.has_all) /* such a row may have replaced a row that was never offered */
         self->least_seq = self->newest_seq;
     if (!m->is_last || m->seq < self->least_seq || backup_is_volatile(backup))
