@@ -208,25 +208,29 @@ def acknowledged(site):
 
 
 def failure_in_a_group(site, change, **settings):
-    """While "slow" blocks the backup, a change and a failing file queue up. Both are small enough for the intake log."""
+    """While "slow" blocks the backup, a change and a failing file queue up. Both are small enough for the intake log.
+    The backup usually skips the first version of "twice". Then no state between these two changes can become whole."""
     encryption_story.configure(site, {**steered(site), **settings})
     site.start()
     put(site, "a", b"old", "--wait")
     is_whole(site)
     site.steer("control", "put slow %d path=/resources/slow" % (TIMEOUT_SECONDS * 1000))
     put(site, "slow", b"slow")
+    put(site, "twice", b"1")
     site.knarr(*change)
     put(site, "late", b"late")
+    put(site, "twice", b"2")
     site.steer("control", REFUSE)
-    until(lambda: "apply_failed" in site.logged(), "the last file fails")
+    until(lambda: "apply_failed" in site.logged(), "the file fails")
     put(site, "next", b"next", "--wait")
     same(site.stop(), 0)
     site.steer("control", "")
     lose_and_restore(site)
     site.start()
     files = {name: site.knarr("read", name) for name in os.listdir(on(site, "data/viking", ""))}
-    after = {"a": change[-1]} if change[0] == "write" else {}
-    assert files in ({"a": "old"}, {"a": "old", "slow": "slow"}, {**after, "slow": "slow"}), files
+    changed = {"a": "new"} if change == OVERWRITE else {}
+    assert files in ({"a": "old"}, {"a": "old", "slow": "slow"}, {"a": "old", "slow": "slow", "twice": "1"},
+                     {**changed, "slow": "slow", "twice": "1"}), files
 
 
 def lose_and_restore(site, *more, **how):
