@@ -89,6 +89,8 @@ def any_order(site):
 
 def complete_reads_little(top):
     def story(site):
+        if top is ENCRYPTED:
+            needs_root()  # a server with keys hides its counters in /proc from its own user
         upload = begin(site, top)
         for number in [*range(2, 13), 1]:
             upload.send(number, bytes([number]) * PART)
