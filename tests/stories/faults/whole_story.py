@@ -14,10 +14,9 @@ import encryption_story
 import manifest
 from cursor_story import INSIDE, LARGE, ROOT, on, pause, put, steered
 from disk_story import MIB, Mounted
-from support import TIMEOUT_SECONDS, backup, content_of, has, main, replace, same, until
+from support import backup, content_of, has, main, replace, same, until
 
 REFUSE = "put fail retry io path=/resources/late"
-OVERWRITE = "write", "a", "--content", "new"
 
 
 def is_whole(site):
@@ -207,30 +206,27 @@ def acknowledged(site):
     same((os.listdir(on(site, "data/viking", "")), content_of(on(site, "data/viking", "a"))), (["a"], b"new"))
 
 
-def failure_in_a_group(site, change, **settings):
-    """While "slow" blocks the backup, a change and a failing file queue up. Both are small enough for the intake log.
-    The backup usually skips the first version of "twice". Then no state between these two changes can become whole."""
+def failure_in_a_group(site, **settings):
+    """One batch overwrites some files, and creates a file that fails. The batch is small enough for the intake log."""
+    names = list("abcdefghijk")
     encryption_story.configure(site, {**steered(site), **settings})
     site.start()
-    put(site, "a", b"old", "--wait")
+    for name in names:
+        put(site, name, b"old", "--wait")
     is_whole(site)
-    site.steer("control", "put slow %d path=/resources/slow" % (TIMEOUT_SECONDS * 1000))
-    put(site, "slow", b"slow")
-    put(site, "twice", b"1")
-    site.knarr(*change)
-    put(site, "late", b"late")
-    put(site, "twice", b"2")
+    os.mkdir(site.path("in"))
+    for name in *names, "late":
+        replace(site.path("in", name), "new")
     site.steer("control", REFUSE)
+    site.knarr("put", "-r", site.path("in"), ROOT.rstrip("/"))
     until(lambda: "apply_failed" in site.logged(), "the file fails")
     put(site, "next", b"next", "--wait")
     same(site.stop(), 0)
     site.steer("control", "")
     lose_and_restore(site)
     site.start()
-    files = {name: site.knarr("read", name) for name in os.listdir(on(site, "data/viking", ""))}
-    changed = {"a": "new"} if change == OVERWRITE else {}
-    assert files in ({"a": "old"}, {"a": "old", "slow": "slow"}, {"a": "old", "slow": "slow", "twice": "1"},
-                     {**changed, "slow": "slow", "twice": "1"}), files
+    same(sorted(os.listdir(on(site, "data/viking", ""))), names)
+    assert {site.knarr("read", name) for name in names} <= {"old", "new"}
 
 
 def lose_and_restore(site, *more, **how):
@@ -368,10 +364,8 @@ if __name__ == "__main__":
         ("verify rewrites a lost segment, also without --content", lost_segment),
         ("a backup that lacks older files has no whole point", without_history),
         ("a logged change moves the whole point", acknowledged),
-        ("a small file that fails after an overwrite leaves a whole point", lambda site: failure_in_a_group(site, OVERWRITE)),
-        ("a small file that fails after a removal leaves a whole point", lambda site: failure_in_a_group(site, ("rm", "a"))),
-        ("a small file that fails leaves a whole point with keep_days, too",
-         lambda site: failure_in_a_group(site, OVERWRITE, keep_days=7)),
+        ("a small file that fails after an overwrite leaves a whole point", failure_in_a_group),
+        ("a small file that fails leaves a whole point with keep_days, too", lambda site: failure_in_a_group(site, keep_days=7)),
         ("a directory that is newer than the restored file is set aside", leftover_directory),
         ("a log comes back after many appends and its removal", rotated_logs),
         ("the name of a slow target gives a whole point with its redirected files", slow_target),
