@@ -490,6 +490,8 @@ log_and_apply(struct backup *self)
     self->rounds.flush_ms = clock_ms() - began_ms;
     while (self->jobs.unannounced && apply_simply(self->jobs.unannounced, &report) == DONE)
         job_record(self->jobs.unannounced, DONE, NULL);
+    if (self->jobs.unannounced && self->jobs.ended)
+        whole_drop_moments(self); /* a row may have replaced the file of an earlier row */
     manifest_logged(&self->manifest);
     results = seal_jobs(self);
     end_sealed(self);

@@ -14,7 +14,7 @@ import encryption_story
 import manifest
 from cursor_story import INSIDE, LARGE, ROOT, on, pause, put, steered
 from disk_story import MIB, Mounted
-from support import backup, content_of, has, main, replace, same, until
+from support import TIMEOUT_SECONDS, backup, content_of, has, main, replace, same, until
 
 REFUSE = "put fail retry io path=/resources/late"
 
@@ -206,6 +206,20 @@ def acknowledged(site):
     same((os.listdir(on(site, "data/viking", "")), content_of(on(site, "data/viking", "a"))), (["a"], b"new"))
 
 
+def fail_in_a_batch(site, names):
+    """Write these files and "late" in one batch. Lose the primary while "late" fails, and restore the whole point."""
+    os.mkdir(site.path("in"))
+    for name in *names, "late":
+        replace(site.path("in", name), "new")
+    site.knarr("put", "-r", site.path("in"), ROOT.rstrip("/"))
+    site.steer("control", REFUSE)  # ends any delay
+    until(lambda: "apply_failed" in site.logged(), "the file fails")
+    put(site, "next", b"next", "--wait")
+    same(site.stop(), 0)
+    site.steer("control", "")
+    lose_and_restore(site)
+
+
 def failure_in_a_group(site, **settings):
     """One batch overwrites some files, and creates a file that fails. The batch is small enough for the intake log."""
     names = list("abcdefghijk")
@@ -214,19 +228,26 @@ def failure_in_a_group(site, **settings):
     for name in names:
         put(site, name, b"old", "--wait")
     is_whole(site)
-    os.mkdir(site.path("in"))
-    for name in *names, "late":
-        replace(site.path("in", name), "new")
     site.steer("control", REFUSE)
-    site.knarr("put", "-r", site.path("in"), ROOT.rstrip("/"))
-    until(lambda: "apply_failed" in site.logged(), "the file fails")
-    put(site, "next", b"next", "--wait")
-    same(site.stop(), 0)
-    site.steer("control", "")
-    lose_and_restore(site)
+    fail_in_a_batch(site, names)
     site.start()
     same(sorted(os.listdir(on(site, "data/viking", ""))), names)
     assert {site.knarr("read", name) for name in names} <= {"old", "new"}
+
+
+def failure_after_two_versions(site):
+    """While "slow" blocks the backup, one group gathers new files, their next versions, and a file that fails."""
+    names = list("abcdef")
+    site.configure([steered(site)])
+    site.start()
+    put(site, "first", b"first", "--wait")
+    is_whole(site)
+    site.steer("control", "%s\nput slow %d path=/resources/slow" % (REFUSE, TIMEOUT_SECONDS * 1000))
+    for name in "slow", *names:
+        put(site, name, b"old " + name.encode())
+    fail_in_a_batch(site, names)
+    created = ["first", "slow", *names][:manifest.head_of(site.path("b1"))["whole_seq"]]
+    same(sorted(os.listdir(on(site, "data/viking", ""))), sorted(created))
 
 
 def lose_and_restore(site, *more, **how):
@@ -366,6 +387,7 @@ if __name__ == "__main__":
         ("a logged change moves the whole point", acknowledged),
         ("a small file that fails after an overwrite leaves a whole point", failure_in_a_group),
         ("a small file that fails leaves a whole point with keep_days, too", lambda site: failure_in_a_group(site, keep_days=7)),
+        ("a small file that fails spoils no state between two versions", failure_after_two_versions),
         ("a directory that is newer than the restored file is set aside", leftover_directory),
         ("a log comes back after many appends and its removal", rotated_logs),
         ("the name of a slow target gives a whole point with its redirected files", slow_target),
