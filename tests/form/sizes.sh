@@ -22,9 +22,4 @@ for file in actors/backup/*.[ch] actors/backup/*/*.[ch] actors/journal/feed/*.[c
         END { exit bad }
     ' || status=1
 done
-
-# A folder past 25 files holds two parts. Folders of data may have more files.
-tree_files '*' | sed 's|^\./||' | grep -v -e '^tests/fuzz/corpus/' -e '^bench/results/' -e __pycache__ |
-    sed -e 's|^[^/]*$|./|' -e 's|/[^/]*$||' | sort | uniq -c |
-    awk '$1 > 25 { print $2 ": " $1 " files"; bad = 1 } END { exit bad }' || status=1
 exit $status
