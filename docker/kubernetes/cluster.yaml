@@ -90,7 +90,7 @@ spec:
             - { name: secrets, mountPath: /secrets }
       containers:
         - name: knarrd
-          image: REGISTRY/knarr:1.0.0
+          image: REGISTRY/knarr:0.9.0
           securityContext: *confined
           env:
             - { name: KNARR_ROOT_KEY, valueFrom: { secretKeyRef: { name: knarr-cluster, key: http.key } } }

@@ -79,7 +79,7 @@ spec:
             - { name: workers, mountPath: /secrets/workers }
       containers:
         - name: knarrd
-          image: REGISTRY/knarr:1.0.0
+          image: REGISTRY/knarr:0.9.0
           securityContext: *confined
           ports: [{ containerPort: 1934 }, { containerPort: 1935 }]
           # After a crash with a long journal it may take a while until it serves.

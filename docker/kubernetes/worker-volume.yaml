@@ -50,7 +50,7 @@ spec:
             - { name: secrets, mountPath: /secrets }
       containers:
         - name: knarr-worker
-          image: REGISTRY/knarr:1.0.0
+          image: REGISTRY/knarr:0.9.0
           command: [knarr-worker, --config, /etc/openviking/worker.conf]
           securityContext: *confined
           resources:

@@ -125,7 +125,7 @@ def thief_with_a_program(site):
             return zmq.curve_keypair()[0].decode()
 
         send("JOIN", "near", new_key())
-        send("HELLO", LINK_PROTOCOL, "knarr-worker 1.0.0", "far", 1, 0)
+        send("HELLO", LINK_PROTOCOL, "knarr-worker 0.9.0", "far", 1, 0)
         has(refusal(), "an invitation is not a key of a worker")
         send("JOIN", "far", listed(site, "near")[0]["key"])
         same(refusal(), "the key is in use")
