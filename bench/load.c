@@ -222,7 +222,8 @@ take_own(struct load *self, int argc, char **argv)
     int left = 0;
     for (int i = 0; i + 1 < argc; i += 2) {
         if (strcmp(argv[i], "--acks") == 0)
-            self->acks = strtoull(argv[i + 1], NULL, 10);
+            self->acks =
+                strcmp(argv[i + 1], "0") == 0 ? KNARR_ACKS_NONE : strtoull(argv[i + 1], NULL, 10);
         else if (strcmp(argv[i], "--drains") == 0)
             self->drains = strcmp(argv[i + 1], "yes") == 0;
         else if (strcmp(argv[i], "--marks") == 0)

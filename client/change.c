@@ -8,9 +8,15 @@
 struct knarr_write_options
 write_options_of(const struct knarr_write_options *options)
 {
-    static const struct knarr_write_options defaults = { .acks = KNARR_ACKS_CONFIGURED };
+    return options ? *options : (struct knarr_write_options){ 0 };
+}
 
-    return options ? *options : defaults;
+uint64_t
+acks_in_message(const struct knarr_write_options *options)
+{
+    if (options->acks == KNARR_ACKS_CONFIGURED)
+        return UINT64_MAX;
+    return options->acks == KNARR_ACKS_NONE ? 0 : options->acks;
 }
 
 enum { HOW_ATTRIBUTES = 5 }; /* in WRITE */
@@ -23,8 +29,8 @@ write_message(uint64_t id, const char *uri, uint64_t size,
 
     return (struct message){ .tag = WRITE,
         .write = { id, view_of(uri), options->how, options->offset, size, options->mode,
-            options->acks, options->wait, options->timeout_ms, options->mtime_ns, options->version,
-            attributes } };
+            acks_in_message(options), options->wait, options->timeout_ms, options->mtime_ns,
+            options->version, attributes } };
 }
 
 enum outcome
@@ -54,7 +60,7 @@ knarr_truncate(struct knarr *self, const char *uri, uint64_t size,
         .truncate = {
             .uri = view_of(uri),
             .size = size,
-            .acks = options.acks,
+            .acks = acks_in_message(&options),
             .wait = options.wait,
             .timeout_ms = options.timeout_ms,
         },
@@ -74,7 +80,7 @@ knarr_remove(struct knarr *self, const char *uri, bool recursive,
             .uri = view_of(uri),
             .recursive = recursive,
             .version = options.version,
-            .acks = options.acks,
+            .acks = acks_in_message(&options),
             .wait = options.wait,
             .timeout_ms = options.timeout_ms,
         },
@@ -90,7 +96,8 @@ knarr_remove_empty(struct knarr *self, const char *uri, const struct knarr_write
     struct knarr_write_options options = write_options_of(given);
     struct message message = {
         .tag = DELETE_EMPTY,
-        .delete_empty = { 0, view_of(uri), options.acks, options.wait, options.timeout_ms },
+        .delete_empty = { 0, view_of(uri), acks_in_message(&options), options.wait,
+            options.timeout_ms },
     };
 
     return pages_ask(self, &message, result);
@@ -106,7 +113,7 @@ knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_write_option
         .make = {
             .uri = view_of(uri),
             .mode = options.mode,
-            .acks = options.acks,
+            .acks = acks_in_message(&options),
             .wait = options.wait,
             .timeout_ms = options.timeout_ms,
         },
@@ -125,7 +132,7 @@ knarr_move(struct knarr *self, const char *uri, const char *to,
         .move = {
             .uri = view_of(uri),
             .to = view_of(to),
-            .acks = options.acks,
+            .acks = acks_in_message(&options),
             .wait = options.wait,
             .timeout_ms = options.timeout_ms,
         },
@@ -144,7 +151,7 @@ knarr_chmod(struct knarr *self, const char *uri, uint32_t mode,
         .mode = {
             .uri = view_of(uri),
             .mode = mode,
-            .acks = options.acks,
+            .acks = acks_in_message(&options),
             .wait = options.wait,
             .timeout_ms = options.timeout_ms,
             .mtime_ns = options.mtime_ns,

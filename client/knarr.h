@@ -134,7 +134,8 @@ enum knarr_write_mode {
     KNARR_AT_OFFSET /* overwrite a part, and keep the other bytes */
 };
 
-#define KNARR_ACKS_CONFIGURED UINT64_MAX
+#define KNARR_ACKS_CONFIGURED 0
+#define KNARR_ACKS_NONE UINT64_MAX /* wait for no backup, even in sync mode */
 #define KNARR_SIZE_UNKNOWN UINT64_MAX
 
 /*
@@ -144,15 +145,12 @@ enum knarr_write_mode {
  */
 enum { KNARR_ATTRIBUTES_BYTES = 3072 }; /* the longest text */
 
-/*
- * NULL means { .acks = KNARR_ACKS_CONFIGURED }. Begin your own options in the same way: a zeroed
- * struct waits for no backup, even if the server is configured to wait.
- */
+/* Zero is the default of every field, so a zeroed struct means the same as NULL. */
 struct knarr_write_options {
     enum knarr_write_mode how;
     uint64_t offset;     /* for KNARR_AT_OFFSET */
     uint32_t mode;       /* permission bits; 0: unchanged, or 0644 and 0755 for new paths */
-    uint64_t acks;       /* number of backups to wait for, or KNARR_ACKS_CONFIGURED */
+    uint64_t acks;       /* backups to wait for, or KNARR_ACKS_NONE; 0: as configured */
     bool wait;           /* wait for every backup that gets the file */
     uint64_t timeout_ms; /* for `acks` and `wait`; 0: as configured */
 

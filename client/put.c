@@ -318,8 +318,8 @@ put_assemble(struct knarr *session, const char *uri, const char *from, const str
             &list);
     body_take(&body, &list);
     message = (struct message){ .tag = ASSEMBLE,
-        .assemble = { self.id, view_of(uri), view_of(from), options.how, options.mode, options.acks,
-            options.wait, options.timeout_ms, options.version,
+        .assemble = { self.id, view_of(uri), view_of(from), options.how, options.mode,
+            acks_in_message(&options), options.wait, options.timeout_ms, options.version,
             view_of(options.attributes ? options.attributes : "") } };
     self.has_begun = true;
     outcome = session_send_message(session, &message, &body, &self.ending.report);

@@ -28,7 +28,7 @@ struct tree_copy {
 static struct knarr_write_options
 options_of(const struct copy *copy, enum knarr_write_mode how, uint32_t mode)
 {
-    struct knarr_write_options options = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options options = { 0 };
 
     if (copy->options)
         options = *copy->options;
@@ -118,7 +118,7 @@ static bool
 copy_entry(void *context, const struct knarr_entry *entry)
 {
     struct tree_copy *self = context;
-    const struct knarr_write_options options = { .acks = 0, .mode = entry->mode };
+    const struct knarr_write_options options = { .acks = KNARR_ACKS_NONE, .mode = entry->mode };
     /* Begins with a slash. For viking:// and s3://, that slash is the end of the source's URI. */
     const char *below = entry->uri + strlen(self->from) - text_ends_with_slash(self->from);
     char *to = copy_target(self->into, below);
@@ -135,7 +135,7 @@ copy_entry(void *context, const struct knarr_entry *entry)
 static void
 fill_staged(struct tree_copy *self, bool is_directory)
 {
-    const struct knarr_write_options options = { .mode = self->mode };
+    const struct knarr_write_options options = { .acks = KNARR_ACKS_NONE, .mode = self->mode };
     struct knarr_result listed;
 
     if (!is_directory) {

@@ -129,9 +129,11 @@ bool
 options_for_write(const struct call *call, struct knarr_write_options *write_options)
 {
     *write_options = (struct knarr_write_options){ .wait = options.wait };
-    return option_number(call, "--acks", options.acks, KNARR_ACKS_CONFIGURED,
-               &write_options->acks) &&
-        option_seconds(call, "--timeout", options.timeout, &write_options->timeout_ms);
+    if (!option_number(call, "--acks", options.acks, KNARR_ACKS_CONFIGURED, &write_options->acks))
+        return false;
+    if (options.acks && write_options->acks == 0)
+        write_options->acks = KNARR_ACKS_NONE;
+    return option_seconds(call, "--timeout", options.timeout, &write_options->timeout_ms);
 }
 
 bool

@@ -170,7 +170,6 @@ write_earlier(struct file *self, struct knarr_result *result)
         .version = self->present.version,
         .attributes = earlier->attributes,
         .mode = earlier->mode,
-        .acks = KNARR_ACKS_CONFIGURED,
         .mtime_ns = earlier->mtime_ns > 0 ? earlier->mtime_ns : 1 };
 
     self->offset = 0;
@@ -237,8 +236,7 @@ rollback_directory(struct rollback *self, const struct earlier_entry *earlier,
     struct knarr_result *result)
 {
     const struct knarr_entry *wanted = &earlier->entry;
-    const struct knarr_write_options options = { .mode = wanted->mode | S_IRWXU,
-        .acks = KNARR_ACKS_CONFIGURED };
+    const struct knarr_write_options options = { .mode = wanted->mode | S_IRWXU };
     struct knarr_entry present = { .mode = options.mode };
 
     result_init(result);

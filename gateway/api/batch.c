@@ -332,8 +332,7 @@ check_target(struct request *request, struct batch *batch, struct operation *ope
 static bool
 write_one(struct request *request, struct batch *batch, struct operation *operation)
 {
-    const struct knarr_write_options options = { .acks = KNARR_ACKS_CONFIGURED,
-        .how = operation->how,
+    const struct knarr_write_options options = { .how = operation->how,
         .version = operation->version };
     struct knarr_result result;
 

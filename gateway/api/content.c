@@ -256,7 +256,7 @@ end_tentative_create(struct request *request, const char *uri, struct knarr_resu
 void
 content_write(struct request *request)
 {
-    struct knarr_write_options options = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options options = { 0 };
     struct knarr_result result;
     struct wait_options wait;
     const char *uri, *content;

@@ -183,7 +183,7 @@ make_tree(struct import *self, const char *root)
     for (size_t i = 0; i < manifest->count; i++) {
         const char *path = manifest->entries[i].path;
         char *uri = uri_below(root, path);
-        const enum knarr_outcome outcome = make_entry(self, i, uri, 0);
+        const enum knarr_outcome outcome = make_entry(self, i, uri, KNARR_ACKS_NONE);
 
         free(uri);
         if (outcome != KNARR_DONE)
@@ -217,7 +217,7 @@ replace_other_kind(struct import *self, size_t i, const char *uri)
 
     if (staging_begin(self->request, &staging, uri, NULL, &self->result) != KNARR_DONE)
         return self->result.outcome;
-    if (make_entry(self, i, staging.source, 0) == KNARR_DONE) {
+    if (make_entry(self, i, staging.source, KNARR_ACKS_NONE) == KNARR_DONE) {
         knarr_result_clear(&self->result);
         staging_commit(self->request, &staging, true, NULL, &self->result);
     }

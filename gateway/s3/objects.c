@@ -15,7 +15,7 @@
 
 enum { ATTEMPTS = 16 }; /* of a change, while other writers change the same names */
 
-const struct knarr_write_options without_waiting = { .acks = 0 };
+const struct knarr_write_options without_waiting = { .acks = KNARR_ACKS_NONE };
 
 /* ---- names ---------------------------------------------------------------------------------- */
 

@@ -162,12 +162,13 @@ read_write_options(struct call *self)
     const char *timeout = call_header(self, "x-knarr-timeout-ms");
     struct knarr_write_options *options = &self->options;
 
-    *options = (struct knarr_write_options){ .acks = KNARR_ACKS_CONFIGURED,
-        .wait = acks && strcmp(acks, "all") == 0,
+    *options = (struct knarr_write_options){ .wait = acks && strcmp(acks, "all") == 0,
         .timeout_ms = self->service->gateway->conf->write_ack_timeout_ms ? 0 : WAIT_MS };
     if (acks && !options->wait && !text_to_number(acks, &options->acks))
         return refuse(&self->refusal, S3_INVALID_ARGUMENT,
             "x-knarr-acks must be a number of backups, or 'all'.");
+    if (acks && options->acks == 0)
+        options->acks = KNARR_ACKS_NONE;
     if (timeout &&
         (!text_to_number(timeout, &options->timeout_ms) || options->timeout_ms == 0 ||
             options->timeout_ms > WAIT_MS_MAX))

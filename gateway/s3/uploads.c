@@ -168,7 +168,10 @@ create_upload(struct call *call)
     snprintf(id, sizeof id, "%016" PRIx64 "%016" PRIx64, call->began_ns, number);
     uri = memory_print(UPLOADS "/%s_%s/" RECORD, call->bucket.name, id);
     knarr_write(call->knarr, uri, call->key, strlen(call->key),
-        &(struct knarr_write_options){ .how = KNARR_CREATE, .attributes = attributes }, &result);
+        &(struct knarr_write_options){ .how = KNARR_CREATE,
+            .acks = KNARR_ACKS_NONE,
+            .attributes = attributes },
+        &result);
     free(uri);
     document_begin(document, "InitiateMultipartUploadResult");
     document_text(document, "Bucket", call->bucket.name);

@@ -134,9 +134,10 @@ share_intent(const struct gateway *gateway, const char *name, struct view intent
 
     if (knarr && intent.length > 0)
         knarr_write(knarr, uri, intent.at, intent.length,
-            &(struct knarr_write_options){ .acks = 0 }, result);
+            &(struct knarr_write_options){ .acks = KNARR_ACKS_NONE }, result);
     else if (knarr)
-        knarr_remove(knarr, uri, false, &(struct knarr_write_options){ .acks = 0 }, result);
+        knarr_remove(knarr, uri, false, &(struct knarr_write_options){ .acks = KNARR_ACKS_NONE },
+            result);
     session_return(gateway->sessions, &knarr, OWNER, OWNER);
     knarr_result_clear(result);
     free(uri);

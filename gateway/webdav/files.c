@@ -212,7 +212,7 @@ webdav_get(struct request *request)
 void
 webdav_delete(struct request *request)
 {
-    struct knarr_write_options options = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options options = { 0 };
     char *uri = webdav_changeable(request);
     enum presence presence;
     struct knarr_result result;
@@ -385,8 +385,7 @@ answer_lock(struct request *request, const char *uri, const char *owner, int sta
 void
 webdav_lock(struct request *request)
 {
-    const struct knarr_write_options options = { .how = KNARR_CREATE,
-        .acks = KNARR_ACKS_CONFIGURED };
+    const struct knarr_write_options options = { .how = KNARR_CREATE };
     enum presence presence;
     struct webdav_body body;
     struct knarr_result result;

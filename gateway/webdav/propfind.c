@@ -365,7 +365,7 @@ webdav_proppatch(struct request *request)
 {
     char *uri = webdav_uri(request, request->path);
     const enum presence presence = webdav_lookup(request, uri);
-    struct knarr_write_options options = { .acks = KNARR_ACKS_CONFIGURED };
+    struct knarr_write_options options = { 0 };
     struct webdav_body body;
 
     if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, &options) &&

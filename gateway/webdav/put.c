@@ -110,9 +110,7 @@ is_taken(const struct knarr_result *result)
 static struct knarr_write_options
 options_for(const struct request *request, enum knarr_write_mode how)
 {
-    return (struct knarr_write_options){ .how = how,
-        .acks = KNARR_ACKS_CONFIGURED,
-        .mtime_ns = time_of(request) };
+    return (struct knarr_write_options){ .how = how, .mtime_ns = time_of(request) };
 }
 
 static void

@@ -15,7 +15,7 @@ static const char uri[] = "viking://resources/a";
 
 /* The fake server's record of one write. */
 struct seen {
-    uint64_t id, size, how;
+    uint64_t id, size, how, acks;
     uint64_t bytes;   /* received */
     uint64_t granted; /* in total */
     uint64_t most;    /* in flight at the same time */
@@ -105,6 +105,7 @@ receive(struct fake *fake, const struct message *message, struct view body)
         seen->id = message->write.id;
         seen->size = message->write.size;
         seen->how = message->write.how;
+        seen->acks = message->write.acks;
         seen->granted = fake->credit_bytes;
         seen->is_right = view_is(message->write.uri, uri);
         take_bytes(seen, 0, body);
@@ -383,6 +384,38 @@ attributes_are_read_after_the_last_bytes(void)
     }
 }
 
+static void
+zeroed_options_wait_as_configured(void)
+{
+    static const struct {
+        struct knarr_write_options options;
+        uint64_t sent;
+    } rows[] = {
+        { { .mode = 0600 }, UINT64_MAX },
+        { { .acks = KNARR_ACKS_NONE }, 0 },
+        { { .acks = 2 }, 2 },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct seen seen = { .is_right = true };
+        struct fake fake = {
+            .handle = receive,
+            .chunk_bytes = CHUNK_BYTES,
+            .credit_bytes = CREDIT_BYTES,
+            .data = &seen,
+        };
+        struct knarr_result result;
+        struct knarr *knarr;
+
+        fake_start(&fake);
+        knarr = knarr_open(fake.endpoint, NULL, &result);
+        check(knarr_write(knarr, uri, "", 0, &rows[i].options, &result) == KNARR_DONE);
+        knarr_close(&knarr);
+        fake_end(&fake);
+        check(seen.acks == rows[i].sent);
+    }
+}
+
 static const struct test tests[] = {
     { "a small file needs one message", a_small_file_needs_one_message },
     { "a small stream needs one message", a_small_stream_needs_one_message },
@@ -398,6 +431,7 @@ static const struct test tests[] = {
     { "an overlong URI is refused and the connection stays usable",
         an_overlong_uri_is_refused_and_the_connection_stays_usable },
     { "attributes are read after the last bytes", attributes_are_read_after_the_last_bytes },
+    { "zeroed options wait as configured", zeroed_options_wait_as_configured },
     { "a write in steps survives an evicted session",
         a_write_in_steps_survives_an_evicted_session },
 };

@@ -68,7 +68,7 @@ change_list(struct access_command *self, enum exit_code (*edit)(struct access_co
     struct knarr_result result = { .outcome = KNARR_DONE };
 
     for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
-        struct knarr_write_options write_options = { .acks = 0 };
+        struct knarr_write_options write_options = { .acks = KNARR_ACKS_NONE };
         json_t *list = access_read(self->call, &write_options.version);
         char *text = list && edit(self, list) == EXIT_DONE ? json_dumps(list, JSON_COMPACT) : NULL;
 

@@ -259,7 +259,7 @@ take_quorum(void *context, const struct knarr_explained *explained)
     struct knarr_write_options *write_options = context;
 
     if (write_options->acks == KNARR_ACKS_CONFIGURED)
-        write_options->acks = explained->required;
+        write_options->acks = explained->required > 0 ? explained->required : KNARR_ACKS_NONE;
     if (write_options->timeout_ms == 0)
         write_options->timeout_ms = explained->timeout_ms;
     return true;
@@ -317,7 +317,8 @@ await_earlier_files(struct folder *self)
     else
         knarr_explain(plan->knarr, plan->uri, UINT64_MAX, take_quorum, skip_explained_backup,
             &write_options, &result);
-    if (!write_options.wait && result.outcome == KNARR_DONE && write_options.acks > 0)
+    if (!write_options.wait && result.outcome == KNARR_DONE &&
+        write_options.acks != KNARR_ACKS_NONE)
         await_quorum(plan, &write_options, &result);
     copy_check_result(plan, &result);
 }

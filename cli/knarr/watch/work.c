@@ -17,7 +17,7 @@ enum { SMALL_BYTES = 1 << 20, SLICE_BYTES = 4 << 20, URGENT_BYTES = 64 << 20 };
 enum { RETRY_MS = 1000, DOUBLINGS_MAX = 8 };
 
 /* No writer waits for the watcher, so the watcher waits for no backup. */
-const struct knarr_write_options watch_write_options = { .acks = 0 };
+const struct knarr_write_options watch_write_options = { .acks = KNARR_ACKS_NONE };
 
 struct watch_job *
 job_find(struct watch_job *queue, const char *path)

@@ -114,7 +114,8 @@ send_file(struct copy *self, struct blocking place, const char *path)
         return false;
     uri = uri_of(path, "");
     knarr_put(self->move->knarr, uri, entry.size, read_more, &stream,
-        &(struct knarr_write_options){ .mtime_ns = entry.mtime_ns }, &result);
+        &(struct knarr_write_options){ .acks = KNARR_ACKS_NONE, .mtime_ns = entry.mtime_ns },
+        &result);
     is_sent = result_is_done(&result, self->report)
         ? verify(self, place, path, uri)
         : MOVE_FAIL(self->move, "cannot copy %s: %s", path,

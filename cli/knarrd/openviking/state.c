@@ -37,7 +37,7 @@ enum { INODE, SIZE }; /* the first numbers of a stamp */
 /* The functions below run in the workspace. */
 static char *const tops[] = { "_system", "vectordb", ".ovgit", NULL };
 
-const struct knarr_write_options without_acks = { .acks = 0 };
+const struct knarr_write_options without_acks = { .acks = KNARR_ACKS_NONE };
 
 struct snapshot {
     struct knarr *knarr;

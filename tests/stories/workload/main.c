@@ -39,6 +39,7 @@
 #include <unistd.h>
 
 enum { THREADS_MAX = 256, RETRY_MS = 20, ACKS = 3 /* random acks are below this */ };
+#define ACKS_NOT_GIVEN UINT64_MAX
 
 struct options {
     const char *endpoint, *history, *root, *server_key, *public_key, *secret_key;
@@ -105,9 +106,12 @@ how_of(enum op_kind kind)
 static uint64_t
 pick_acks(struct client *self)
 {
-    if (self->options->queries == 0 || plan_chance(&self->plan, 2))
-        return self->options->acks;
-    return plan_chance(&self->plan, ACKS);
+    const bool is_random = self->options->queries > 0 && !plan_chance(&self->plan, 2);
+    const uint64_t acks = is_random ? plan_chance(&self->plan, ACKS) : self->options->acks;
+
+    if (acks == ACKS_NOT_GIVEN)
+        return KNARR_ACKS_CONFIGURED;
+    return acks == 0 ? KNARR_ACKS_NONE : acks;
 }
 
 static void
@@ -345,7 +349,7 @@ main(int argc, char **argv)
 {
     struct options options = { .root = "w",
         .threads = 4,
-        .acks = KNARR_ACKS_CONFIGURED,
+        .acks = ACKS_NOT_GIVEN,
         .large = 2,
         .largest = 2,
         .timeout_ms = 10000 };
