@@ -105,9 +105,9 @@ is_unchecked(struct request *r)
     struct reading first = { .path = r->path, .into = &byte, .length = 1, .is_bounded = true };
     struct report ignored;
 
-    return !r->router->is_slow &&
-        backend_read(r->router->primary_kind, r->router->primary, &first, &ignored) == DONE &&
-        first.is_unchecked;
+    if (!r->router->is_slow)
+        backend_read(r->router->primary_kind, r->router->primary, &first, &ignored);
+    return first.is_unchecked;
 }
 
 /* ---- parents -------------------------------------------------------------------------------- */

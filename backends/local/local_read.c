@@ -160,7 +160,7 @@ read_content(struct backend *self, int fd, const struct stat *found, struct read
 
     if (self->checks_sums && !is_prior && !reading->shows_damage && sums_load(&sums, fd, found))
         reading->entry.size = sums.size;
-    reading->is_unchecked = sums.shift == 0 && !reading->shows_damage && length > 0;
+    reading->is_unchecked = !sums_are_complete(&sums) && !reading->shows_damage && length > 0;
     if (reading->entry.size != size && length > 0) /* a comparison asks for no bytes */
         return report_mismatch(self, fd, reading, report);
     if (reading->offset >= size)

@@ -112,6 +112,17 @@ sums_load(struct sums *sums, int fd, const struct stat *found)
     return true;
 }
 
+bool
+sums_are_complete(const struct sums *sums)
+{
+    if (sums->shift == 0)
+        return false;
+    for (uint64_t i = 0; i < range_count(sums->size, sums->shift); i++)
+        if (sums->of[i] == 0)
+            return false;
+    return true;
+}
+
 int
 sums_store(const struct sums *sums, int fd)
 {
@@ -465,33 +476,57 @@ summing_add_file(struct summing *self, int fd, uint64_t length)
     add_from(self, fd, 0, length);
 }
 
+static bool
+is_range_intact(const struct sums *sums, int fd, uint64_t number)
+{
+    struct part part = { .source = &(struct sums_source){ fd, disk_read_all, .start = 0 },
+        .begin = number << sums->shift,
+        .end = least((number + 1) << sums->shift, sums->size),
+        .sum = sums->of[number] };
+    uint32_t hashes[BLOCKS_MAX];
+    const bool is_intact = scan_range(&part, hashes) == 0;
+
+    free(part.scratch);
+    return is_intact;
+}
+
+/* Forget the sums of all ranges that are not wholly within the first `bytes`. */
+static void
+cut_record(struct sums *sums, uint64_t bytes)
+{
+    for (uint64_t i = bytes >> sums->shift; i < SUMS_MAX; i++)
+        sums->of[i] = 0;
+}
+
 /*
  * Continue the sums of the head. The hash of the incomplete last block is subtracted, as the block
  * is on the disk now. If the block is damaged, the error thus stays in the sum.
  *
- * A record of more than `head` bytes is from before a crash, and the append is being repeated. The
- * bytes after the head may be torn, so the range with the end of the head gets no sum.
+ * A record of more than `head` bytes is from before a crash, and the append is being repeated. One
+ * range then has both the end of the head and old bytes of the tail. If that range still matches
+ * its sum, we sum its head anew. If not, we cannot tell a torn tail from a damaged head, and the
+ * range gets no sum.
  */
 void
 summing_init_after(struct summing *self, int fd, const struct stat *found, uint64_t head)
 {
     struct sums *sums = &self->sums;
+    bool sums_anew = false;
 
     summing_init(self);
     if (!read_record(sums, fd, disk_ns(&found->st_mtim)) || sums->size < head)
         summing_init(self);
     if (head > 0 && !cover_offset(self, head - 1))
         return;
-    for (uint64_t i = 0; i < SUMS_MAX; i++) {
-        const bool is_in_head = i << sums->shift < head;
-
-        if (!is_in_head || (sums->size != head && (i + 1) << sums->shift > head))
-            sums->of[i] = 0;
-        self->is_unknown[i] = is_in_head && sums->of[i] == 0;
+    if (sums->size > head) {
+        sums_anew = is_range_intact(sums, fd, head >> sums->shift);
+        cut_record(sums, head);
     }
-    sums->size = head - head % BLOCK_BYTES;
+    sums->size = head - head % (sums_anew ? UINT64_C(1) << sums->shift : BLOCK_BYTES);
+    for (uint64_t i = 0; i << sums->shift < (sums_anew ? sums->size : head); i++)
+        self->is_unknown[i] = sums->of[i] == 0;
     add_from(self, fd, sums->size, head);
-    if (sums->shift > 0 && head % BLOCK_BYTES > 0)
+    if (!sums_anew && sums->shift > 0 && head % BLOCK_BYTES > 0)
         sums->of[head >> sums->shift] -= last_hash(self);
 }
 

@@ -14,7 +14,7 @@
  *     2    zero, 2 bytes
  *     4    size of the file, 8 bytes
  *     12   modification time in ns, as the file system has stored the time, 8 bytes
- *     20   the sums, 4 bytes each; 0: the range is not checked
+ *     20   the sums, 4 bytes each; 0: the range has no sum
  *
  * A false alarm is worse than a miss. A record is valid if and only if the file has the recorded
  * time and is not longer. Any other file was changed by another program, or a crash has interrupted
@@ -50,6 +50,8 @@ struct sums {
 
 /* Get the record of the file, whose state is `found`. False: the file has no valid record. */
 bool sums_load(struct sums *, int fd, const struct stat *found);
+/* Return true if the record is valid and every range has a sum. Otherwise only a hash checks the file. */
+bool sums_are_complete(const struct sums *);
 /*
  * Write the record. Call after the last change of the file's content and time. A failure leaves the
  * file without a valid record, and is no error. Returns 0, or -1 with errno if the file has lost

@@ -78,7 +78,7 @@ is_size_final(int fd, const struct stat *stat)
     return !disk_is_marked(fd) && disk->stat(fd, &again) == 0 && is_same(stat, &again);
 }
 
-/* Open the file, and load its checksums.  Only the server can check a file without checksums. */
+/* Open the file, and load its checksums.  Only the server can check a file that lacks any. */
 int
 direct_open(struct request *request, const char *uri, struct stat *stat)
 {
@@ -94,7 +94,7 @@ direct_open(struct request *request, const char *uri, struct stat *stat)
     if (fd < 0)
         return -1;
     if (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) || !is_size_final(fd, stat) ||
-        !sums_load(&request->direct.sums, fd, stat)) {
+        !sums_load(&request->direct.sums, fd, stat) || !sums_are_complete(&request->direct.sums)) {
         disk->close(fd);
         return -1;
     }

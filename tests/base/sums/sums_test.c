@@ -263,6 +263,24 @@ a_repeated_append_gives_no_false_alarm(void)
 }
 
 static void
+a_repeated_append_keeps_all_sums_unless_it_was_torn(void)
+{
+    static const size_t heads[] = { 100, BLOCK, BLOCK + 100, FULL + BLOCK + 100 };
+    struct sums sums;
+
+    for (size_t i = 0; i < sizeof heads / sizeof *heads; i++) {
+        begin(heads[i], MOST);
+        append(heads[i], heads[i] + 10);
+        append(heads[i], heads[i] + 10);
+        check(load(&sums) && sums_are_complete(&sums) && read_at(0, heads[i] + 10) == 0);
+        flip(heads[i] - 1);
+        check(read_at(heads[i] - 1, 1) == EBADMSG);
+        append(heads[i], heads[i] + 10); /* the damage must not become right */
+        check(load(&sums) && (!sums_are_complete(&sums) || read_at(heads[i] - 1, 1) == EBADMSG));
+    }
+}
+
+static void
 an_append_to_an_edited_file_checks_the_tail(void)
 {
     begin(BLOCK + 100, MOST);
@@ -309,6 +327,8 @@ static const struct test tests[] = {
     { "appends give the sums of one write", appends_give_the_sums_of_one_write },
     { "an append keeps damage", an_append_keeps_damage },
     { "a repeated append gives no false alarm", a_repeated_append_gives_no_false_alarm },
+    { "a repeated append keeps all sums unless it was torn",
+        a_repeated_append_keeps_all_sums_unless_it_was_torn },
     { "an append to an edited file checks the tail", an_append_to_an_edited_file_checks_the_tail },
     { "the largest file with a record has 25 GiB", the_largest_file_with_a_record_has_25_gib },
     { "the largest record fits beside the attributes",

@@ -5,6 +5,7 @@ import contextlib
 import os
 import random
 import shutil
+import signal
 import sys
 
 sys.dont_write_bytecode = True
@@ -241,6 +242,30 @@ def appended(site):
     same(site.run("read", ROOT + "log", "--offset", str(len(LARGE) - 1)).stdout, LARGE[-1:] + b"ab")
 
 
+def appended_before_a_crash(site, is_torn):
+    """The start repeats each append. After a torn one, the range with the old end has no checksum."""
+    clients = Clients(site, two(site), knarr={"checkpoint_interval_ms": 600000})
+    reads = [Read(client, LARGE + b"tail", is_part) for client in Clients.NAMES[:-1] for is_part in (False, True)]
+    for read in reads:
+        put(site, read.name, LARGE)
+    site.knarr("reload")  # makes a checkpoint
+    for read in reads:
+        site.write(ROOT + read.name, "tail", "--append", "--wait")
+        read.part = read.part and slice(len(LARGE) - 5, len(LARGE))
+    site.stop(signal.SIGKILL)
+    for read in reads if is_torn else ():
+        rot(read.at(site, PRIMARY), -1)
+    gateways = len(http_support.addresses(site))
+    site.start()
+    until(lambda: len(http_support.addresses(site)) > gateways, "the new gateway is ready")
+    http_support.await_gateway(site).in_sync()
+    for read in reads:
+        same(os.getxattr(read.at(site, PRIMARY), "user.knarr.sums").endswith(bytes(4)), is_torn, "the last checksum is 0")
+        rot(read.at(site, PRIMARY), len(LARGE) - 2)
+    same(wrong(reads, clients), [])
+    await_repaired(site, reads, PRIMARY)
+
+
 def wrong_source(site):
     site.configure(two(site))
     site.start()
@@ -340,6 +365,8 @@ stories = [
     ("no download replaces a file with damaged bytes", good_file_stays),
     ("damage is not copied", not_copied),
     ("an append does not make damage right", appended),
+    ("a kill after an append leaves no block unchecked", lambda site: appended_before_a_crash(site, False)),
+    ("the hash checks a file whose last append was torn", lambda site: appended_before_a_crash(site, True)),
     ("a wrong copy without checksums does not replace a damaged file", wrong_source),
     ("a file that has lost its end stops no comparison", cut_and_compared),
     ("no change builds on a file that has lost all bytes", emptied),
