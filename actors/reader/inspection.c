@@ -37,11 +37,11 @@ store_sums(struct blocking primary, const struct lookup *file, const struct sums
 
 /*
  * Hash a file, and return true on success. A backup stands in for a file that is released or
- * unreadable. Then the file gets no checksums.
+ * unreadable. Then the file gets no checksums. The report has the reason if a read has failed.
  */
 static bool
 hash_file(struct sources *sources, struct fiber *fiber, bool is_plain, const struct lookup *file,
-    struct fingerprint *version)
+    struct fingerprint *version, struct report *report)
 {
     const size_t length =
         file->entry.size < CHUNK_BYTES ? (size_t) file->entry.size + 1 : CHUNK_BYTES;
@@ -50,7 +50,6 @@ hash_file(struct sources *sources, struct fiber *fiber, bool is_plain, const str
         .length = length };
     struct content_hash *hash = content_hash_new();
     struct summing summing;
-    struct report ignored;
     struct source_receipt receipt;
     bool is_read;
 
@@ -59,7 +58,7 @@ hash_file(struct sources *sources, struct fiber *fiber, bool is_plain, const str
         if (reading.offset > UNPAUSED_BYTES)
             fiber_pause(fiber);
         is_read = source_read(sources, fiber, &(struct source_options){ .choice = READ_STORED },
-                      &reading, &receipt, &ignored) == DONE &&
+                      &reading, &receipt, report) == DONE &&
             reading.entry.version == file->entry.version;
         reading.got = is_read ? reading.got : 0;
         content_hash_add(hash, reading.into, reading.got);
@@ -78,15 +77,49 @@ hash_file(struct sources *sources, struct fiber *fiber, bool is_plain, const str
     return is_read;
 }
 
+/*
+ * Return true if no attempt will ever read the file: it is damaged or archived, or its mode forbids
+ * the read. A bucket's denial concerns the keys, and may pass.
+ */
+static bool
+stays_unreadable(struct blocking primary, const struct report *report)
+{
+    return report->cause == CAUSE_DAMAGED || report->cause == CAUSE_ARCHIVED ||
+        (report->cause == CAUSE_PERMISSION_DENIED && (primary.kind->traits & HAS_NO_NETWORK));
+}
+
+/*
+ * Find the version of a file. Size and time cannot stand in for its hash:
+ *
+ *     1. A client moves "new" onto "old". Both came from one archive, so they have the same time.
+ *     2. The bucket copies the object and deletes "new", but answers with an error.
+ *     3. "old" still looks like its row, so its bytes count as damage, and a repair destroys them.
+ *
+ * Only a file that cannot be hashed keeps the recorded version, if it looks like that version.
+ */
+static bool
+identify(struct sources *sources, struct fiber *fiber, bool is_plain, const struct lookup *file,
+    const struct fingerprint *recorded, struct fingerprint *version)
+{
+    struct report report = { .cause = CAUSE_NONE };
+
+    if (hash_file(sources, fiber, is_plain, file, version, &report))
+        return true;
+    *version = *recorded;
+    return stays_unreadable(source_primary(sources, fiber), &report) &&
+        fingerprint_covers(recorded, file->entry.size, file->entry.mtime_ns);
+}
+
 static void
 inspect(struct sources *sources, struct fiber *fiber, bool is_plain, const char *path,
-    struct fingerprint version, struct bytes *found)
+    struct fingerprint recorded, struct bytes *found)
 {
     struct message message = { .tag = ROW, .row = { .path = view_of(path), .kind = REMOVE } };
     struct attributes attributes;
     struct lookup file = { .path = path, .attributes = &attributes };
     struct report report;
     const struct blocking primary = source_primary(sources, fiber);
+    struct fingerprint version;
     struct file row;
     enum outcome outcome = files_find(sources->catalog, fiber, path, &row, &attributes, &report);
 
@@ -100,8 +133,7 @@ inspect(struct sources *sources, struct fiber *fiber, bool is_plain, const char 
         message.row.mode = file.entry.mode;
     }
     if (message.row.kind == PUT) {
-        if (!fingerprint_covers(&version, file.entry.size, file.entry.mtime_ns) &&
-            !hash_file(sources, fiber, is_plain, &file, &version))
+        if (!identify(sources, fiber, is_plain, &file, &recorded, &version))
             return;
         message.row.version = fingerprint_view(&version);
         message.row.attributes = attributes_if_valid(&attributes);

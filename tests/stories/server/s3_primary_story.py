@@ -23,7 +23,7 @@ from read_story import reading
 from s3_api_story import listings_are_current
 from s3_story import ROOT, objects, store
 from services import Ceph
-from support import Site, backup, files_in, has, is_internal, main, same, seconds_of, until
+from support import Site, backup, files_in, has, is_internal, main, replace, same, seconds_of, tree, until
 
 AT_ONCE = 6
 BACKLOG = 400
@@ -281,6 +281,30 @@ def not_renewed(site):
         until(lambda: site.run("write", ROOT + "a", "--content", "x").returncode == 0, "the server goes on")
 
 
+def half_moved(site):
+    """The bucket deletes the source of a move, but answers with an error. Only a hash tells the two files apart."""
+    def execute_and_fail(ask):
+        ask()
+        return 500, [], b""
+
+    with Ceph() as service, Proxy(service) as proxy:
+        site.configure(agfs={"backend": "s3", "s3": store(proxy)["s3"]})
+        site.start()
+        os.mkdir(site.path("tree"))
+        olds = {"equal": "old text", "longer": "old, longer text"}
+        for name, content in {**olds, **{name + ".new": "new text" for name in olds}}.items():
+            replace(site.path("tree", name), content)
+            os.utime(site.path("tree", name), (1700000000, 1700000000))
+        site.knarr("import", "tree", "tree", "--wait")
+        proxy.choose_fault = lambda method, path: execute_and_fail if method == "DELETE" and path.endswith(".new") else None
+        for name in olds:
+            site.refused("mv", "tree/%s.new" % name, "tree/" + name)
+        proxy.choose_fault = lambda method, path: None
+        site.in_sync()
+        same(tree(site.path("b1/default/resources/tree")), {b"equal": b"new text", b"longer": b"new text"})
+        same([site.knarr("read", "tree/" + name) for name in olds], ["new text"] * 2)
+
+
 def in_a_bucket(story):
     def run_story(site):
         with Ceph() as service:
@@ -302,6 +326,7 @@ if __name__ == "__main__":
           ("a second import sends nothing, and times and modes come back", imported_twice),
           ("a listing sends no request to the bucket", listed_from_rows),
           ("a directory that the service does not list holds up nothing else", unlistable_directory),
+          ("a move that fails halfway loses no content", half_moved),
           ("clients read while a backup is filled", beside_a_backlog),
           ("one server uses a primary, and another machine gets the lease only from the operator", one_server),
           ("a server that was replaced while it was frozen has no lease, and ends", frozen),
