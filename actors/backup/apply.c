@@ -3,8 +3,8 @@
  *
  *     look the path up ──▶ identify the file there ──▶ dispose of that file ──▶ write or remove
  *
- * decide.h has the rules for the two middle steps. A directory goes only when it is empty. If a file
- * needs the directory's path, copies from before a restore are set aside first.
+ * inspect.c takes the first two steps, and decide.h has the rules. A directory goes only when it is
+ * empty. If a file needs the directory's path, copies from before a restore are set aside first.
  *
  * In a bucket, the index replaces the lookup for a client's change. The PUT of a new file is
  * conditional, so a foreign object at the path is noticed and set aside.
@@ -13,89 +13,10 @@
 
 #include "backends/request.h"
 
+#include <errno.h>
 #include <unistd.h>
 
-/* What a job has learned about its path. */
-struct inspection {
-    struct occupant occupant;
-    struct attributes attributes;
-    struct verification verification;
-};
-
-static bool
-has_items_below(const struct job *job, enum item_query query)
-{
-    return manifest_has_below(&job->backup->manifest, query, job->item.path);
-}
-
-/*
- * Return true if an unfinished attempt may have changed the path. The tombstone of a renamed file
- * often just waits for the new name.
- */
-static bool
-may_be_changed(const struct job *job)
-{
-    const struct message_item *old = &job->old.row;
-    const bool has_waited =
-        old->state == ITEM_FAILED && view_is(old->cause, cause_name(CAUSE_NONE));
-    const bool is_same_removal =
-        old->kind == REMOVE && job->item.row.kind == REMOVE && job->old.copy.exists;
-
-    return old->state != ITEM_APPLIED && !(has_waited && is_same_removal);
-}
-
-/* Return true if the index knows a directory at the path, or cannot tell. */
-static bool
-may_have_directory(const struct job *job)
-{
-    return job->old.row.kind == MKDIR || may_be_changed(job) || has_items_below(job, ITEMS_BELOW);
-}
-
 /* ---- the path and its parents -------------------------------------------------------------- */
-
-/* Look the path up. Read the attributes, too, if the file may stay. */
-static enum outcome
-look_up(struct job *job, struct inspection *here, struct report *report)
-{
-    const bool may_stay = row_is_comparison(&job->facts) ||
-        copy_has(&job->old.copy, job->item.row.hash) || job->old.row.state != ITEM_APPLIED;
-    struct lookup lookup = { .path = job->item.path,
-        .attributes = may_stay ? &here->attributes : NULL,
-        .only_files = backup_is_bucket(job->backup) && job->item.row.kind == PUT &&
-            !may_have_directory(job) };
-    enum outcome outcome = blocking_lookup(job_place(job), &lookup, report);
-
-    if (outcome == REFUSED && may_stay &&
-        !cause_is_absent(report->cause)) { /* maybe only the attributes */
-        lookup.attributes = NULL;
-        outcome = blocking_lookup(job_place(job), &lookup, report);
-    }
-    here->occupant.entry = lookup.entry;
-    here->occupant.kind = outcome != DONE ? NO_OCCUPANT
-        : lookup.entry.is_directory       ? A_DIRECTORY
-                                          : A_FILE;
-    if (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_INVALID_PATH)
-        return outcome;
-    if (here->occupant.kind != A_FILE)
-        job->item.copy.exists = false;
-    return DONE;
-}
-
-/* Return false if the index can safely replace the lookup. That saves a bucket a request. */
-static bool
-needs_lookup(const struct job *job)
-{
-    const struct message_item *row = &job->item.row;
-
-    if (backup_has(job->backup, HAS_NO_NETWORK) || row_is_comparison(&job->facts) ||
-        may_be_changed(job))
-        return true;
-    if (row->holds && row_holds_in_place(&job->old.row))
-        return true;
-    if (row->kind != PUT || row->excluded)
-        return row->excluded && job->old.copy.exists;
-    return copy_has(&job->old.copy, row->hash) || may_have_directory(job);
-}
 
 /*
  * Defer the row if a file is in the way of a parent directory. A disk would remove that file,
@@ -141,7 +62,7 @@ awaits_children(const struct job *job)
         if (later->run == apply_row && path_is_under(later->item.row.path, job->item.row.path) &&
             later->item.row.kind == REMOVE)
             return true;
-    return !job->backup->jobs.has_all || has_items_below(job, ITEMS_FAILED);
+    return !job->backup->jobs.has_all || job_has_items_below(job, ITEMS_FAILED);
 }
 
 /* Return true if the path has a file at most. The index may lack directories from before a series. */
@@ -151,7 +72,7 @@ is_no_directory(const struct job *job, const struct occupant *occupant)
     if (occupant->kind != NOT_LOOKED_UP)
         return occupant->kind == A_FILE;
     return (job->old.row.kind == PUT || job->old.copy.exists || !job->facts.head->compares) &&
-        !may_have_directory(job);
+        !job_may_have_directory(job);
 }
 
 /* Remove the file or the empty directory. A directory with files that no row explains stays. */
@@ -230,58 +151,6 @@ give_up_directory(struct job *job, struct report *report)
                 outcome = set_leftover_aside(job, &pages.item, report);
     item_pages_fini(&pages);
     return outcome == DONE ? remove_path(job, false, report) : outcome;
-}
-
-/* ---- the file at the path ------------------------------------------------------------------ */
-
-/*
- * Identify the file by its hash. A mode may forbid every read. Such a file stays if nothing shows a
- * difference. An archived object gets no identity, and so is replaced or set aside.
- */
-static enum outcome
-identify_by_hash(struct job *job, struct inspection *here, struct report *report)
-{
-    const struct copy *copy = &job->old.copy;
-    const enum outcome outcome =
-        content_verify(job, &here->verification, copy, &here->occupant.copy, report);
-
-    here->occupant.is_right = outcome == DONE;
-    here->verification.entry = here->occupant.entry;
-    if (outcome != DONE && report->cause == CAUSE_PERMISSION_DENIED) {
-        if (copy->exists && occupant_resembles(&here->occupant, copy->stored.size, copy->mtime_ns))
-            here->occupant.copy = *copy;
-        here->occupant.is_right = copy_has(&here->occupant.copy, job->item.row.hash);
-        return DONE;
-    }
-    if (outcome != DONE && report->cause == CAUSE_ARCHIVED) {
-        here->occupant.is_right = decide_is_upload_of_row(&job->facts, &here->occupant);
-        return DONE;
-    }
-    return is_wrong_copy(outcome, report) ? DONE : outcome;
-}
-
-/*
- * Identify the object as the recorded copy. After a new key, only the server can tell whether that
- * copy has the row's content. If the primary's file does not show that, the bytes decide.
- */
-static enum outcome
-identify_by_etag(struct job *job, struct inspection *here, struct report *report)
-{
-    const struct copy *copy = &job->old.copy;
-    const struct message_item *row = &job->item.row;
-    const bool may_have_other_form = job->backup->args.backend.encrypted.holder &&
-        row->hash.length > 0 && copy->stored.size >= row->size;
-
-    here->occupant.is_right = copy_has(copy, row->hash);
-    if (!here->occupant.is_right && may_have_other_form) {
-        here->occupant.is_right = pull_ask(&job->backup->pulls, job->fiber, &job->item,
-                                      PULL_SAME_CONTENT, report) == DONE;
-        if (!here->occupant.is_right && copy->seq >= row->seq)
-            return identify_by_hash(job, here, report);
-    }
-    here->occupant.copy = *copy;
-    here->verification.entry = here->occupant.entry;
-    return DONE;
 }
 
 /* Save the file at the path, if necessary. After DONE, the file may be destroyed. */
@@ -456,7 +325,7 @@ static bool
 may_be_occupied(const struct job *job, const struct occupant *occupant)
 {
     if (occupant->kind == NOT_LOOKED_UP)
-        return may_have_directory(job);
+        return job_may_have_directory(job);
     return occupant->kind != NO_OCCUPANT;
 }
 
@@ -607,93 +476,6 @@ begin(struct job *job)
         prefixes_forget(&job->backup->prefixes, job->item.path);
 }
 
-/* Return true if the manifest does not describe the file, but a prior may need its content. */
-static bool
-is_unrecorded(const struct job *job, const struct occupant *occupant)
-{
-    const struct copy *copy = &job->old.copy;
-    const bool is_replaced_by_client =
-        occupant->kind == A_FILE && !occupant->is_right && !row_is_comparison(&job->facts);
-    const bool may_be_renamed = job->offer.moved || job->old.row.state == ITEM_ANNOUNCED;
-    const bool may_be_late_upload =
-        backup_is_bucket(job->backup) && job->old.row.state == ITEM_FAILED;
-    const bool may_be_version = /* an attempt may have failed before this look */
-        backup_keeps_versions(job->backup) && job->old.row.state == ITEM_FAILED;
-
-    return is_replaced_by_client && (may_be_renamed || may_be_late_upload || may_be_version) &&
-        !occupant_looks_like(occupant, copy);
-}
-
-/*
- * Return true if a crash may have lost the item of an earlier version. After a new key or new rules,
- * the unfinished row comes again as a comparison, which would set that version aside.
- */
-static bool
-is_unrecorded_version(const struct job *job, const struct occupant *here)
-{
-    const bool lacks_item = job->old.row.state != ITEM_APPLIED && !job->old.copy.exists;
-
-    return backup_keeps_versions(job->backup) && here->kind == A_FILE && !here->is_right &&
-        lacks_item && record_resembles_old_row(job, &here->entry);
-}
-
-/* Return true if an interrupted row may have given the copy a new key. Size and time then stay. */
-static bool
-may_have_new_key(const struct job *job)
-{
-    const struct backup *self = job->backup;
-
-    return job->old.row.state == ITEM_ANNOUNCED && job->old.copy.exists &&
-        !backup_is_bucket(self) && backup_keeps_versions(self) &&
-        is_encrypting(&self->args.backend.encrypted);
-}
-
-/* Hash the copy again. With the old hash, a scan would report its prior as damaged. */
-static enum outcome
-renew_stored_hash(struct job *job, struct report *report)
-{
-    struct copy *copy = &job->old.copy;
-    struct verification verification = { .path = job->item.path };
-    const enum outcome outcome = verify_copy(job_place(job), &verification,
-        &(struct fingerprint){ .size = copy->stored.size }, report);
-
-    if (outcome == DONE)
-        job->item.copy.stored = copy->stored = content_found(&verification, copy->mtime_ns).stored;
-    verification_fini(&verification);
-    return outcome == RETRY && report->cause != CAUSE_PERMISSION_DENIED ? RETRY : DONE;
-}
-
-/* Return true if the row removes or replaces the content of a file that looks like the recorded copy. */
-static bool
-ends_recorded_copy(const struct job *job, const struct occupant *here)
-{
-    return here->kind == A_FILE && !row_is_comparison(&job->facts) &&
-        !copy_has(&job->old.copy, job->item.row.hash) && occupant_looks_like(here, &job->old.copy);
-}
-
-/* Learn as much about the path as the row's decisions need. */
-static enum outcome
-inspect(struct job *job, struct inspection *here, struct report *report)
-{
-    enum outcome outcome = needs_lookup(job) ? look_up(job, here, report) : DONE;
-
-    switch (decide_identification(&job->facts, &here->occupant)) {
-    case IDENTIFY_NOT: break;
-    case IDENTIFY_BY_MANIFEST:
-        here->occupant.is_right = true;
-        here->occupant.copy = job->old.copy;
-        break;
-    case IDENTIFY_BY_ETAG: outcome = identify_by_etag(job, here, report); break;
-    case IDENTIFY_BY_HASH: outcome = identify_by_hash(job, here, report); break;
-    }
-    if (outcome == DONE &&
-        (is_unrecorded(job, &here->occupant) || is_unrecorded_version(job, &here->occupant)))
-        outcome = moved_identify(job, &here->occupant.entry, report);
-    else if (outcome == DONE && may_have_new_key(job) && ends_recorded_copy(job, &here->occupant))
-        outcome = renew_stored_hash(job, report);
-    return outcome;
-}
-
 static enum outcome
 apply_by_kind(struct job *job, struct inspection *here, struct report *report)
 {
@@ -714,7 +496,7 @@ static enum outcome
 inspect_and_apply(struct job *job, struct report *report)
 {
     struct inspection here = { .verification.path = job->item.path };
-    enum outcome outcome = inspect(job, &here, report);
+    enum outcome outcome = inspect_path(job, &here, report);
 
     if (job->old.copy.exists && !job->item.copy.exists)
         expiry_note_vanished(job->backup);
@@ -725,28 +507,11 @@ inspect_and_apply(struct job *job, struct report *report)
     return outcome;
 }
 
-/* A renamed file may have the only content of a version. So the manifest must know its new path. */
-static bool
-must_await_segment(const struct job *job)
+static enum outcome
+change_path(struct job *job, struct report *report)
 {
-    return job->backup->rounds.is_full && backup_keeps_versions(job->backup) &&
-        job->item.row.kind == PUT && !job->item.row.excluded;
-}
+    enum outcome outcome = prior_recover_version(job, report);
 
-enum outcome
-apply_row(struct job *job, struct report *report)
-{
-    enum outcome outcome;
-
-    begin(job);
-    if (row_is_done(&job->facts))
-        return DONE;
-    if (path_is_internal(job->item.row.path))
-        return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a row has an internal name");
-    if (must_await_segment(job))
-        return report_set(report, RETRY, CAUSE_NO_SPACE, "%s: no space is left for the manifest",
-            job->backup->args.backend.name);
-    outcome = prior_recover_version(job, report);
     if (outcome == DONE)
         outcome = target_secure_old(job, report);
     if (outcome == DONE)
@@ -755,6 +520,44 @@ apply_row(struct job *job, struct report *report)
         return outcome;
     job->offer.checks = true; /* a foreign object: compare, as for a repair */
     return inspect_and_apply(job, report);
+}
+
+/*
+ * Handle a row whose announcement did not fit into the place. A restore believes only the manifest,
+ * so such a row must neither write a file nor be acknowledged. Otherwise:
+ *
+ *     1. The disk is nearly full, so the segment does not fit, but the small file does.
+ *     2. We replace the copy, and acknowledge the write.
+ *     3. The primary dies. No manifest knows the new bytes, and the old bytes are gone.
+ *
+ * A removal goes ahead, because it may free the very space that the segment needs. But it only
+ * counts once the segment is written, or a restore could bring the removed file back.
+ */
+static enum outcome
+apply_unannounced(struct job *job, struct report *report)
+{
+    const struct backup *self = job->backup;
+
+    if (job->item.row.kind == REMOVE || job->item.row.excluded) {
+        enum outcome outcome = change_path(job, report);
+
+        if (outcome == DONE)
+            outcome = job_await_flush(job, true, report);
+        if (outcome != DONE || !self->rounds.is_full)
+            return outcome;
+    }
+    return report_errno(report, ENOSPC, "%s: cannot write the manifest", self->args.backend.name);
+}
+
+enum outcome
+apply_row(struct job *job, struct report *report)
+{
+    begin(job);
+    if (row_is_done(&job->facts))
+        return DONE;
+    if (path_is_internal(job->item.row.path))
+        return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a row has an internal name");
+    return job->backup->rounds.is_full ? apply_unannounced(job, report) : change_path(job, report);
 }
 
 /* Return true if apply_simply() would replace or remove a file that gets no prior. */
@@ -780,7 +583,7 @@ apply_is_simple(struct job *job, bool is_last)
     if (!is_ordinary || needs_transfer || moved_is_possible(job) || row_is_comparison(&job->facts))
         return false;
     if (row->kind != MKDIR &&
-        (look_up(job, &here, &ignored) != DONE || here.occupant.kind == A_DIRECTORY))
+        (inspect_look_up(job, &here, &ignored) != DONE || here.occupant.kind == A_DIRECTORY))
         return false;
     if (!is_last && destroys_file(job, &here.occupant))
         return false;

@@ -8,6 +8,7 @@
  *     kit.c          stores the recovery kit
  *     jobs.c         the rows under way, and their order
  *     rounds.c       segment, flush, PROGRESS
+ *     inspect.c      learns what lies at the path of a row
  *     apply.c        makes one path equal to its row
  *     decide.c       destroy, keep or set aside? Pure functions, without this state
  *     content.c      verifies, reuses and writes files
@@ -375,6 +376,21 @@ fiber_job rounds_finish;               /* before a pause or the end */
 enum outcome job_await_flush(struct job *, bool in_manifest, struct report *);
 void send_progress(struct backup *, enum place_state, struct bytes *take_results);
 void report_extra(struct backup *, enum result_kind, const char *path, uint64_t size);
+
+/* inspect.c */
+/* What a job has learned about its path. */
+struct inspection {
+    struct occupant occupant;
+    struct attributes attributes;
+    struct verification verification;
+};
+
+/* Learn as much about the path as the row's decisions need. */
+enum outcome inspect_path(struct job *, struct inspection *, struct report *);
+/* Only look the path up. Reads the attributes, too, if the file may stay. */
+enum outcome inspect_look_up(struct job *, struct inspection *, struct report *);
+bool job_has_items_below(const struct job *, enum item_query);
+bool job_may_have_directory(const struct job *); /* the index knows one, or cannot tell */
 
 /* apply.c */
 enum outcome apply_row(struct job *, struct report *);

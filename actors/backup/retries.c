@@ -115,7 +115,8 @@ retries_is_unchanged(const struct job *job)
 
 /*
  * Return true if the job repeats a failed row. The first announcement then still holds: for a
- * reader of the manifest, the file of a failed row may change at any time.
+ * reader of the manifest, the file of a failed row may change at any time. But a full place may not
+ * have written that announcement yet, or may have dropped it, which leaves a gap.
  */
 bool
 retries_is_announced(const struct job *job)
@@ -125,7 +126,8 @@ retries_is_announced(const struct job *job)
     struct item old = { .path = NULL };
     bool has_failed, is_same_row;
 
-    if (!job->offer.resent || job_of_path(self, job->item.path) || self->rounds.is_full)
+    if (!job->offer.resent || job_of_path(self, job->item.path) || self->rounds.is_full ||
+        self->manifest.has_gap)
         return false;
     manifest_get(&self->manifest, job->item.path, &old);
     has_failed = old.row.state == ITEM_FAILED && old.row.series == self->manifest.head.series;

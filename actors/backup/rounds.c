@@ -17,9 +17,9 @@
  * and needs no priors. A row may fail, and the old whole point must then stay. So only the last row
  * of a group may destroy a file. With keep_days, the log also has the old rows and the old content.
  *
- * If the place has no space for a segment, the rows go on without the segment. Otherwise no removal
- * could free space. With keep_days, files wait for their segment. Logged files cannot wait, so the
- * log has reserved the space for their segment.
+ * If the place has no space for a segment, the round goes on without it, so that removals can free
+ * space; apply.c lets no row succeed meanwhile. Logged rows are acknowledged already, which is why
+ * the log has reserved the space for their segment.
  */
 #include "actors/backup/backup_internal.h"
 

@@ -125,19 +125,34 @@ refuse(void *context, const struct wal_record *record, struct report *report)
     return report_set(report, REFUSED, CAUSE_CONFLICT, "another process writes to the log");
 }
 
-/* Allocate the reserve. Some file systems cannot, and the log must work there, too. */
+/* Returns 0, or an error number. */
+static int
+allocate_reserve(int fd)
+{
+    struct stat found;
+
+    if (disk->allocate(fd, 0, INTAKE_RESERVE_BYTES) != 0 || disk->stat(fd, &found) != 0)
+        return errno;
+    return found.st_blocks * S_BLKSIZE >= INTAKE_RESERVE_BYTES ? 0 : EOPNOTSUPP;
+}
+
+/*
+ * Allocate the reserve. Some file systems cannot, and ZFS only pretends to. They get no log, because
+ * a full disk would lose the rows of changes that are already acknowledged.
+ */
 static enum outcome
 make_reserve(struct intake *intake, struct report *report)
 {
     const int fd = disk->openat(intake->directory, RESERVE_NAME, O_WRONLY | O_CREAT | O_CLOEXEC,
         S_IRUSR | S_IWUSR);
+    const int error = fd < 0 ? errno : allocate_reserve(fd);
     enum outcome outcome = DONE;
 
-    if (fd < 0 ||
-        (disk->allocate(fd, 0, INTAKE_RESERVE_BYTES) != 0 && errno != EOPNOTSUPP &&
-            errno != ENOSYS))
-        outcome = report_errno(report, errno, "%s: cannot reserve space in the log %s",
+    if (error != 0)
+        outcome = report_errno(report, error, "%s: cannot reserve space in the log %s",
             intake->name, INTAKE_NAME);
+    if (error == EOPNOTSUPP || error == ENOSYS)
+        intake->off_until_ms = UINT64_MAX;
     if (fd >= 0)
         disk->close(fd);
     intake->lacks_reserve = outcome != DONE;
@@ -170,6 +185,8 @@ open_log(struct intake *intake, struct report *report)
 static enum outcome
 give_up(struct intake *intake, const struct report *report)
 {
+    if (intake->off_until_ms == UINT64_MAX) /* a property of the file system is no fault */
+        return RETRY;
     LOG(WARN, "intake_off", "backup=%s reason=%s", log_quote(intake->name),
         log_quote(report->text));
     intake->off_until_ms = clock_ms() + AGAIN_MS;
@@ -185,6 +202,7 @@ make_log(struct intake *intake, struct report *report)
         return DONE;
     if (open_log(intake, report) != DONE) {
         close_files(intake);
+        disk->unlinkat(intake->root, INTAKE_NAME, AT_REMOVEDIR);
         return give_up(intake, report);
     }
     intake->seq = 0;

@@ -31,7 +31,8 @@
  *     priors that these rows make.
  *
  * The manifest gets the logged rows only in the round that empties the log. The place may be full
- * by then. So the directory also has the file "reserve", whose space serves for that segment.
+ * by then. So the directory also has the file "reserve", whose space serves for that segment. A
+ * file system that cannot reserve space gets no log.
  *
  * A log that fails is removed after the next flush. Changes are then flushed group by group, as
  * without a log. If the log is unreadable when the place is opened, the place stays closed, because

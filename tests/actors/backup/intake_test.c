@@ -316,6 +316,18 @@ a_failed_log_is_removed_after_the_next_flush(void)
 }
 
 static void
+a_file_system_that_reserves_no_space_gets_no_log(void)
+{
+    const struct message_item row = { .kind = REMOVE, .path = view_of("/f") };
+
+    set_up();
+    fault_plan("call=allocate path=/.knarr-intake do=EOPNOTSUPP");
+    check(intake_add(intake, &row, view_of(""), &report) == RETRY);
+    check(!intake_accepts_changes(intake) && !stands("/.knarr-intake"));
+    tear_down();
+}
+
+static void
 a_log_that_cannot_be_created_is_turned_off(void)
 {
     const struct message_item row = { .kind = REMOVE, .path = view_of("/f") };
@@ -375,6 +387,8 @@ static const struct test tests[] = {
     { "only one process uses a log", only_one_uses_it },
     { "a failed log is removed after the next flush",
         a_failed_log_is_removed_after_the_next_flush },
+    { "a file system that reserves no space gets no log",
+        a_file_system_that_reserves_no_space_gets_no_log },
     { "a log that cannot be created is turned off", a_log_that_cannot_be_created_is_turned_off },
     { "a full log asks for a flush", a_full_log_asks_for_a_flush },
     { "places without a directory have no log", places_without_a_directory_have_none },

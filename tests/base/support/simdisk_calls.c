@@ -267,6 +267,7 @@ stat_node(int node, struct stat *found)
     found->st_ino = (ino_t) node + 1;
     found->st_mode = from->mode;
     found->st_size = (off_t) from->size;
+    found->st_blocks = (found->st_size + S_BLKSIZE - 1) / S_BLKSIZE;
     found->st_mtim.tv_sec = found->st_ctim.tv_sec = (time_t) from->changed;
     for (size_t i = 0; i < NAMES; i++)
         found->st_nlink += sim.seen.names[i].dir != NONE && sim.seen.names[i].node == node;

@@ -27,6 +27,7 @@ describe(const struct node *node, struct stat *found)
         .st_mode = node->visible.mode,
         .st_nlink = node->links,
         .st_size = (off_t) node->visible.size,
+        .st_blocks = (blkcnt_t) ((node->visible.size + S_BLKSIZE - 1) / S_BLKSIZE),
         .st_mtim = node->visible.mtime,
         .st_ctim = node->visible.ctime,
     };

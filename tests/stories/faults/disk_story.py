@@ -96,6 +96,61 @@ def backup_full(site):
         same(site.stop(), 0)
 
 
+def restored_files(site):
+    """Lose the primary, and return the files of a restore."""
+    site.stop(signal.SIGKILL)
+    shutil.rmtree(site.path("data"))
+    site.knarr("restore")
+    return replica(site, "data/viking")
+
+
+def no_space_for_the_manifest(site):
+    """One free page is enough to replace each small file in turn, but not for the segment that announces them all."""
+    def import_all(content):
+        for i in range(150):
+            replace(site.path("tree", str(i)), "%s %d" % (content, i))
+        site.knarr("import", "tree", "tree")
+
+    with Mounted(site, "b1", 16 * MIB) as disk:
+        site.configure()
+        site.start()
+        os.mkdir(site.path("tree"))
+        import_all("old")
+        site.in_sync()
+        before = replica(site, "b1")
+        site.knarr("sync", "pause", "b1")
+        import_all("newer")
+        replace(site.path("b1/.room"), "x" * 12000)
+        disk.fill()
+        os.remove(site.path("b1/.room"))
+        site.knarr("sync", "resume", "b1")
+        until(lambda: "space" in site.status()["reason"], "the backup reports its full disk")
+        site.refused("sync", "wait", "--timeout", "1")
+        same(restored_files(site), before)
+
+
+def removal_from_a_full_backup(keep_days):
+    """With versions, the removal frees nothing. Without, it makes the space for its own segment."""
+    def story(site):
+        with Mounted(site, "b1", 16 * MIB) as disk:
+            site.configure([backup("b1", site.path("b1"), keep_days=keep_days)])
+            site.start()
+            site.write("stays", "x")
+            site.write("goes", "x" * 100000)
+            site.in_sync()
+            same(site.stop(), 0)  # which ends the intake log
+            site.start()
+            site.in_sync()
+            disk.fill()
+            is_acknowledged = site.run("rm", "goes", "--wait", "--timeout", "3" if keep_days else "240").returncode == 0
+            same(is_acknowledged, not keep_days)
+            if not is_acknowledged:
+                disk.empty()
+                site.in_sync()
+            same(restored_files(site), {b"stays": b"x"})
+    return story
+
+
 def backup_full_at_start(site):
     with Mounted(site, "b1", MIB) as disk:
         disk.fill()
@@ -377,6 +432,9 @@ stories = [
     ("a file that the primary's disk cannot read is read from a backup", bad_sector),
     ("an outdated copy on a new backup does not stand in for an unreadable file", older_copy),
     ("a backup on a full disk falls behind, and catches up when there is space", backup_full),
+    ("a backup without space for its manifest replaces no copy", no_space_for_the_manifest),
+    ("a removal makes space on a full backup, and then holds in a restore", removal_from_a_full_backup(0)),
+    ("a full backup acknowledges no removal that its manifest lacks", removal_from_a_full_backup(30)),
     ("the server starts with a full backup", backup_full_at_start),
     ("a backup that becomes read-only catches up when it is writable", backup_read_only),
     ("the journal takes only a small part of a small disk", small_segments),

@@ -1,0 +1,223 @@
+/*
+ * inspect - learns what lies at the path of a row, before apply.c changes it.
+ *
+ *     look the path up ──▶ identify the file there: by the manifest, by its ETag, or by its hash
+ *
+ * Each step costs a bucket a request, so we learn only as much as the rules in decide.h ask for.
+ * For a client's change, the index usually replaces the lookup.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "backends/request.h"
+
+/* ---- the path ------------------------------------------------------------------------------ */
+
+bool
+job_has_items_below(const struct job *job, enum item_query query)
+{
+    return manifest_has_below(&job->backup->manifest, query, job->item.path);
+}
+
+/*
+ * Return true if an unfinished attempt may have changed the path. The tombstone of a renamed file
+ * often just waits for the new name.
+ */
+static bool
+may_be_changed(const struct job *job)
+{
+    const struct message_item *old = &job->old.row;
+    const bool has_waited =
+        old->state == ITEM_FAILED && view_is(old->cause, cause_name(CAUSE_NONE));
+    const bool is_same_removal =
+        old->kind == REMOVE && job->item.row.kind == REMOVE && job->old.copy.exists;
+
+    return old->state != ITEM_APPLIED && !(has_waited && is_same_removal);
+}
+
+bool
+job_may_have_directory(const struct job *job)
+{
+    return job->old.row.kind == MKDIR || may_be_changed(job) ||
+        job_has_items_below(job, ITEMS_BELOW);
+}
+
+enum outcome
+inspect_look_up(struct job *job, struct inspection *here, struct report *report)
+{
+    const bool may_stay = row_is_comparison(&job->facts) ||
+        copy_has(&job->old.copy, job->item.row.hash) || job->old.row.state != ITEM_APPLIED;
+    struct lookup lookup = { .path = job->item.path,
+        .attributes = may_stay ? &here->attributes : NULL,
+        .only_files = backup_is_bucket(job->backup) && job->item.row.kind == PUT &&
+            !job_may_have_directory(job) };
+    enum outcome outcome = blocking_lookup(job_place(job), &lookup, report);
+
+    if (outcome == REFUSED && may_stay &&
+        !cause_is_absent(report->cause)) { /* maybe only the attributes */
+        lookup.attributes = NULL;
+        outcome = blocking_lookup(job_place(job), &lookup, report);
+    }
+    here->occupant.entry = lookup.entry;
+    here->occupant.kind = outcome != DONE ? NO_OCCUPANT
+        : lookup.entry.is_directory       ? A_DIRECTORY
+                                          : A_FILE;
+    if (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_INVALID_PATH)
+        return outcome;
+    if (here->occupant.kind != A_FILE)
+        job->item.copy.exists = false;
+    return DONE;
+}
+
+/* Return false if the index can safely replace the lookup. That saves a bucket a request. */
+static bool
+needs_lookup(const struct job *job)
+{
+    const struct message_item *row = &job->item.row;
+
+    if (backup_has(job->backup, HAS_NO_NETWORK) || row_is_comparison(&job->facts) ||
+        may_be_changed(job))
+        return true;
+    if (row->holds && row_holds_in_place(&job->old.row))
+        return true;
+    if (row->kind != PUT || row->excluded)
+        return row->excluded && job->old.copy.exists;
+    return copy_has(&job->old.copy, row->hash) || job_may_have_directory(job);
+}
+
+/* ---- the file at the path ------------------------------------------------------------------ */
+
+/*
+ * Identify the file by its hash. A mode may forbid every read. Such a file stays if nothing shows a
+ * difference. An archived object gets no identity, and so is replaced or set aside.
+ */
+static enum outcome
+identify_by_hash(struct job *job, struct inspection *here, struct report *report)
+{
+    const struct copy *copy = &job->old.copy;
+    const enum outcome outcome =
+        content_verify(job, &here->verification, copy, &here->occupant.copy, report);
+
+    here->occupant.is_right = outcome == DONE;
+    here->verification.entry = here->occupant.entry;
+    if (outcome != DONE && report->cause == CAUSE_PERMISSION_DENIED) {
+        if (copy->exists && occupant_resembles(&here->occupant, copy->stored.size, copy->mtime_ns))
+            here->occupant.copy = *copy;
+        here->occupant.is_right = copy_has(&here->occupant.copy, job->item.row.hash);
+        return DONE;
+    }
+    if (outcome != DONE && report->cause == CAUSE_ARCHIVED) {
+        here->occupant.is_right = decide_is_upload_of_row(&job->facts, &here->occupant);
+        return DONE;
+    }
+    return is_wrong_copy(outcome, report) ? DONE : outcome;
+}
+
+/*
+ * Identify the object as the recorded copy. After a new key, only the server can tell whether that
+ * copy has the row's content. If the primary's file does not show that, the bytes decide.
+ */
+static enum outcome
+identify_by_etag(struct job *job, struct inspection *here, struct report *report)
+{
+    const struct copy *copy = &job->old.copy;
+    const struct message_item *row = &job->item.row;
+    const bool may_have_other_form = job->backup->args.backend.encrypted.holder &&
+        row->hash.length > 0 && copy->stored.size >= row->size;
+
+    here->occupant.is_right = copy_has(copy, row->hash);
+    if (!here->occupant.is_right && may_have_other_form) {
+        here->occupant.is_right = pull_ask(&job->backup->pulls, job->fiber, &job->item,
+                                      PULL_SAME_CONTENT, report) == DONE;
+        if (!here->occupant.is_right && copy->seq >= row->seq)
+            return identify_by_hash(job, here, report);
+    }
+    here->occupant.copy = *copy;
+    here->verification.entry = here->occupant.entry;
+    return DONE;
+}
+
+/* Return true if the manifest does not describe the file, but a prior may need its content. */
+static bool
+is_unrecorded(const struct job *job, const struct occupant *occupant)
+{
+    const struct copy *copy = &job->old.copy;
+    const bool is_replaced_by_client =
+        occupant->kind == A_FILE && !occupant->is_right && !row_is_comparison(&job->facts);
+    const bool may_be_renamed = job->offer.moved || job->old.row.state == ITEM_ANNOUNCED;
+    const bool may_be_late_upload =
+        backup_is_bucket(job->backup) && job->old.row.state == ITEM_FAILED;
+    const bool may_be_version = /* an attempt may have failed before this look */
+        backup_keeps_versions(job->backup) && job->old.row.state == ITEM_FAILED;
+
+    return is_replaced_by_client && (may_be_renamed || may_be_late_upload || may_be_version) &&
+        !occupant_looks_like(occupant, copy);
+}
+
+/*
+ * Return true if a crash may have lost the item of an earlier version. After a new key or new rules,
+ * the unfinished row comes again as a comparison, which would set that version aside.
+ */
+static bool
+is_unrecorded_version(const struct job *job, const struct occupant *here)
+{
+    const bool lacks_item = job->old.row.state != ITEM_APPLIED && !job->old.copy.exists;
+
+    return backup_keeps_versions(job->backup) && here->kind == A_FILE && !here->is_right &&
+        lacks_item && record_resembles_old_row(job, &here->entry);
+}
+
+/* Return true if an interrupted row may have given the copy a new key. Size and time then stay. */
+static bool
+may_have_new_key(const struct job *job)
+{
+    const struct backup *self = job->backup;
+
+    return job->old.row.state == ITEM_ANNOUNCED && job->old.copy.exists &&
+        !backup_is_bucket(self) && backup_keeps_versions(self) &&
+        is_encrypting(&self->args.backend.encrypted);
+}
+
+/* Hash the copy again. With the old hash, a scan would report its prior as damaged. */
+static enum outcome
+renew_stored_hash(struct job *job, struct report *report)
+{
+    struct copy *copy = &job->old.copy;
+    struct verification verification = { .path = job->item.path };
+    const enum outcome outcome = verify_copy(job_place(job), &verification,
+        &(struct fingerprint){ .size = copy->stored.size }, report);
+
+    if (outcome == DONE)
+        job->item.copy.stored = copy->stored = content_found(&verification, copy->mtime_ns).stored;
+    verification_fini(&verification);
+    return outcome == RETRY && report->cause != CAUSE_PERMISSION_DENIED ? RETRY : DONE;
+}
+
+/* Return true if the row removes or replaces the content of a file that looks like the recorded copy. */
+static bool
+ends_recorded_copy(const struct job *job, const struct occupant *here)
+{
+    return here->kind == A_FILE && !row_is_comparison(&job->facts) &&
+        !copy_has(&job->old.copy, job->item.row.hash) && occupant_looks_like(here, &job->old.copy);
+}
+
+enum outcome
+inspect_path(struct job *job, struct inspection *here, struct report *report)
+{
+    enum outcome outcome = needs_lookup(job) ? inspect_look_up(job, here, report) : DONE;
+
+    switch (decide_identification(&job->facts, &here->occupant)) {
+    case IDENTIFY_NOT: break;
+    case IDENTIFY_BY_MANIFEST:
+        here->occupant.is_right = true;
+        here->occupant.copy = job->old.copy;
+        break;
+    case IDENTIFY_BY_ETAG: outcome = identify_by_etag(job, here, report); break;
+    case IDENTIFY_BY_HASH: outcome = identify_by_hash(job, here, report); break;
+    }
+    if (outcome == DONE &&
+        (is_unrecorded(job, &here->occupant) || is_unrecorded_version(job, &here->occupant)))
+        outcome = moved_identify(job, &here->occupant.entry, report);
+    else if (outcome == DONE && may_have_new_key(job) && ends_recorded_copy(job, &here->occupant))
+        outcome = renew_stored_hash(job, report);
+    return outcome;
+}
