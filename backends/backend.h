@@ -221,7 +221,7 @@ struct reading {
     struct entry entry;            /* of the file, or of the directory found instead */
     struct attributes *attributes; /* NULL: not wanted */
     uint64_t stored_size;          /* of the file, if the bytes need decoding; else 0 */
-    bool is_unchecked;             /* the file lacks its checksums */
+    bool is_unchecked;             /* the file lacks some or all of its checksums */
 };
 
 enum outcome blocking_read(struct blocking, struct reading *, struct report *);
@@ -276,6 +276,17 @@ is_absent(enum outcome outcome, const struct report *report)
 
 /* ---- kinds ---------------------------------------------------------------------------------- */
 
+/*
+ * Keeps a writer from changing a bucket that another server has taken. A bucket has no lock, so the
+ * writer's right expires, and the owner renews it whenever it has checked that the bucket is still
+ * its own. No request that changes anything is sent after `until_ms`.
+ */
+struct fence {
+    uint64_t until_ms; /* as clock_boot_ms() */
+    /* Check the place now, and advance `until_ms` after success. May only read from the handle. */
+    enum outcome (*renew)(struct fence *, struct fiber *, struct report *);
+};
+
 struct backend_args {
     const char *name;   /* for reports: the backup's name or "primary" */
     const char *place;  /* local: directory, which a writer creates; memory: a name for the store */
@@ -293,6 +304,7 @@ struct backend_args {
     uint64_t max_bytes;  /* memory; 0 is unlimited */
     uint64_t generation; /* memory: another number opens another store; 0: the newest store */
     struct bucket *bucket;
+    struct fence *fence; /* s3: outlives the handle; or NULL */
     struct proxy_route *route;
     struct encrypted_args encrypted;
 };

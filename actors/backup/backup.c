@@ -165,6 +165,7 @@ open_writer(struct backup *self, struct backend **backend, struct report *report
 
     args.pool = backup_pool(self);
     args.must_exist = true;
+    args.fence = self->claim ? &self->claim->fence : NULL;
     outcome = kind->open(backend, &args, report);
     if (outcome != DONE)
         *backend = NULL;

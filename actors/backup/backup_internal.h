@@ -198,6 +198,7 @@ struct claim {
     struct marker marker;                    /* as last written; no id: not checked yet */
     uint64_t highest;                        /* for the next marker */
     uint64_t checked_ms, written_ms;         /* of the marker */
+    struct fence fence;                      /* of the writer's handle */
     bool is_foreign, is_promoted, was_empty; /* at the last check */
     bool is_absent;        /* the last checked place had no marker, and was refused */
     struct report refusal; /* of the last read of the marker; or an empty text */

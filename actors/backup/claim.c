@@ -7,6 +7,13 @@
  *
  * In between, a bucket's marker is read once a minute. A disk must be able to sleep, so its marker
  * is only watched (backends/place/file_watch.h): every few seconds, and before new rows.
+ *
+ * A disk is locked, but a bucket is not. So each read of a bucket's marker allows changes for ten
+ * seconds, and a later change reads the marker first (struct fence). Without that:
+ *
+ *     1. This server is idle, and has just read the marker.
+ *     2. A new server takes the bucket over, and stores a file.
+ *     3. Half a minute later, a client of this server overwrites that file.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -16,10 +23,13 @@
 #include "base/log.h"
 
 #include <fcntl.h>
+#include <stddef.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 enum {
     WATCH_MS = 60000,        /* between two checks of an open bucket */
+    FENCE_MS = 10000,        /* from a read of the marker to the last change that it allows */
     MARKING_MS = 10000,      /* between two markers that differ only in their numbers */
     MARKING_LOCAL_MS = 1000, /* the same in a directory */
 };
@@ -57,6 +67,8 @@ add_backup(struct claim *self, const struct message_place_fact *m, struct view o
     self->places.count++;
 }
 
+static enum outcome renew_fence(struct fence *, struct fiber *, struct report *);
+
 struct claim *
 claim_new(struct backup *backup, const struct message_assign *assign, struct view knowns)
 {
@@ -66,6 +78,7 @@ claim_new(struct backup *backup, const struct message_assign *assign, struct vie
     size_t disks = 0;
 
     self->backup = backup;
+    self->fence.renew = renew_fence;
     marker_parse(&self->places.primary, assign->marker);
     bytes_add(&self->guard, assign->guard);
     self->holder = (struct key_holder){ ask_key, bytes_view(&self->guard) };
@@ -247,6 +260,7 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
     claim->highest = 0;
     claim->refusal.text[0] = '\0';
     claim->checked_ms = clock_ms();
+    claim->fence.until_ms = clock_boot_ms() + FENCE_MS; /* no handle uses it after a failure */
     claim->was_empty = backup_is_volatile(self);
     if (backup_is_volatile(self))
         return DONE;
@@ -390,47 +404,46 @@ claim_want_read(struct backup *self)
  * earlier run. A lower seq shows a snapshot.
  */
 static bool
-is_our_marker(const struct claim *self, const struct marker *found)
+is_our_marker(const struct marker *written, const struct marker *found)
 {
     const struct server_run *last = marker_last_run(found);
 
-    return strcmp(self->marker.id, found->id) == 0 && found->seq >= self->marker.seq &&
-        found->promoted_s <= self->marker.promoted_s &&
-        (!last || marker_find_run(&self->marker, last->id));
+    return strcmp(written->id, found->id) == 0 && found->seq >= written->seq &&
+        found->promoted_s <= written->promoted_s && (!last || marker_find_run(written, last->id));
 }
 
 static void
-write_numbers(struct backup *backup, struct blocking place, struct marker *marker,
-    char text[MARKER_TEXT_BYTES])
+write_numbers(struct backup *backup, struct blocking place)
 {
     struct claim *self = backup->claim;
     struct change put = { .kind = PUT,
         .path = PLACE_MARKER,
         .seq = ++backup->number,
         .mode = 0600 };
+    struct marker marker = self->marker;
+    char text[MARKER_TEXT_BYTES];
     struct report ignored;
 
-    *marker = self->marker;
-    if (self->highest > marker->seq)
-        marker->seq = self->highest;
-    put.size = marker_print(marker, text);
+    if (self->highest > marker.seq)
+        marker.seq = self->highest;
+    put.size = marker_print(&marker, text);
     file_watch_stop(&backup->marker_watch);
     if (blocking_change(place, &put, text, &ignored) != DONE)
         return;
-    self->marker = *marker;
+    self->marker = marker;
     watch_marker(backup);
 }
 
-/* Read the marker, and renew its numbers. Another marker ends the session. */
+/* Read the marker, and renew the fence. Another server's marker ends the session. */
 static enum outcome
-renew_marker(struct backup *self, struct blocking place, struct report *report)
+check_marker(struct backup *self, struct blocking place, struct report *report)
 {
+    const struct marker written = self->claim->marker; /* a newer one may overtake the read */
+    const uint64_t until_ms = clock_boot_ms() + FENCE_MS;
     char text[MARKER_TEXT_BYTES];
     struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
     struct marker found;
 
-    self->claim->written_ms = clock_ms();
-    watch_marker(self);
     if (blocking_read(place, &reading, report) != DONE && !cause_is_absent(report->cause)) {
         file_watch_stop(&self->marker_watch);
         if (cause_withholds(report->cause))
@@ -439,15 +452,36 @@ renew_marker(struct backup *self, struct blocking place, struct report *report)
     }
     self->claim->refusal.text[0] = '\0';
     marker_parse(&found, (struct view){ text, reading.got });
-    if (!is_our_marker(self->claim, &found)) {
+    if (!is_our_marker(&written, &found)) {
         place_report_replaced(&self->args.backend, report);
         backup_fail(self, report);
         return RETRY;
     }
+    self->claim->fence.until_ms = MAX(self->claim->fence.until_ms, until_ms);
+    return DONE;
+}
+
+static enum outcome
+renew_fence(struct fence *fence, struct fiber *fiber, struct report *report)
+{
+    struct claim *self = (void *) ((char *) fence - offsetof(struct claim, fence));
+
+    self->checked_ms = clock_ms();
+    return check_marker(self->backup, backup_place(self->backup, fiber), report);
+}
+
+/* Check the marker, and renew its numbers. */
+static enum outcome
+renew_marker(struct backup *self, struct blocking place, struct report *report)
+{
+    self->claim->written_ms = clock_ms();
+    watch_marker(self);
+    if (check_marker(self, place, report) != DONE)
+        return RETRY;
     if (self->claim->has_legacy_versions)
         find_legacy_versions(self);
     if (has_news(self->claim))
-        write_numbers(self, place, &found, text);
+        write_numbers(self, place);
     return DONE;
 }
 

@@ -51,6 +51,7 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->is_encrypted = is_encrypting(&args->encrypted);
     self->is_primary = args->is_primary;
     self->renews_lease = args->renews_lease;
+    self->fence = args->fence;
     self->locks = path_locks_new();
     self->may_have_lock = args->keep_days > 0;
     *backend = self;

@@ -85,7 +85,10 @@ struct backend {
     uint64_t last_number; /* of the last started request */
     uint64_t narrowed_at; /* last_number when the window last shrank; or 0 */
     uint64_t random;
-    uint64_t losses; /* requests without a response, which may still take effect */
+    uint64_t losses;     /* requests without a response, which may still take effect */
+    struct fence *fence; /* or NULL */
+    bool is_fence_renewing;
+    struct report fence_failure; /* of the last renewal; or an empty text */
 
     struct path_locks *locks; /* locks on the paths of changes */
     struct task *tasks;

@@ -1,5 +1,6 @@
 #include "backends/s3/request/http.h"
 
+#include "base/clock.h"
 #include "base/system/lease.h"
 #include "base/system/thread.h"
 
@@ -24,7 +25,7 @@ struct transfer {
     struct http_call *call;
     struct curl_slist *headers;
     char error[CURL_ERROR_SIZE];
-    struct report no_lease;
+    struct report unsent;
     bool is_in_head;  /* between the status line and the empty line */
     bool is_too_long; /* the response exceeds the limit */
     bool is_start;    /* only the start of the response fits, which is enough */
@@ -117,13 +118,20 @@ set_headers(struct transfer *transfer)
 }
 
 /*
- * Check the lease. The last moment for a check: a queue, a retry, a new connection or a freeze may
- * have taken long.
+ * Check the lease and the deadline. This is the last moment for a check: a queue, a retry, a new
+ * connection or a freeze may have taken long.
  */
 static bool
 may_send(struct transfer *transfer)
 {
-    return !transfer->call->needs_lease || lease_check(&transfer->no_lease) == DONE;
+    const struct http_call *call = transfer->call;
+
+    if (call->needs_lease && lease_check(&transfer->unsent) != DONE)
+        return false;
+    if (call->send_by_ms == 0 || clock_boot_ms() < call->send_by_ms)
+        return true;
+    report_set(&transfer->unsent, RETRY, CAUSE_TIMEOUT, "the connection was not ready in time");
+    return false;
 }
 
 static int
@@ -211,8 +219,8 @@ outcome_of(const struct transfer *transfer, CURLcode code, struct report *report
 
     if (code == CURLE_OK || transfer->is_start)
         return DONE;
-    if (transfer->no_lease.text[0])
-        return report_set(report, RETRY, CAUSE_NETWORK, "%s", transfer->no_lease.text);
+    if (transfer->unsent.text[0])
+        return report_set(report, RETRY, CAUSE_NETWORK, "%s", transfer->unsent.text);
     if (transfer->is_too_long)
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
             "%.*s: the answer is longer than it should be", server_length(url), url);

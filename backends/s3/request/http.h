@@ -41,7 +41,8 @@ struct http_call {
     void *into;
     size_t capacity;
     bool takes_start;
-    bool needs_lease; /* no byte leaves without a valid lease (base/system/lease.h) */
+    bool needs_lease;    /* no byte leaves without a valid lease (base/system/lease.h) */
+    uint64_t send_by_ms; /* nor after this clock_boot_ms(); 0: at any time */
     size_t answer_max;
     uint64_t stall_ms; /* overrides the setting for this request; 0: use the setting */
 

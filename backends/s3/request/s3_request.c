@@ -29,7 +29,8 @@
 enum {
     TRIES_MAX = 5,
     BACKOFF_MS = 50,
-    LATER_MAX_S = 300, /* limit for Retry-After */
+    LATER_MAX_S = 300,      /* limit for Retry-After */
+    FENCE_MARGIN_MS = 1000, /* to hand a request to a helper thread, and to connect */
     ANSWER_MAX = 16 << 20,
     WORK_BYTES_PER_MS = 8 << 10, /* speed of a slow service */
 };
@@ -130,6 +131,12 @@ sign_headers(const struct backend *self, struct s3_request *request, struct s3_s
     free(authorization);
 }
 
+static bool
+needs_fence(const struct backend *self, const struct s3_request *request)
+{
+    return self->fence && !s3_request_is_read(request);
+}
+
 /* Build and sign the HTTP request, again for every attempt. */
 static void
 write_request(struct backend *self, struct s3_request *request)
@@ -165,6 +172,7 @@ write_request(struct backend *self, struct s3_request *request)
     request->http.needs_lease = self->renews_lease
         ? request->method == HTTP_DELETE
         : self->is_primary || !s3_request_is_read(request);
+    request->http.send_by_ms = needs_fence(self, request) ? self->fence->until_ms : 0;
     free(path);
 }
 
@@ -330,6 +338,56 @@ window_leave(struct backend *self)
     admit(self);
 }
 
+/* ---- the fence ------------------------------------------------------------------------------ */
+
+static bool
+is_fenced_off(const struct job *job)
+{
+    return needs_fence(job->place, &job->request) &&
+        clock_boot_ms() + FENCE_MARGIN_MS >= job->place->fence->until_ms;
+}
+
+/* Have the fence renewed. Jobs that come meanwhile share the result. */
+static enum outcome
+renew_fence(struct job *job)
+{
+    struct backend *self = job->place;
+
+    if (!self->is_fence_renewing) {
+        self->is_fence_renewing = true;
+        if (self->fence->renew(self->fence, job->waiter.fiber, &self->fence_failure) == DONE)
+            self->fence_failure.text[0] = '\0';
+        self->is_fence_renewing = false;
+        jobs_wake_all(self);
+    }
+    while (self->is_fence_renewing)
+        if (job_wait(job, NO_DEADLINE) != DONE)
+            return RETRY;
+    job->report = self->fence_failure;
+    return job->report.text[0] ? RETRY : DONE;
+}
+
+/*
+ * Wait for a slot in which the request may be sent. The wait for the slot can outlast the fence.
+ * The job then gives the slot up, because the renewal needs one, too.
+ */
+static enum outcome
+await_turn(struct job *job)
+{
+    for (unsigned renewals = 0; window_enter(job); renewals++) {
+        if (!is_fenced_off(job))
+            return DONE;
+        window_leave(job->place);
+        if (renew_fence(job) != DONE)
+            return RETRY;
+        if (is_fenced_off(job) && renewals >= TRIES_MAX)
+            return report_set(&job->report, RETRY, CAUSE_TIMEOUT,
+                "%s: the bucket answers too slowly to show that no other server has taken it",
+                job->place->name);
+    }
+    return report_cancelled(&job->report);
+}
+
 /* ---- sending -------------------------------------------------------------------------------- */
 
 /* Send one attempt, on the most recently used connection. The window limits the connections. */
@@ -357,7 +415,7 @@ attempt(struct job *job)
 static enum outcome
 try_until_final(struct job *job)
 {
-    while (window_enter(job)) {
+    while (await_turn(job) == DONE) {
         enum outcome outcome =
             job_is_cancelled(job) ? report_cancelled(&job->report) : identity_await(job);
         uint64_t pause_ms = NO_DEADLINE;
@@ -372,7 +430,7 @@ try_until_final(struct job *job)
         if (job_sleep(job, clock_ms() + pause_ms) != DONE)
             break;
     }
-    return report_cancelled(&job->report);
+    return RETRY;
 }
 
 /*
