@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/system/socket_file.h"
 #include "base/view.h"
 
 #include <stdio.h>
@@ -101,7 +102,7 @@ handover_open(const char *endpoint)
         free(self);
         return NULL;
     }
-    unlink(self->address.sun_path);
+    socket_file_remove(self->address.sun_path);
     self->socket = open_socket();
     if (self->socket < 0 || fchmod(self->socket, bound.st_mode & 0777) != 0 ||
         bind(self->socket, (struct sockaddr *) &self->address, sizeof self->address) != 0)
@@ -129,7 +130,7 @@ handover_close(struct handover **handover)
         drop(&self->waiting[i]);
     if (self->socket >= 0)
         close(self->socket);
-    unlink(self->address.sun_path);
+    socket_file_remove(self->address.sun_path);
     free(self);
 }
 

@@ -6,6 +6,7 @@
 #include "actors/server/places/primary.h"
 #include "actors/server/server.h"
 #include "base/memory.h"
+#include "base/system/socket_file.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -23,7 +24,7 @@ check_directory(char *take_path, bool is_made_by_start, struct report *report)
     return is_usable ? DONE : REFUSED;
 }
 
-/* Check the directory of a Unix socket. A start makes only the directories up to `own`. */
+/* Check the path of a Unix socket. A start makes only the directories up to `own`. */
 static enum outcome
 check_socket(const char *endpoint, const char *own, struct report *report)
 {
@@ -31,6 +32,9 @@ check_socket(const char *endpoint, const char *own, struct report *report)
 
     if (!endpoint || !view_begins(view_of(endpoint), "ipc:///"))
         return DONE;
+    if (!socket_file_may_bind(endpoint))
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "cannot listen at %.200s: a file that is no socket lies there", endpoint);
     parent = path_parent(view_of(endpoint + strlen("ipc://")));
     return check_directory(view_dup(parent),
         view_is(parent, own) || path_is_under(view_of(own), parent), report);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/socket_file.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -82,7 +83,7 @@ bind_for_workers(struct hub *self, const char *endpoint, const char *curve_dir,
         zactor_destroy(&guard);
     else
         self->guard = guard;
-    if (zsock_bind(self->workers, "%s", endpoint) < 0)
+    if (!socket_file_may_bind(endpoint) || zsock_bind(self->workers, "%s", endpoint) < 0)
         return report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen for workers at %s: %s",
             endpoint, zmq_strerror(errno));
     self->endpoint = zsock_last_endpoint(self->workers);
@@ -197,7 +198,8 @@ listen_for_commands(struct hub *self, const char *endpoint)
 {
     const char *path = strstr(endpoint, "://") + 3;
 
-    if (zsock_bind(self->proxies, "%s", endpoint) < 0 || chmod(path, 0600) != 0)
+    if (!socket_file_may_bind(endpoint) || zsock_bind(self->proxies, "%s", endpoint) < 0 ||
+        chmod(path, 0600) != 0)
         LOG(WARN, "hub_not_shared", "endpoint=%s reason=%s", endpoint,
             log_quote(zmq_strerror(errno)));
 }
