@@ -10,7 +10,9 @@
 void
 folders_fini(struct folders *self)
 {
-    for (struct folder *folder = self->at; folder < self->at + self->count; folder++) {
+    for (size_t i = 0; i < self->count; i++) {
+        struct folder *folder = &self->at[i];
+
         for (char **pattern = folder->excludes; *pattern; pattern++)
             free(*pattern);
         free(folder->excludes);

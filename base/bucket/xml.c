@@ -98,8 +98,8 @@ xml_read(struct view document, void (*element)(void *, const char *, char *), vo
 
         is_right = XML_Parse(self.parser, document.at, (int) part, part == document.length) ==
             XML_STATUS_OK;
-        document.at += part;
-        document.length -= part;
+        if (part > 0) /* an empty document may have no address */
+            document = view_after(document, part);
     } while (is_right && document.length > 0);
     XML_ParserFree(self.parser);
     bytes_free(&self.text);

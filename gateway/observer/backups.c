@@ -142,11 +142,14 @@ folders_json(const struct folders *folders)
 {
     json_t *json = json_array();
 
-    for (const struct folder *folder = folders->at; folder < folders->at + folders->count; folder++)
+    for (size_t i = 0; i < folders->count; i++) {
+        const struct folder *folder = &folders->at[i];
+
         json_array_append_new(json,
             json_pack("{s:o, s:o, s:s, s:I}", "path", text_json(folder->directory), "uri",
                 text_json(folder->uri), "state", folder_state_name(folder), "complete_s",
                 (json_int_t) (folder->state.current_ns / 1000000000)));
+    }
     return json;
 }
 
