@@ -69,9 +69,7 @@ static json_t *
 json_name(char *text)
 {
     text[strnlen(text, NAME_BYTES)] = '\0';
-    for (char *at = text; *at; at += utf8_length(at))
-        if (utf8_length(at) == 0 || (unsigned char) *at < ' ')
-            *at = '?';
+    utf8_make_printable(text);
     return json_string(text);
 }
 

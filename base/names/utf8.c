@@ -27,6 +27,23 @@ utf8_length(const char *text)
     return is_forbidden(at) ? 0 : length;
 }
 
+size_t
+utf8_printable_length(const char *text)
+{
+    const unsigned char *at = (const unsigned char *) text;
+    const bool is_control = at[0] < ' ' || at[0] == 0x7f || (at[0] == 0xc2 && at[1] < 0xa0);
+
+    return is_control ? 0 : utf8_length(text);
+}
+
+void
+utf8_make_printable(char *text)
+{
+    for (char *at = text; *at; at += utf8_length(at))
+        if (utf8_printable_length(at) == 0)
+            *at = '?';
+}
+
 bool
 utf8_is_valid(struct view text)
 {

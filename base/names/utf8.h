@@ -8,6 +8,12 @@
 /* The length of the well-formed UTF-8 character at `text`, or 0 (RFC 3629). */
 size_t utf8_length(const char *text);
 
+/* The same, but 0 also for a control character, which a terminal might obey. */
+size_t utf8_printable_length(const char *text);
+
+/* Replace each byte that is not part of a printable character by '?'. */
+void utf8_make_printable(char *text);
+
 /* The text must be a part of a string with a final NUL. */
 bool utf8_is_valid(struct view text);
 

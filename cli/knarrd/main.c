@@ -32,6 +32,7 @@
 #include "base/fault/fault.h"
 #include "base/log.h"
 #include "base/names/moment.h"
+#include "base/names/utf8.h"
 #include "base/system/program.h"
 #include "cli/knarr/output/restored.h"
 #include "cli/knarrd/cluster_command.h"
@@ -84,10 +85,11 @@ struct run {
 };
 
 static int
-finish(enum outcome outcome, const struct report *report)
+finish(enum outcome outcome, struct report *report)
 {
     if (outcome == DONE)
         return EXIT_DONE;
+    utf8_make_printable(report->text); /* may quote a backup's marker, manifest or kit */
     fprintf(stderr, "%sknarrd: %s\n", log_priority(LEVEL_ERROR), report->text);
     return EXIT_FAILED;
 }

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/utf8.h"
 #include "conf/text/locate.h"
 
 #include <ctype.h>
@@ -205,10 +206,12 @@ char *
 conf_problem_line(const struct conf_problem *problem, const char *file)
 {
     const char *colon = *problem->path ? ": " : "";
+    char *line = problem->line == 0
+        ? memory_print("%s: %s%s%s", file, problem->path, colon, problem->text)
+        : memory_print("%s:%u: %s%s%s", file, problem->line, problem->path, colon, problem->text);
 
-    if (problem->line == 0)
-        return memory_print("%s: %s%s%s", file, problem->path, colon, problem->text);
-    return memory_print("%s:%u: %s%s%s", file, problem->line, problem->path, colon, problem->text);
+    utf8_make_printable(line); /* the text may come from the kit of a hostile backup */
+    return line;
 }
 
 void

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "base/names/utf8.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/line/table.h"
 #include "cli/knarr/line/usage.h"
@@ -90,8 +91,8 @@ is_harmless(const struct completion *self, const char *text)
     if (self->is_for_bash && self->line.quote &&
         strpbrk(text, self->line.quote == '"' ? "\"$`\\!" : "'"))
         return false;
-    for (; *text; text += text_character(text))
-        if (text_character(text) == 0)
+    for (; *text; text += utf8_printable_length(text))
+        if (utf8_printable_length(text) == 0)
             return false;
     return true;
 }

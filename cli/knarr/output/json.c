@@ -1,6 +1,7 @@
 #include "cli/knarr/output/json.h"
 
 #include "base/mtime.h"
+#include "base/names/utf8.h"
 #include "cli/knarr/output/text.h"
 
 #include <inttypes.h>
@@ -26,7 +27,7 @@ put_text(FILE *out, const char *text)
 {
     fputc('"', out);
     while (*text) {
-        size_t length = text_character(text);
+        size_t length = utf8_printable_length(text);
 
         if (length == 0) {
             put_escaped(out, &text);

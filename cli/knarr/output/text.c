@@ -25,20 +25,11 @@ text_is_terminal(FILE *out)
     return known[fd];
 }
 
-size_t
-text_character(const char *text)
-{
-    const unsigned char *at = (const unsigned char *) text;
-    const bool is_control = at[0] < ' ' || at[0] == 0x7f || (at[0] == 0xc2 && at[1] < 0xa0);
-
-    return is_control ? 0 : utf8_length(text);
-}
-
 void
 text_print_cut(FILE *out, const char *text, size_t characters)
 {
     for (; *text && characters > 0; characters--) {
-        size_t length = text_character(text);
+        size_t length = utf8_printable_length(text);
 
         if (length > 0)
             fwrite(text, 1, length, out);

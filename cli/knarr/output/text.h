@@ -26,12 +26,6 @@ void text_print_cut(FILE *, const char *, size_t characters);
 /* Return the text as one quoted word of a shell. The caller frees the word. */
 char *text_quote(const char *);
 
-/*
- * Return the bytes of the UTF-8 character at the start of the text; 0 if the character is invalid
- * or not printable.
- */
-size_t text_character(const char *);
-
 enum { TEXT_FIELD_BYTES = SIZE_TEXT_BYTES };
 
 /* Write a count as "12,304", and return `into`. */
