@@ -3,6 +3,7 @@
  */
 #include "actors/reader/source_internal.h"
 
+#include "actors/encryption/mac.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -77,7 +78,8 @@ ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t 
 /*
  * Return true if a backup has answered with the wanted version. The verifier has compared the hash.
  * Without a hash, compare the time, and the size unless damage hides the size. A repair sets the
- * primary's bytes aside, so this guess loses nothing.
+ * primary's bytes aside, so this guess loses nothing. With encryption there is no guess, because a
+ * backup could give another file that size and time.
  */
 static bool
 is_same(const struct job *job, const struct message_backup_response *m)
@@ -91,7 +93,8 @@ is_same(const struct job *job, const struct message_backup_response *m)
     copy.mtime_ns = m->mtime_ns;
     copy.least_ns = m->least_ns;
     copy.most_ns = m->most_ns;
-    return fingerprint_is_known(&job->file.recorded) || !entry_difference(entry, &copy);
+    return fingerprint_is_known(&job->file.recorded) ||
+        (!mac_is_required(job_conf(job)) && !entry_difference(entry, &copy));
 }
 
 /* Copy the answer of a backup into the reading. CONFLICT: earlier pieces may be wrong, too. */

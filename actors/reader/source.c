@@ -112,6 +112,12 @@ order_release(struct read_order **order)
     free(self);
 }
 
+const struct conf *
+job_conf(const struct job *job)
+{
+    return job->order->conf;
+}
+
 /* ---- questions ------------------------------------------------------------------------------ */
 
 struct envelope *

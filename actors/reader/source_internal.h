@@ -34,6 +34,7 @@ struct job {
  * whose HASHING extends the wait. NULL: a timeout, or the reader ends.
  */
 struct envelope *job_await(struct job *, uint64_t backup, uint64_t due_ms);
+const struct conf *job_conf(const struct job *);
 enum outcome job_begin_again(struct job *);
 /* Return the backup's turn among the backups that may answer now; else BACKUPS_MAX. */
 size_t job_turn_of(const struct job *, uint64_t serial);

@@ -26,6 +26,19 @@ complete_hash(const struct choice *self, struct message_item *row)
         }
 }
 
+/* An excluded row lacks the attributes. Take them from the best row with the same content. */
+static void
+complete_attributes(const struct choice *self, struct message_item *row)
+{
+    if (!row->excluded || row->attributes.length > 0 || row->hash.length == 0)
+        return;
+    for (const struct candidate *other = self->all; other < self->end; other++)
+        if (!other->row.excluded && view_equal(other->row.hash, row->hash)) {
+            row->attributes = other->row.attributes;
+            return;
+        }
+}
+
 /*
  * Restore a file, or verify its content in a drill. For a file outside the sample, a drill believes
  * the manifest.
@@ -63,6 +76,7 @@ bring_newest(struct choice *self)
         if (candidate->row.kind == MKDIR)
             return candidate;
         complete_hash(self, &candidate->row);
+        complete_attributes(self, &candidate->row);
         if (candidate->row.kind == REMOVE ||
             (failed.length > 0 && view_equal(failed, candidate->row.hash)))
             continue;

@@ -5,7 +5,8 @@
  *
  * The address of a copy is only a guess, because the hash decides. The file appears on the primary
  * after the verification. A version without a hash takes only the file at its own path, and is
- * named.
+ * named. With encryption it takes no backup's file at all, unless the operator has asked for
+ * unlisted files.
  */
 #include "actors/restore/restore_internal.h"
 
@@ -55,6 +56,19 @@ attempt_fill_row(struct attempt *attempt)
 }
 
 /* ---- one copy ------------------------------------------------------------------------------ */
+
+/*
+ * Return true if the copy may speak for itself where the row is silent: about its content if the
+ * row has no hash, and about its attributes if the row is excluded. No MAC covers either.
+ */
+static bool
+is_believed(const struct transfer *self)
+{
+    const struct attempt *attempt = self->attempt;
+    const bool is_unlisted = attempt->version->size == SIZE_UNKNOWN;
+
+    return !self->source->backup || !mac_is_required(attempt->run->conf) || is_unlisted;
+}
 
 static enum outcome
 refuse(const struct transfer *self, struct report *report)
@@ -106,7 +120,7 @@ open_copy(struct transfer *self, struct report *report)
     self->left = row->size = row->size == SIZE_UNKNOWN ? size : row->size;
     if (!restore_copy_may_fit(row, has_hash, size, entry->mtime_ns))
         return refuse(self, report);
-    if (self->attempt->version->excluded)
+    if (self->attempt->version->excluded && is_believed(self))
         take_attributes(self->attempt, attributes_view(&self->attributes));
     self->stream = stream_new(&(struct stream_args){ .pool = host_pool(self->attempt->run->host),
         .fiber = self->attempt->fiber,
@@ -241,8 +255,8 @@ fetch_from(struct attempt *attempt, const struct copy_address *copy)
     const size_t length =
         (size_t) MIN(form_size_max(MIN(attempt->version->size, PIECE_BYTES)), PIECE_BYTES);
     struct transfer self = { .attempt = attempt, .source = &attempt->run->sources[copy->source] };
-    const bool needs_hash =
-        strcmp(copy->path, attempt->path) != 0 || source_has_forked(self.source);
+    const bool needs_hash = strcmp(copy->path, attempt->path) != 0 ||
+        source_has_forked(self.source) || !is_believed(&self);
     struct report report;
     enum outcome outcome;
 
@@ -298,8 +312,7 @@ fetch_kept(struct attempt *attempt, unsigned index)
     struct restore_source *source = &attempt->run->sources[index];
     const bool is_earlier = run_rewinds(attempt->run, attempt->path);
     const bool takes_other_forms = is_earlier && attempt->run->conf->keys &&
-        source_tells_past(attempt->run, source) &&
-        (!mac_is_required(attempt->run->conf) || attempt->version->hash.length == 0);
+        source_tells_past(attempt->run, source) && !mac_is_required(attempt->run->conf);
     const struct message_item *wanted = attempt->version;
     struct message_item version = *wanted;
     struct bytes found = { NULL, 0, 0 };

@@ -23,13 +23,17 @@
 
 enum { EPOCH_SHIFT = 32 };
 
-/* Return the last change that the source knows of. */
+/*
+ * Return the last change that the source knows of. Only a restore ends the last run, and only on
+ * the primary. If a backup could claim such an end, all its old rows would look newer than the
+ * catalog.
+ */
 static uint64_t
 last_seq_of(const struct restore_source *source)
 {
     const struct server_run *last = marker_last_run(&source->marker);
 
-    if (last && last->until > 0)
+    if (!source->backup && last && last->until > 0)
         return last->until - 1;
     return MAX(MAX(source->highest, source->marker.seq), last ? last->since : 0);
 }
@@ -58,6 +62,8 @@ are_related(const struct restore_source *one, const struct restore_source *other
 static uint64_t
 shared_seq(const struct restore_source *one, const struct restore_source *other)
 {
+    if (!are_related(one, other)) /* whatever runs a forged marker lists */
+        return 0;
     if (one->marker.run_count == 0 || other->marker.run_count == 0)
         return MIN(last_seq_of(one), last_seq_of(other));
     for (size_t i = other->marker.run_count; i-- > 0;) {

@@ -95,7 +95,7 @@ enum rank {
 
 /*
  * A version of a path. With keys, its hash is keyed and its attributes are encrypted, whatever the
- * source stores. The size may be SIZE_UNKNOWN. With `excluded`, only a copy has the attributes.
+ * source stores. The size may be SIZE_UNKNOWN. An `excluded` row may lack the attributes.
  */
 struct candidate {
     struct message_item row;

@@ -276,13 +276,17 @@ add_content_file(struct restore_run *self, struct restore_source *source, const 
     free(path);
 }
 
-/* Return the role of an item's older copy. No MAC covers that copy, so it never outranks a row. */
+/*
+ * Return the role of an item's older copy. No MAC covers the fields that describe the copy, so with
+ * encryption it is only a file that may have the content of a real row.
+ */
 static enum row_role
 role_of_copy(const struct restore_run *self, const struct item *item, enum row_role role)
 {
-    if (role == ROLE_NONE || item->copy.seq >= item->row.seq)
-        return ROLE_NONE;
-    return mac_is_required(self->conf) ? ROLE_STAND_IN : ROLE_LISTED;
+    const bool is_version =
+        role != ROLE_NONE && item->copy.seq < item->row.seq && !mac_is_required(self->conf);
+
+    return is_version ? ROLE_LISTED : ROLE_NONE;
 }
 
 /*

@@ -65,7 +65,10 @@ collect_facts(struct journal *self, unsigned backup, const struct item *listed,
     return facts;
 }
 
-/* Write the row. A keyed hash cannot be converted, so rows/inspection.c then reads the content. */
+/*
+ * Write the row. A keyed hash cannot be converted, so rows/inspection.c then reads the content, and
+ * compares it with that hash.
+ */
 static void
 put_row(struct journal *self, unsigned backup, const struct item *listed)
 {
@@ -82,6 +85,8 @@ put_row(struct journal *self, unsigned backup, const struct item *listed)
 
     if (!may_be_keyed)
         content_hash_from(row.hash, listed->row.hash);
+    else if (mac_is_required(self->conf))
+        inspection_expect(self, listed->row.content_id, listed->row.hash);
     form_attributes(&plain, listed->path, listed->row.attributes, &attributes);
     row.attributes = attributes_if_valid(&attributes);
     rows_renew(self, row);

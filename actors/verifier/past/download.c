@@ -285,15 +285,13 @@ check_piece(struct download *self, const struct piece_read *read)
 }
 
 /*
- * Return true if a backup may name the hash of the content. A row with a checked MAC has the hash
- * of a known key, so another hash could only swap the content.
+ * Return true if a backup may name the hash of the content. For a row with a checked MAC, another
+ * hash could only swap the content. A repair compares the result with its own row (reader/supply.c).
  */
 static bool
 takes_other_forms(const struct piece_read *read)
 {
-    const struct message_item *row = &read->download->wanted.row;
-
-    return read->is_for_repair || row->mac == 0 || row->hash.length == 0;
+    return read->is_for_repair || read->download->wanted.row.mac == 0;
 }
 
 static enum outcome

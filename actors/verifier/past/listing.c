@@ -201,6 +201,7 @@ add_entry(struct past_listing *self, struct message_past_entry m, struct message
         return false;
     path = view_dup(row.path);
     form_attributes(&form, path, row.attributes, &attributes);
+    row.origin = view_of(""); /* a worker could else spoil a MAC that check_macs() has accepted */
     if (!keys || !mac_fits_row(keys, &row)) /* download.c relies on a MAC that stays */
         row.mac = 0;
     row.attributes = row.cause = row.reason = view_of("");

@@ -19,7 +19,7 @@ from support import backup, content_of, has, main, replace, same, until
 from versions_story import moment
 
 TOP, ROOT = "/default/resources/", "viking://resources"
-PATH, POSITION, SEQ, KIND, HASH, STATE, MAC = 1, 2, 3, 5, 9, 13, 43  # in an ITEM
+PATH, POSITION, SEQ, KIND, MTIME, HASH, STATE, COPY, CONTENT_PATH, MAC = 1, 2, 3, 5, 8, 9, 13, 15, 42, 43  # in an ITEM
 WHOLE_SEQ, POINT_NS, WHOLE_MAC = 9, 18, 26  # in a SEGMENT
 FILES = {"one": "one", "two": "two", "six": "six"}
 
@@ -113,6 +113,71 @@ def forged_rows(site):
     ends_with(site, FILES)
 
 
+def older_copy(site):
+    """No MAC covers the fields of a copy. c calls the content of `two` an older version of `one`."""
+    begin(site)
+    lose_primary(site)
+    os.remove(site.path("a" + TOP + "one"))
+    one, two = last_items(site)[TOP + "one"], last_items(site)[TOP + "two"]
+    shutil.copy2(site.path("c" + TOP + "two"), site.path("c" + TOP + "one"))
+    stored = content_of(site.path("c" + TOP + "one"))
+    one[COPY:COPY + 6] = 2, len(stored), hashlib.sha256(stored).digest(), one[SEQ] - 1, two[HASH], two[MTIME]
+    add_segment(site, [one])
+    has(site.knarr("restore", code=1), "missing (1)")
+    ends_with(site, {"two": "two", "six": "six"})
+
+
+def outranks_catalog(site, forge, *words):
+    """c is old. Its marker claims that the last run has ended before its first change, or belongs to another workspace."""
+    begin(site)
+    site.knarr("sync", "pause", "c")
+    site.write("one", "newer")
+    site.knarr("sync", "wait", "--on", "a")
+    same(site.stop(), 0)
+    replace(site.path("c/.knarr-place"), forge(content_of(site.path("c/.knarr-place")).decode()))
+    site.knarr("restore", *words)
+    ends_with(site, {**FILES, "one": "newer"})
+
+
+def forged_attributes(site):
+    """Only c gets the file, and lists no row for it. The row of `a` is right, but has no attributes."""
+    configure(site, backup("a", site.path("a"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["zip"]}]),
+              backup("c", site.path("c"), encryption={"enabled": False}))
+    site.start()
+    os.mkdir(site.path("files"))
+    os.symlink("anywhere", site.path("files/link.zip"))
+    replace(site.path("files/file.zip"), "file")
+    site.knarr("import", "files", "files")
+    site.in_sync()
+    lose_primary(site)
+    os.setxattr(site.path("c" + TOP + "files/file.zip"), "user.knarr", b"symlink: true\n")
+    add_segment(site, [forgotten(last_items(site)[TOP + "files/file.zip"])])
+    has(site.knarr("restore", code=1), "the whole point of 'c'")
+    site.start()
+    site.knarr("get", "-r", "files", "back")
+    same([os.path.islink(site.path("back", name)) for name in ("link.zip", "file.zip")], [True, False])
+
+
+def through_a_link(site):
+    """Without encryption, c can invent rows below a link."""
+    configure(site, backup("c", site.path("c")), on=False)
+    site.start()
+    os.makedirs(site.path("outside/d"))
+    os.mkdir(site.path("files"))
+    for name in "early", "late":
+        os.symlink(site.path("outside"), site.path("files", name))
+    site.knarr("import", "files", "files")
+    site.in_sync()
+    lose_primary(site)
+    link, directory = last_items(site)[TOP + "files/early"], last_items(site)[TOP + "files"]
+    add_segment(site, [later(row, path=TOP + "files/%s/%s" % (parent, name), seq=seq)
+                       for parent, seq in (("early", 1), ("late", link[SEQ] + 9)) for name, row in (("x", link), ("d", directory))])
+    before = os.stat(site.path("outside/d")).st_ctime_ns
+    site.run("restore", "--from", site.path("c"), "--to", "out")
+    assert os.path.islink(site.path("out" + TOP + "files/early"))
+    same((os.listdir(site.path("outside")), os.stat(site.path("outside/d")).st_ctime_ns), (["d"], before))
+
+
 def omitted_row(site, strips_mac):
     """Only c has the last change, and so the newest whole point."""
     begin(site)
@@ -169,6 +234,23 @@ def lost_catalog(site):
     site.in_sync()
     same(sorted(site.knarr("ls", ROOT).split()), sorted([*FILES, "real.zip"]))
     has(site.logged(), "row_forged")
+
+
+def swapped_content(site):
+    """The rows are right, but c has given two redirected files the same content."""
+    begin(site, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["c"]}]})
+    site.write("ann.zip", "ann")
+    site.write("bob.zip", "bob")
+    until(lambda: not any(name.endswith(".zip") for name in os.listdir(site.path("data/viking") + TOP)), "c alone has the content")
+    site.in_sync()
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    ann, bob = (site.path("c" + last_items(site)[TOP + name][CONTENT_PATH]) for name in ("ann.zip", "bob.zip"))
+    shutil.copy2(bob, ann)
+    site.start()
+    until(lambda: "row_forged" in site.logged(), "the server has compared the content")
+    has(site.refused("cat", "ann.zip"), "NOT_FOUND")
+    same(site.knarr("cat", "bob.zip"), "bob")
 
 
 def removed_key(site):
@@ -256,11 +338,17 @@ if __name__ == "__main__":
     main([
         ("rows and whole points have the documented MACs", format_of_macs),
         ("a restore names and ignores swapped, added and removed files", forged_rows),
+        ("another file does not pass as an older version", older_copy),
+        ("a marker does not make old rows newer than the catalog", lambda site: outranks_catalog(site, lambda text: text.rstrip() + " 1\n")),
+        ("nor does the marker of a named backup", lambda site: outranks_catalog(site, lambda text: text + "workspace other\n", "c")),
+        ("attributes come from a row, and not from a copy", forged_attributes),
+        ("--to writes nothing through a link", through_a_link),
         ("a whole point that omits a file does not count", lambda site: omitted_row(site, False)),
         ("nor does a whole point without a MAC", lambda site: omitted_row(site, True)),
         ("a removed file does not return with its old row", replayed_row),
         ("a forged marker does not make an honest backup a fork", forged_marker),
         ("a start without a catalog takes no forged row", lost_catalog),
+        ("nor does it keep a row whose content was swapped", swapped_content),
         ("--unverified takes the rows of a removed key", removed_key),
         ("a restore of an earlier time takes no forged version", forged_version),
         ("nor does a running server", forged_version_beside_server),
