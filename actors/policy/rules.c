@@ -1,7 +1,11 @@
 #include "actors/policy/rules.h"
 
+#include "base/bytes.h"
+#include "base/memory.h"
 #include "base/names/object.h"
 #include "conf/policy.h"
+
+#include <stdlib.h>
 
 enum { DAY_MS = 86400000 };
 
@@ -155,6 +159,80 @@ rules_may_exclude_everywhere(const struct conf *conf)
             return false;
     return backups != 0;
 }
+
+/* ---- who may acknowledge alone --------------------------------------------------------------- */
+
+/* A walk through one sample file for each path, extension and size that any rule knows. */
+struct sampling {
+    const struct conf *conf;
+    uint64_t asked, found; /* sets of backups */
+    const char *directory, *path;
+};
+
+/* Return the redirects for index 0, and then the excludes of each backup. */
+static const struct policies *
+policies_at(const struct conf *conf, size_t index)
+{
+    return index == 0 ? conf->redirects : conf->backups[index - 1].excludes;
+}
+
+static void
+try_targets(struct sampling *self, uint64_t targets)
+{
+    const uint64_t quorum = rules_quorum(self->conf, targets);
+
+    if (quorum > 0 && (uint64_t) __builtin_popcountll(targets & self->asked) >= quorum)
+        self->found |= targets & self->asked;
+}
+
+static void
+try_above_limit(void *sampling, uint64_t max_bytes)
+{
+    struct sampling *self = sampling;
+
+    try_targets(self, rules_backups(self->conf, self->path, max_bytes + 1));
+}
+
+static void
+try_extension(void *sampling, const char *extension)
+{
+    struct sampling *self = sampling;
+    char *path = memory_print("%s/" POLICY_ANY_NAME "%s%s", self->directory, *extension ? "." : "",
+        extension);
+
+    self->path = path;
+    try_targets(self, rules_backups(self->conf, path, 0));
+    for (size_t i = 0; i <= self->conf->backup_count; i++)
+        policies_each_limit(policies_at(self->conf, i), try_above_limit, self);
+    free(path);
+}
+
+static void
+try_directory(void *sampling, const char *directory)
+{
+    struct sampling *self = sampling;
+
+    self->directory = directory;
+    try_extension(self, "");
+    for (size_t i = 0; i <= self->conf->backup_count && self->found != self->asked; i++)
+        policies_each_extension(policies_at(self->conf, i), try_extension, self);
+}
+
+uint64_t
+rules_sole_acknowledgers(const struct conf *conf, uint64_t backups)
+{
+    struct sampling self = { conf, .asked = backups & conf_durable_receivers(conf) };
+
+    if (conf->sync_type != SYNC_SYNC)
+        return 0;
+    try_targets(&self, conf_durable_receivers(conf)); /* of a directory */
+    try_directory(&self, "");
+    for (size_t i = 0; i <= conf->backup_count; i++)
+        policies_each_path(policies_at(conf, i), try_directory, &self);
+    return self.found;
+}
+
+/* ---- health ---------------------------------------------------------------------------------- */
 
 static enum backup_purpose
 purpose_of(const struct conf_backend *backup)

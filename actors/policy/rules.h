@@ -28,6 +28,12 @@ uint64_t rules_targets(const struct conf *, uint64_t receivers, const struct sub
 /* Return the acknowledgements that the configuration requires for a change with these targets. */
 uint64_t rules_quorum(const struct conf *, uint64_t targets);
 
+/*
+ * Return those of these backups that may take part in the acknowledgement of a change without any
+ * other backup. If they are out of reach, nothing else shows that change.
+ */
+uint64_t rules_sole_acknowledgers(const struct conf *, uint64_t backups);
+
 /* Return the durable backups that get a file. 0: the file has no backup. */
 uint64_t rules_backups(const struct conf *, const char *path, uint64_t size);
 

@@ -178,6 +178,8 @@ take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
 
     if (!make_inventory(self, report) || !for_each_backup(self, source_find_unlisted))
         return;
+    if (self->destination)
+        sources_warn_of_acknowledged(self);
     if (run_time(self) && !run_check(self, earlier_load(self, fiber, report), report))
         return;
     self->summary.planned = inventory_measure(self->inventory, &needed_bytes);

@@ -268,6 +268,8 @@ bool run_check(struct restore_run *, enum outcome, const struct report *);
 enum outcome sources_open(struct restore_run *, struct view preferred, struct report *);
 void sources_close(struct restore_run *);
 fiber_job source_load, source_find_unlisted;
+/* Fail the run for each unseen backup that the settings let acknowledge a write alone. */
+void sources_warn_of_acknowledged(struct restore_run *);
 enum outcome sources_load_catalog(struct restore_run *, struct report *);
 void source_add_earlier(struct restore_run *, struct restore_source *, const struct message_item *);
 enum outcome source_read_stored(const struct restore_source *, struct fiber *, struct reading *,

@@ -170,6 +170,44 @@ source_await_retry(struct restore_run *self, struct restore_source *source, stru
             clock_ms() + BACKOFF_MS);
 }
 
+/* Return what the operator can do to let a restore read this backup. The caller frees the text. */
+static char *
+print_way_to(const struct conf_backend *backup)
+{
+    if (backup_has_worker(backup))
+        return memory_print("set \"server\" in /etc/knarr/%s.conf on its worker's machine to the "
+                            "address of this machine, run 'sudo systemctl restart knarr-worker@%s' "
+                            "there",
+            backup->name, backup->name);
+    return memory_print(backup->bucket ? "check the address and the keys of %.200s in ov.conf"
+                                       : "connect its disk at %.200s",
+        backup->place);
+}
+
+void
+sources_warn_of_acknowledged(struct restore_run *self)
+{
+    const struct restore_source *const end = &self->sources[self->source_count];
+    uint64_t unseen = 0;
+
+    for (const struct restore_source *source = &self->sources[SOURCE_BACKUPS]; source < end;
+         source++)
+        unseen |= (uint64_t) (!source->has_rows && !source->answers) << backup_index(self, source);
+    unseen = rules_sole_acknowledgers(self->conf, unseen);
+    for (size_t b = 0; b < self->conf->backup_count; b++) {
+        const struct conf_backend *backup = &self->conf->backups[b];
+        char *way = print_way_to(backup);
+
+        if (unseen >> b & 1)
+            summary_warn(self,
+                "'%s' may have acknowledged writes that no other backup has. To get them, %s, and "
+                "repeat this command before you start the server. To go on without them: knarr "
+                "backup remove %s --force",
+                backup->name, way, backup->name);
+        free(way);
+    }
+}
+
 /* ---- rows ---------------------------------------------------------------------------------- */
 
 /*

@@ -187,7 +187,47 @@ memory_is_no_part_of_a_quorum(void)
     }
 }
 
+static void
+some_backups_may_acknowledge_alone(void)
+{
+    enum { A = 1, B = 2, C = 4, CACHE = 8 };
+    static const struct {
+        const char *why;
+        enum sync_type sync_type;
+        uint64_t count;
+        bool has_excludes; /* A gets no zip, and B nothing large */
+        uint64_t asked, sole;
+    } rows[] = {
+        { "one of three is enough", SYNC_SYNC, 1, false, C, C },
+        { "a second backup must answer", SYNC_SYNC, 2, false, C, 0 },
+        { "two answer together", SYNC_SYNC, 2, false, B | C, B | C },
+        { "a cache does not count", SYNC_SYNC, 2, false, C | CACHE, 0 },
+        { "all must answer", SYNC_SYNC, UINT64_MAX, false, B | C, 0 },
+        { "only C gets a large zip", SYNC_SYNC, UINT64_MAX, true, C, C },
+        { "C gets whatever B gets", SYNC_SYNC, 2, true, B, 0 },
+        { "nobody waits", SYNC_ASYNC, 1, true, B | C, 0 },
+    };
+    struct conf_backend items[4] = { { .receives = true }, { .receives = true },
+        { .receives = true }, { .receives = true, .is_volatile = true } };
+
+    make_rules();
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct conf settings = { .backups = items,
+            .backup_count = 4,
+            .sync_type = rows[i].sync_type,
+            .write_ack_count = rows[i].count };
+
+        items[0].excludes = rows[i].has_excludes ? backups[1].excludes : NULL;
+        items[1].excludes = rows[i].has_excludes ? backups[2].excludes : NULL;
+        if (rules_sole_acknowledgers(&settings, rows[i].asked) != rows[i].sole)
+            fprintf(stderr, "%s\n", rows[i].why);
+        check(rules_sole_acknowledgers(&settings, rows[i].asked) == rows[i].sole);
+    }
+    forget_rules();
+}
+
 static const struct test tests[] = {
+    { "some backups may acknowledge alone", some_backups_may_acknowledge_alone },
     { "memory is no part of a quorum", memory_is_no_part_of_a_quorum },
     { "excludes select the backups of a change", excludes_select_the_backups_of_a_change },
     { "an exclusion names its rule", an_exclusion_names_its_rule },
