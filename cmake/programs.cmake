@@ -20,6 +20,7 @@ program(knarr-worker "" knarr_worker knarr_actors PkgConfig::POPT)
 program(knarr openviking knarr_commands knarr_client knarr_conf PkgConfig::POPT)
 target_sources(knarr_server PRIVATE cli/knarr/output/json.c cli/knarr/output/restored.c
                cli/knarr/output/progress.c cli/knarr/output/text.c) # of `doctor`, `restore`
+target_sources(knarr_server PRIVATE cli/knarr/local.c) # of `restore --to`
 target_sources(knarr_server PRIVATE cli/knarr-worker/join.c) # of `cluster join`
 add_library(knarr_cli INTERFACE) # for tests/cli
 target_link_libraries(knarr_cli INTERFACE knarr_commands knarr_server)

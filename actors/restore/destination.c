@@ -330,14 +330,14 @@ keep_right_file(struct attempt *attempt, const struct lookup *here)
     free(own.path);
     if (is_right &&
         (here->entry.mode != row->mode || here->entry.mtime_ns != row->mtime_ns ||
-            !view_equal(attributes_view(here->attributes), row->attributes)))
+            !view_equal(attributes_view(here->attributes), attempt_stored_attributes(attempt))))
         run_check(attempt->run,
             change_primary(attempt->run, attempt->fiber,
                 (struct change){ .kind = CHMOD,
                     .path = attempt->path,
                     .mode = row->mode,
                     .mtime_ns = copy_mtime_ns(row->mtime_ns),
-                    .attributes = row->attributes,
+                    .attributes = attempt_stored_attributes(attempt),
                     .sets_attributes = true },
                 &report),
             &report);
@@ -396,7 +396,8 @@ destination_put_directory(struct attempt *attempt)
         summary_note(run, NOTE_MISSING, attempt->path, report.text);
     } else if (run_check(run, outcome, &report)) {
         catalog_row_put(run->destination->catalog, &attempt->row);
-        inventory_add_later(run->inventory, attempt->path);
+        if (!run->destination->is_only_files)
+            inventory_add_later(run->inventory, attempt->path);
     }
 }
 

@@ -205,7 +205,7 @@ write_all(struct transfer *self, struct report *report)
         .size = attempt->row.size,
         .mode = attempt->row.mode,
         .mtime_ns = copy_mtime_ns(attempt->row.mtime_ns),
-        .attributes = attempt->row.attributes };
+        .attributes = attempt_stored_attributes(attempt) };
     upload_start(&self->upload, source_place(&run->sources[SOURCE_PRIMARY], attempt->fiber));
     outcome = pass_all(self, report);
     if (outcome != DONE)

@@ -45,6 +45,8 @@ struct restore_destination {
     bool is_described;       /* the catalog is not older than the files of the primary */
     bool is_whole, takes_unlisted;
     bool is_recovery; /* on a new machine, from the named backup: the other backups may be lost */
+    /* For --to: files get no attributes, and directories stay open. The catalog has the rest. */
+    bool is_only_files;
     /* Has the changes from the intake log of the named backup, which must not change; or NULL. */
     const char *redone_directory;
     struct restore_time time; /* excludes `is_whole` and `takes_unlisted` */

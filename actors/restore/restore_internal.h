@@ -237,6 +237,13 @@ run_wants_whole(const struct restore_run *self, struct view path)
     return run_is_whole(self) || (self->snapshot_base && path_is_in_snapshot(path));
 }
 
+/* Return the attributes that the attempt's file gets on the primary. */
+static inline struct view
+attempt_stored_attributes(const struct attempt *self)
+{
+    return self->run->destination->is_only_files ? view_of("") : self->row.attributes;
+}
+
 /* Return the time of --at, or NULL. */
 static inline const struct restore_time *
 run_time(const struct restore_run *self)

@@ -1,11 +1,14 @@
 #include "cli/knarr/local.h"
 
+#include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
-#include "base/outcome.h"
 #include "conf/places.h"
 
 #include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -13,20 +16,6 @@
 #include <string.h>
 #include <unistd.h>
 #include <xxhash.h>
-
-enum knarr_outcome
-local_failed(struct knarr_result *result, const char *file, const char *act, int error)
-{
-    struct report report;
-
-    result->outcome = report_errno_at(&report, error, file, "%s cannot be %s", file, act) == RETRY
-        ? KNARR_RETRY
-        : KNARR_REFUSED;
-    snprintf(result->cause, sizeof result->cause, "%s", cause_name(report.cause));
-    snprintf(result->code, sizeof result->code, "%s", cause_code(report.cause));
-    snprintf(result->reason, sizeof result->reason, "%s", report.text);
-    return result->outcome;
-}
 
 const char *
 local_name(const char *path)
@@ -60,6 +49,26 @@ local_set_mode(const char *path, uint32_t mode)
 
     return stat(path, &found) == 0 &&
         ((found.st_mode & 0777) == mode || chmod(path, (found.st_mode & 07000) | mode) == 0);
+}
+
+int
+local_make_link(const char *target, const char *path, uint64_t mtime_ns)
+{
+    char *temporary =
+        memory_print("%.*s.link.%" PRIx64, (int) (local_name(path) - path), path, clock_wall_ns());
+    struct timespec times[2];
+    int error = symlink(target, temporary) == 0 ? 0 : errno;
+
+    if (!error) {
+        interrupt_remove(temporary);
+        utimensat(AT_FDCWD, temporary, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
+        error = rename(temporary, path) == 0 ? 0 : errno;
+        if (error)
+            unlink(temporary);
+        interrupt_remove(NULL);
+    }
+    free(temporary);
+    return error;
 }
 
 bool

@@ -16,7 +16,10 @@ struct tree_file {
     const char *path;  /* the whole path, only for messages */
 };
 
-/* Fill the result with an error such as "FILE cannot be ACT: No such file or directory". */
+/*
+ * Fill the result with an error such as "FILE cannot be ACT: No such file or directory".  In
+ * local_target.c, because knarrd links local.c, and has its own function of this name.
+ */
 enum knarr_outcome local_failed(struct knarr_result *, const char *file, const char *act,
     int error);
 
@@ -29,6 +32,8 @@ uint64_t local_mtime_ns(const struct stat *);
 const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
 /* Set the permission bits, and keep the other bits, such as set-group-id.  False: see errno. */
 bool local_set_mode(const char *path, uint32_t mode);
+/* Replace a file or a link by a symbolic link in one step.  Return 0 or an errno. */
+int local_make_link(const char *target, const char *path, uint64_t mtime_ns);
 
 bool local_is_directory(const char *path); /* follows links */
 bool local_is_link(const char *path);

@@ -2,6 +2,7 @@
 
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/outcome.h"
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/local.h"
 #include "conf/places.h"
@@ -25,6 +26,20 @@ struct local_target {
 };
 
 static char last_printed = '\n';
+
+enum knarr_outcome
+local_failed(struct knarr_result *result, const char *file, const char *act, int error)
+{
+    struct report report;
+
+    result->outcome = report_errno_at(&report, error, file, "%s cannot be %s", file, act) == RETRY
+        ? KNARR_RETRY
+        : KNARR_REFUSED;
+    snprintf(result->cause, sizeof result->cause, "%s", cause_name(report.cause));
+    snprintf(result->code, sizeof result->code, "%s", cause_code(report.cause));
+    snprintf(result->reason, sizeof result->reason, "%s", report.text);
+    return result->outcome;
+}
 
 struct knarr_read_options
 target_verified_options(const struct knarr_read_options *given)

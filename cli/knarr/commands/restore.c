@@ -64,7 +64,7 @@ has_place(const struct call *call)
 
         if (strcmp(word, "--to") == 0 || (strcmp(word, "--from") == 0 && !from) ||
             strncmp(word, "--to=", 5) == 0 || strcmp(word, "--key") == 0 ||
-            strncmp(word, "--key=", 6) == 0 ||
+            strncmp(word, "--key=", 6) == 0 || strcmp(word, "--trust-kit") == 0 ||
             (from && (strchr(from, '/') || !restore_has_time(call))))
             return true;
     }

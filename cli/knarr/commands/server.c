@@ -368,7 +368,7 @@ const struct command server_commands[] = {
         "[URI] --at TIME [--overwrite] "
         "[--dry-run] [--from BACKUP] | --from PLACE [--key FILE | --vault] [--to DIR | --dir "
         "DIR] [--port PORT] [--s3-endpoint URL] [--region REGION] [--access-key ID] "
-        "[--vault-settings JSON]",
+        "[--vault-settings JSON] [--trust-kit]",
         "Bring back lost files, the files of an earlier time, or a whole server on a new machine.",
         no_options, 0, -1, run_restore },
     { "promote", "NAME [WORKER.conf] [--whole] [--at TIME] [--json]",

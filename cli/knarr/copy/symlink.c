@@ -1,10 +1,8 @@
 #include "cli/knarr/copy/symlink.h"
 
 #include "base/attributes.h"
-#include "base/clock.h"
 #include "base/content_hash.h"
 #include "base/hex.h"
-#include "base/memory.h"
 #include "base/system/nofollow.h"
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/local.h"
@@ -12,21 +10,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#define MARK "symlink"
 
 enum { STORED_MODE = 0644 }; /* with a link's own mode, every user could change the stored file */
 
 bool
 symlink_is_marked(const struct knarr_entry *entry)
 {
-    return !entry->is_directory && attributes_get(entry->attributes, MARK).at;
+    return !entry->is_directory && attributes_get(entry->attributes, SYMLINK_MARK).at;
 }
 
 static bool
@@ -91,7 +84,7 @@ symlink_put(struct knarr *knarr, struct tree_file link, const char *uri,
         return local_failed(result, link.path, "read", errno);
     write_options.mode = STORED_MODE;
     write_options.mtime_ns = local_mtime_ns(&found);
-    write_options.attributes = MARK ": true\n";
+    write_options.attributes = SYMLINK_MARK ": true\n";
     return knarr_write(knarr, uri, target, (size_t) length, &write_options, result);
 }
 
@@ -112,27 +105,6 @@ take_target(void *target, const void *bytes, size_t length, uint64_t size)
     return fits;
 }
 
-/* Create the link under a temporary name, and rename the link.  Return 0 or an errno. */
-static int
-publish(const char *target, const char *path, uint64_t mtime_ns)
-{
-    char *temporary =
-        memory_print("%.*s.link.%" PRIx64, (int) (local_name(path) - path), path, clock_wall_ns());
-    struct timespec times[2];
-    int error = symlink(target, temporary) == 0 ? 0 : errno;
-
-    if (!error) {
-        interrupt_remove(temporary);
-        utimensat(AT_FDCWD, temporary, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
-        error = rename(temporary, path) == 0 ? 0 : errno;
-        if (error)
-            unlink(temporary);
-        interrupt_remove(NULL);
-    }
-    free(temporary);
-    return error;
-}
-
 /*
  * Download the target, and create the link.  The read is fresh, because an older version may have
  * been a file.
@@ -147,7 +119,7 @@ symlink_get(struct knarr *knarr, const struct knarr_entry *entry, const char *pa
 
     if (past_get(knarr, entry->uri, 0, UINT64_MAX, take_target, target, &read_options, result) ==
         KNARR_DONE)
-        error = publish(target, path, entry->mtime_ns);
+        error = local_make_link(target, path, entry->mtime_ns);
     else if (*result->source && !*target)
         error = EINVAL;
     return error ? local_failed(result, path, "made a symbolic link", error) : result->outcome;

@@ -11,6 +11,8 @@
 #include "cli/knarr/local.h"
 #include "client/knarr.h"
 
+#define SYMLINK_MARK "symlink"
+
 /* Return true if the entry stands for a link.  The entry must come with its attributes. */
 bool symlink_is_marked(const struct knarr_entry *);
 /*

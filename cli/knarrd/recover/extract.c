@@ -2,7 +2,8 @@
  * extract - `restore --from PLACE --to DIR`: only the files, without a server.
  *
  * An ordinary restore runs with DIR as its workspace, and with a plain primary. At the end, the
- * accounts move up, and the rest of the workspace goes. So an interrupted command goes on, too.
+ * accounts move up, tree.c makes links and directories as `knarr get -r` does, and the rest of the
+ * workspace goes. So an interrupted command goes on, too.
  *
  * No byte of the backup changes. After a crash, its last changes may be only in its intake log. A copy
  * of the log is then redone in the workspace, and the restore reads these files first.
@@ -10,11 +11,13 @@
 #include "cli/knarrd/recover/recover_internal.h"
 
 #include "actors/backup/intake/intake.h"
+#include "actors/policy/rules.h"
 #include "actors/restore/restore.h"
 #include "actors/server/serve.h"
 #include "base/disk.h"
 #include "base/names/path.h"
 #include "cli/knarr/output/restored.h"
+#include "cli/knarr/output/text.h"
 #include "conf/changes.h"
 #include "conf/invitation.h"
 
@@ -159,52 +162,48 @@ begin_directory(struct recovery *self, const char *directory)
     return outcome;
 }
 
-/* Take the escaping of the bucket's keys from the old settings, if these are valid here. */
+/* Take the escaping of the bucket's keys from the old settings, if there are any. */
 static void
-take_escaping(const struct recovery *self, struct bucket *bucket)
+take_escaping(const struct recovery *self, const struct conf *conf, struct bucket *bucket)
 {
-    struct conf *conf = settings_of_kit(self);
     const struct conf_backend *old = conf ? conf_find_backup(conf, self->place.marker.name) : NULL;
 
     if (old && old->bucket) {
         free(bucket->escaped);
         bucket->escaped = memory_print("%s", old->bucket->escaped);
     }
-    conf_free(&conf);
 }
 
 /* Give the settings the keys, which lie in no file. The primary stays plain. */
 static void
-complete_settings(struct recovery *self)
+complete_settings(struct recovery *self, const struct conf *old)
 {
     struct conf *conf = self->conf;
 
-    conf->encrypts = self->draft.encrypts || self->kit.encrypts;
+    conf->encrypts = self->draft.encrypts;
     conf->allows_plain = self->is_unverified;
     conf->keys = conf->encrypts || conf->allows_plain ? keys_hold(self->keys) : NULL;
     conf->backups[0].is_read_only = true;
-    conf->backups[0].is_encrypted = self->draft.encrypts;
+    conf->backups[0].is_encrypted = self->place.shape == SHAPE_ENCRYPTED;
     if (conf->backups[0].bucket)
-        take_escaping(self, conf->backups[0].bucket);
+        take_escaping(self, old, conf->backups[0].bucket);
 }
 
 static enum outcome
-make_settings(struct recovery *self, char *directory)
+make_settings(struct recovery *self, const struct conf *old, char *directory)
 {
     struct draft draft = self->draft;
-    struct conf *old = settings_of_kit(self);
     enum outcome outcome = origin_check_kit(self, old);
 
     draft.directory = directory;
     draft.port = HTTP_PORT;
     draft.vault = NULL;
-    conf_free(&old);
     if (outcome == DONE)
         outcome = draft_parse(&draft, &self->conf, &self->report); /* refuses an overlap */
     if (outcome == DONE)
         outcome = begin_directory(self, directory);
     if (outcome == DONE)
-        complete_settings(self);
+        complete_settings(self, old);
     return outcome;
 }
 
@@ -216,7 +215,7 @@ move_up(const char *name, const char *from, const char *to)
 
 /* Leave only the files in the directory, and the log if it names a path. */
 static enum outcome
-finish_directory(struct recovery *self, const char *directory)
+finish_directory(struct recovery *self, const char *directory, bool *has_all_links)
 {
     char *primary = memory_print("%s/viking", directory),
          *files = memory_print("%s" FILES, directory);
@@ -225,8 +224,8 @@ finish_directory(struct recovery *self, const char *directory)
     struct stat found;
     const bool is_ok = (access(files, F_OK) == 0 || rename(primary, files) == 0) &&
         (stat(log, &found) != 0 || found.st_size == 0 || rename(log, kept_log) == 0) &&
-        remove_below(directory, "/" INTERNAL_PREFIX) && for_each_entry(files, directory, move_up) &&
-        remove_below(directory, MARK);
+        for_each_entry(files, directory, move_up) && tree_complete(directory, has_all_links) &&
+        remove_below(directory, "/" INTERNAL_PREFIX) && remove_below(directory, MARK);
 
     free(primary);
     free(files);
@@ -246,6 +245,7 @@ restore_files(struct recovery *self, struct restored *restored)
         .takes_unlisted = self->takes_unlisted,
         .at_ns = self->at_ns,
         .overwrites = true,
+        .is_only_files = true,
         .show = restored_show,
         .context = restored };
     enum outcome outcome = copy ? redo_log(self, copy) : DONE;
@@ -262,25 +262,56 @@ restore_files(struct recovery *self, struct restored *restored)
     return outcome;
 }
 
+/* Return the other backups of the old settings that may have acknowledged a write without this one. */
+static uint64_t
+find_unread(const struct recovery *self, const struct conf *old)
+{
+    const struct conf_backend *own = old ? settings_find_backup(self, old) : NULL;
+
+    return old ? rules_sole_acknowledgers(old, ~(own ? UINT64_C(1) << (own - old->backups) : 0))
+               : 0;
+}
+
+static void
+advise_unread(const struct recovery *self, const struct conf_backend *backup)
+{
+    const bool is_here = !backup_has_worker(backup);
+    char *place = is_here ? text_quote(backup->place) : memory_print("DIRECTORY");
+
+    recovery_say(self,
+        "The backup '%s' was not read, and may have acknowledged writes that '%s' lacks. If it is "
+        "lost, go on with these files. Otherwise repeat the command%s with --from %s and another "
+        "directory for --to.",
+        backup->name, self->draft.name, is_here ? "" : " on its worker's machine", place);
+    free(place);
+}
+
 enum outcome
 extract(struct recovery *self)
 {
     char *directory = places_absolute(self->to);
+    struct conf *old = settings_of_old_server(self);
+    const uint64_t unread = find_unread(self, old);
     struct restored restored = { directory, self->wants_json, .is_only_files = true,
-        .is_ok = true };
+        .lacks_changes = unread != 0, .is_ok = unread == 0 };
     enum outcome outcome =
         directory ? DONE : recovery_refuse(self, "the home directory is unknown");
+    bool has_all_links = true;
 
     self->owner = geteuid();
     if (outcome == DONE && !has(directory, FILES)) {
-        outcome = make_settings(self, directory);
+        outcome = make_settings(self, old, directory);
         if (outcome == DONE)
             outcome = restore_files(self, &restored);
     }
     if (outcome == DONE)
-        outcome = finish_directory(self, directory);
-    if (outcome == DONE && !restored.is_ok)
+        outcome = finish_directory(self, directory, &has_all_links);
+    for (size_t b = 0; b < BACKUPS_MAX && outcome == DONE; b++)
+        if (unread >> b & 1)
+            advise_unread(self, &old->backups[b]);
+    if (outcome == DONE && !(restored.is_ok && has_all_links))
         outcome = recovery_refuse(self, "files may be missing or old");
+    conf_free(&old);
     free(directory);
     return outcome;
 }

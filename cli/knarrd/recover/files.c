@@ -2,9 +2,8 @@
  * files - puts the root key and the kit's other files where the settings expect them.
  *
  * A file goes to its old path if that is possible, and else to the usual path of this machine. No
- * file is ever replaced. An intruder with the root key may have written the kit. So the kit's
- * settings place files only below the directory of ov.conf; for the service, below /etc/knarr and
- * the workspace.
+ * file is ever replaced. The operator may not know of an intruder, so the kit's settings place files
+ * only below the directory of ov.conf; for the service, below /etc/knarr and the workspace.
  */
 #include "cli/knarrd/recover/recover_internal.h"
 
@@ -139,6 +138,23 @@ choose_path(void *context, const struct named_file *named)
     free(usual);
 }
 
+/* Return true if keys_save() would replace a file beside the path that may belong to somebody else. */
+static bool
+has_neighbour(const char *path)
+{
+    const char *const endings[] = { ".new", ".retired.new", places_exists(path) ? NULL : ".retired",
+        NULL };
+    bool has = false;
+
+    for (const char *const *ending = endings; *ending; ending++) {
+        char *neighbour = memory_print("%s%s", path, *ending);
+
+        has |= places_exists(neighbour);
+        free(neighbour);
+    }
+    return has;
+}
+
 /* Return true if the path has the key, or can get the key. The package's unused key makes way. */
 static bool
 can_hold_key(const struct recovery *self, const char *path)
@@ -146,7 +162,8 @@ can_hold_key(const struct recovery *self, const char *path)
     char *usual = draft_key_file(self->file);
     struct keys *found = NULL;
     struct report ignored;
-    const bool is_unused = self->replaces_package && self->is_service && strcmp(path, usual) == 0;
+    const bool is_usual = strcmp(path, usual) == 0;
+    const bool is_unused = self->replaces_package && self->is_service && is_usual;
     const bool can = !places_exists(path) || is_unused
         ? may_create(self, path)
         : keys_read_copy(path, &found, &ignored) == DONE &&
@@ -154,7 +171,7 @@ can_hold_key(const struct recovery *self, const char *path)
 
     keys_free(&found);
     free(usual);
-    return can;
+    return can && (is_usual || self->keeps_file || !has_neighbour(path));
 }
 
 static bool
@@ -215,7 +232,7 @@ save_named(void *context, const struct named_file *named)
             kit_files(&recovery->kit, named->name, save_content, self);
     }
     if (self->outcome == DONE && named->setting && !is_complete(named, named->path))
-        fprintf(stderr, "warning: the %s has no copy of %s, which %s names.\n",
+        recovery_say(recovery, "warning: the %s has no copy of %s, which %s names.",
             recovery->probe ? "backup" : "leader", named->path, named->setting);
 }
 

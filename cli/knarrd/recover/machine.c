@@ -6,9 +6,11 @@
  */
 #include "cli/knarrd/recover/recover_internal.h"
 
+#include "actors/catalog/catalog.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "base/names/path.h"
+#include "base/system/socket_file.h"
 #include "conf/invitation.h"
 
 #include <dirent.h>
@@ -86,6 +88,28 @@ may_be_workspace(const char *directory)
     return has_own || !has_others;
 }
 
+/* Refuse to follow the kit into the workspace of a server that does not know this backup. */
+static enum outcome
+check_catalog(struct recovery *self)
+{
+    char *state = memory_print("%s/" INTERNAL_PREFIX, self->conf->workspace);
+    struct catalog *catalog = NULL;
+    struct catalog_backup known;
+    struct report ignored;
+    bool is_foreign;
+
+    if (self->probe && self->kit.settings && !self->draft.directory && !self->is_service)
+        catalog_open_read_only(&catalog, state, &ignored);
+    is_foreign = catalog && !catalog_backup_by_place(catalog, self->place.marker.id, &known);
+    catalog_close(&catalog);
+    free(state);
+    return is_foreign
+        ? recovery_refuse(self,
+              "%.200s belongs to another server. Name a new or empty directory with --dir",
+              self->conf->workspace)
+        : DONE;
+}
+
 /* A primary may have survived its ov.conf. Only an ordinary restore of the same files may use it. */
 static enum outcome
 check_primary(struct recovery *self)
@@ -94,15 +118,17 @@ check_primary(struct recovery *self)
     struct report ignored;
     struct place found;
 
-    if (self->keeps_file || primary->bucket ||
-        place_inspect_timed(self->conf, primary, PRIMARY_TIMEOUT_MS, &found, &ignored) != DONE ||
-        found.is_empty)
+    if (self->keeps_file || (primary->bucket && !self->probe) ||
+        place_inspect_timed(self->conf, primary, PRIMARY_TIMEOUT_MS, &found, &ignored) != DONE)
         return DONE;
     if (!found.marker.workspace[0] ||
         strcmp(found.marker.workspace, self->place.marker.workspace) != 0)
-        return recovery_refuse(self,
-            "%.200s has other files. Name a new or empty directory with --dir", primary->place);
-    if (self->is_whole)
+        return found.is_empty
+            ? check_catalog(self)
+            : recovery_refuse(self, "%.200s has other files. %s", primary->place,
+                  primary->bucket ? "Move them away, or get only the files with --to DIR"
+                                  : "Name a new or empty directory with --dir");
+    if (self->is_whole && !found.is_empty && !primary->bucket)
         return recovery_refuse(self,
             "%.200s has the server's files, and --whole would set them back. Name a new directory "
             "with --dir, or add --to DIR",
@@ -129,6 +155,22 @@ check_workspace(struct recovery *self)
     return check_primary(self);
 }
 
+/* A socket replaces a socket, so the kit must not name the socket of another running program. */
+static enum outcome
+check_sockets(struct recovery *self)
+{
+    const char *const endpoints[] = { self->conf->endpoint, self->conf->worker_endpoint };
+
+    for (size_t i = 0; i < sizeof endpoints / sizeof *endpoints; i++)
+        if (endpoints[i] && socket_file_is_in_use(endpoints[i]) &&
+            !(replaces_server(self) &&
+                strcmp(endpoints[i], "ipc://" SERVICE_STATE "/knarr.sock") == 0))
+            return recovery_refuse(self,
+                "a program listens at %.200s, which the settings name. Stop that program%s",
+                endpoints[i], recovery_hint(self));
+    return DONE;
+}
+
 enum outcome
 machine_check(struct recovery *self)
 {
@@ -141,7 +183,7 @@ machine_check(struct recovery *self)
             place);
     if (replaces_server(self) && check_unused(self) != DONE)
         return REFUSED;
-    return check_workspace(self);
+    return check_workspace(self) == DONE ? check_sockets(self) : REFUSED;
 }
 
 static uid_t former_owner, next_owner; /* for nftw() */

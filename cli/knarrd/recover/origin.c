@@ -4,6 +4,8 @@
  * The backup may be hostile. Only the kit is trusted, because the key opens it. So a key that the
  * operator gives must fit: otherwise a backup could pose as plain, and offer any files. The backup
  * can still offer an old kit, so a kit alone never turns the verification of rows off.
+ *
+ * An intruder on the server has had the key, too. So with --at, the kit only gives its retired keys.
  */
 #include "cli/knarrd/recover/recover_internal.h"
 
@@ -15,6 +17,7 @@
 #include "actors/verifier/proxy.h"
 #include "backends/s3/s3.h"
 #include "backends/shorthand.h"
+#include "base/names/utf8.h"
 #include "cli/knarrd/prompt.h"
 #include "conf/invitation.h"
 
@@ -315,9 +318,14 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
             failure.text);
     if (is_encrypted && check_guard(self) != DONE)
         return REFUSED;
+    utf8_make_printable(failure.text);
     warn_of_kit(self, &kits, &failure);
-    self->draft.encrypts = is_encrypted;
+    self->draft.encrypts = is_encrypted || self->kit.encrypts; /* a backup can hide its guard */
     self->draft.keep_days = manifest_read_keep_days(place);
+    if (recovery_suspects_kit(self) && self->kit.settings) {
+        self->suspect_text = memory_print("%s", self->kit.settings);
+        kit_fini(&self->kit);
+    }
     return DONE;
 }
 
@@ -361,16 +369,16 @@ origin_check_kit(struct recovery *self, const struct conf *conf)
 {
     const char *encrypted;
 
-    if (!self->kit.settings || self->is_unverified)
+    if (!self->keys || self->is_unverified)
         return DONE;
     if (self->kit.allows_plain)
         return recovery_refuse(self,
             "the backup's settings allow plain files, so no file can be verified. If knarr encrypt "
             "had finished, this backup is outdated or forged: name another backup. Else add "
             "--unverified");
-    if (self->kit.encrypts)
+    if (self->kit.settings ? self->kit.encrypts : self->draft.encrypts)
         return DONE;
-    encrypted = conf ? find_encrypted_backup(self, conf) : NULL;
+    encrypted = conf && self->kit.settings ? find_encrypted_backup(self, conf) : NULL;
     if (encrypted)
         return recovery_refuse(self,
             "the backup's settings have no encryption, but the backup '%s' is encrypted. So these "

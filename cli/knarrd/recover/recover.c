@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/names/moment.h"
+#include "base/names/utf8.h"
 #include "base/system/program.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/help.h"
@@ -11,6 +12,7 @@
 #include "conf/places.h"
 
 #include <errno.h>
+#include <stdarg.h>
 #include <unistd.h>
 
 enum { WORDS_MAX = 16 };
@@ -28,6 +30,21 @@ recover_is_asked(int argc, const char **argv)
         if (is_option(argv[i], "--from") || is_option(argv[i], "--to"))
             return true;
     return false;
+}
+
+void
+recovery_say(const struct recovery *self, const char *format, ...)
+{
+    va_list arguments;
+    char *line;
+
+    va_start(arguments, format);
+    if (vasprintf(&line, format, arguments) < 0)
+        memory_exhausted();
+    va_end(arguments);
+    utf8_make_printable(line);
+    fprintf(recovery_out(self), "%s\n", line);
+    free(line);
 }
 
 /* ---- the files ----------------------------------------------------------------------------- */
@@ -82,17 +99,16 @@ advise_start(const struct recovery *self)
 {
     const char *openviking_config = self->conf->openviking_config;
     char *file = text_quote(openviking_config ? openviking_config : self->file);
-    FILE *out = recovery_out(self);
 
     if (openviking_config)
-        text_line(out,
+        recovery_say(self,
             "Bring back the search index, then start OpenViking: knarr init --openviking %s", file);
     else if (self->is_service)
-        text_line(out, "Start the server: sudo systemctl start knarr");
+        recovery_say(self, "Start the server: sudo systemctl start knarr");
     else if (self->config)
-        text_line(out, "Start the server: knarrd --config %s", file);
+        recovery_say(self, "Start the server: knarrd --config %s", file);
     else
-        text_line(out, "Start the server: knarrd");
+        recovery_say(self, "Start the server: knarrd");
     free(file);
 }
 
@@ -100,7 +116,6 @@ static void
 advise_backups(const struct recovery *self)
 {
     const struct conf *conf = self->conf;
-    FILE *out = recovery_out(self);
     bool is_first = true;
 
     for (size_t b = 0; b < conf->backup_count; b++) {
@@ -108,27 +123,25 @@ advise_backups(const struct recovery *self)
             strcmp(conf->backups[b].name, self->draft.name) == 0)
             continue;
         if (is_first)
-            text_line(out,
+            recovery_say(self,
                 "When the old server is gone for good, resume or remove its other backups:");
         is_first = false;
-        text_line(out, "    knarr sync resume %s", conf->backups[b].name);
+        recovery_say(self, "    knarr sync resume %s", conf->backups[b].name);
     }
 }
 
 static void
 advise_folders(const struct recovery *self)
 {
-    FILE *out = recovery_out(self);
-
     if (self->conf->folder_count > 0)
-        text_line(out, "Put the files back into the watched folders:");
+        recovery_say(self, "Put the files back into the watched folders:");
     for (size_t i = 0; i < self->conf->folder_count; i++) {
         const struct conf_folder *folder = &self->conf->folders[i];
         char *uri = text_quote(folder->uri), *path = text_quote(folder->path);
 
-        text_line(out, "    knarr get -r %s %s --ignore-existing", uri, path);
+        recovery_say(self, "    knarr get -r %s %s --ignore-existing", uri, path);
         if (folder->is_external && self->is_service)
-            text_line(out, "    sudo knarr folder add %s", path);
+            recovery_say(self, "    sudo knarr folder add %s", path);
         free(uri);
         free(path);
     }
@@ -147,8 +160,8 @@ can_start(const struct recovery *self)
 }
 
 /*
- * Start the service only after a complete restore. Else the operator may want another attempt.
- * After a failure, a workspace that `could_start` before may have got no file.
+ * Start the service only after a complete restore. Else the operator may want another attempt,
+ * or must first replace what an intruder knows. After a failure, a workspace that `could_start` before may have got no file.
  */
 static void
 conclude(struct recovery *self, int status, bool could_start)
@@ -159,9 +172,13 @@ conclude(struct recovery *self, int status, bool could_start)
     if (status != EXIT_DONE && could_start)
         return;
     fputc('\n', recovery_out(self));
-    if (status == EXIT_DONE && install_control_service(self->file, "start"))
-        text_line(recovery_out(self), "The service runs, and uses the backup '%s'.",
-            self->draft.name);
+    if (recovery_suspects_kit(self))
+        suspect_advise(self);
+    if (status != EXIT_DONE)
+        recovery_say(self, "The restore may be incomplete, as said above. If you accept that:");
+    if (status == EXIT_DONE && !recovery_suspects_kit(self) &&
+        install_control_service(self->file, "start"))
+        recovery_say(self, "The service runs, and uses the backup '%s'.", self->draft.name);
     else
         advise_start(self);
     advise_backups(self);
@@ -250,6 +267,7 @@ run(void *command, const char **words)
     if (outcome == DONE)
         outcome = self->to ? extract(self) : set_up_server(self);
     fflush(stdout);
+    utf8_make_printable(self->report.text);
     if (outcome != DONE)
         fprintf(stderr, "knarr restore: %s\n", self->report.text);
     if (outcome != DONE || self->to)
@@ -264,7 +282,7 @@ void
 recovery_fini(struct recovery *self)
 {
     char *texts[] = { self->from, self->to, self->key, self->vault_settings, self->config, self->at,
-        self->file, self->text };
+        self->file, self->text, self->suspect_text };
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         free(texts[i]);
@@ -298,6 +316,8 @@ static const struct poptOption table[] = {
     { "config", 'c', POPT_ARG_STRING, &given.config, 0, "the new ov.conf", "FILE" },
     { "whole", 0, POPT_ARG_NONE, &given.is_whole, 0, "give exactly the newest whole point", NULL },
     { "at", 0, POPT_ARG_STRING, &given.at, 0, "give the files of an earlier time", "TIME" },
+    { "trust-kit", 0, POPT_ARG_NONE, &given.trusts_kit, 0,
+        "with --at: there was no intruder, so take the settings from the backup", NULL },
     { "overwrite", 0, POPT_ARG_NONE, &given.overwrites, 0,
         "with --at: set the primary's later files aside", NULL },
     { "unlisted", 0, POPT_ARG_NONE, &given.takes_unlisted, 0,

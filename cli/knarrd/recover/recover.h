@@ -7,6 +7,9 @@
  *     the backup ──key──▶ its kit ──▶ settings for this machine ──▶ ov.conf, keys ──▶ knarr restore
  *                            └──────▶ --to DIR: only the files
  *
+ * With --at, an intruder may have written the kit. The settings are then minimal, and no service
+ * starts, unless the operator adds --trust-kit.
+ *
  * The machine changes only after all checks. Each later step may be repeated, so the same command
  * goes on after an interruption.
  */

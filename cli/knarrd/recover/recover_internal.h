@@ -6,10 +6,12 @@
  *
  *     recover.c    the options, and the order of the steps
  *     origin.c     the backup: its marker, the key, and the kit
+ *     suspect.c    a kit that an intruder may have written: saves its text, and says what to do
  *     settings.c   the ov.conf for this machine
  *     files.c      the root key and the other files that ov.conf names
  *     machine.c    the package's service, and the backup's directory
  *     extract.c    --to
+ *     tree.c       the links and directories of --to
  *     join.c       `knarr cluster join`: the kit comes from a leader, and no backup takes part
  */
 
@@ -30,14 +32,15 @@ struct recovery {
     /* The options. The draft has the place, --dir and --port. */
     struct draft draft;
     char *from, *to, *key, *vault_settings, *config, *at;
-    int uses_vault, is_whole, takes_unlisted, is_unverified, overwrites, wants_json;
+    int uses_vault, is_whole, takes_unlisted, is_unverified, trusts_kit, overwrites, wants_json;
     uint64_t at_ns;
 
     /* origin.c */
     struct conf *probe; /* has the place as its only backup; NULL in a join */
     struct place place;
-    struct keys *keys; /* NULL: the files are plain, and no kit is open */
-    struct kit kit;    /* without `settings`: no kit is open */
+    struct keys *keys;  /* NULL: the files are plain, and no kit is open */
+    struct kit kit;     /* without `settings`: no kit is open, or the kit is suspect */
+    char *suspect_text; /* the settings of a suspect kit, which nothing obeys; or NULL */
 
     /* settings.c */
     char *file, *text; /* the new ov.conf */
@@ -52,6 +55,13 @@ struct recovery {
 };
 
 #define recovery_refuse(self, ...) report_set(&(self)->report, REFUSED, CAUSE_CONFIG, __VA_ARGS__)
+
+/* Return true if the recovery may follow an attack. An intruder on the server can write any kit. */
+static inline bool
+recovery_suspects_kit(const struct recovery *self)
+{
+    return self->at && !self->trusts_kit;
+}
 
 /* Return the stream for explanations. With --json, standard output has only the result. */
 static inline FILE *
@@ -74,9 +84,16 @@ enum outcome origin_unlock(struct recovery *, const struct conf *present);
 /* Refuse a kit that may be a replay. `conf` has the kit's other backups, or is NULL. */
 enum outcome origin_check_kit(struct recovery *, const struct conf *);
 
+/* suspect.c */
+enum outcome suspect_save(struct recovery *); /* beside the new ov.conf */
+void suspect_advise(const struct recovery *);
+
 /* settings.c */
-struct conf *settings_load(const char *file);          /* NULL: missing or invalid */
-struct conf *settings_of_kit(const struct recovery *); /* NULL: no kit, or invalid here */
+struct conf *settings_load(const char *file); /* NULL: missing or invalid */
+/* Return the kit's settings; without them, this machine's ov.conf if it has the backup; or NULL. */
+struct conf *settings_of_old_server(const struct recovery *);
+/* Return the item of these settings that stands for the backup, or NULL. */
+const struct conf_backend *settings_find_backup(const struct recovery *, const struct conf *);
 enum outcome settings_prepare(struct recovery *);
 /* Change one setting of the new text; NULL removes the setting. Call settings_parse() afterwards. */
 enum outcome settings_set(struct recovery *, const char *key, const char *text);
@@ -95,9 +112,15 @@ enum outcome machine_check(struct recovery *);
 enum outcome machine_prepare(struct recovery *);
 
 /* recover.c */
+/* Print a line of explanation. A text of the backup may be hostile, so no control character passes. */
+void recovery_say(const struct recovery *, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 void recovery_fini(struct recovery *);
 
 /* extract.c */
 enum outcome extract(struct recovery *);
+
+/* tree.c. A link that cannot be made is named, and clears the flag. False: see errno. */
+bool tree_complete(const char *directory, bool *has_all_links);
 
 #endif

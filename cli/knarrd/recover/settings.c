@@ -4,12 +4,13 @@
  *     this machine has                     the new ov.conf is
  *     ----------------------------------   -----------------------------------------------------
  *     no ov.conf, or that of the package   the kit's text, with this backup at its present place;
- *                                          without a kit, a minimal text
+ *                                          without a kit or with a suspect one, a minimal text
  *     an ov.conf with this backup          that file, unchanged
  *     another ov.conf                      refused
  */
 #include "cli/knarrd/recover/recover_internal.h"
 
+#include "actors/backup/backup.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "base/names/path.h"
@@ -69,7 +70,8 @@ parse_quietly(const char *text, const char *file)
     return conf;
 }
 
-struct conf *
+/* Return NULL without a kit, or if its settings are invalid on this machine. */
+static struct conf *
 settings_of_kit(const struct recovery *self)
 {
     return self->kit.settings ? parse_quietly(self->kit.settings, self->kit.file) : NULL;
@@ -90,6 +92,25 @@ find_place(const struct recovery *self, const struct conf *conf)
             return backup;
     }
     return NULL;
+}
+
+const struct conf_backend *
+settings_find_backup(const struct recovery *self, const struct conf *conf)
+{
+    const struct conf_backend *named = conf_find_backup(conf, self->place.marker.name);
+
+    return named ? named : find_place(self, conf);
+}
+
+struct conf *
+settings_of_old_server(const struct recovery *self)
+{
+    struct conf *present = settings_load(self->file);
+
+    if (present && find_place(self, present) && !self->kit.settings)
+        return present;
+    conf_free(&present);
+    return settings_of_kit(self);
 }
 
 /* An attempt without the right key has left minimal settings, which would replace the kit. */
@@ -284,9 +305,8 @@ is_reachable(const struct recovery *self, const struct conf_backend *backup)
 static enum outcome
 move_backup(struct recovery *self)
 {
-    const struct conf_backend *backup = conf_find_backup(self->conf, self->place.marker.name);
+    const struct conf_backend *backup = settings_find_backup(self, self->conf);
 
-    backup = backup ? backup : find_place(self, self->conf);
     if (!backup)
         return recovery_refuse(self,
             "the old settings have no backup '%s'. To get only the files, add --to DIR",
@@ -351,17 +371,33 @@ adapt_kit(struct recovery *self, const char *workspace)
     return outcome;
 }
 
+/* Return true if a worker has kept the backup, as far as the directory shows that. */
+static bool
+looks_like_region(const struct recovery *self)
+{
+    char *index = memory_print("%s" INDEX_DIRECTORY, self->probe->backups->place);
+    const bool has_index = self->draft.disk && places_exists(index);
+
+    free(index);
+    return has_index && self->place.marker.name[0];
+}
+
 static enum outcome
 write_minimal(struct recovery *self, const char *workspace)
 {
     struct draft *draft = &self->draft;
+    enum outcome outcome;
 
+    self->was_region = self->suspect_text && looks_like_region(self);
     free(draft->directory);
     draft->directory = memory_print("%s", workspace);
     draft->key_file = draft_key_file(self->file);
     if (draft->port < 0)
         draft->port = self->is_service ? HTTP_PORT : (int) listener_free_port(HTTP_PORT);
-    return draft_text(draft, &self->text, &self->report);
+    outcome = draft_text(draft, &self->text, &self->report);
+    if (outcome == DONE && draft->encrypts && self->place.shape != SHAPE_ENCRYPTED)
+        outcome = set_json(self, "storage.agfs.backups.items[0].encryption.enabled", json_false());
+    return outcome;
 }
 
 static enum outcome
@@ -429,7 +465,7 @@ show_backup(const struct recovery *self, const struct conf_backend *backup)
 
     if (backup->keep_days > 0)
         snprintf(days, sizeof days, ", versions for %" PRIu64 " days", backup->keep_days);
-    text_line(recovery_out(self), "    backup      %s: %s%s%s%s", backup->name,
+    recovery_say(self, "    backup      %s: %s%s%s%s", backup->name,
         backup_has_worker(backup) ? "a region" : backup->place, days,
         backup->excludes ? ", with excludes" : "", is_paused ? "; paused" : "");
 }
@@ -450,27 +486,46 @@ void
 settings_show(const struct recovery *self)
 {
     const struct conf *conf = self->conf;
-    FILE *out = recovery_out(self);
     char time[TEXT_FIELD_BYTES];
 
     if (self->keeps_file)
-        text_line(out, "%s has this backup, and stays as it is:", self->file);
+        recovery_say(self, "%s has this backup, and stays as it is:", self->file);
     else if (self->kit.settings)
-        text_line(out, "The backup has the settings of %s:", text_time(self->kit.read_ns, time));
+        recovery_say(self,
+            "The backup has the settings of %s:", text_time(self->kit.read_ns, time));
+    else if (self->suspect_text)
+        recovery_say(self,
+            "An intruder may have written the settings in the backup, so --at takes them only with "
+            "--trust-kit. The new settings are:");
     else
-        text_line(out, "Other backups, rules and folders do not come back. The new settings are:");
-    text_line(out, "    workspace   %s", conf->workspace);
+        recovery_say(self,
+            "Other backups, rules and folders do not come back. The new settings are:");
+    recovery_say(self, "    workspace   %s", conf->workspace);
     if (conf->primary.bucket)
-        text_line(out, "    primary     %s", conf->primary.place);
-    text_line(out, "    encryption  %s", conf->encrypts ? "on" : "off");
+        recovery_say(self, "    primary     %s", conf->primary.place);
+    recovery_say(self, "    encryption  %s", conf->encrypts ? "on" : "off");
     for (size_t b = 0; b < conf->backup_count; b++)
         show_backup(self, &conf->backups[b]);
     if (conf->redirect_count > 0)
-        text_line(out, "    redirects   %zu", conf->redirect_count);
+        recovery_say(self, "    redirects   %zu", conf->redirect_count);
     for (size_t i = 0; i < conf->folder_count; i++)
-        text_line(out, "    folder      %s", conf->folders[i].path);
-    fflush(out);
+        recovery_say(self, "    folder      %s", conf->folders[i].path);
+    fflush(recovery_out(self));
     settings_show_warnings(self);
+}
+
+/* The kit's text comes first, because a repeated command finds ov.conf, and saves nothing. */
+static enum outcome
+save_text(struct recovery *self, const char *text)
+{
+    if (invitation_make_directory(path_parent(view_of(self->file)), self->owner, &self->report) !=
+            DONE ||
+        suspect_save(self) != DONE)
+        return REFUSED;
+    if (self->replaces_package)
+        return conf_replace(self->file, text, &self->report);
+    return invitation_save(self->file, text, self->is_service ? 0640 : 0600,
+        self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);
 }
 
 enum outcome
@@ -479,16 +534,10 @@ settings_save(struct recovery *self)
     char *text = memory_print("%s%s", self->text, strchr(self->text, '\0')[-1] == '\n' ? "" : "\n");
     enum outcome outcome = DONE;
 
-    if (self->replaces_package)
-        outcome = conf_replace(self->file, text, &self->report);
-    else if (!self->keeps_file)
-        outcome =
-            invitation_make_directory(path_parent(view_of(self->file)), self->owner, &self->report);
-    if (outcome == DONE && !self->replaces_package && !self->keeps_file)
-        outcome = invitation_save(self->file, text, self->is_service ? 0640 : 0600,
-            self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);
+    if (!self->keeps_file)
+        outcome = save_text(self, text);
     if (outcome == DONE && !self->keeps_file)
-        text_line(recovery_out(self), "Wrote %s.", self->file);
+        recovery_say(self, "Wrote %s.", self->file);
     free(text);
     return outcome;
 }

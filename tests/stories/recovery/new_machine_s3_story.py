@@ -67,7 +67,7 @@ def after_an_intruder(site):
         burn(site)
         url = "%s/%s/two" % (service.url, service.bucket)
         has(recover(site, service, url, "--key", key, code=1), "add --at")
-        recover(site, service, url, "--key", key, "--at", before)
+        recover(site, service, url, "--key", key, "--at", before, "--trust-kit")
         assert b"intruder" not in content_of(site.conf)
         site.start()
         same(site.knarr("cat", "x"), "mine")

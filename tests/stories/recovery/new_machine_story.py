@@ -8,10 +8,11 @@ import os
 import shlex
 import shutil
 import signal
+import socket
 import subprocess
 
 import paths  # noqa: F401
-from envelope import decrypt, key_id
+from envelope import decrypt, encrypt_v1, key_id
 from services import free_ports
 from support import backup, content_of, has, main, needs_root, replace, same, terminate_or_kill, tree, until
 from vault_server import VaultServer
@@ -65,6 +66,17 @@ def kit_of(site, place):
     """Open the kit as docs/reference/manifest.md says."""
     key = bytes.fromhex(content_of(site.path("machine/keys/master.key")).decode())
     return json.loads(decrypt(key, "/.knarr-kit/kit", content_of(site.path(place, ".knarr-kit-" + key_id(key).hex()))))
+
+
+def forge_kit(site, place, change):
+    """Change the settings in a backup's kit, as an intruder with the root key can."""
+    kit, key = kit_of(site, place), bytes.fromhex(content_of(site.path("machine/keys/master.key")).decode())
+    conf = json.loads(base64.b64decode(kit["settings"]).split(b"\n", 1)[1])
+    change(conf)
+    kit["settings"] = base64.b64encode(json.dumps(conf).replace('"$BARE"', "$BARE").encode()).decode()
+    with open(site.path(place, ".knarr-kit-" + key_id(key).hex()), "wb") as file:
+        file.write(encrypt_v1(key, "/.knarr-kit/kit", json.dumps(kit).encode()))
+    return base64.b64decode(kit["settings"])
 
 
 # ---- a server ----------------------------------------------------------------------------------
@@ -213,6 +225,95 @@ def intruders_kit(site):
     same((os.path.exists(site.path("victim")), os.path.exists(site.path("machine/workers/server_secret"))), (False, True))
 
 
+def after_an_intruder(site, encrypts_backup):
+    def attack(conf):
+        conf["server"] = {"host": "0.0.0.0", "port": "$BARE", "auth_mode": "api_key", "root_api_key": "$HOME"}
+        conf["storage"]["agfs"]["backups"]["items"].append({"name": "far\x1b[2J", "backend": "s3", "s3": {
+            "bucket": "loot", "endpoint": "http://127.0.0.1:%d" % trap.getsockname()[1], "access_key": "a", "secret_key": "$HOME"}})
+
+    configure(site, backup("a", site.path("a"), keep_days=365, encryption={"enabled": encrypts_backup}), backup("b", site.path("b")),
+              encrypts=True)
+    site.start()
+    site.write("x", "mine")
+    before = moment(site)
+    same(site.stop(), 0)
+    site.knarr("key", "rotate")
+    site.start()
+    site.write("x", "ransom")
+    site.in_sync()
+    same(site.stop(), 0)
+    with socket.create_server(("127.0.0.1", 0)) as trap:
+        text, key, other = forge_kit(site, "a", attack), copy_key(site), everything(site.path("b"))
+        shutil.rmtree(site.path("machine"))
+        recover(site, "--key", key, "--at", before, "--to", "out")
+        for _ in "first", "repeated":
+            said = recover(site, "--key", key, "--at", before, "--dir", "files", "--overwrite")
+            has(said, " key rotate\n", "    server.root_api_key\n", "items[2].s3.secret_key", "not read:\n    b\n    far?[2J\n")
+        trap.setblocking(False)
+        with contextlib.suppress(BlockingIOError):
+            assert not trap.accept(), "the recovery has called the intruder"
+    saved, conf = site.conf + ".from-backup", json.loads(content_of(site.conf))
+    same((content_of(saved), os.stat(saved).st_mode & 0o777, everything(site.path("b"))), (text, 0o600, other))
+    same((list(conf["server"]), conf["encryption"]["enabled"]), (["port"], True))
+    same([(item["name"], item["keep_days"]) for item in conf["storage"]["agfs"]["backups"]["items"]], [("a", 365)])
+    site.write_conf(content_of(site.conf).decode().replace('"backend": "local",', '"knarr": {"http": false}, "backend": "local",', 1))
+    site.start()
+    same((site.knarr("cat", "x"), content_of(site.path("out", RESOURCES, "x"))), ("mine", b"mine"))
+    site.write("y", "y", "--wait")
+
+
+def trusted_kit(site):
+    """Even the settings of a trusted kit lead to no file that is there already."""
+    def aim(conf):
+        conf["storage"]["agfs"]["knarr"].update(endpoint="ipc://" + site.path("k.sock"), worker_endpoint="ipc://" + site.path("w.sock"))
+        conf["storage"]["agfs"]["backups"]["items"].append(backup("b", site.path("gone\x9b2J")))
+        conf["encryption"]["local"]["key_file"] = site.path("machine/notes")
+
+    configure(site)
+    site.start()
+    site.write("x", "old")
+    before, key = moment(site), copy_key(site)
+    site.write("x", "new", "--wait")
+    same(site.stop(), 0)
+    forge_kit(site, "a", aim)
+    shutil.rmtree(site.path("machine"))
+    os.mkdir(site.path("machine"))
+    victims = [site.path(name) for name in ("machine/notes.new", "w.sock", "k.sock.files")]
+    for victim in victims:
+        replace(victim, "mine")
+    with socket.create_server(site.path("k.sock"), family=socket.AF_UNIX):
+        has(recover(site, "--key", key, code=1), "a program listens at")
+    said = recover(site, "--key", key, "--at", before, "--trust-kit")
+    assert "gone??2J" in said and "\x9b" not in said and not os.path.exists(site.conf + ".from-backup"), said
+    has(site.run(name="knarrd").stderr.decode(), "cannot listen", "w.sock")
+    site.knarr("config", "unset", "knarr.worker_endpoint")
+    site.start()
+    same(site.knarr("cat", "x"), "old")
+    same(site.stop(), 0)
+    same([content_of(victim) for victim in victims], [b"mine"] * 3)
+
+
+def acknowledged_elsewhere(site):
+    """Each write waits for one of two backups. Only `b` has the last write, and its disk is not connected."""
+    configure(site, backup("a", site.path("a")), backup("b", site.path("b")), sync_type="sync", write_ack_count=1)
+    site.start()
+    site.write("x", "old", "--wait")
+    site.knarr("sync", "pause", "a")
+    site.write("x", "new")
+    key = copy_key(site)
+    burn(site)
+    has(recover(site, "--key", key, "--to", "out", code=1), "'b' was not read", "--from '%s'" % site.path("b"))
+    os.rename(site.path("b"), site.path("away"))
+    has(recover(site, "--key", key, code=1), "'b' may have acknowledged", "connect its disk", "knarr backup remove b --force")
+    shutil.copy(site.conf, site.path("without.conf"))
+    site.knarr("backup", "remove", "b", "--force")
+    shutil.copy(site.path("without.conf"), site.conf)
+    os.rename(site.path("away"), site.path("b"))
+    recover(site, "--key", key)
+    site.start()
+    same(site.knarr("cat", "x"), "new")
+
+
 def second_attempt(site):
     configure(site, backup("a", site.path("a")), backup("b", site.path("b")))
     site.start()
@@ -357,6 +458,39 @@ def only_files(site, encrypts):
     same((everything(site.path("a")), os.path.exists(site.path("machine"))), (stored, False))
 
 
+def odd_tree(site):
+    def described(top):
+        found = {}
+        for here, directories, files in os.walk(top):
+            for path in (os.path.join(here, name) for name in directories + files):
+                about = os.lstat(path)
+                content = os.readlink(path) if os.path.islink(path) else os.path.isfile(path) and content_of(path)
+                found[os.path.relpath(path, top)] = about.st_mode, about.st_mtime_ns, content
+        return found
+
+    for directory in "empty", "closed/in", "50%25 ?#":
+        os.makedirs(site.path("odd", directory))
+    for name in "closed/in/file", "large.zip", "line\nend":
+        replace(site.path("odd", name), name)
+    os.symlink("../../nowhere", site.path("odd/closed/in/link"))
+    os.symlink(site.path("odd/empty"), site.path("odd/link.zip"))
+    os.chmod(site.path("odd/closed/in"), 0o500)
+    configure(site, backup("b", site.path("b"), keep_days=9), encrypts=True, agfs=ZIP_TO_B)
+    site.start()
+    site.knarr("import", "odd", "odd")
+    site.knarr("mkdir", "s3://keys")
+    for uri in "implied/file", "s3://keys/.knarr/%q", "s3://keys/%!%a", "s3://keys/%a", "s3://keys/d/%":
+        site.write(uri, uri)
+    then = moment(site)
+    site.knarr("get", "-r", "viking://resources", "resources")
+    site.knarr("get", "-r", "s3://keys", "keys")
+    for directory, words in ("now", ()), ("then", ("--at", then, "--whole")):
+        recover(site, "--key", copy_key(site), "--to", directory, *words, source="b")
+        same(described(site.path(directory, RESOURCES)), described(site.path("resources")))
+        same(described(site.path(directory, "default/buckets/keys")), described(site.path("keys")))
+    subprocess.run(["chmod", "-R", "u+w", site.path()], check=True)
+
+
 def as_another_user(site):
     """The disk comes from a machine on which the server's user had another number."""
     needs_root()
@@ -412,6 +546,10 @@ if __name__ == "__main__":
         ("a wrong key, a used directory and an edited ov.conf change nothing", refusals),
         ("an old kit does not turn the verification off", old_kits),
         ("an intruder's kit places no file elsewhere, and adds no word to a command", intruders_kit),
+        ("with --at, the kit gives only its retired keys", lambda site: after_an_intruder(site, True)),
+        ("the same for the kit on a plain backup of an encrypted server", lambda site: after_an_intruder(site, False)),
+        ("--trust-kit takes the settings, whose paths replace no file", trusted_kit),
+        ("an unseen backup that may have acknowledged a write fails the recovery", acknowledged_elsewhere),
         ("the settings of an attempt without the key do not replace the kit", second_attempt),
         ("a primary that has survived keeps its files, and other files are refused", surviving_primary),
         ("the kit has the retired keys", retired_keys),
@@ -420,6 +558,7 @@ if __name__ == "__main__":
         ("a region becomes the server's backup, and is promoted", at_a_region),
         ("--to writes only the files, and changes no byte of the backup", lambda site: only_files(site, False)),
         ("--to decrypts the files", lambda site: only_files(site, True)),
+        ("--to gives the same tree as get -r", odd_tree),
         ("the backup gets the new machine's user", as_another_user),
         ("a drill tests the kits and the copy of the key", drill),
     ])
