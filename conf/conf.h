@@ -106,7 +106,8 @@ struct conf_vault {
 /* server: the HTTP API of knarr-gateway. */
 enum auth { AUTH_DEV, AUTH_KEY, AUTH_TRUSTED };
 struct conf_http {
-    bool is_on; /* storage.agfs.knarr.http */
+    bool is_on;        /* storage.agfs.knarr.http */
+    bool is_requested; /* ov.conf has that setting, or the section server */
     char *host;
     uint64_t port; /* 0: any free port */
     enum auth auth;

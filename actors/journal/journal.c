@@ -197,6 +197,7 @@ static const struct handler handlers[] = {
     { STATUS_REQUEST, on_status_request },
     { ASSESS, on_assess },
     { ETCD_STATE, on_etcd_state },
+    { SERVICE_STATE, on_service_state },
     { MEASURE, on_measure_journal },
     { LIST_PAST, on_past_listing },
     { SET_ASIDE, on_aside_request },

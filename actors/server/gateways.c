@@ -12,18 +12,22 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/inotify.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 enum {
-    SHORT_RUN_MS = 1000,    /* after a shorter run, the next gateway will probably fail, too */
-    BACKOFF_MIN_MS = 200,   /* doubled after every short run of a gateway */
-    BACKOFF_MAX_MS = 10000, /* also between two attempts to listen at a used port */
-    STANDBY_MS = 1500,      /* until a load balancer knows that this node no longer leads */
-    USERS_MS = 1000,        /* at least, between two starts for new users and groups */
+    SHORT_RUN_MS = 3000,   /* after a shorter run, the next gateway will probably fail, too */
+    FAILURES_MAX = 4,      /* in a row; then the API counts as down */
+    BACKOFF_MIN_MS = 200,  /* doubled after every failure */
+    BACKOFF_MAX_MS = 5000, /* also between two looks at unusable files */
+    EXPIRY_MS = 60000,     /* between two looks at the clock, which may be set */
+    STANDBY_MS = 1500,     /* until a load balancer knows that this node no longer leads */
+    USERS_MS = 1000,       /* at least, between two starts for new users and groups */
     POLL_MS = 10,
+    DAY_S = 86400,
 };
 
 void
@@ -33,12 +37,23 @@ gateways_init(struct gateway_process all[GATEWAYS])
     all[GATEWAY_S3] = (struct gateway_process){ .listener = -1, .users_watch = -1, .is_s3 = true };
 }
 
-static void
-log_failure(struct gateway_process *self, const char *reason)
+/* Return the shorter of two waits; -1: no limit. */
+static int
+sooner(int one_ms, int other_ms)
 {
-    if (!self->is_logged)
-        LOG(WARN, self->is_s3 ? "s3_off" : "http_off", "reason=%s", log_quote(reason));
-    self->is_logged = true;
+    return one_ms < 0 || (other_ms >= 0 && other_ms < one_ms) ? other_ms : one_ms;
+}
+
+static bool
+is_on(const struct gateway_process *self, const struct conf *conf)
+{
+    return self->is_s3 ? conf->s3.is_on : conf->http.is_on;
+}
+
+static const struct conf_listener *
+listener_of(const struct gateway_process *self, const struct conf *conf)
+{
+    return self->is_s3 ? &conf->s3.listener : &conf->http.listener;
 }
 
 /* ---- the socket ---------------------------------------------------------------------------- */
@@ -54,24 +69,21 @@ close_listener(struct gateway_process *self)
 }
 
 /* Listen at the configured address, unless the listener already does. */
-static bool
-listen_as(struct gateway_process *self, const struct conf *conf)
+static enum outcome
+listen_as(struct gateway_process *self, const struct conf *conf, struct report *report)
 {
     const char *host = self->is_s3 ? conf->s3.host : conf->http.host;
     const uint64_t port = self->is_s3 ? conf->s3.port : conf->http.port;
-    struct report report;
 
     if (self->listener >= 0 && self->port == port && strcmp(self->host, host) == 0)
-        return true;
+        return DONE;
     close_listener(self);
-    self->listener = listener_open(host, (unsigned) port, &report);
-    if (self->listener < 0) {
-        log_failure(self, report.text);
-        return false;
-    }
+    self->listener = listener_open(host, (unsigned) port, report);
+    if (self->listener < 0)
+        return REFUSED;
     self->host = memory_print("%s", host);
     self->port = port;
-    return true;
+    return DONE;
 }
 
 /* ---- the keys ------------------------------------------------------------------------------ */
@@ -128,10 +140,66 @@ record_start(struct gateway_process *self, const struct conf *conf)
     self->keys = add_keys(self->keys ? self->keys : json_object(), conf, self->is_s3);
 }
 
+/* ---- certificates and secrets -------------------------------------------------------------- */
+
+/* Read the files as a gateway would. REFUSED: it could not start with them. */
+static enum outcome
+read_files(const struct gateway_process *self, const struct conf *conf, struct gateway_files *files,
+    struct report *report)
+{
+    struct tls tls;
+    const enum outcome outcome = tls_init(&tls, listener_of(self, conf), report);
+
+    *files = (struct gateway_files){ .expires_s = tls.expires_s };
+    tls_fini(&tls);
+    for (size_t i = 0; self->is_s3 && i < conf->s3.key_count; i++)
+        free(conf_s3_secret(&conf->s3.keys[i], &files->secret_error));
+    if (!self->is_s3 && secret_is_unset(conf->http.root_key))
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "server.root_api_key names a variable that is not set for the server");
+    return outcome;
+}
+
+/* Return the time until the certificate expires; INT64_MAX without TLS. */
+static int64_t
+seconds_left(const struct gateway_files *files)
+{
+    return files->expires_s ? files->expires_s - (int64_t) (clock_wall_ns() / 1000000000)
+                            : INT64_MAX;
+}
+
+/* A gateway runs with an expired certificate or a missing secret, but some clients cannot use it. */
+static bool
+are_usable(const struct gateway_files *files)
+{
+    return seconds_left(files) > 0 && !files->secret_error.text[0];
+}
+
+/* Let the gateway finish its requests. The next one starts at once. */
+static void
+retire(struct gateway_process *self)
+{
+    if (self->pid > 0)
+        kill(self->pid, SIGHUP);
+    self->pid = 0;
+}
+
+/* Retire a gateway once its unusable files are repaired. */
+static void
+follow_files(struct gateway_process *self, const struct conf *conf)
+{
+    struct gateway_files present;
+    struct report ignored;
+
+    if (self->pid > 0 && !are_usable(&self->files) &&
+        read_files(self, conf, &present, &ignored) == DONE && are_usable(&present))
+        retire(self);
+}
+
 /* ---- the process --------------------------------------------------------------------------- */
 
-static void
-start(struct gateway_process *self, const struct conf *conf)
+static enum outcome
+spawn(struct gateway_process *self, const struct conf *conf, struct report *report)
 {
     char *program = program_beside("knarr-gateway"),
          *socket = memory_print("--socket=%d", PROGRAM_SOCKET);
@@ -144,11 +212,8 @@ start(struct gateway_process *self, const struct conf *conf)
     const int error = gets.input < 0 ? errno : program_spawn(&self->pid, program, arguments, gets);
 
     if (error != 0) {
-        char *reason = memory_print("%s: %s", program, strerror(error));
-
         self->pid = 0;
-        log_failure(self, reason);
-        free(reason);
+        report_errno(report, error, "cannot start %.300s", program);
     }
     if (gets.input >= 0)
         close(gets.input);
@@ -156,6 +221,39 @@ start(struct gateway_process *self, const struct conf *conf)
     free(server);
     free(socket);
     free(program);
+    return error == 0 ? DONE : REFUSED;
+}
+
+/* Count a failure, and plan the next attempt. Returns the delay. */
+static int
+back_off(struct gateway_process *self)
+{
+    const int delay_ms = MIN(BACKOFF_MIN_MS << MIN(self->failures, 8), BACKOFF_MAX_MS);
+
+    if (++self->failures >= FAILURES_MAX)
+        close_listener(self);
+    self->restart_ms = clock_ms() + (uint64_t) delay_ms;
+    return delay_ms;
+}
+
+static void
+start(struct gateway_process *self, const struct conf *conf)
+{
+    struct report report;
+
+    self->began_ms = clock_ms();
+    self->is_suspended = false;
+    if (read_files(self, conf, &self->files, &report) == DONE &&
+        listen_as(self, conf, &report) == DONE && spawn(self, conf, &report) == DONE) {
+        record_start(self, conf);
+        self->failures = self->has_crashed ? self->failures : 0;
+        return;
+    }
+    if (self->failures == 0 || strcmp(report.text, self->failure.text) != 0)
+        LOG(WARN, self->is_s3 ? "s3_off" : "http_off", "reason=%s", log_quote(report.text));
+    self->failure = report;
+    self->has_crashed = false;
+    back_off(self);
 }
 
 static uint64_t
@@ -203,12 +301,24 @@ follow_users(struct gateway_process *self, const struct conf *conf)
         return (int) (USERS_MS - age_ms);
     is_watched = watch_users(self);
     stamp = stamp_of("/etc/passwd") + stamp_of("/etc/group");
-    if (self->pid > 0 && stamp != self->users_stamp) {
-        kill(self->pid, SIGHUP);
-        self->pid = 0;
-    }
+    if (stamp != self->users_stamp)
+        retire(self);
     self->users_stamp = stamp;
     return is_watched ? -1 : USERS_MS;
+}
+
+/* Watch a running gateway. Returns the time until its state may change, or -1. */
+static int
+watch(struct gateway_process *self)
+{
+    const uint64_t age_ms = clock_ms() - self->began_ms;
+
+    if (self->failures > 0 && age_ms < SHORT_RUN_MS)
+        return (int) (SHORT_RUN_MS - age_ms);
+    self->failures = 0;
+    if (!are_usable(&self->files))
+        return BACKOFF_MAX_MS;
+    return self->files.expires_s ? (int) MIN(seconds_left(&self->files) * 1000, EXPIRY_MS) : -1;
 }
 
 /* Start the gateway if necessary. Returns the time until the next call, or -1. */
@@ -218,40 +328,26 @@ supervise(struct gateway_process *self, const struct conf *conf)
     const uint64_t now_ms = clock_ms();
     int check_ms;
 
-    if (!(self->is_s3 ? conf->s3.is_on : conf->http.is_on)) {
+    if (!is_on(self, conf)) {
         close_listener(self);
-        return -1;
-    }
-    if (!self->is_s3 && secret_is_unset(conf->http.root_key)) {
-        log_failure(self, "server.root_api_key names a variable that is not set for the server");
-        close_listener(self);
+        self->failures = 0;
         return -1;
     }
     check_ms = follow_users(self, conf);
-    if (self->pid > 0)
-        return check_ms;
+    follow_files(self, conf);
     if (conf->cluster.role == AS_STANDBY && self->began_ms == 0 && self->restart_ms == 0)
         self->restart_ms = now_ms + STANDBY_MS;
-    if (now_ms < self->restart_ms)
-        return (int) (self->restart_ms - now_ms);
-    self->began_ms = now_ms;
-    if (listen_as(self, conf))
+    if (self->pid == 0 && now_ms >= self->restart_ms)
         start(self, conf);
-    if (self->pid > 0) {
-        record_start(self, conf);
-        return check_ms;
-    }
-    self->restart_ms = now_ms + BACKOFF_MAX_MS;
-    return BACKOFF_MAX_MS;
+    return self->pid > 0 ? sooner(check_ms, watch(self)) : (int) (self->restart_ms - now_ms);
 }
 
 int
 gateways_supervise(struct gateway_process all[GATEWAYS], const struct conf *conf)
 {
-    const int api_ms = supervise(&all[GATEWAY_API], conf),
-              s3_ms = supervise(&all[GATEWAY_S3], conf);
+    const int api_ms = supervise(&all[GATEWAY_API], conf);
 
-    return api_ms < 0 || (s3_ms >= 0 && s3_ms < api_ms) ? s3_ms : api_ms;
+    return sooner(api_ms, supervise(&all[GATEWAY_S3], conf));
 }
 
 void
@@ -262,49 +358,84 @@ gateways_replace(struct gateway_process all[GATEWAYS], const struct conf *conf)
             while (self->running_count > 0)
                 kill(self->running[--self->running_count], SIGKILL);
             json_object_clear(self->keys);
-        } else if (self->pid > 0) {
-            kill(self->pid, SIGHUP);
         }
-        self->pid = 0;
+        retire(self);
         self->restart_ms = 0;
-        self->is_logged = false;
+        self->files = (struct gateway_files){ .expires_s = 0 };
+    }
+}
+
+/* ---- the verdict --------------------------------------------------------------------------- */
+
+/* HTTP is on by default. If nobody has asked for it, a second server on a machine is no problem. */
+void
+gateways_explain(const struct gateway_process *self, const struct conf *conf, struct report *reason)
+{
+    reason->text[0] = '\0';
+    if (!is_on(self, conf) || !(self->is_s3 || conf->http.is_requested))
+        return;
+    if (self->failures >= FAILURES_MAX)
+        *reason = self->failure;
+    else if (self->pid > 0 && self->is_suspended)
+        report_set(reason, RETRY, CAUSE_NONE, "a signal has suspended the process %d",
+            (int) self->pid);
+    else if (seconds_left(&self->files) <= 0)
+        report_set(reason, REFUSED, CAUSE_CONFIG, "the certificate %.300s has expired",
+            listener_of(self, conf)->certificate_file);
+    else
+        *reason = self->files.secret_error;
+}
+
+void
+gateways_find_expiring(const struct gateway_process all[GATEWAYS], const struct conf *conf,
+    struct report *note)
+{
+    int64_t least_s = TLS_RENEWAL_DAYS * DAY_S;
+
+    note->text[0] = '\0';
+    for (const struct gateway_process *self = all; self < all + GATEWAYS; self++) {
+        const int64_t left_s = seconds_left(&self->files);
+
+        if (self->pid == 0 || left_s <= 0 || left_s >= least_s)
+            continue;
+        least_s = left_s;
+        report_set(note, RETRY, CAUSE_NONE, "%.300s has less than %d day%s left",
+            listener_of(self, conf)->certificate_file, (int) (left_s / DAY_S) + 1,
+            left_s < DAY_S ? "" : "s");
     }
 }
 
 /* ---- the end ------------------------------------------------------------------------------- */
 
-/* Return the delay of the next start: 0, unless the gateway has ended soon after its start. */
-static uint64_t
-next_delay(const struct gateway_process *self)
-{
-    if (clock_ms() - self->began_ms >= SHORT_RUN_MS)
-        return 0;
-    if (self->delay_ms == 0)
-        return BACKOFF_MIN_MS;
-    return self->delay_ms * 2 < BACKOFF_MAX_MS ? self->delay_ms * 2 : BACKOFF_MAX_MS;
-}
-
 static void
 record_end(struct gateway_process *self, int status)
 {
+    const char *how = WIFSIGNALED(status) ? "signal" : "status";
+    const int number = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status);
+    const int delay_ms = clock_ms() - self->began_ms < SHORT_RUN_MS ? back_off(self) : 0;
+
     self->pid = 0;
-    self->delay_ms = next_delay(self);
-    self->restart_ms = clock_ms() + self->delay_ms;
-    if (self->delay_ms < BACKOFF_MAX_MS)
-        LOG(WARN, self->is_s3 ? "s3_ended" : "http_ended", "%s=%d again_ms=%d",
-            WIFSIGNALED(status) ? "signal" : "status",
-            WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status), (int) self->delay_ms);
+    self->has_crashed = true;
+    report_set(&self->failure, RETRY, CAUSE_IO,
+        "knarr-gateway keeps ending, last with %s %d; see the server's log", how, number);
+    if (delay_ms < BACKOFF_MAX_MS)
+        LOG(WARN, self->is_s3 ? "s3_ended" : "http_ended", "%s=%d again_ms=%d", how, number,
+            delay_ms);
 }
 
 void
-gateways_reap(struct gateway_process all[GATEWAYS], pid_t ended, int status)
+gateways_reap(struct gateway_process all[GATEWAYS], pid_t child, int status)
 {
+    const bool has_ended = WIFEXITED(status) || WIFSIGNALED(status);
+
     for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
-        for (size_t i = 0; i < self->running_count; i++)
-            if (ended == self->running[i])
+        for (size_t i = 0; has_ended && i < self->running_count; i++)
+            if (child == self->running[i])
                 self->running[i] = self->running[--self->running_count];
-        if (ended == self->pid)
+        if (child == self->pid && has_ended)
             record_end(self, status);
+        else if (child == self->pid)
+            self->is_suspended = WIFSTOPPED(status);
     }
 }
 

@@ -6,8 +6,10 @@
  *
  *     listener ──inherited──▶ knarr-gateway ──ends──▶ the next gateway, within a second
  *
- * An error here never stops the server.  Without HTTP, the server serves all other clients, and the
- * log has the reason.
+ * An error here never stops the server, which goes on serving its other clients.  A single failure
+ * is normal: an old gateway may still hold the port, or a gateway may crash once, and clients then
+ * wait in the listener's queue.  After a few failures in a row the API counts as down.  The
+ * listener closes, so that no client hangs, and the verdict gets the reason.  The attempts go on.
  */
 
 #include "conf/conf.h"
@@ -17,6 +19,12 @@
 
 enum { GATEWAY_API, GATEWAY_S3, GATEWAYS };
 
+/* What a gateway finds in the files that ov.conf names. It reads them only when it starts. */
+struct gateway_files {
+    int64_t expires_s;          /* as in struct tls */
+    struct report secret_error; /* why an S3 key is off; or "" */
+};
+
 struct gateway_process {
     bool is_s3;
     int listener; /* or -1 */
@@ -25,16 +33,18 @@ struct gateway_process {
     pid_t pid;      /* or 0 */
     pid_t *running; /* `pid`, and the gateways that finish their requests */
     size_t running_count;
-    json_t *keys;         /* a set: the keys of ov.conf that these gateways accept */
-    uint64_t began_ms;    /* start of the gateway, or of the last attempt to listen */
-    uint64_t restart_ms;  /* earliest time of the next start */
-    uint64_t delay_ms;    /* delay of the next start */
-    bool is_logged;       /* the log has the reason for missing HTTP */
-    uint64_t users_stamp; /* of /etc/passwd and /etc/group, before the start of `pid` */
-    int users_watch;      /* an inotify descriptor for these files, or -1 */
+    json_t *keys;          /* a set: the keys of ov.conf that these gateways accept */
+    uint64_t began_ms;     /* start of the gateway, or of the last attempt to listen */
+    uint64_t restart_ms;   /* earliest time of the next start */
+    unsigned failures;     /* attempts in a row that have failed, or whose gateway ended early */
+    struct report failure; /* the last of them */
+    bool has_crashed;      /* in that attempt; so only a gateway that lasts ends the failures */
+    bool is_suspended;     /* by a signal */
+    struct gateway_files files; /* of `pid` */
+    uint64_t users_stamp;       /* of /etc/passwd and /etc/group, before the start of `pid` */
+    int users_watch;            /* an inotify descriptor for these files, or -1 */
 };
 
-/* Every function takes both gateways. */
 void gateways_init(struct gateway_process[GATEWAYS]);
 
 /*
@@ -49,8 +59,14 @@ int gateways_supervise(struct gateway_process[GATEWAYS], const struct conf *);
  */
 void gateways_replace(struct gateway_process[GATEWAYS], const struct conf *);
 
-/* Call for each child process that has ended. */
-void gateways_reap(struct gateway_process[GATEWAYS], pid_t ended, int status);
+/* Say why a configured API does not serve; "" if it serves. */
+void gateways_explain(const struct gateway_process *one, const struct conf *, struct report *);
+/* Name the certificate in use that expires soon; or "". */
+void gateways_find_expiring(const struct gateway_process[GATEWAYS], const struct conf *,
+    struct report *);
+
+/* Call for each child process that has ended, or was suspended or continued. */
+void gateways_reap(struct gateway_process[GATEWAYS], pid_t child, int status);
 
 /*
  * gateways_begin_stop() asks the gateways to end. gateways_stop() waits for the end, and kills the

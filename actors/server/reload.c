@@ -155,7 +155,8 @@ on_reconfigured(struct server *s, const struct message_reconfigured *m, struct r
     if (replication_follow(s, report) != DONE)
         return REFUSED;
     if (!s->options.is_private)
-        gateways_replace(s->gateways, s->conf); /* before the answer */
+        gateways_replace(s->gateways, s->conf);
+    server_supervise(s); /* before the answer */
     end(s, NULL);
     log_setup((enum log_level) s->conf->log_level, s->conf->log_json);
     return DONE;

@@ -122,12 +122,14 @@ static void
 reap(struct server *s)
 {
     int status;
-    pid_t ended;
+    pid_t child;
 
-    while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
-        gateways_reap(s->gateways, ended, status);
-        watchers_reap(s, ended, status);
-        if (ended == s->options.helper)
+    while ((child = waitpid(-1, &status, WNOHANG | WUNTRACED | WCONTINUED)) > 0) {
+        gateways_reap(s->gateways, child, status);
+        if (WIFSTOPPED(status) || WIFCONTINUED(status))
+            continue;
+        watchers_reap(s, child, status);
+        if (child == s->options.helper)
             s->options.helper = 0;
     }
 }
@@ -142,7 +144,7 @@ receive_signal(struct server *s)
             s->wants_reload = true;
         else if (info.ssi_signo == SIGCHLD)
             reap(s);
-        else if (info.ssi_signo != SIGIO) /* SIGIO only ends the wait: gateways.h */
+        else if (info.ssi_signo != SIGIO) /* SIGIO only ends the wait: server_supervise() */
             s->is_stopping = s->is_ending = true;
     }
 }
@@ -179,12 +181,36 @@ log_health(const struct conf *conf)
     health_fini(&health);
 }
 
-/* Start missing gateways and watchers. Returns the longest time until the next call; -1: no limit. */
-static int
-supervise_children(struct server *s)
+/* Tell the journal what is wrong with the gateways and the notifier, if that has changed. */
+static void
+send_service_state(struct server *s)
 {
-    return s->options.is_private ? -1
-                                 : watchers_supervise(s, gateways_supervise(s->gateways, s->conf));
+    struct report http, s3, certificate;
+    struct message message = { .tag = SERVICE_STATE };
+    struct bytes packed = { NULL, 0, 0 };
+
+    gateways_explain(&s->gateways[GATEWAY_API], s->conf, &http);
+    gateways_explain(&s->gateways[GATEWAY_S3], s->conf, &s3);
+    gateways_find_expiring(s->gateways, s->conf, &certificate);
+    message.service_state = (struct message_service_state){ view_of(http.text), view_of(s3.text),
+        view_of(watchers_notifier_failure(s)), view_of(certificate.text) };
+    message_append(&message, &packed);
+    if (!view_equal(bytes_view(&packed), bytes_view(&s->service_state)))
+        inbox_post(s->inbox, "journal", &message, NULL);
+    bytes_free(&s->service_state);
+    s->service_state = packed;
+}
+
+int
+server_supervise(struct server *s)
+{
+    int wait_ms;
+
+    if (s->options.is_private)
+        return -1;
+    wait_ms = watchers_supervise(s, gateways_supervise(s->gateways, s->conf));
+    send_service_state(s);
+    return wait_ms;
 }
 
 static enum outcome
@@ -194,6 +220,7 @@ run(struct server *s, struct report *report)
 
     if (s->conf->cluster.role != AS_STANDBY)
         log_health(s->conf);
+    server_supervise(s); /* so that the first verdict covers the gateways */
     printf("knarrd %s is ready at %s (primary %s, %zu backup%s)\n", KNARR_VERSION,
         s->conf->endpoint, s->conf->primary.place, s->conf->backup_count,
         s->conf->backup_count == 1 ? "" : "s");
@@ -205,7 +232,7 @@ run(struct server *s, struct report *report)
         reload_work(s);
         if (s->is_stopping)
             break;
-        outcome = server_receive(s, supervise_children(s), &envelope, report);
+        outcome = server_receive(s, server_supervise(s), &envelope, report);
         if (envelope && envelope_message(envelope)->tag == DRILL)
             server_drill(s, envelope_message(envelope));
         else if (envelope)
@@ -392,6 +419,7 @@ server_free(struct server *s)
     close(s->signals);
     backend_args_fini(&s->primary);
     reload_fini(s);
+    bytes_free(&s->service_state);
     free(s->late);
     free(s);
 }

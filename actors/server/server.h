@@ -37,6 +37,7 @@ struct server {
 
     struct gateway_process gateways[GATEWAYS];
     struct watcher_child *watchers;
+    struct bytes service_state; /* the last SERVICE_STATE, packed */
 
     struct inbox *inbox;
     int signals;
@@ -81,6 +82,11 @@ struct server {
  * reason.
  */
 enum outcome server_receive(struct server *, int timeout_ms, struct envelope **, struct report *);
+/*
+ * Start missing gateways and watchers, and report their state. Returns the longest time until the
+ * next call; -1: no limit. A SIGIO asks for a call, too.
+ */
+int server_supervise(struct server *);
 /* Take the lease of a primary in a bucket. `is_forced`: from another server, for an operator. */
 enum outcome server_take_lease(struct server *, bool is_forced, struct report *);
 void server_forbid_dumps(void);
@@ -94,6 +100,7 @@ enum outcome server_check_descriptors(const struct conf *, struct report *);
 /* Start and end watchers as the configuration says. Returns `wait_ms`, or a shorter time. */
 int watchers_supervise(struct server *, int wait_ms);
 void watchers_reap(struct server *, pid_t ended, int status);
+const char *watchers_notifier_failure(const struct server *); /* or "" */
 void watchers_stop(struct server *);
 
 /* node.c */

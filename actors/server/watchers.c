@@ -4,6 +4,9 @@
  *
  * A reload leaves the watchers of unchanged folders alone. The supervisor never waits for a
  * watcher, because a folder's disk may hang. The kernel kills a watcher that outlives the server.
+ *
+ * A folder's watcher reports to the journal as a client. The notifier has no connection of its own,
+ * so it sends the supervisor a datagram with the reason of its failure, or an empty one.
  */
 
 #include "actors/server/server.h"
@@ -12,9 +15,12 @@
 #include "base/memory.h"
 #include "base/system/program.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/socket.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -23,23 +29,27 @@ enum { RETRY_MS = 5000 }; /* between two starts of a watcher */
 struct watcher_child {
     struct watcher_child *next;
     char *settings; /* `text` of the folder; or the settings of the notifier, with a secret */
-    bool is_notifier;
-    pid_t pid; /* or 0 */
+    pid_t pid;      /* or 0 */
     uint64_t restart_ms;
     bool is_wanted;
+
+    bool is_notifier;
+    int reports; /* the notifier's socket, while it has a pid */
+    struct report failure;
 };
 
 static void
-spawn(struct watcher_child *child, char *const words[])
+spawn(struct watcher_child *child, char *const words[], int socket)
 {
     char *program = program_beside(words[0]);
     const int error =
-        program_spawn(&child->pid, program, words, (struct inheritance){ -1, -1, environ });
+        program_spawn(&child->pid, program, words, (struct inheritance){ -1, socket, environ });
 
     child->restart_ms = clock_ms() + RETRY_MS;
-    if (error != 0)
-        LOG(WARN, "watcher_off", "program=%s reason=%s", log_quote(program),
-            log_quote(strerror(error)));
+    if (error != 0) {
+        report_errno(&child->failure, error, "cannot start %.300s", program);
+        LOG(WARN, "watcher_off", "reason=%s", log_quote(child->failure.text));
+    }
     free(program);
 }
 
@@ -50,8 +60,8 @@ start(struct watcher_child *child, const struct conf *conf, const struct conf_fo
 
     snprintf(server, sizeof server, "--parent=%d", (int) getpid());
     spawn(child,
-        (char *[]){ "knarr", "--config", conf->file, "folder", "watch", server, folder->uri,
-            NULL });
+        (char *[]){ "knarr", "--config", conf->file, "folder", "watch", server, folder->uri, NULL },
+        -1);
 }
 
 /* End the watchers that watchers_supervise() has not just marked. */
@@ -68,13 +78,15 @@ watchers_stop(struct server *s)
         }
         if (child->pid > 0)
             kill(child->pid, SIGTERM);
+        if (child->pid > 0 && child->is_notifier)
+            close(child->reports);
         *link = child->next;
         free(child->settings);
         free(child);
     }
 }
 
-/* Mark the watcher with these settings. Returns the watcher if it must start now. */
+/* Find or add the watcher with these settings, and mark it. */
 static struct watcher_child *
 mark_wanted(struct server *s, const char *settings)
 {
@@ -88,7 +100,47 @@ mark_wanted(struct server *s, const char *settings)
         LL_PREPEND(s->watchers, child);
     }
     child->is_wanted = true;
-    return child->pid == 0 && clock_ms() >= child->restart_ms ? child : NULL;
+    return child;
+}
+
+static bool
+is_due(const struct watcher_child *child)
+{
+    return child->pid == 0 && clock_ms() >= child->restart_ms;
+}
+
+static void
+start_notifier(struct watcher_child *child, const struct conf *conf)
+{
+    char server[32];
+    int ends[2];
+
+    child->is_notifier = true;
+    if (socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, ends) != 0) {
+        report_errno(&child->failure, errno, "cannot create a socket");
+        return;
+    }
+    child->reports = ends[0];
+    fcntl(child->reports, F_SETOWN, getpid());
+    fcntl(child->reports, F_SETFL, O_NONBLOCK | O_ASYNC);
+    snprintf(server, sizeof server, "%d", (int) getpid());
+    spawn(child,
+        (char *[]){ "knarrd", "notify", "run", server, "--config", conf->file,
+            conf->cluster.role == AS_STANDBY ? "standby" : NULL, NULL },
+        ends[1]);
+    close(ends[1]);
+    if (child->pid == 0)
+        close(child->reports);
+}
+
+static void
+receive_reports(struct watcher_child *child)
+{
+    char *text = child->failure.text;
+    ssize_t length;
+
+    while ((length = recv(child->reports, text, REPORT_TEXT_BYTES - 1, 0)) >= 0)
+        text[length] = '\0';
 }
 
 static void
@@ -98,16 +150,12 @@ supervise_notifier(struct server *s)
     char *settings = memory_print("%s %d %" PRIu64 " %" PRIu64, conf->notify_url,
         (int) conf->notify_service, conf->settings.notify_after_s, conf->settings.notify_repeat_s);
     struct watcher_child *child = mark_wanted(s, settings);
-    char server[32];
 
     free(settings);
-    if (!child)
-        return;
-    child->is_notifier = true;
-    snprintf(server, sizeof server, "%d", (int) getpid());
-    spawn(child,
-        (char *[]){ "knarrd", "notify", "run", server, "--config", conf->file,
-            conf->cluster.role == AS_STANDBY ? "standby" : NULL, NULL });
+    if (is_due(child))
+        start_notifier(child, conf);
+    if (child->pid > 0)
+        receive_reports(child);
 }
 
 int
@@ -117,7 +165,7 @@ watchers_supervise(struct server *s, int wait_ms)
 
     for (size_t i = 0; i < s->conf->folder_count; i++) {
         child = s->conf->folders[i].is_external ? NULL : mark_wanted(s, s->conf->folders[i].text);
-        if (child)
+        if (child && is_due(child))
             start(child, s->conf, &s->conf->folders[i]);
     }
     if (s->conf->notify_url)
@@ -136,8 +184,22 @@ watchers_reap(struct server *s, pid_t ended, int status)
     if (!child)
         return;
     child->pid = 0;
-    if (child->is_notifier)
-        LOG(WARN, "notifier_ended", "wait_status=%d", status);
-    else
+    if (!child->is_notifier) {
         LOG(WARN, "watcher_ended", "folder=%s wait_status=%d", log_quote(child->settings), status);
+        return;
+    }
+    LOG(WARN, "notifier_ended", "wait_status=%d", status);
+    close(child->reports);
+    if (clock_ms() < child->restart_ms)
+        report_set(&child->failure, RETRY, CAUSE_IO,
+            "its process has ended right after its start; see the server's log");
+}
+
+const char *
+watchers_notifier_failure(const struct server *s)
+{
+    struct watcher_child *child;
+
+    LL_SEARCH_SCALAR(s->watchers, child, is_notifier, true);
+    return child ? child->failure.text : "";
 }

@@ -72,9 +72,33 @@ add_unprotected(struct health *health, enum health_code code, const struct backu
 
 /* ---- the server and the primary ------------------------------------------------------------ */
 
+/* `where` is "", or " on node 'NAME'" for a standby. */
+static void
+assess_service(enum health_code code, const char *name, const char *where, const char *verb,
+    struct view reason, struct health *health)
+{
+    char subject[256];
+
+    snprintf(subject, sizeof subject, "%s%s", name, where);
+    if (reason.length > 0)
+        add(health, code, subject, NULL, "the %s %s: %.*s", subject, verb, VIEW(reason));
+}
+
+static void
+assess_services(const struct service_facts *facts, const char *where, struct health *health)
+{
+    assess_service(HEALTH_API_DOWN, "HTTP API", where, "does not serve", facts->http, health);
+    assess_service(HEALTH_API_DOWN, "S3 API", where, "does not serve", facts->s3, health);
+    assess_service(HEALTH_NOTIFY_FAILING, NOTIFIER_SUBJECT, where, "cannot send", facts->notifier,
+        health);
+    assess_service(HEALTH_CERTIFICATE_EXPIRES, "TLS certificate", where, "expires soon",
+        facts->certificate, health);
+}
+
 static void
 assess_server(const struct health_facts *facts, struct health *health)
 {
+    assess_services(&facts->services, "", health);
     if (facts->no_answer)
         add(health, HEALTH_NO_ANSWER, "", NULL, "the server gives no status: %s", facts->no_answer);
     if (facts->start_refusal)
@@ -95,6 +119,10 @@ assess_server(const struct health_facts *facts, struct health *health)
 static void
 assess_node(const struct node_health *node, const char *leader, struct health *health)
 {
+    char where[200];
+
+    snprintf(where, sizeof where, " on node '%s'", node->name);
+    assess_services(&node->services, where, health);
     if (node->has_other_key)
         add(health, HEALTH_CLUSTER_KEY_DIFFERS, node->name, NULL,
             "the node '%s' has another cluster key than the leader '%s'", node->name, leader);

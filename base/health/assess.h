@@ -4,8 +4,9 @@
 /*
  * assess - turns facts into problems and notes.
  *
- * OK means: the primary takes writes; every backup, folder, node and member of etcd is well; and a
- * backup has every file, within the allowed lag or away_days.
+ * OK means: the primary takes writes; every configured API serves, and notifications arrive; every
+ * backup, folder, node and member of etcd is well; and a backup has every file, within the allowed
+ * lag or away_days.
  *
  * The function is pure. The journal collects the facts of a running server
  * (actors/journal/health/). A start, doctor and a client without a server pass only a few facts. A
@@ -83,16 +84,24 @@ struct folder_facts {
     bool lacks_versions;
 };
 
+/* What is wrong with the programs that one server runs; as in SERVICE_STATE. */
+struct service_facts {
+    struct view http, s3, notifier, certificate;
+};
+
 struct node_health {
     const char *name;
-    const char *differences;  /* from the leader's settings, with commas; or "" */
-    const char *keys_failure; /* about worker_curve_dir; or "" */
-    bool has_other_key;       /* for the cluster */
+    const char *differences;       /* from the leader's settings, with commas; or "" */
+    const char *keys_failure;      /* about worker_curve_dir; or "" */
+    bool has_other_key;            /* for the cluster */
+    struct service_facts services; /* of a standby */
 };
 
 struct health_facts {
     /* The reason why no server can be asked. */
     const char *no_answer, *no_leader, *start_refusal;
+
+    struct service_facts services;
 
     const char *detached_primary; /* the path, which no longer leads to the open directory */
     bool is_full;

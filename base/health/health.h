@@ -19,6 +19,9 @@
 /* Ends the reason why a place with plain files is refused. The command looks for this text. */
 #define PLAIN_FILES_REMEDY "run knarr encrypt"
 
+/* The subject of this server's own `notify_failing`. */
+#define NOTIFIER_SUBJECT "notifier"
+
 enum health_code {
 #define PROBLEM(NAME, ...) HEALTH_##NAME,
 #define NOTE PROBLEM
@@ -28,7 +31,7 @@ enum health_code {
 
 /* The kind of an item's subject. */
 enum health_scope {
-    SCOPE_SERVER,  /* no subject */
+    SCOPE_SERVER,  /* an API or another part of the server, or no subject */
     SCOPE_BACKUPS, /* no subject: all backups together */
     SCOPE_CLUSTER, /* a node, the URL of a member of etcd, or no subject */
     SCOPE_PRIMARY, /* "primary" */

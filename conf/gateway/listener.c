@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <openssl/pem.h>
 #include <string.h>
+#include <time.h>
 
 enum { PEM_BYTES_MAX = 256 << 10 };
 
@@ -26,11 +27,11 @@ static enum outcome
 read_pem(const char *path, char **text, struct report *report)
 {
     *text = disk_read_file(path, PEM_BYTES_MAX, NULL);
-    return *text ? DONE : report_errno_at(report, errno, path, "cannot read %s for TLS", path);
+    return *text ? DONE : report_errno(report, errno, "cannot read %s for TLS", path);
 }
 
 /*
- * Return true if the key fits the certificate, and set `days_left`.  The empty password keeps
+ * Return true if the key fits the certificate, and set `expires_s`.  The empty password keeps
  * OpenSSL from asking at the terminal.
  */
 static bool
@@ -39,11 +40,11 @@ check_pair(struct tls *self)
     BIO *public = BIO_new_mem_buf(self->certificate, -1), *secret = BIO_new_mem_buf(self->key, -1);
     X509 *certificate = PEM_read_bio_X509(public, NULL, NULL, "");
     EVP_PKEY *key = PEM_read_bio_PrivateKey(secret, NULL, NULL, "");
-    int seconds = 0;
+    struct tm end;
     const bool is_pair = certificate && key && X509_check_private_key(certificate, key) == 1 &&
-        ASN1_TIME_diff(&self->days_left, &seconds, NULL, X509_get0_notAfter(certificate));
+        ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end);
 
-    self->days_left -= seconds < 0;
+    self->expires_s = is_pair ? timegm(&end) : 0;
     EVP_PKEY_free(key);
     X509_free(certificate);
     BIO_free(secret);

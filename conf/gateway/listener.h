@@ -8,6 +8,7 @@
 #include "base/outcome.h"
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct conf_listener {
     char *certificate_file, *key_file; /* for TLS: absolute; both or none */
@@ -16,8 +17,10 @@ struct conf_listener {
 
 struct tls {
     char *certificate, *key; /* in PEM; NULL: plain HTTP */
-    int days_left;           /* of the certificate; negative after its end */
+    int64_t expires_s;       /* the end of the certificate, since the epoch; 0: plain HTTP */
 };
+
+enum { TLS_RENEWAL_DAYS = 14 }; /* a certificate with less time left is worth a warning */
 
 const char *conf_listener_scheme(const struct conf_listener *); /* "http" or "https" */
 bool host_is_loopback(const char *host);                        /* only this machine can connect */

@@ -86,6 +86,7 @@ read_server(struct conf_reader *self, json_t *json, const struct json_path *wher
     set_defaults(&server, self->conf);
     if (json)
         read_object(self, json, where, &server, self->conf);
+    http->is_requested |= json != NULL;
     read_listener(self, &http->listener, where);
     if (!mode || json_is_null(mode))
         http->auth = http->root_key ? AUTH_KEY : AUTH_DEV;

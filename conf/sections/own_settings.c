@@ -136,6 +136,7 @@ read_own_settings(struct conf_reader *self, json_t *json, const struct json_path
     set_defaults(&own, conf);
     if (json)
         read_object(self, json, where, &own, conf);
+    conf->http.is_requested |= json_object_get(json, "http") != NULL;
     if (conf->openviking_config && conf->openviking_config[0] != '/')
         complain(self, &(struct json_path){ where, "openviking_config", 0 },
             "the value is not an absolute path");

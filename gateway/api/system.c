@@ -58,13 +58,16 @@ ready(struct request *request)
     struct knarr_result result;
     struct knarr *knarr =
         session_take(sessions, conf->default_account, conf->default_user, &result);
-    char late[REPORT_TEXT_BYTES];
+    struct monitor *monitor = request->gateway->monitor;
+    const bool is_single = !conf->cluster.name; /* without its leader, a cluster serves nobody */
+    char reason[REPORT_TEXT_BYTES];
 
     if (!knarr || knarr_ping(knarr, &result) != KNARR_DONE)
         answer_ready(request, false, result.reason, "error");
-    else if (!conf->cluster.name &&
-        monitor_is_late(request->gateway->monitor, late)) /* no other node serves */
-        answer_ready(request, false, "ok", late);
+    else if (is_single && monitor_has_dead_api(monitor, reason))
+        answer_ready(request, false, reason, "ok");
+    else if (is_single && monitor_is_late(monitor, reason))
+        answer_ready(request, false, "ok", reason);
     else
         answer_ready(request, true, "ok", conf->backup_count > 0 ? "ok" : "not_supported");
     knarr_result_clear(&result);

@@ -393,6 +393,21 @@ monitor_health(const struct monitor_view *view, bool is_operator)
 }
 
 bool
+monitor_has_dead_api(struct monitor *self, char reason[REPORT_TEXT_BYTES])
+{
+    const struct health *health;
+
+    monitor_await(self, true);
+    health = &monitor_lock(self)->health;
+    reason[0] = '\0';
+    for (size_t i = 0; i < health->count; i++)
+        if (health_code_find(view_of(health->items[i].code)) == HEALTH_API_DOWN)
+            snprintf(reason, REPORT_TEXT_BYTES, "%s", health->items[i].text);
+    monitor_unlock(self);
+    return reason[0] != '\0';
+}
+
+bool
 monitor_is_late(struct monitor *self, char reason[REPORT_TEXT_BYTES])
 {
     const uint64_t max_lag_ms = self->conf->settings.ready_max_lag_s * 1000;

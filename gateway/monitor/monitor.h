@@ -70,5 +70,7 @@ const struct health *monitor_health(const struct monitor_view *, bool is_operato
  * May wait like monitor_await().
  */
 bool monitor_is_late(struct monitor *, char reason[REPORT_TEXT_BYTES]);
+/* The same for the problem `api_down`. */
+bool monitor_has_dead_api(struct monitor *, char reason[REPORT_TEXT_BYTES]);
 
 #endif

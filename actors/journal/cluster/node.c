@@ -140,8 +140,11 @@ node_close(struct journal *self)
         return;
     node_keys_close(self);
     bytes_free(&self->node->settings);
-    for (unsigned node = 0; node < NODES_MAX; node++)
+    bytes_free(&self->node->services);
+    for (unsigned node = 0; node < NODES_MAX; node++) {
         bytes_free(&self->node->reports[node].settings);
+        bytes_free(&self->node->reports[node].services);
+    }
     free(self->node);
 }
 
@@ -227,6 +230,34 @@ on_members(void *arg, struct envelope *envelope)
     journal_commit_soon(self);
 }
 
+/* ---- the gateways and the notifier --------------------------------------------------------- */
+
+void
+on_service_state(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+
+    self->node->services.length = 0;
+    message_append(envelope_message(envelope), &self->node->services);
+}
+
+static struct service_facts
+unpack_services(struct view packed)
+{
+    struct message message;
+    const struct message_service_state *m = &message.service_state;
+
+    if (!message_next(&packed, &message) || message.tag != SERVICE_STATE)
+        return (struct service_facts){ .http.length = 0 };
+    return (struct service_facts){ m->http, m->s3, m->notifier, m->certificate };
+}
+
+struct service_facts
+node_own_services(const struct journal *self)
+{
+    return unpack_services(bytes_view(&self->node->services));
+}
+
 /* ---- differences between the nodes --------------------------------------------------------- */
 
 /* Send a NODE_REPORT. In an open session no message gets lost, so only a new state is sent. */
@@ -237,6 +268,7 @@ send_report(struct journal *self)
     const uint64_t session = standby_open_session(self->standby);
     const uint64_t state[] = { session, node->keys.version,
         XXH3_64bits(node->keys.failure.text, strlen(node->keys.failure.text)),
+        XXH3_64bits(bytes_view(&node->services).at, node->services.length),
         XXH3_64bits(bytes_view(&node->settings).at, node->settings.length) };
     const uint64_t hash = XXH3_64bits(state, sizeof state);
     struct body settings;
@@ -248,7 +280,8 @@ send_report(struct journal *self)
     standby_post(self,
         (struct message){ .tag = NODE_REPORT,
             .node_report = { .worker_keys = node->keys.version,
-                .keys_failure = view_of(node->keys.failure.text) } },
+                .keys_failure = view_of(node->keys.failure.text),
+                .services = bytes_view(&node->services) } },
         &settings);
 }
 
@@ -269,11 +302,25 @@ on_node_report(void *arg, struct envelope *envelope)
     known = &self->node->reports[node];
     known->worker_keys = m->worker_keys;
     snprintf(known->keys_failure.text, REPORT_TEXT_BYTES, "%.*s", VIEW(m->keys_failure));
+    known->services.length = 0;
+    bytes_add(&known->services, m->services);
     if (view_equal(settings, bytes_view(&known->settings)))
         return;
     known->settings.length = 0;
     bytes_add(&known->settings, settings);
     settings_record(self, node, settings);
+}
+
+/* Return the report of a standby that follows this leader. Any other report may be out of date. */
+static const struct node_report *
+current_report(const struct journal *self, unsigned node)
+{
+    static const struct node_report none;
+    const struct conf_cluster *cluster = &self->conf->cluster;
+    const bool follows = node != cluster->own &&
+        leader_has_admitted(self, leader_first_standby(self) + node - (node > cluster->own));
+
+    return follows ? &self->node->reports[node] : &none;
 }
 
 struct node_health
@@ -286,7 +333,8 @@ node_assess(struct journal *self, unsigned node, struct report *differences)
         .differences = differences->text,
         .keys_failure = node == cluster->own ? self->node->keys.failure.text
                                              : self->node->reports[node].keys_failure.text,
-        .has_other_key = self->node->other_keys >> node & 1 };
+        .has_other_key = self->node->other_keys >> node & 1,
+        .services = unpack_services(bytes_view(&current_report(self, node)->services)) };
 }
 
 /* ---- the leader's work ----------------------------------------------------------------------- */

@@ -35,6 +35,8 @@ uint64_t node_work(struct journal *); /* returns the next due time */
 void node_save(struct journal *);     /* before a checkpoint commits */
 void on_members(void *, struct envelope *);
 void on_node_report(void *, struct envelope *);
+void on_service_state(void *, struct envelope *);
+struct service_facts node_own_services(const struct journal *); /* points into the journal */
 /* For the leader's verdict. The facts point into `differences`, and into the journal. */
 struct node_health node_assess(struct journal *, unsigned node, struct report *differences);
 

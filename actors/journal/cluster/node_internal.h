@@ -15,7 +15,7 @@ enum { BEAT_MS = 200 };
 struct node_report {
     uint64_t worker_keys;
     struct report keys_failure;
-    struct bytes settings;
+    struct bytes settings, services;
 };
 
 struct node {
@@ -26,6 +26,7 @@ struct node {
     uint64_t acknowledged_seq; /* the newest acknowledged change of the present term; or 0 */
     uint64_t logged_ms;        /* of the last ACKNOWLEDGED */
     uint64_t reported;         /* a hash of the last NODE_REPORT and its session */
+    struct bytes services;     /* the supervisor's last SERVICE_STATE, packed */
 
     /* keys.c */
     struct {

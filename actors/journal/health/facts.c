@@ -143,6 +143,7 @@ assess(struct journal *self, uint64_t max_lag_ms)
     if (max_lag_ms > 0)
         all->facts.max_lag_ms = max_lag_ms;
     all->facts.only_key = kit_lacks_key_copy(self->conf) ? self->conf->key_file : NULL;
+    all->facts.services = node_own_services(self);
     writable_add_facts(self, &all->facts);
     for (unsigned b = 0; b < self->backup_count; b++)
         collect_backup(self, b, all);

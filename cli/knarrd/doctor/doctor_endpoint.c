@@ -7,13 +7,14 @@
 
 #include "actors/server/places/child.h"
 #include "base/bucket/credentials.h"
+#include "base/clock.h"
 #include "base/memory.h"
 #include "base/system/listener.h"
 
 #include <curl/curl.h>
 #include <czmq.h>
 
-enum { LISTEN_MS = 10000, ANSWER_SECONDS = 3, RENEWAL_DAYS = 14 };
+enum { LISTEN_MS = 10000, ANSWER_SECONDS = 3, DAY_S = 86400 };
 enum { SECRET_BYTES_LEAST = 16, SECRET_DISTINCT_LEAST = 6 /* different characters */ };
 
 static void
@@ -100,8 +101,8 @@ try_http(struct doctor *doctor)
         checks_pass(doctor->checks, "HTTP", "%s://%s:%u is free", scheme, http->host,
             (unsigned) http->port);
     else
-        checks_warn(doctor->checks, "HTTP", http_remedy, "the server serves without HTTP: %s",
-            report.text);
+        (http->is_requested && !doctor->is_running ? checks_fail : checks_warn)(doctor->checks,
+            "HTTP", http_remedy, "the server serves without HTTP: %s", report.text);
 }
 
 /* ---- the S3 API -------------------------------------------------------------------------- */
@@ -162,6 +163,21 @@ try_secrets(struct doctor *doctor)
 }
 
 static void
+report_expiry(struct doctor *doctor, const char *label, const char *file, int64_t expires_s)
+{
+    const char *remedy = "renew the certificate, and run knarr reload";
+    const int64_t left_s = expires_s - (int64_t) (clock_wall_ns() / 1000000000);
+
+    if (left_s <= 0)
+        checks_fail(doctor->checks, label, remedy, "%s has expired", file);
+    else if (left_s / DAY_S < TLS_RENEWAL_DAYS)
+        checks_warn(doctor->checks, label, remedy, "%s expires within two weeks", file);
+    else
+        checks_pass(doctor->checks, label, "the certificate has %d more days",
+            (int) (left_s / DAY_S));
+}
+
+static void
 try_tls(struct doctor *doctor, const char *label, const char *host,
     const struct conf_listener *listener)
 {
@@ -177,12 +193,8 @@ try_tls(struct doctor *doctor, const char *label, const char *host,
     if (tls_init(&tls, listener, &report) != DONE)
         report_unusable(doctor, label, "correct the files, or let the server's user read them",
             report.text);
-    else if (tls.days_left < RENEWAL_DAYS)
-        checks_warn(doctor->checks, label, "renew the certificate, and run knarr reload", "%s %s",
-            listener->certificate_file,
-            tls.days_left < 0 ? "has expired" : "expires within two weeks");
     else
-        checks_pass(doctor->checks, label, "the certificate has %d more days", tls.days_left);
+        report_expiry(doctor, label, listener->certificate_file, tls.expires_s);
     tls_fini(&tls);
 }
 

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/program.h"
 #include "cli/knarrd/ask.h"
 #include "cli/knarrd/notify/post.h"
 
@@ -13,6 +14,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -49,6 +51,8 @@ struct notifier {
     bool owes_recovery; /* the last message was a fault */
     char *flag_file;    /* exists while `owes_recovery`, for the next start */
     uint64_t repeat_ms, retry_ms, backoff_ms;
+    uint64_t failing_ms; /* since when all messages have failed; or 0 */
+    bool is_known_well;  /* the server knows that no message fails */
 };
 
 /* ---- the verdict --------------------------------------------------------------------------- */
@@ -124,9 +128,30 @@ repeat_s_of(const struct conf *conf)
     return post_is_for_healthchecks(conf) ? HEALTHCHECKS_REPEAT_S : REPEAT_S;
 }
 
+/* Tell the server why messages fail, unless that began a moment ago. */
+static void
+report_failure(struct notifier *self, const char *reason)
+{
+    if (self->failing_ms == 0)
+        self->failing_ms = clock_ms();
+    if (clock_ms() < self->failing_ms + 1000 * self->conf->settings.notify_after_s)
+        return;
+    send(PROGRAM_SOCKET, reason, strlen(reason), MSG_DONTWAIT);
+    self->is_known_well = false;
+}
+
+static void
+report_well(struct notifier *self)
+{
+    self->failing_ms = 0;
+    if (!self->is_known_well)
+        self->is_known_well = send(PROGRAM_SOCKET, "", 0, MSG_DONTWAIT) == 0;
+}
+
 static void
 record_sent(struct notifier *self)
 {
+    report_well(self);
     self->owes_recovery = self->trend.verdict == NOT_WELL;
     if (self->owes_recovery)
         close(open(self->flag_file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
@@ -154,6 +179,7 @@ send_verdict(struct notifier *self, const char *text)
         return;
     }
     LOG(WARN, "notify_failed", "reason=%s", log_quote(report.text));
+    report_failure(self, report.text);
     self->reported = UNKNOWN; /* the message may have arrived */
     self->retry_ms = clock_ms() + self->backoff_ms;
     self->backoff_ms = MIN(2 * self->backoff_ms + 1000, RETRY_MAX_MS);
@@ -182,6 +208,8 @@ on_verdict(struct notifier *self, const struct health *health)
 
     trend_add(&self->trend, is_well || !is_own);
     update_incidents(self, health);
+    if (self->failing_ms == 0 || !is_own) /* a standby has no message to repeat */
+        report_well(self);
     if (!is_own || !is_message_due(self, is_well))
         return;
     summary = health_summary(health);
@@ -189,6 +217,21 @@ on_verdict(struct notifier *self, const struct health *health)
     send_verdict(self, text);
     free(text);
     free(summary);
+}
+
+/* Ask for the verdict, without the notifier's own failure: a message that arrives disproves it. */
+static struct health
+ask_verdict(const struct conf *conf)
+{
+    struct health all = ask_health(conf);
+    struct health rest = { .backups = all.backups, .pending = all.pending };
+
+    for (size_t i = 0; i < all.count; i++)
+        if (health_code_find(view_of(all.items[i].code)) != HEALTH_NOTIFY_FAILING ||
+            strcmp(all.items[i].subject, NOTIFIER_SUBJECT) != 0)
+            health_add(&rest, &all.items[i]);
+    health_fini(&all);
+    return rest;
 }
 
 enum outcome
@@ -205,7 +248,7 @@ notifier_run(const struct conf *conf, pid_t server, bool is_standby, struct repo
     self.flag_file = memory_print("%s/.knarr/notified-fault", conf->workspace);
     self.owes_recovery = access(self.flag_file, F_OK) == 0;
     for (;;) {
-        struct health health = ask_health(conf);
+        struct health health = ask_verdict(conf);
 
         on_verdict(&self, &health);
         health_fini(&health);

@@ -143,8 +143,9 @@ def names_of_backups(site):
     same((answer.status, names_backup(answer)), (503, False))
 
 
-main([("both gateways speak TLS, and a reload takes only a complete new certificate", tls),
-      ("refusals are in the log with their address, bounded, and without secrets or forged lines", refusals),
-      ("the access log has a line for each request", access_log),
-      ("a link of version 2 ends within 7 days", links),
-      ("a client without a key or with only a link learns no backup's name", names_of_backups)])
+if __name__ == "__main__":
+    main([("both gateways speak TLS, and a reload takes only a complete new certificate", tls),
+          ("refusals are in the log with their address, bounded, and without secrets or forged lines", refusals),
+          ("the access log has a line for each request", access_log),
+          ("a link of version 2 ends within 7 days", links),
+          ("a client without a key or with only a link learns no backup's name", names_of_backups)])
