@@ -130,6 +130,10 @@ assess_node(const struct node_health *node, const char *leader, struct health *h
         add(health, HEALTH_SETTINGS_DIFFER, node->name, NULL,
             "the node '%s' and the leader '%s' have different settings: %s", node->name, leader,
             node->differences);
+    if (node->bucket.length > 0)
+        add(health, HEALTH_NODE_LACKS_BUCKET, node->name, NULL,
+            "the node '%s' cannot use the bucket of the backup '%.*s': %.*s", node->name,
+            VIEW(node->bucket), VIEW(node->bucket_failure));
     if (*node->keys_failure)
         add(health, HEALTH_WORKER_KEYS_UNSHARED, node->name, NULL,
             "the node '%s' cannot share the keys of the workers: %s", node->name,

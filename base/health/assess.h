@@ -91,10 +91,11 @@ struct service_facts {
 
 struct node_health {
     const char *name;
-    const char *differences;       /* from the leader's settings, with commas; or "" */
-    const char *keys_failure;      /* about worker_curve_dir; or "" */
-    bool has_other_key;            /* for the cluster */
-    struct service_facts services; /* of a standby */
+    const char *differences;            /* from the leader's settings, with commas; or "" */
+    const char *keys_failure;           /* about worker_curve_dir; or "" */
+    bool has_other_key;                 /* for the cluster */
+    struct service_facts services;      /* of a standby */
+    struct view bucket, bucket_failure; /* a backup that only this standby cannot use; or empty */
 };
 
 struct health_facts {

@@ -139,11 +139,13 @@ node_close(struct journal *self)
     if (!self->node)
         return;
     node_keys_close(self);
+    buckets_close(self);
     bytes_free(&self->node->settings);
     bytes_free(&self->node->services);
     for (unsigned node = 0; node < NODES_MAX; node++) {
         bytes_free(&self->node->reports[node].settings);
         bytes_free(&self->node->reports[node].services);
+        bytes_free(&self->node->reports[node].buckets);
     }
     free(self->node);
 }
@@ -260,29 +262,41 @@ node_own_services(const struct journal *self)
 
 /* ---- differences between the nodes --------------------------------------------------------- */
 
+/* Return a hash of a report, its body and the session. */
+static uint64_t
+hash_report(const struct message *report, struct view settings, uint64_t session)
+{
+    struct bytes packed = { NULL, 0, 0 };
+    uint64_t hash;
+
+    message_append(report, &packed);
+    bytes_add(&packed, settings);
+    hash = XXH3_64bits_withSeed(packed.at, packed.length, session);
+    bytes_free(&packed);
+    return hash;
+}
+
 /* Send a NODE_REPORT. In an open session no message gets lost, so only a new state is sent. */
 static void
 send_report(struct journal *self)
 {
     struct node *node = self->node;
-    const uint64_t session = standby_open_session(self->standby);
-    const uint64_t state[] = { session, node->keys.version,
-        XXH3_64bits(node->keys.failure.text, strlen(node->keys.failure.text)),
-        XXH3_64bits(bytes_view(&node->services).at, node->services.length),
-        XXH3_64bits(bytes_view(&node->settings).at, node->settings.length) };
-    const uint64_t hash = XXH3_64bits(state, sizeof state);
+    const uint64_t session = standby_open_session(self->standby), reported = node->reported;
+    struct bytes buckets = { NULL, 0, 0 };
+    struct message report = { .tag = NODE_REPORT };
     struct body settings;
 
-    if (session != 0 && hash == node->reported)
-        return;
-    node->reported = hash;
-    body_copy(&settings, bytes_view(&node->settings));
-    standby_post(self,
-        (struct message){ .tag = NODE_REPORT,
-            .node_report = { .worker_keys = node->keys.version,
-                .keys_failure = view_of(node->keys.failure.text),
-                .services = bytes_view(&node->services) } },
-        &settings);
+    buckets_pack_failures(self, &buckets);
+    report.node_report = (struct message_node_report){ .worker_keys = node->keys.version,
+        .keys_failure = view_of(node->keys.failure.text),
+        .services = bytes_view(&node->services),
+        .buckets = bytes_view(&buckets) };
+    node->reported = hash_report(&report, bytes_view(&node->settings), session);
+    if (session == 0 || node->reported != reported) {
+        body_copy(&settings, bytes_view(&node->settings));
+        standby_post(self, report, &settings);
+    }
+    bytes_free(&buckets);
 }
 
 /* A report needs no session, because a standby may refuse the session over a setting. */
@@ -304,6 +318,10 @@ on_node_report(void *arg, struct envelope *envelope)
     snprintf(known->keys_failure.text, REPORT_TEXT_BYTES, "%.*s", VIEW(m->keys_failure));
     known->services.length = 0;
     bytes_add(&known->services, m->services);
+    if (!view_equal(m->buckets, bytes_view(&known->buckets)))
+        known->buckets_ms = clock_ms();
+    known->buckets.length = 0;
+    bytes_add(&known->buckets, m->buckets);
     if (view_equal(settings, bytes_view(&known->settings)))
         return;
     known->settings.length = 0;
@@ -311,9 +329,8 @@ on_node_report(void *arg, struct envelope *envelope)
     settings_record(self, node, settings);
 }
 
-/* Return the report of a standby that follows this leader. Any other report may be out of date. */
-static const struct node_report *
-current_report(const struct journal *self, unsigned node)
+const struct node_report *
+node_current_report(const struct journal *self, unsigned node)
 {
     static const struct node_report none;
     const struct conf_cluster *cluster = &self->conf->cluster;
@@ -327,6 +344,8 @@ struct node_health
 node_assess(struct journal *self, unsigned node, struct report *differences)
 {
     const struct conf_cluster *cluster = &self->conf->cluster;
+    const struct node_report *report = node_current_report(self, node);
+    const struct message_bucket_failure bucket = buckets_find_failure(self, report);
 
     settings_compare(self, node, differences);
     return (struct node_health){ .name = cluster->nodes[node].name,
@@ -334,7 +353,9 @@ node_assess(struct journal *self, unsigned node, struct report *differences)
         .keys_failure = node == cluster->own ? self->node->keys.failure.text
                                              : self->node->reports[node].keys_failure.text,
         .has_other_key = self->node->other_keys >> node & 1,
-        .services = unpack_services(bytes_view(&current_report(self, node)->services)) };
+        .services = unpack_services(bytes_view(&report->services)),
+        .bucket = bucket.name,
+        .bucket_failure = bucket.reason };
 }
 
 /* ---- the leader's work ----------------------------------------------------------------------- */
@@ -453,6 +474,7 @@ node_work(struct journal *self)
         send_facts(self);
         log_acknowledged(self);
         sweep_partials(self);
+        buckets_work(self);
         if (self->standby)
             send_report(self);
     }

@@ -8,6 +8,7 @@
  *     shared.c    the state of the backups that all nodes share
  *     keys.c      the keys of the workers
  *     settings.c  the settings that differ between the nodes
+ *     buckets.c   the buckets that a standby could not use after a failover
  *     standby.c   a session with the leader: rows arrive, and the cursor goes back
  *     mirror.c    one row becomes a change of this journal
  *     downloads.c content from the leader, with a row or before its row

@@ -15,7 +15,8 @@ enum { BEAT_MS = 200 };
 struct node_report {
     uint64_t worker_keys;
     struct report keys_failure;
-    struct bytes settings, services;
+    struct bytes settings, services, buckets;
+    uint64_t buckets_ms; /* when `buckets` last changed */
 };
 
 struct node {
@@ -40,6 +41,8 @@ struct node {
     /* settings.c */
     struct bytes settings;                /* of this node, as in NODE_REPORT */
     uint64_t settings_epoch, settings_ms; /* of the last collection */
+
+    struct bucket_probes *probes; /* buckets.c */
 
     /* Only at the leader. */
     struct node_report reports[NODES_MAX];
@@ -68,6 +71,8 @@ struct mirror {
 };
 
 /* node.c */
+/* Return the report of a standby that follows this leader. Any other report may be out of date. */
+const struct node_report *node_current_report(const struct journal *, unsigned node);
 struct message_acknowledged node_acknowledged(struct journal *); /* also if not durable yet */
 /* Call when the terms have changed. True: the operator has given up acknowledged changes. */
 bool node_join_term(struct journal *);
@@ -91,6 +96,14 @@ enum outcome node_keys_take(struct journal *, uint64_t version, struct view fact
 void settings_work(struct journal *);
 void settings_record(struct journal *, unsigned node, struct view settings);
 void settings_compare(struct journal *, unsigned node, struct report *differences);
+
+/* buckets.c */
+void buckets_work(struct journal *);
+void buckets_close(struct journal *);
+void buckets_pack_failures(const struct journal *, struct bytes *); /* for a NODE_REPORT */
+/* At the leader: find a failure in the report that is the standby's own. */
+struct message_bucket_failure buckets_find_failure(const struct journal *,
+    const struct node_report *);
 
 /* standby.c */
 struct standby *standby_new(struct journal *);

@@ -10,7 +10,7 @@ import time
 
 import paths  # noqa: F401
 from cluster_support import NAMES, with_bucket
-from health_support import ends_ok, poll, problems
+from health_support import ends_ok, expect, poll, problems
 from s3_story import content, objects
 from support import has, main, replace, same, until
 
@@ -137,8 +137,36 @@ def added_on_each_node(rig, service, proxies):
     has(poll(rig, lambda: problems(rig), "a problem"), "settings_differ")
 
 
+def wrong_secret(rig, service, proxies):
+    same(await_bucket(rig), "a")
+    rig.knarr("config", "set", "backup.store.s3.secret_key", "from before the rotation", at="b")
+    has(expect(rig, "node_lacks_bucket", "b", "the backup 'store'"), "knarr reload")
+    has(rig.knarr("doctor", at="b", code=1), "the node 'b' cannot use the bucket")
+    rig.knarr("config", "set", "backup.store.s3.secret_key", service.secret, at="b")
+    ends_ok(rig)
+
+
+def down_for_all(rig, service, proxies):
+    """The backup is paused, so it does not notice the outage. The node c gets the bucket back last."""
+    def fails_again(name):
+        known = proxies[name].failed.total()
+        poll(rig, lambda: same(problems(rig), []) or proxies[name].failed.total() > known + 8, "more failures at " + name)
+
+    same(await_bucket(rig), "a")
+    rig.knarr("sync", "pause", "store")
+    for name in NAMES:
+        proxies[name].choose_fault = lambda *_: "refuse"
+    fails_again("a")
+    for name in "ab":
+        proxies[name].choose_fault = lambda *_: None
+    fails_again("c")
+    expect(rig, "node_lacks_bucket", "c")
+
+
 if __name__ == "__main__":
     main([("a woken leader changes no bucket", with_bucket(woken)),
+          ("a standby with a wrong secret for the bucket is a problem", with_bucket(wrong_secret)),
+          ("a bucket that is down for all nodes is no fault of a standby", with_bucket(down_for_all)),
           ("each node adds the same bucket, and another keep_days is a problem", with_bucket(added_on_each_node)),
           ("the new leader repairs a late removal, file, segment and marker", with_bucket(late_requests, takeover_scan_s=40)),
           ("a failover with 20,000 files and 50 pending removals needs at most 500 requests", with_bucket(failover))])
