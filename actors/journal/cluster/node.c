@@ -287,10 +287,9 @@ send_report(struct journal *self)
     struct body settings;
 
     buckets_pack_failures(self, &buckets);
-    report.node_report = (struct message_node_report){ .worker_keys = node->keys.version,
-        .keys_failure = view_of(node->keys.failure.text),
-        .services = bytes_view(&node->services),
+    report.node_report = (struct message_node_report){ .services = bytes_view(&node->services),
         .buckets = bytes_view(&buckets) };
+    node_keys_report(self, &report.node_report);
     node->reported = hash_report(&report, bytes_view(&node->settings), session);
     if (session == 0 || node->reported != reported) {
         body_copy(&settings, bytes_view(&node->settings));
@@ -315,6 +314,7 @@ on_node_report(void *arg, struct envelope *envelope)
     node = conf_find_node(&self->conf->cluster, self->conf->backups[b].name);
     known = &self->node->reports[node];
     known->worker_keys = m->worker_keys;
+    known->knows_acknowledged = m->knows_acknowledged;
     snprintf(known->keys_failure.text, REPORT_TEXT_BYTES, "%.*s", VIEW(m->keys_failure));
     known->services.length = 0;
     bytes_add(&known->services, m->services);

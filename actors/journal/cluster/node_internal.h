@@ -14,6 +14,7 @@ enum { BEAT_MS = 200 };
 /* The last NODE_REPORT of a standby. */
 struct node_report {
     uint64_t worker_keys;
+    bool knows_acknowledged;
     struct report keys_failure;
     struct bytes settings, services, buckets;
     uint64_t buckets_ms; /* when `buckets` last changed */
@@ -32,7 +33,8 @@ struct node {
     /* keys.c */
     struct {
         struct bytes set; /* as in the node's copy */
-        uint64_t version; /* `worker_keys` in SHARED */
+        uint64_t seq;     /* `worker_keys` in SHARED */
+        bool is_asked;    /* a request wants a new seq, even for the same set */
         uint64_t due_ms;  /* of the next work on the directory */
         struct report failure;
         struct keys_request *requests; /* the oldest first */
@@ -89,7 +91,9 @@ void node_keys_close(struct journal *);
 void node_keys_leave_cluster(struct journal *);
 bool node_keys_have_changed(struct journal *); /* since the node has left its cluster */
 void node_keys_work(struct journal *);
-enum outcome node_keys_take(struct journal *, uint64_t version, struct view facts, struct report *);
+enum outcome node_keys_take(struct journal *, struct view facts, struct report *);
+void node_keys_note_change(struct journal *, uint64_t seq); /* in the leader's term */
+void node_keys_report(struct journal *, struct message_node_report *);
 
 /* settings.c */
 #define NODE_SETTINGS "setting/" /* in the catalog, before "NODE/NAME" */

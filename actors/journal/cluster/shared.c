@@ -77,7 +77,7 @@ shared_send(struct journal *self, unsigned b)
 {
     struct message_shared m = { .session = feed_of(self, b)->session.number,
         .counter = catalog_counter(self->catalog),
-        .worker_keys = self->node->keys.version,
+        .worker_keys = self->node->keys.seq,
         .passed = catalog_forgotten(self->catalog),
         .left = leader_awaits(self, b) || !feed_of(self, b)->session.is_open
             ? 0

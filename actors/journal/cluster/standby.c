@@ -483,12 +483,15 @@ take_shared(struct journal *journal, const struct message_shared *m, struct view
 {
     struct report report;
 
-    if (node_keys_take(journal, m->worker_keys, facts, &report) != DONE)
+    if (node_keys_take(journal, facts, &report) != DONE) {
         fail(journal, &report);
-    else if (journal->standby->phase == ASKING)
+        return;
+    }
+    if (journal->standby->phase == ASKING)
         begin_saving(journal, m, facts);
     else
         shared_take(journal, m, facts);
+    node_keys_note_change(journal, m->worker_keys);
 }
 
 static void

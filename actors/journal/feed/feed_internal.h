@@ -46,7 +46,6 @@ feed_offer_at(const struct feed *feed, uint64_t position)
 
 /* leader.c */
 void leader_take_progress(struct journal *, unsigned backup, const struct message_progress *);
-void leader_note_acknowledged(struct journal *, uint64_t seq);
 /* 0 without a cluster. */
 uint64_t leader_stable(const struct journal *);
 bool leader_holds_back(struct journal *, unsigned backup, const struct message *message,

@@ -47,6 +47,7 @@ bool leader_is_cut_off(const struct leader *);                /* no standby in s
 bool leader_is_first(const struct leader *);                  /* and acknowledges alone */
 bool leader_is_alone(const struct leader *); /* for so long that changes are refused */
 enum outcome leader_refuse_alone(struct report *);
+void leader_note_acknowledged(struct journal *, uint64_t seq);
 void leader_save_stable(struct journal *); /* before a checkpoint commits */
 enum outcome leader_confirm(struct journal *, uint64_t position, bool with_all_earlier,
     struct report *); /* position 0: only check that a change could be confirmed */

@@ -10,6 +10,7 @@ import socket
 import subprocess
 
 import paths  # noqa: F401
+from cluster_ahead_story import take_snapshots
 from cluster_support import NAMES, in_cluster, with_encryption
 from health_support import ends_ok, expect
 from support import content_of, has, main, replace, same, until
@@ -141,9 +142,8 @@ def revocation(rig):
     assert "worker_joined backup=far" not in rig.log("c")
 
 
-@in_cluster(with_region)
-def revoked_alone(rig):
-    """The revocation is the only change of the node that serves alone."""
+def revoke_alone(rig):
+    """Stop the cluster. The revocation is the only change of the node a, which serves alone."""
     same(rig.await_complete(), "a")
     join(rig, invite(rig, "a"))
     for name in "cba":
@@ -157,10 +157,46 @@ def revoked_alone(rig):
     rig.knarr("worker", "revoke", "far")
     rig.stop("a", how=signal.SIGTERM)
     replace(rig.path("a/ov.conf"), original.decode())
+
+
+@in_cluster(with_region)
+def revoked_alone(rig):
+    revoke_alone(rig)
     for name in NAMES:
         rig.start_node(name)
     same(rig.await_complete(), "a")
     same([keys_at(rig, name) for name in NAMES], [["server", "server_secret"]] * 3)
+
+
+@in_cluster(with_region)
+def revoked_alone_and_late(rig):
+    revoke_alone(rig)
+    for name in "bc":
+        rig.start_node(name)
+    rig.await_complete()
+    rig.start_node("a")
+    until(lambda: "'a' is ahead" in rig.run("status", "--check", at="b").stdout.decode(), "the node is ahead")
+
+
+@in_cluster(with_region)
+def set_back_leader(rig):
+    """No file ever changes. The nodes die right after the revocation, and the node that was set back leads first."""
+    same(rig.await_complete(), "a")
+    join(rig, invite(rig, "a"))
+    set_back = take_snapshots(rig, "a")
+    rig.knarr("worker", "revoke", "far")
+    for name in NAMES:
+        rig.signal(name, signal.SIGSTOP)
+    for name in NAMES:
+        rig.stop(name)
+    set_back()
+    rig.start_node("a")
+    until(lambda: rig.leader() == "a", "the node leads")
+    for name in "bc":
+        rig.start_node(name)
+    rig.await_complete()
+    for name in NAMES:
+        until(lambda: keys_at(rig, name) == ["server", "server_secret"], name + " has no key of the worker")
 
 
 @in_cluster(with_region, starts=False)
@@ -217,6 +253,8 @@ if __name__ == "__main__":
         ("an invitation outlives its leader, and a join needs two nodes", open_invitation),
         ("a revoked worker stays revoked at a node that was away", revocation),
         ("a revocation on a node that serves alone holds after the return", revoked_alone),
+        ("a node that has revoked a key alone is ahead of a cluster that goes on", revoked_alone_and_late),
+        ("a revoked worker stays revoked if the leader's disk is set back", set_back_leader),
         ("a directory of keys that refuses changes, or is lost, is a problem", unwritable_directory),
         ("the next leader's recovery kit has the keys of the workers", recovery_kit),
     ])
