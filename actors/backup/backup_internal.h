@@ -183,8 +183,9 @@ struct accesses {
 struct stored_kit {
     struct bytes sealed; /* as in KIT; empty: the server has sent none */
     uint64_t key;
-    uint64_t due_ms; /* of the next check of the file; UINT64_MAX: none */
-    bool is_written; /* since the KIT */
+    uint64_t stored_key; /* of the kit that the place has for sure; or 0 */
+    uint64_t due_ms;     /* of the next check of the file; UINT64_MAX: none */
+    bool is_written;     /* since the KIT */
     bool is_storing;
 };
 

@@ -50,13 +50,14 @@ kit_store(struct fiber *fiber, void *owner, void *arg, struct report *report)
     struct stored_kit *kit = &self->claim->kit;
     const struct blocking place = backup_place(self, fiber);
     const bool may_be_there = kit->is_written;
+    const uint64_t key = kit->key;
     struct bytes sealed = { NULL, 0, 0 }; /* the next KIT may come meanwhile */
     char path[KIT_PATH_BYTES];
     enum outcome outcome = DONE;
 
     (void) arg;
     bytes_add(&sealed, bytes_view(&kit->sealed));
-    kit_path(path, kit->key);
+    kit_path(path, key);
     kit->due_ms = UINT64_MAX;
     kit->is_storing = kit->is_written = true;
     if (sealed.length > 0 && !(may_be_there && has_bytes(place, path, bytes_view(&sealed))))
@@ -67,6 +68,7 @@ kit_store(struct fiber *fiber, void *owner, void *arg, struct report *report)
                 .size = sealed.length,
                 .mode = 0600 },
             sealed.at, report);
+    kit->stored_key = outcome == DONE && sealed.length > 0 ? key : 0;
     bytes_free(&sealed);
     kit->is_storing = false;
     if (outcome != DONE && kit->due_ms == UINT64_MAX)

@@ -213,6 +213,7 @@ static const struct handler handlers[] = {
     { FINDINGS, on_list_findings },
     { VERIFY, on_verify_places },
     { SCANNED, on_scanned },
+    { DRILL, on_drill_passing },
     { MEMBERS, on_members },
     { NODE_REPORT, on_node_report },
     { SHARE_KEYS, on_share_keys },

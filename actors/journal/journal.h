@@ -134,6 +134,8 @@ enum outcome journal_note_accepted(struct catalog *, const char *backup, struct 
 bool journal_is_pending(struct catalog *, const char *backup, const char *path,
     struct catalog_row *);
 uint64_t journal_cursor(struct catalog *, const char *backup); /* 0 for an unknown backup */
+/* Append a DISK_KEY for each known disk of the configured backups. */
+void journal_pack_disk_keys(struct catalog *, const struct conf *, struct bytes *);
 uint64_t journal_count_pending(struct catalog *, uint32_t backup);
 /* The backup gets another disk. This disk may come back. The caller commits. */
 enum outcome journal_retire_disk(struct catalog *, struct catalog_backup *, struct report *);

@@ -1,10 +1,15 @@
 /*
  * kits - a drill also tests the way back on a new machine: each backup has a recovery kit that the
  * root key opens, and the operator has a copy of that key.
+ *
+ * That one key opens a disk if the disk has its kit, because the kit has the retired keys. A disk
+ * that left before a rotation has only the kit of an earlier key. The drill cannot ask such a disk,
+ * but the catalog remembers its last key.
  */
 #include "actors/restore/restore_internal.h"
 
 #include "actors/encryption/kit.h"
+#include "actors/encryption/root_keys.h"
 
 static void
 note_kit(struct restore_run *self, const struct restore_source *source, const char *text)
@@ -19,7 +24,7 @@ enum outcome
 kits_read(struct fiber *fiber, void *run, void *arg, struct report *report)
 {
     struct restore_run *self = run;
-    const struct restore_source *source = arg;
+    struct restore_source *source = arg;
     struct kit kit;
 
     if (!kit_keys(self->conf))
@@ -29,10 +34,65 @@ kits_read(struct fiber *fiber, void *run, void *arg, struct report *report)
         return DONE;
     }
     self->kit_count++;
+    source->has_kit = true;
     if (strcmp(kit.settings, self->conf->text) != 0)
         note_kit(self, source, "the kit has other settings than ov.conf");
     kit_fini(&kit);
     return DONE;
+}
+
+/* Say what is wrong with a disk that the drill has not read; NULL if the copy opens it. */
+static const char *
+judge_absent(const struct restore_run *self, uint64_t last_key)
+{
+    const uint64_t present_key = kit_key_id(self->conf);
+
+    if (last_key == 0)
+        return root_keys_have_retired(kit_keys(self->conf)) ? "may need an earlier key" : NULL;
+    if (last_key == self->key_copy)
+        return NULL;
+    return last_key == present_key ? "needs the server's key" : "last had an earlier key";
+}
+
+static void
+note_absent(struct restore_run *self, const struct message_disk_key *disk)
+{
+    const char *flaw = judge_absent(self, disk->key);
+    char *text;
+
+    if (!flaw)
+        return;
+    text = memory_print("'%.*s': %s, and %s. Keep that key, too, until the disk has been back",
+        VIEW(disk->backup),
+        disk->is_old         ? "another disk of this backup left over 90 days ago"
+            : disk->is_other ? "another disk of this backup is away"
+                             : "the backup is not here",
+        flaw);
+    summary_note(self, disk->is_old ? NOTE_KEY_ADVICE : NOTE_KEY_COPY, NULL, text);
+    free(text);
+}
+
+static void
+check_disks(struct restore_run *self, const struct restore_source *source)
+{
+    struct message_disk_key present = { .backup = view_of(source->name) };
+    struct view rest = bytes_view(&self->disk_keys);
+    char *text;
+
+    for (struct message m; message_next(&rest, &m) && m.tag == DISK_KEY;)
+        if (view_is(m.disk_key.backup, source->name) && m.disk_key.is_other)
+            note_absent(self, &m.disk_key);
+        else if (view_is(m.disk_key.backup, source->name))
+            present = m.disk_key;
+    if (!source->answers) {
+        note_absent(self, &present);
+    } else if (!source->has_kit || self->key_copy != kit_key_id(self->conf)) {
+        text = memory_print("'%s' %s", source->name,
+            source->has_kit ? "needs the server's key"
+                            : "has no readable kit for the server's key");
+        summary_note(self, NOTE_KEY_COPY, NULL, text);
+        free(text);
+    }
 }
 
 static void
@@ -44,9 +104,12 @@ check_key_copy(struct restore_run *self)
         summary_note(self, NOTE_KEY_COPY, NULL,
             kit_keys(self->conf) ? "the copy has another key than the server"
                                  : "the server has no root key");
-    else if (self->kit_count > 0 && kit_note_key_copy(self->conf, &report) != DONE)
-        summary_note(self, NOTE_KEY_ADVICE, NULL, report.text);
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count && kit_keys(self->conf); i++)
+        check_disks(self, &self->sources[i]);
     self->summary.has_right_key_copy = self->summary.counts[NOTE_KEY_COPY] == 0;
+    if (self->summary.has_right_key_copy && self->kit_count > 0 &&
+        kit_note_key_copy(self->conf, &report) != DONE)
+        summary_note(self, NOTE_KEY_ADVICE, NULL, report.text);
 }
 
 void

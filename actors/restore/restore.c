@@ -219,7 +219,7 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 }
 
 static struct restore_run *
-run_new(const struct restore *restore, const struct message_drill *m)
+run_new(const struct restore *restore, const struct message_drill *m, struct view disk_keys)
 {
     struct restore_run *self = memory_new(sizeof *self);
     struct report report;
@@ -230,6 +230,7 @@ run_new(const struct restore *restore, const struct message_drill *m)
     self->is_beside_server = restore->args.is_beside_server;
     self->worker_failure = restore->args.worker_failure;
     self->key_copy = m->key;
+    bytes_add(&self->disk_keys, disk_keys);
     self->stride = m->all;
     self->turn = clock_ns() / 1000;
     self->steps = (struct fibers){ .owner = self, .limit = 1 };
@@ -254,6 +255,7 @@ run_free(struct restore_run **run)
     sources_close(self);
     inventory_free(&self->inventory);
     summary_fini(&self->summary);
+    bytes_free(&self->disk_keys);
     free(self);
     *run = NULL;
 }
@@ -318,7 +320,7 @@ on_drill(void *arg, struct envelope *envelope)
     } else {
         self->request = m->id;
         self->due_ms = clock_ms() + ANSWER_MS;
-        self->run = self->run ? self->run : run_new(self, m);
+        self->run = self->run ? self->run : run_new(self, m, body_view(envelope_body(envelope)));
     }
 }
 

@@ -48,6 +48,7 @@ struct restore_source {
     bool has_supplied;      /* content */
     bool is_filling;        /* the backup has not got all older rows yet */
     bool has_gap;           /* the manifest is missing or damaged */
+    bool has_kit;           /* for the server's root key */
     bool lacks_snapshot;    /* the rules keep a file of OpenViking's snapshot from the backup */
 
     struct marker marker;
@@ -178,6 +179,7 @@ struct restore_run {
     bool is_beside_server;
     const char *worker_failure; /* as in struct restore_args */
     uint64_t key_copy;          /* as in DRILL */
+    struct bytes disk_keys;     /* its body */
     unsigned kit_count;         /* of the backups whose kit the key opens */
     bool is_recheck;            /* the second pass of a drill beside a server */
     uint64_t stride;            /* a sample reads one of so many files */

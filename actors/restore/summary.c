@@ -23,7 +23,7 @@ static const struct {
     [NOTE_FORGED] = { "forged",
         "these rows have no right MAC, and are ignored. For the rows of a removed key, or from "
         "before the encryption: knarr restore --unverified" },
-    [NOTE_KEY_COPY] = { "key_copy", "this copy of the root key would not open the backups" },
+    [NOTE_KEY_COPY] = { "key_copy", "this copy of the root key would not open every backup" },
     [NOTE_NO_KIT] = { "no_kit", "no backup that was seen has the settings for a new machine" },
     [NOTE_KEY] = { "key", "put your copy of the root key back before the server stops" },
     [NOTE_MISSING] = { "missing", "no backup that was seen has a right copy" },
@@ -101,7 +101,8 @@ summary_note(struct restore_run *run, enum note_kind kind, const char *path, con
     if (self->counts[kind]++ == 0)
         self->names[kind] = json_array();
     if (self->counts[kind] == 1 ||
-        (self->counts[kind] <= NAMES_MAX && self->name_bytes < ALL_NAMES_BYTES)) {
+        ((self->counts[kind] <= NAMES_MAX || kind == NOTE_KEY_COPY) &&
+            self->name_bytes < ALL_NAMES_BYTES)) {
         json_array_append_new(self->names[kind], json_name(text));
         self->name_bytes += strlen(text);
     }

@@ -364,5 +364,5 @@ on_drill_request(void *arg, struct envelope *envelope)
     if (!r)
         return;
     message.drill.id = r->number;
-    host_post(self->host, "supervisor", &message, NULL);
+    host_post(self->host, message.drill.key != 0 ? "journal" : "supervisor", &message, NULL);
 }

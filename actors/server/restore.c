@@ -34,15 +34,16 @@ struct offline_restore {
 };
 
 void
-server_drill(struct server *s, const struct message *drill)
+server_drill(struct server *s, struct envelope *envelope)
 {
+    const struct message *drill = envelope_message(envelope);
     struct report report;
 
     if (!s->restore)
         s->restore = actor_start(&restore_actor, "restore",
             &(struct restore_args){ .conf = s->conf, .is_beside_server = true }, &report);
     if (s->restore)
-        inbox_post(s->inbox, "restore", drill, NULL);
+        inbox_post(s->inbox, "restore", drill, envelope_body(envelope));
     else
         inbox_post(s->inbox, "router",
             &(struct message){ .tag = PAGE_RESPONSE,
@@ -299,12 +300,30 @@ take_summary(struct offline_restore *self, struct envelope *envelope, char **aft
     return m->more;
 }
 
+/* Read the DISK_KEYs for a test of the key. A drill also works without a catalog. */
+static void
+read_disk_keys(const struct offline_restore *self, struct body *body)
+{
+    struct bytes packed = { NULL, 0, 0 };
+    struct catalog *catalog = NULL;
+    struct report ignored;
+
+    if (self->options->is_drill && self->options->key_copy != 0)
+        catalog_open_read_only(&catalog, self->server.workspace.directory, &ignored);
+    if (catalog)
+        journal_pack_disk_keys(catalog, self->server.conf, &packed);
+    catalog_close(&catalog);
+    body_take(body, &packed);
+}
+
 static enum outcome
 run(struct offline_restore *self, struct report *report)
 {
     enum outcome outcome = DONE;
     char *after = memory_new(1);
+    struct body disk_keys;
 
+    read_disk_keys(self, &disk_keys);
     for (bool has_more = true; has_more;) {
         struct envelope *envelope = NULL;
 
@@ -312,7 +331,7 @@ run(struct offline_restore *self, struct report *report)
             &(struct message){ .tag = DRILL,
                 .drill = { 1, self->options->reads_all, view_of(self->options->backup),
                     view_of(after), self->options->key_copy } },
-            NULL);
+            *after ? NULL : &disk_keys);
         while (!envelope && outcome == DONE)
             outcome = server_receive(&self->server, -1, &envelope, report);
         has_more = envelope && take_summary(self, envelope, &after, &outcome, report);

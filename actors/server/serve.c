@@ -234,7 +234,7 @@ run(struct server *s, struct report *report)
             break;
         outcome = server_receive(s, server_supervise(s), &envelope, report);
         if (envelope && envelope_message(envelope)->tag == DRILL)
-            server_drill(s, envelope_message(envelope));
+            server_drill(s, envelope);
         else if (envelope)
             outcome = reload_receive(s, &envelope, report);
         envelope_close(&envelope);

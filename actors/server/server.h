@@ -118,7 +118,7 @@ enum outcome restart_check(const struct server *, struct conf *next, struct repo
 _Noreturn void restart_execute(const struct server *); /* after the stop */
 
 /* restore.c: pass a DRILL on. The first drill starts the actor. */
-void server_drill(struct server *, const struct message *);
+void server_drill(struct server *, struct envelope *);
 
 /* replication.c */
 enum outcome replication_start_backups(struct server *, struct report *); /* in the empty slots */

@@ -97,6 +97,9 @@ void feed_begin_prune(struct journal *, unsigned backup); /* not idle until feed
 void feed_end_prune(struct journal *, unsigned backup);
 uint64_t feed_count_prunes(const struct journal *, unsigned backup);
 
+/* Record the root key whose recovery kit the present disk has. 0: no news. */
+void feed_note_kit(struct journal *, unsigned backup, uint64_t key);
+void on_drill_passing(void *, struct envelope *); /* adds the DISK_KEYs */
 /* Record that the present disk needs no retired key of this set of root keys. 0: the disk may. */
 void feed_note_audit(struct journal *, unsigned backup, uint64_t key_set);
 /* The other disks of a backup that lack such a record. */

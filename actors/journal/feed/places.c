@@ -34,6 +34,7 @@ enum {
     DISK_AWAY_S = 90 * 86400, /* another disk keeps tombstones this long */
     SINCE = offsetof(struct place_record, since) / sizeof(uint64_t),
     CURSOR = offsetof(struct place_record, cursor) / sizeof(uint64_t),
+    KIT_KEY = offsetof(struct place_record, kit_key) / sizeof(uint64_t),
     RECORD_NUMBERS = sizeof(struct place_record) / sizeof(uint64_t),
 };
 
@@ -44,7 +45,7 @@ number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
     static const char *const names[RECORD_NUMBERS + 1] = { "series", "since", "cursor", "saved",
         "complete", "complete_seq", "whole_seq", "whole_ns", "listed", "seen", "older_seq",
-        "older_files", "failed", "promoted", "excludes", "accepted" };
+        "older_files", "failed", "promoted", "excludes", "kit_key", "accepted" };
 
     snprintf(name, NAME_BYTES, "place/%" PRIu32 "/%s", id, names[number]);
     return name;
@@ -333,6 +334,68 @@ feed_is_disk_of(const struct catalog_backup *row, const char *backup)
     return row->retired && row->place_id[0] && strcmp(row->name, retired) == 0;
 }
 
+/* Return true if a disk has left so long ago that nobody should wait for it. */
+static bool
+is_long_gone(const struct place_record *record)
+{
+    return clock_wall_ns() / 1000000000 >= record->seen_s + DISK_AWAY_S;
+}
+
+/* ---- the keys of absent disks -------------------------------------------------------------- */
+
+struct disk_keys {
+    struct catalog *catalog;
+    const char *backup;
+    struct bytes *packed;
+};
+
+static void
+pack_disk_key(void *context, const struct catalog_backup *row)
+{
+    const struct disk_keys *keys = context;
+    const struct place_record record = load_record(keys->catalog, row->id);
+    const bool is_other = feed_is_disk_of(row, keys->backup);
+
+    if (is_other || strcmp(row->name, keys->backup) == 0)
+        message_append(&(struct message){ .tag = DISK_KEY,
+                           .disk_key = { view_of(keys->backup), record.kit_key, is_other,
+                               is_other && is_long_gone(&record) } },
+            keys->packed);
+}
+
+void
+feed_note_kit(struct journal *self, unsigned b, uint64_t key)
+{
+    char name[NAME_BYTES];
+
+    if (key == 0 || key == self->feeds->at[b].record.kit_key)
+        return;
+    self->feeds->at[b].record.kit_key = key;
+    catalog_note_number(self->catalog, number_name(self->ids[b], KIT_KEY, name), key);
+    journal_touch(self);
+}
+
+void
+journal_pack_disk_keys(struct catalog *catalog, const struct conf *conf, struct bytes *packed)
+{
+    for (size_t b = 0; b < conf->backup_count; b++)
+        catalog_backups(catalog, pack_disk_key,
+            &(struct disk_keys){ catalog, conf->backups[b].name, packed });
+}
+
+void
+on_drill_passing(void *arg, struct envelope *envelope)
+{
+    const struct message *message = envelope_message(envelope);
+    struct journal *self = arg;
+    struct bytes packed = { NULL, 0, 0 };
+    struct body body;
+
+    journal_pack_disk_keys(self->catalog, self->conf, &packed);
+    body_take(&body, &packed);
+    host_post(self->host, "supervisor", message, &body);
+}
+
 static const char *
 audit_name(uint32_t id, char name[NAME_BYTES])
 {
@@ -359,15 +422,16 @@ static void
 count_unaudited(void *context, const struct catalog_backup *row)
 {
     struct audit *audit = context;
+    const struct place_record record = load_record(audit->catalog, row->id);
     char name[NAME_BYTES];
 
     if (!feed_is_disk_of(row, audit->backup) ||
         catalog_number(audit->catalog, audit_name(row->id, name)) == audit->key_set)
         return;
-    if (clock_wall_ns() / 1000000000 < load_record(audit->catalog, row->id).seen_s + DISK_AWAY_S)
-        audit->disks.recent++;
-    else
+    if (is_long_gone(&record))
         audit->disks.old++;
+    else
+        audit->disks.recent++;
 }
 
 struct unaudited_disks
@@ -405,8 +469,7 @@ lower_horizon(void *context, const struct catalog_backup *row)
         record = load_record(self->catalog, row->id);
         if (record.complete < record.saved)
             record.saved = record.complete;
-        if (record.saved < horizon->position &&
-            (is_in_use || clock_wall_ns() / 1000000000 < record.seen_s + DISK_AWAY_S))
+        if (record.saved < horizon->position && (is_in_use || !is_long_gone(&record)))
             horizon->position = record.saved;
     }
 }

@@ -165,6 +165,7 @@ feed_take_cursor(struct journal *self, unsigned b, const struct message_progress
     struct place_record *record = &feed->record;
     struct offer *offer, *next;
 
+    feed_note_kit(self, b, m->kit_key);
     if (m->cursor > feed->session.offered || m->saved > m->cursor || m->complete > m->cursor)
         return;
     if (!feed->session.is_open)

@@ -33,6 +33,7 @@ struct place_record {
     uint64_t failed;     /* paths at the last checkpoint; a standby gets only this number */
     uint64_t promoted_s; /* the marker of the place has at least this number */
     uint64_t excludes;   /* policies_digest() of the rules under which the place got its rows */
+    uint64_t kit_key;    /* as in PROGRESS, when the place last said so */
 };
 
 struct file_count {

@@ -3,6 +3,7 @@
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -113,6 +114,36 @@ def rotation(site):
     done = site.run("key", "rotate")
     same((done.returncode, b"still have the old key" in done.stderr), (0, True))
     site.knarr("key", "audit", code=1)
+
+
+def drill_with_absent_disks(site):
+    def drill(code):
+        return site.knarr("drill", "--key", shutil.copy(site.path(".openviking/master.key"), site.path("stick")), code=code)
+
+    site.configure([backup(name, site.path(name)) for name in ("b", "usb", "here")])
+    site.knarr("encrypt")
+    fill(site)
+    os.mkdir(site.path("second"))
+    swap_disks(site, "first", "second")
+    site.knarr("accept", "b")
+    site.in_sync()
+    has(drill(0), "your copy of the root key is right")
+    site.knarr("sync", "pause", "usb")
+    os.rename(site.path("usb"), site.path("drawer"))
+    site.knarr("key", "rotate")
+    for is_running in True, False:
+        output = drill(1)
+        has(output, "'b': another disk of this backup is away, and last had an earlier key",
+            "'usb': the backup is not here, and last had an earlier key")
+        assert "is right" not in output and "'here' " not in output.partition("key_copy")[2], output
+        if is_running:
+            same(site.stop(), 0)
+    os.rename(site.path("drawer"), site.path("usb"))
+    site.start()
+    site.knarr("sync", "resume", "usb")
+    swap_disks(site, "second", "first")
+    site.in_sync()
+    has(drill(0), "your copy of the root key is right")
 
 
 # ---- slow --------------------------------------------------------------------------------------
@@ -245,6 +276,7 @@ stories = [
     ("a stopped server is encrypted, too", stopped),
     ("the server refuses a restart that could fail", no_failing_restart),
     ("one command gives all files a new key", rotation),
+    ("a drill names the absent disks that the new key would not open", drill_with_absent_disks),
 ]
 slow_stories = [
     ("a bucket, a worker, a redirect and a watched folder are encrypted", in_bucket(every_place)),
