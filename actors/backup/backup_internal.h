@@ -185,6 +185,7 @@ struct stored_kit {
     uint64_t key;
     uint64_t stored_key; /* of the kit that the place has for sure; or 0 */
     uint64_t due_ms;     /* of the next check of the file; UINT64_MAX: none */
+    bool has_others;     /* the last scan has seen the kit of another key */
     bool is_written;     /* since the KIT */
     bool is_storing;
 };

@@ -162,6 +162,10 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
     } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scans_manifest) {
         expected->kind = view_is(path, MANIFEST_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_SKIPPED;
         manifest_check(&self->manifest, backup_place(self, fiber));
+    } else if (view_begins(path, "/" KIT_PREFIX)) {
+        char own[KIT_PATH_BYTES];
+
+        self->claim->kit.has_others |= !view_is(path, kit_path(own, self->claim->kit.key));
     }
     expected->content.mtime_ns = 0;
 }
@@ -216,7 +220,11 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
 static void
 post(void *backup, const struct message *message, struct body *take)
 {
-    backup_post(backup, "journal", *message, take);
+    const struct backup *self = backup;
+    struct message report = *message;
+
+    report.scanned.has_old_kit = self->claim->kit.has_others;
+    backup_post(backup, "journal", report, take);
 }
 
 /* Start or continue a scan. A place that began empty has no extra files after its first pass. */
@@ -243,6 +251,7 @@ on_scan(void *arg, struct envelope *envelope)
     if (m->depth > SCAN_EXTRAS && m->after.length == 0) {
         claim_want_read(self);
         self->claim->lifecycle.due_ms = self->claim->kit.due_ms = 0;
+        self->claim->kit.has_others = false;
     }
     if (claim_check_path(self, &report) != DONE)
         backup_fail(self, &report);

@@ -5,6 +5,7 @@
 #include "actors/server/places/timed_place.h"
 #include "actors/server/places/workers.h"
 #include "actors/verifier/proxy.h"
+#include "base/health/health.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -113,6 +114,8 @@ keyring_rotate(const struct conf *conf, struct report *report)
                 : conf->cluster.name ? "copy the key files, restart the standbys, run `knarr "
                                        "cluster switch NODE`, and then `knarr plan --apply --wait`"
                                      : "run `knarr encrypt`");
+    if (outcome == DONE)
+        puts(OLD_KIT_WARNING);
     free(name);
     return outcome;
 }

@@ -19,6 +19,13 @@
 /* Ends the reason why a place with plain files is refused. The command looks for this text. */
 #define PLAIN_FILES_REMEDY "run knarr encrypt"
 
+/* What `key rotate` and `key audit` say about the recovery kits of earlier root keys. */
+#define OLD_KIT_WARNING                                                                           \
+    "An earlier root key still opens its recovery kit on the backups, with ov.conf and its "      \
+    "secrets.\n"                                                                                  \
+    "If that key has leaked, also replace these secrets: root_api_key, notify_url, the keys of\n" \
+    "buckets and of the S3 API, and the keys for TLS, workers, clients and the cluster."
+
 /* The subject of this server's own `notify_failing`. */
 #define NOTIFIER_SUBJECT "notifier"
 

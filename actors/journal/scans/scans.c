@@ -506,6 +506,7 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
         scan->asked.files = m->files;
         scan->asked.bytes = m->bytes;
         scan->asked.is_bucket = m->is_bucket;
+        scan->asked.has_old_kit = m->has_old_kit;
     }
     snprintf(text, sizeof text, "%.*s", VIEW(m->reason));
     scan->failed_ms = text[0] ? clock_ms() : 0;

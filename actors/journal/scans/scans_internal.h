@@ -23,7 +23,7 @@ struct scanning {
     uint64_t due_ms, epoch; /* for the next check of the schedule */
 
     struct asked_scan {
-        bool is_open, is_bucket;
+        bool is_open, is_bucket, has_old_kit;
         uint64_t files, bytes, keys[KEY_COUNTS];
         uint64_t plain_files, plain_versions; /* in an encrypted place */
         struct report unseen;

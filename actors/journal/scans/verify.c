@@ -193,10 +193,11 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
         self->conf->keys)
         skipped = "noncurrent objects that the manifest lacks; they may be unencrypted, or need a "
                   "retired key";
-    message_append(&(struct message){ .tag = VERIFIED,
-                       .verified = { view_of(place_name(self, place)), !is_over, asked->files,
-                           asked->bytes, view_of(skipped ? skipped : ""), view_of(unseen.text),
-                           view_of(findings), view_of(advice.text), asked->plain_files } },
+    message_append(
+        &(struct message){ .tag = VERIFIED,
+            .verified = { view_of(place_name(self, place)), !is_over, asked->files, asked->bytes,
+                view_of(skipped ? skipped : ""), view_of(unseen.text), view_of(findings),
+                view_of(advice.text), asked->plain_files, asked->has_old_kit } },
         packed);
     free(findings);
     return 1 + pack_keys(self, asked, packed);

@@ -1,6 +1,7 @@
 #include "cli/knarr/commands/verify.h"
 
 #include "base/clock.h"
+#include "base/health/health.h"
 #include "base/memory.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
@@ -220,6 +221,7 @@ print_place(struct verify *self, const struct message_verified *m)
         json_view(&self->json, "not_seen", m->unseen);
         json_view(&self->json, "findings", m->findings);
         json_view(&self->json, "advice", m->advice);
+        json_flag(&self->json, "has_old_kit", m->has_old_kit);
         json_close(&self->json, '}');
         return;
     }
@@ -273,6 +275,22 @@ await_remedy(struct verify *self, enum verify_work remedy)
     return true;
 }
 
+static void
+warn_of_old_kits(const struct verify *self)
+{
+    struct message message;
+    bool has_any = false;
+
+    for (struct view rest = bytes_view(&self->answer); message_next(&rest, &message);)
+        if (message.tag == VERIFIED && message.verified.has_old_kit) {
+            text_line(stdout, "%.*s: has the recovery kit of an earlier key",
+                VIEW(message.verified.place));
+            has_any = true;
+        }
+    if (has_any)
+        puts(OLD_KIT_WARNING);
+}
+
 static bool
 report_and_remedy(struct verify *self, enum verify_work scan, enum verify_work remedy)
 {
@@ -318,6 +336,8 @@ verify_places(struct call *call, enum verify_work scan, enum verify_work remedy,
         is_well = report_and_remedy(&self, scan, remedy);
         if (options.json)
             puts("}");
+        else if (scan == VERIFY_KEYS)
+            warn_of_old_kits(&self);
         ask(&self, VERIFY_END, &result);
         knarr_result_clear(&result);
     }

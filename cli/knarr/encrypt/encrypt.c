@@ -1,5 +1,6 @@
 #include "cli/knarr/encrypt/encrypt.h"
 
+#include "base/health/health.h"
 #include "cli/knarr/config/revision.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
@@ -180,6 +181,7 @@ rotate(struct conversion *self)
     if (!is_possible(self->conf) || !conversion_run_key_command(self, "rotate"))
         return EXIT_FAILED;
     print_key(self->conf, "new root key");
+    puts(OLD_KIT_WARNING);
     if (conversion_restart(self, false) != RESTART_DONE)
         return call_failed("the files still have the old key; to go on, run knarr encrypt");
     return convert_and_finish(self);

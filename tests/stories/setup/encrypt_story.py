@@ -107,7 +107,9 @@ def rotation(site):
     site.configure()
     has(site.knarr("encrypt"), DONE)  # the server has never run
     fill(site)
-    has(site.knarr("key", "rotate"), "The new root key is in", DONE)
+    assert "kit" not in site.knarr("key", "audit")
+    has(site.knarr("key", "rotate"), "The new root key is in", "still opens its recovery kit", DONE)
+    has(site.knarr("key", "audit"), "b1: has the recovery kit of an earlier key", "root_api_key")
     assert "retired" not in site.knarr("key", "audit")
     is_encrypted(site, "b1")
     site.knarr("sync", "pause", "b1")
