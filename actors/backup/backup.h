@@ -40,6 +40,7 @@ struct backup_args {
     struct backend_args backend;
     const char *indexes;   /* a directory for the index of the manifest; "": memory */
     const char *relay;     /* a mailbox that gets all messages for the server; or NULL */
+    const char *config;    /* the worker's file, for advice; or NULL */
     uint64_t window_bytes; /* a lower limit than in TUNE; 0: none */
     size_t piece_bytes;    /* of content in one answer */
     size_t small_pulls;    /* a disk pulls this many small files at once; 0: no limit */

@@ -224,6 +224,7 @@ post(void *backup, const struct message *message, struct body *take)
     struct message report = *message;
 
     report.scanned.has_old_kit = self->claim->kit.has_others;
+    report.scanned.worker_config = view_of(self->args.config ? self->args.config : "");
     backup_post(backup, "journal", report, take);
 }
 

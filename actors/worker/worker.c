@@ -365,6 +365,7 @@ worker_run(const struct worker_args *args, struct report *report)
         .backend = args->backend,
         .indexes = indexes,
         .relay = relay,
+        .config = args->config,
         .window_bytes = args->rate / WINDOW_PARTS,
         .piece_bytes = PARCEL_BYTES };
     struct worker self = { .args = args };

@@ -26,8 +26,9 @@ struct worker_args {
      * mailbox is "leader", and a LEADER there names the server.
      */
     const struct cluster_key *node_key;
-    uint64_t rate; /* bytes a second in each direction; 0: no limit */
-    int stop;      /* the worker stops when the descriptor is readable */
+    const char *config; /* the path of the worker's configuration; or NULL */
+    uint64_t rate;      /* bytes a second in each direction; 0: no limit */
+    int stop;           /* the worker stops when the descriptor is readable */
 };
 
 /* Run until stopped, and return DONE.  Fails with a report if the worker cannot start. */

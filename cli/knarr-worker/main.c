@@ -66,6 +66,7 @@ static int
 serve(const struct conf *conf)
 {
     const struct conf_backend *backup = &conf->backups[0];
+    char file[PATH_MAX];
     struct worker_args args = {
         .server = conf->worker.server,
         .backup = backup->name,
@@ -73,6 +74,7 @@ serve(const struct conf *conf)
         .backend = { .name = backup->name, .place = backup->place, .keep_days = backup->keep_days },
         .key = conf->worker.key,
         .server_key = conf->worker.server_key,
+        .config = realpath(conf->file, file),
         .rate = conf->worker.bandwidth_mbit * 1000000 / 8,
         .stop = open_signals(),
     };

@@ -107,6 +107,8 @@ struct unaudited_disks {
     unsigned recent, old; /* seen within 90 days; or earlier */
 };
 struct unaudited_disks feed_unaudited_disks(struct journal *, unsigned backup, uint64_t key_set);
+/* Append the names of removed backups and nodes that were last seen before that time, and plain. */
+void feeds_name_plain_removed(struct journal *, uint64_t before_ns, struct bytes *names);
 const char *feed_down_reason(struct journal *, unsigned backup);
 
 /* backlog.c */

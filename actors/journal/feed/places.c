@@ -29,6 +29,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define RETIRED_INFIX " retired as " /* in the name of a disk that a backup no longer uses */
+
 enum {
     NAME_BYTES = 48,
     DISK_AWAY_S = 90 * 86400, /* another disk keeps tombstones this long */
@@ -318,7 +320,7 @@ journal_retire_disk(struct catalog *catalog, struct catalog_backup *row, struct 
 {
     char retired[sizeof row->name];
 
-    snprintf(retired, sizeof retired, "%.100s retired as %u", row->name, row->id);
+    snprintf(retired, sizeof retired, "%.100s" RETIRED_INFIX "%u", row->name, row->id);
     memcpy(row->name, retired, sizeof row->name);
     row->retired = true;
     return catalog_backup_note(catalog, row, report);
@@ -330,7 +332,7 @@ feed_is_disk_of(const struct catalog_backup *row, const char *backup)
 {
     char retired[sizeof row->name];
 
-    snprintf(retired, sizeof retired, "%.100s retired as %u", backup, row->id);
+    snprintf(retired, sizeof retired, "%.100s" RETIRED_INFIX "%u", backup, row->id);
     return row->retired && row->place_id[0] && strcmp(row->name, retired) == 0;
 }
 
@@ -441,6 +443,34 @@ feed_unaudited_disks(struct journal *self, unsigned b, uint64_t key_set)
 
     catalog_backups(self->catalog, count_unaudited, &audit);
     return audit.disks;
+}
+
+struct removed {
+    struct catalog *catalog;
+    uint64_t before_s;
+    struct bytes *names;
+};
+
+static void
+name_plain_removed(void *context, const struct catalog_backup *row)
+{
+    const struct removed *removed = context;
+    const uint64_t seen_s = load_record(removed->catalog, row->id).seen_s;
+    char name[NAME_BYTES];
+
+    if (!row->retired || !row->place_id[0] || strstr(row->name, RETIRED_INFIX) ||
+        seen_s > removed->before_s ||
+        catalog_number(removed->catalog, audit_name(row->id, name)) != 0)
+        return;
+    bytes_add_text(removed->names, removed->names->length > 0 ? ", " : "");
+    bytes_add_text(removed->names, row->name);
+}
+
+void
+feeds_name_plain_removed(struct journal *self, uint64_t before_ns, struct bytes *names)
+{
+    catalog_backups(self->catalog, name_plain_removed,
+        &(struct removed){ self->catalog, before_ns / 1000000000, names });
 }
 
 struct horizon {

@@ -417,6 +417,17 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
     }
 }
 
+/* Return true for an unencrypted file that a prune would remove. */
+static bool
+is_plain_extra(struct journal *self, unsigned place, const char *path, const struct message_seen *m)
+{
+    const enum finding_kind kind = m->kind == FINDING_HELD && m->has_header && m->header.length == 0
+        ? catalog_finding_at(self->catalog, place_id(self, place), path)
+        : FINDING_KINDS;
+
+    return kind == FINDING_ASIDE || kind == FINDING_HELD;
+}
+
 /* Return true if the scan would have reported the finding, had the fault still been there. */
 static bool
 would_have_seen(struct journal *self, unsigned place, const struct catalog_finding *finding)
@@ -496,6 +507,8 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
         message.seen.path.length > 1) {
         snprintf(text, sizeof text, "%.*s", VIEW(message.seen.path));
         take_seen(self, place, text, &message.seen);
+        scan->asked.plain_extras +=
+            scan->running == ASKED_SCAN && is_plain_extra(self, place, text, &message.seen);
     }
     snprintf(text, sizeof text, "%.*s", VIEW(m->after));
     clear_passed(self, place, text);
@@ -507,6 +520,8 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
         scan->asked.bytes = m->bytes;
         scan->asked.is_bucket = m->is_bucket;
         scan->asked.has_old_kit = m->has_old_kit;
+        snprintf(scan->asked.worker_config, sizeof scan->asked.worker_config, "%.*s",
+            VIEW(m->worker_config));
     }
     snprintf(text, sizeof text, "%.*s", VIEW(m->reason));
     scan->failed_ms = text[0] ? clock_ms() : 0;

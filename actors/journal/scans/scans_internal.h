@@ -25,7 +25,8 @@ struct scanning {
     struct asked_scan {
         bool is_open, is_bucket, has_old_kit;
         uint64_t files, bytes, keys[KEY_COUNTS];
-        uint64_t plain_files, plain_versions; /* in an encrypted place */
+        uint64_t plain_files, plain_versions, plain_extras; /* in an encrypted place */
+        char worker_config[256];                            /* as in SCANNED */
         struct report unseen;
     } asked;
 };

@@ -6,16 +6,22 @@
  */
 #include "actors/journal/scans/scans_internal.h"
 
+#include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/state.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/moment.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#define SHELL_SAFE "/._-+@0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
 enum {
     CATCH_UP_MS = 10000,
@@ -120,24 +126,58 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
             backlog->rows);
 }
 
+/* Return a time after which no version is plain: the end of the encryption, or the present. */
+static uint64_t
+plain_until_ns(struct journal *self)
+{
+    const uint64_t until_ns = catalog_number(self->catalog, PLAIN_UNTIL);
+
+    return until_ns > 1 ? MIN(until_ns, clock_wall_ns()) : clock_wall_ns();
+}
+
 /*
  * Advise how to remove unencrypted versions. These versions are no fault: they are right, and may
- * be the only copies of their content.
+ * be the only copies of their content. A worker's path is a part of the command only if it is
+ * harmless in a shell, because the worker may be hostile.
  */
 static void
 describe_plain_versions(struct journal *self, unsigned place, struct report *advice)
 {
-    const uint64_t count = scanning_of(self, place)->asked.plain_versions;
-    char *prune;
+    const struct asked_scan *asked = &scanning_of(self, place)->asked;
+    const bool has_worker = backup_has_worker(&self->conf->backups[place - 1]);
+    const char *file = asked->worker_config;
+    char time[MOMENT_BYTES], *command;
 
-    if (place == 0 || count == 0)
+    if (asked->plain_versions == 0)
         return;
-    prune = memory_print("knarr prune %s --versions-before TIME", place_name(self, place));
+    command = has_worker ? memory_print("knarr-worker --config %s",
+                               *file == '/' && !file[strspn(file, SHELL_SAFE)] ? file : "FILE")
+                         : memory_print("knarr prune %s", place_name(self, place));
     report_set(advice, REFUSED, CAUSE_NONE,
-        "%" PRIu64 " kept version%s not encrypted (to remove versions: %s)", count,
-        count == 1 ? " is" : "s are",
-        backup_has_worker(&self->conf->backups[place - 1]) ? FREE_AT_WORKER : prune);
-    free(prune);
+        "%" PRIu64 " kept version%s not encrypted. To give up all versions from before the "
+        "encryption, run%s: %s --versions-before %s --yes",
+        asked->plain_versions, asked->plain_versions == 1 ? " is" : "s are",
+        has_worker ? " at the worker" : "", command, moment_print(plain_until_ns(self), time));
+    free(command);
+}
+
+static void
+describe_removed_backups(struct journal *self, struct report *advice)
+{
+    struct bytes names = { NULL, 0, 0 };
+
+    if (self->scans->verifying.depth != SCAN_KEYS || !self->conf->encrypts)
+        return;
+    if (catalog_number(self->catalog, PLAIN_UNTIL) > 1)
+        feeds_name_plain_removed(self, plain_until_ns(self), &names);
+    if (self->conf->allows_plain && catalog_number(self->catalog, NODE_TOKEN) != 0)
+        bytes_add_text(&names, names.length > 0 ? ", the former standbys" : "the former standbys");
+    if (names.length > 0)
+        report_set(advice, REFUSED, CAUSE_NONE,
+            "removed backups keep their plain files. knarr no longer knows where they are, so "
+            "erase them yourself: %.300s",
+            bytes_text(&names));
+    bytes_free(&names);
 }
 
 /* Pack the number of files for each root key. Return the number of messages. */
@@ -185,7 +225,10 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
 
     if (is_over && !skipped)
         describe_unseen(self, place, &unseen);
-    describe_plain_versions(self, place, &advice);
+    if (place > 0)
+        describe_plain_versions(self, place, &advice);
+    else if (is_over)
+        describe_removed_backups(self, &advice);
     if (!skipped && unaudited_disks(self, place).old > 0)
         skipped = "a disk that left over 90 days ago; that disk may need a retired key, or be "
                   "unencrypted";
@@ -193,11 +236,11 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
         self->conf->keys)
         skipped = "noncurrent objects that the manifest lacks; they may be unencrypted, or need a "
                   "retired key";
-    message_append(
-        &(struct message){ .tag = VERIFIED,
-            .verified = { view_of(place_name(self, place)), !is_over, asked->files, asked->bytes,
-                view_of(skipped ? skipped : ""), view_of(unseen.text), view_of(findings),
-                view_of(advice.text), asked->plain_files, asked->has_old_kit } },
+    message_append(&(struct message){ .tag = VERIFIED,
+                       .verified = { view_of(place_name(self, place)), !is_over, asked->files,
+                           asked->bytes, view_of(skipped ? skipped : ""), view_of(unseen.text),
+                           view_of(findings), view_of(advice.text), asked->plain_files,
+                           asked->has_old_kit, asked->plain_extras } },
         packed);
     free(findings);
     return 1 + pack_keys(self, asked, packed);

@@ -88,16 +88,6 @@ conversion_convert(struct conversion *self)
 
 /* ---- the audit ------------------------------------------------------------------------------- */
 
-static void
-add_line(struct bytes *text, struct view place, char *take_line)
-{
-    char *line = memory_print("  %.*s: %s\n", VIEW(place), take_line);
-
-    bytes_add_text(text, line);
-    free(line);
-    free(take_line);
-}
-
 /* Return the reason why an encrypted place may still have plain files, on the heap; or NULL. */
 static char *
 find_obstacle(const struct conversion *self, const struct conf_backend *backup,
@@ -118,28 +108,49 @@ find_obstacle(const struct conversion *self, const struct conf_backend *backup,
 }
 
 static void
-audit_place(const struct conversion *self, const struct message_verified *m, struct audit *audit,
-    struct bytes *text)
+audit_encrypted(const struct conversion *self, const char *name, const struct message_verified *m,
+    struct audit *audit, struct bytes *text)
 {
-    char *name = view_dup(m->place), *unseen = view_dup(m->unseen), *obstacle;
+    const struct conf_backend *backup = conf_find_backup(self->conf, name);
+    const struct conf_backend *place = backup ? backup : &self->conf->primary;
+    char *unseen = view_dup(m->unseen), *obstacle = find_obstacle(self, backup, m);
+
+    audit->has_plain |= m->plain > 0 || strstr(unseen, PLAIN_FILES_REMEDY);
+    audit->needs_prune |= m->plain > 0 && m->plain_extras > 0;
+    audit->is_complete &= !obstacle;
+    audit_add_line(text, name, "%s", obstacle ? obstacle : "all files are encrypted");
+    if (strstr(unseen, "is paused") && !self->is_rotation)
+        audit_add_line(text, name,
+            "its files may be plain. To encrypt them: knarr sync resume %s && knarr encrypt", name);
+    else if (*unseen && !self->is_rotation)
+        audit_add_line(text, name, "its files may be plain. When it is back, run: knarr encrypt");
+    if (m->advice.length > 0)
+        audit_add_line(text, backup ? name : "elsewhere", "%.*s", VIEW(m->advice));
+    if (m->skipped.length > 0 && (self->is_rotation || !place->bucket))
+        audit_add_line(text, name, "not scanned: %.*s", VIEW(m->skipped));
+    if (!self->is_rotation)
+        leftovers_of_place(self->conf, place, m, text);
+    free(obstacle);
+    free(unseen);
+}
+
+static void
+audit_place(const struct conversion *self, const char *name, const struct message_verified *m,
+    struct audit *audit, struct bytes *text)
+{
     const struct conf_backend *backup = conf_find_backup(self->conf, name);
 
-    if (backup && !backup->is_encrypted) {
-        add_line(text, m->place, memory_print("stays plain, as ov.conf says"));
-    } else if (backup && backup->is_volatile) {
-        add_line(text, m->place, memory_print("is in memory, and stores no file"));
-    } else {
-        obstacle = find_obstacle(self, backup, m);
-        audit->has_plain |= m->plain > 0 || strstr(unseen, PLAIN_FILES_REMEDY);
-        audit->is_complete &= !obstacle;
-        add_line(text, m->place, obstacle ? obstacle : memory_print("all files are encrypted"));
-        if (m->advice.length > 0)
-            add_line(text, m->place, view_dup(m->advice));
-        if (m->skipped.length > 0)
-            add_line(text, m->place, memory_print("not scanned: %.*s", VIEW(m->skipped)));
-    }
-    free(name);
-    free(unseen);
+    if (backup && backup->is_volatile)
+        audit_add_line(text, name, "is in memory, and stores no file");
+    else if (backup && !backup->is_encrypted && !backup->receives)
+        audit_add_line(text, name, "stays plain, as ov.conf says, and receives no writes");
+    else if (backup && !backup->is_encrypted)
+        audit_add_line(text, name,
+            "stays plain, as ov.conf says. To encrypt it, too: knarr config set "
+            "backup.%s.encryption.enabled true && knarr encrypt",
+            name);
+    else
+        audit_encrypted(self, name, m, audit, text);
 }
 
 bool
@@ -147,20 +158,24 @@ conversion_audit(struct conversion *self, struct audit *audit)
 {
     struct bytes answer = { NULL, 0, 0 }, text = { NULL, 0, 0 };
     const bool is_done = verify_keys(self->call, &answer);
-    struct view place = view_of("");
+    char *place = NULL;
     struct message m;
 
     *audit = (struct audit){ .is_complete = is_done };
     for (struct view rest = bytes_view(&answer); message_next(&rest, &m);)
         if (m.tag == VERIFIED) {
-            place = m.verified.place;
-            audit_place(self, &m.verified, audit, &text);
+            free(place);
+            place = view_dup(m.verified.place);
+            audit_place(self, place, &m.verified, audit, &text);
         } else if (view_is(m.counter.name, "retired")) {
             audit->has_retired = true;
-            add_line(&text, place,
-                memory_print("files or kept versions with the retired key %.*s: %" PRIu64,
-                    VIEW(m.counter.subject), m.counter.value));
+            audit_add_line(&text, place,
+                "files or kept versions with the retired key %.*s: %" PRIu64,
+                VIEW(m.counter.subject), m.counter.value);
         }
+    if (!self->is_rotation)
+        leftovers_elsewhere(self->conf, &text);
+    free(place);
     audit->text = view_dup(bytes_view(&text));
     bytes_free(&text);
     bytes_free(&answer);

@@ -65,12 +65,15 @@ print_key(const struct conf *conf, const char *which)
 }
 
 static void
-print_places(const struct audit *audit)
+print_places(const struct conversion *self, const struct audit *audit)
 {
+    const bool has_commands = strstr(audit->text, "knarr prune") || strstr(audit->text, "knarr rm");
     char *rest = audit->text;
 
     for (const char *line; (line = strsep(&rest, "\n")) && *line;)
         text_line(stdout, "%s", line);
+    if (has_commands && self->is_stopped)
+        puts("Start the server before you run these commands.");
 }
 
 static enum exit_code
@@ -108,10 +111,11 @@ convert_and_finish(struct conversion *self)
     if (converted == CONVERT_FAILED)
         return call_failed("not finished; remove the cause, and run knarr encrypt again");
     if (conversion_audit(self, &audit))
-        print_places(&audit);
+        print_places(self, &audit);
     free(audit.text);
     is_complete = converted == CONVERT_DONE && audit.is_complete;
-    if (self->conf->allows_plain && (is_complete || is_forced) && !change_settings(self, false))
+    if (self->conf->allows_plain && (is_complete || (is_forced && !audit.needs_prune)) &&
+        !change_settings(self, false))
         return call_failed("not finished; remove the cause, and run knarr encrypt again");
     return print_end(self, is_complete);
 }
@@ -138,7 +142,7 @@ encrypt_all(struct conversion *self)
         if (audit.has_plain || audit.has_retired) {
             code = convert_and_finish(self);
         } else {
-            print_places(&audit);
+            print_places(self, &audit);
             code = print_end(self, audit.is_complete);
         }
     }

@@ -12,9 +12,12 @@
  *     encrypt.c   the order of the steps, and the edits of ov.conf
  *     restart.c   the server restarts itself; for a stopped server, the command runs a private server
  *     convert.c   the conversion, and the audit
+ *     leftovers.c the plain data that no conversion reaches, and the commands that remove it
  */
 
+#include "base/bytes.h"
 #include "cli/knarr/call.h"
+#include "conf/conf.h"
 
 #include <sys/types.h>
 
@@ -49,10 +52,19 @@ enum convert_result conversion_convert(struct conversion *);
 struct audit {
     bool has_plain;   /* a place that must be encrypted has plain files */
     bool has_retired; /* files or kept versions need a retired key */
+    bool needs_prune; /* the server would refuse a place until a prune, and so the prune, too */
     bool is_complete; /* no place has plain files, or may hide such files */
     char *text;       /* lines about each place; the caller frees the text */
 };
 /* False: the failure is printed. */
 bool conversion_audit(struct conversion *, struct audit *);
+
+/* leftovers.c: each function appends lines to the audit's text. */
+struct message_verified;
+__attribute__((format(printf, 3, 4))) void audit_add_line(struct bytes *text, const char *place,
+    const char *format, ...);
+void leftovers_of_place(const struct conf *, const struct conf_backend *,
+    const struct message_verified *, struct bytes *text);
+void leftovers_elsewhere(const struct conf *, struct bytes *text);
 
 #endif

@@ -5,12 +5,14 @@ import base64
 import hashlib
 import json
 import os
+import re
 import shutil
 import urllib.parse
 
 import paths  # noqa: F401
 from costs import Meter
-from encryption_story import configure as encrypt
+from encrypt_story import follow_advice
+from encryption_story import SECRET, configure as encrypt
 from page_routes_story import encrypted
 from restore_story import lose_primary
 from s3_story import objects, on, store
@@ -194,7 +196,27 @@ def for_the_page(site, service):
     encrypted(site, store(service, "b1", keep_days=7))
 
 
+def plain_objects(site, service):
+    def plain_versions():
+        listing = service.ask("GET", "/" + service.bucket, "versions=")[2].decode()
+        found = re.findall(r"<Version><Key>(.*?)</Key><VersionId>(.*?)</VersionId>", listing)
+        return [key for key, version in found if SECRET.encode() in service.ask("GET", "/%s/%s" % (service.bucket, key), "versionId=" + version)[2]]
+
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    for _ in range(2):
+        service.ask("PUT", "/%s/neighbour" % service.bucket, body=SECRET.encode())
+    site.configure([store(service, "b", keep_days=7)])
+    site.start()
+    for name in "a", "a", "removed":
+        site.write(ROOT + name, SECRET + name, "--wait")
+    site.knarr("rm", ROOT + "removed", "--wait")
+    follow_advice(site, site.knarr("encrypt"), AWS_ACCESS_KEY_ID=service.key, AWS_SECRET_ACCESS_KEY=service.secret, AWS_CA_BUNDLE="")
+    same(plain_versions(), ["neighbour"] * 2)
+    site.knarr("verify", "--content")
+
+
 stories = [
+    ("the commands that encrypt prints remove the plain objects of a versioned bucket", on(Ceph, plain_objects)),
     ("the page's routes find and restore a deleted file", on(Ceph, for_the_page)),
     ("init keeps 30 days in any bucket", on(Ceph, first_configuration)),
     ("files come back from a bucket without versioning", on(Ceph, unversioned)),

@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -10,6 +11,7 @@ import sys
 
 import paths  # noqa: F401
 import knarr
+import s3_api_support
 from encryption_story import SECRET, finds_nothing
 from redirect_once_story import in_bucket
 from redirect_story import ROOT, await_released, extensions, rule
@@ -101,6 +103,42 @@ def no_failing_restart(site):
     same(settings(site), (True, "allow"))
     site.knarr("adopt")
     has(site.knarr("encrypt"), DONE)
+
+
+def follow_advice(site, output, **variables):
+    """Run each command that ends a line about a place."""
+    for command in re.findall(r"(?m)^  .*?: ((?:knarr|knarr-worker|rclone) .*)$", output):
+        done = subprocess.run(command, shell=True, capture_output=True, text=True, cwd=site.directory,
+                              env={**site.environment(), **variables})
+        assert done.returncode == 0 or command.endswith("knarr encrypt"), (command, done.stdout, done.stderr)
+
+
+def leftovers(site):
+    s3 = s3_api_support.serve(site, items=[backup("b1", site.path("b1"), keep_days=30), FAR, backup("gone", site.path("gone")),
+                                           backup("open", site.path("open"), encryption={"enabled": False})],
+                              agfs={"redirects": [rule(extensions("zip"), "b1")]})
+    Worker(site, backup=backup("far", site.path("far"), keep_days=30))
+    for name in "a", "removed", "rotten", "edited", "moved.zip":
+        site.write(ROOT + name, SECRET + name, "--wait")
+    site.knarr("rm", ROOT + "removed", "--wait")
+    s3.do("PUT", "/photos")
+    s3.do("PUT", "/photos/a", SECRET.encode() * 300000, query={"uploadId": s3.begin_upload("/photos/a"), "partNumber": 1})
+    site.in_sync()
+    rotten = site.path("data/viking/default/resources/rotten")
+    before = os.stat(rotten)
+    with open(rotten, "r+") as file:
+        file.write(SECRET + "R")
+    os.utime(rotten, ns=(before.st_atime_ns, before.st_mtime_ns))
+    site.steer("b1/default/resources/edited", SECRET)
+    site.knarr("verify", "--repair")
+    site.knarr("backup", "remove", "gone")
+    output = site.knarr("encrypt", "--force", code=1)  # the server would refuse b1, and so its prune
+    has(output, "primary: 1 plain file is set aside", "b1: 1 plain file is set aside", "unfinished S3 uploads", "erase them yourself: gone")
+    follow_advice(site, output)
+    has(site.knarr("encrypt"), DONE)
+    finds_nothing(site, "data", "b1", "far", "open")
+    assert not re.search("kept version|set aside|uploads", site.knarr("encrypt"))
+    site.knarr("verify", "--content")
 
 
 def rotation(site):
@@ -282,6 +320,7 @@ stories = [
 ]
 slow_stories = [
     ("a bucket, a worker, a redirect and a watched folder are encrypted", in_bucket(every_place)),
+    ("the printed commands remove all plain data that the encryption leaves", leftovers),
     ("commands write during the encryption", lambda site: clients_go_on(site, Site.write)),
     ("Python writes during the encryption", lambda site: clients_go_on(site, write_in_python)),
     ("after an interruption or a crash, the same command goes on", interrupted),
