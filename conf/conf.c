@@ -79,6 +79,7 @@ destroy(struct conf *conf)
     free(conf->file);
     free(conf->text);
     json_decref(conf->json);
+    bytes_free(&conf->ignored);
     free(conf->workspace);
     free_folders(conf);
     free(conf->default_account);
@@ -273,9 +274,9 @@ read_json(struct conf_reader *reader)
 {
     json_t *json = parse_json(reader);
 
-    if (!json)
-        return;
-    reader->read_top(reader, json);
+    if (json)
+        reader->read_top(reader, json);
+    expand_warn_of_unset(reader, json);
     reader->conf->json = json;
 }
 
@@ -565,10 +566,19 @@ conf_load(struct conf **self, const char *named, struct conf_problems *problems)
     return outcome;
 }
 
+/* After the move, the encryption that knarr uses is in knarr.conf. */
+static void
+read_top_of_openviking(struct conf_reader *reader, json_t *json)
+{
+    if (is_moved(json))
+        json_object_del(json, "encryption");
+    read_top(reader, json);
+}
+
 enum outcome
 conf_load_openviking(struct conf **self, const char *named, struct conf_problems *problems)
 {
-    return load(self, named, problems, read_top);
+    return load(self, named, problems, read_top_of_openviking);
 }
 
 enum outcome

@@ -16,6 +16,7 @@
  */
 
 #include "base/bucket/bucket.h"
+#include "base/bytes.h"
 #include "base/crypto/keys.h"
 #include "base/limits.h"
 #include "base/outcome.h"
@@ -138,12 +139,13 @@ struct conf_folder {
 };
 
 struct conf {
-    char *file;          /* as found */
-    char *text;          /* as written, with comments and variables */
-    struct json_t *json; /* the whole file, for conf/gateway/excerpt.h */
-    char *workspace;     /* absolute */
-    bool is_relative;    /* the workspace depends on the working directory */
-    uint64_t read_ns;    /* when the file was read, since the epoch */
+    char *file;           /* as found */
+    char *text;           /* as written, with comments and variables */
+    struct json_t *json;  /* without the ignored keys; for conf/gateway/excerpt.h */
+    struct bytes ignored; /* their paths, for messages: "embedding, storage.vectordb" */
+    char *workspace;      /* absolute */
+    bool is_relative;     /* the workspace depends on the working directory */
+    uint64_t read_ns;     /* when the file was read, since the epoch */
     char *default_account, *default_user;
     char *endpoint;  /* the ZeroMQ ROUTER: "ipc:///..." or "tcp://127.0.0.1:1934" */
     char *curve_dir; /* absolute directory with the keys for encrypted connections; or NULL */

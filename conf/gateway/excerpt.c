@@ -40,11 +40,10 @@ small_conf(const struct conf *conf, bool is_s3)
     json_object_del(own, "cluster");
     json_object_del(own, "folders");
     json_object_del(own, "notify_url");
-    json = json_pack("{s:s, s:s, s:o*, s:o*, s:{s:O*, s:{s:o*}}}", "default_account",
+    json = json_pack("{s:s, s:s, s:O*, s:o*, s:{s:O*, s:{s:o*}}}", "default_account",
         conf->default_account, "default_user", conf->default_user, "server",
-        is_s3 ? NULL : copy_server(json_object_get(conf->json, "server")), "s3_api",
-        s3_section(conf, is_s3), "storage", "workspace", json_object_get(storage, "workspace"),
-        "agfs", "knarr", own);
+        is_s3 ? NULL : json_object_get(conf->json, "server"), "s3_api", s3_section(conf, is_s3),
+        "storage", "workspace", json_object_get(storage, "workspace"), "agfs", "knarr", own);
     text = json_dumps(json, JSON_COMPACT);
     json_decref(json);
     return text;

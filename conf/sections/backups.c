@@ -36,7 +36,7 @@ static const struct key backups_keys[] = {
         .unit = "seconds" },
     { ROW_ALLOWED("reconcile_existing_data", KEY_FLAG) },
 };
-static const struct object backups = OBJECT("storage.agfs.backups", backups_keys);
+const struct object backups_object = OBJECT("storage.agfs.backups", backups_keys);
 
 /* Refuse a count that can never be reached, because every write would fail. */
 static void
@@ -60,10 +60,10 @@ read_backups(struct conf_reader *self, json_t *json, const struct json_path *whe
     struct json_path at_items = { where, "items", 0 };
     json_t *items;
 
-    set_defaults(&backups, self->conf);
+    set_defaults(&backups_object, self->conf);
     if (!json)
         return;
-    read_object(self, json, where, &backups, self->conf);
+    read_object(self, json, where, &backups_object, self->conf);
     items = json_object_get(json, "items");
     if (!items)
         warn_about(self, &at_items, "missing: without the list, there is no backup");
@@ -76,5 +76,5 @@ read_backups(struct conf_reader *self, json_t *json, const struct json_path *whe
 void
 compare_backups(struct conf_changes *changes, const struct conf *was, const struct conf *is)
 {
-    compare_object(changes, "storage.agfs.backups", &backups, was, is);
+    compare_object(changes, "storage.agfs.backups", &backups_object, was, is);
 }

@@ -63,7 +63,7 @@ static const struct key encryption_keys[] = {
     { ROW_ALLOWED("api_key_hashing", KEY_OBJECT) },
     { ROW_ALLOWED("params", KEY_OBJECT) },
 };
-static const struct object encryption = OBJECT("encryption", encryption_keys);
+const struct object encryption_object = OBJECT("encryption", encryption_keys);
 
 /*
  * Return true if an unreadable key file is no mistake.  The first start creates the file.  A member
@@ -160,11 +160,11 @@ read_encryption(struct conf_reader *self, json_t *json)
     const struct json_path where = { NULL, "encryption", 0 }, provider = { &where, "provider", 0 };
     struct conf *conf = self->conf;
 
-    set_defaults(&encryption, conf);
+    set_defaults(&encryption_object, conf);
     set_defaults(&local, conf);
     set_defaults(&vault, &conf->vault);
     if (json)
-        read_object(self, json, &where, &encryption, conf);
+        read_object(self, json, &where, &encryption_object, conf);
     if (conf->encrypts && conf->key_provider == KEY_VAULT)
         check_vault(self, &where);
     if (conf->encrypts && conf->key_provider == KEY_VOLCENGINE)
@@ -181,7 +181,7 @@ static const struct object id = OBJECT("encryption", id_keys);
 void
 compare_encryption(struct conf_changes *changes, const struct conf *was, const struct conf *is)
 {
-    compare_object(changes, "encryption", &encryption, was, is);
+    compare_object(changes, "encryption", &encryption_object, was, is);
     compare_object(changes, "encryption.local", &local, was, is);
     compare_object(changes, "encryption.vault", &vault, &was->vault, &is->vault);
     compare_object(changes, "encryption", &id, was, is);

@@ -1,7 +1,4 @@
-/*
- * http - the section server: the address of the HTTP API, and who may use the API. Settings for
- * other parts of OpenViking are checked but have no effect.
- */
+/* http - the section server: the address of the HTTP API, and who may use the API. */
 
 #include "base/memory.h"
 #include "conf/sections/sections.h"
@@ -34,8 +31,6 @@ static const char *const auth_words[] = { "dev", "api_key", "trusted", NULL };
 static const struct key server_keys[] = {
     { ROW_TEXT("host", conf, http.host, "127.0.0.1") },
     { ROW_NUMBER("port", conf, http.port, 1933, 0, 65535, "") },
-    { ROW_ALLOWED("workers", KEY_NUMBER), .least = 1, .most = 65535 },
-    { ROW_ALLOWED("timeout_keep_alive", KEY_NUMBER), .most = 604800, .unit = "seconds" },
     { ROW_WORD("auth_mode", conf, http.auth, auth_words), .may_be_null = true },
     { ROW_READ("root_api_key", read_root_key), .may_be_null = true },
     { ROW_READ("cors_origins", read_origins) },
@@ -45,29 +40,9 @@ static const struct key server_keys[] = {
     { ROW_FLAG("access_log", conf, http.listener.has_access_log, false) },
     { ROW_FLAG("trust_role_header", conf, http.trusts_role_header, false) },
     { ROW_NUMBER("package_max_ratio", conf, http.package_max_ratio, 250, 1, UINT32_MAX, "") },
-    { ROW_ALLOWED("observability", KEY_OBJECT), .may_be_null = true },
-    { ROW_ALLOWED("profile_enabled", KEY_FLAG) },
-    { ROW_ALLOWED("temp_upload", KEY_ANY) },
-    { ROW_ALLOWED("upload_signed_ttl_seconds", KEY_NUMBER), .most = UINT32_MAX, .unit = "seconds" },
-    { ROW_ALLOWED("user_config_defaults", KEY_ANY) },
-    { ROW_ALLOWED("with_bot", KEY_FLAG) },
-    { ROW_ALLOWED("bot_api_url", KEY_TEXT), .may_be_null = true },
-    { ROW_ALLOWED("account_store", KEY_ANY) },
-    { ROW_ALLOWED("agent_evolution", KEY_ANY) },
-    { ROW_ALLOWED("api_key_hashing_enabled", KEY_ANY) },
-    { ROW_ALLOWED("api_key_watch_enabled", KEY_ANY) },
-    { ROW_ALLOWED("api_key_watch_interval_seconds", KEY_ANY) },
-    { ROW_ALLOWED("encryption_enabled", KEY_ANY) },
-    { ROW_ALLOWED("executor_threads", KEY_ANY) },
-    { ROW_ALLOWED("ldap", KEY_ANY) },
-    { ROW_ALLOWED("oidc", KEY_ANY) },
-    { ROW_ALLOWED("tool_output_externalization", KEY_ANY) },
-    { ROW_ALLOWED("trusted_identity_flush_interval_seconds", KEY_ANY) },
-    { ROW_ALLOWED("trusted_identity_pending_max_size", KEY_ANY) },
-    { ROW_ALLOWED("usage_reporter", KEY_ANY) },
 };
-static const struct object server = { "server", server_keys,
-    sizeof server_keys / sizeof *server_keys, .is_open = true };
+static const struct object *const around_server[] = { &top_object, NULL };
+const struct object server_object = SHARED_OBJECT("server", server_keys, around_server);
 
 static bool
 admits_without_key(const struct conf_http *http)
@@ -83,9 +58,9 @@ read_server(struct conf_reader *self, json_t *json, const struct json_path *wher
     const json_t *mode = json_object_get(json, "auth_mode");
     struct shown shown;
 
-    set_defaults(&server, self->conf);
+    set_defaults(&server_object, self->conf);
     if (json)
-        read_object(self, json, where, &server, self->conf);
+        read_object(self, json, where, &server_object, self->conf);
     http->is_requested |= json != NULL;
     read_listener(self, &http->listener, where);
     if (!mode || json_is_null(mode))
@@ -99,19 +74,8 @@ read_server(struct conf_reader *self, json_t *json, const struct json_path *wher
             show_text(http->host, &shown));
 }
 
-json_t *
-copy_server(const json_t *json)
-{
-    json_t *copy = json_object();
-
-    for (const struct key *key = server.keys; key < server.keys + server.count; key++)
-        if (key->into != NOT_STORED || key->read)
-            json_object_set(copy, key->name, json_object_get(json, key->name));
-    return copy;
-}
-
 void
 compare_server(struct conf_changes *changes, const struct conf *was, const struct conf *is)
 {
-    compare_object(changes, "server", &server, was, is);
+    compare_object(changes, "server", &server_object, was, is);
 }

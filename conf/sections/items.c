@@ -145,7 +145,7 @@ static const struct key item_keys[] = {
     { ROW_READ("operations", read_operations), .may_be_null = true },
     { ROW_ALLOWED("excludes", KEY_LIST), .may_be_null = true },
 };
-static const struct object item_object = OBJECT("a backup", item_keys);
+const struct object item_object = OBJECT("a backup", item_keys);
 
 static struct conf_backend *
 add_backup(struct conf *conf)

@@ -93,7 +93,7 @@ static const struct key own_keys[] = {
     { ROW_NUMBER(#name, conf, settings.name, initial, least, most, unit) },
 #include "conf/settings.def"
 };
-static const struct object own = OBJECT("storage.agfs.knarr", own_keys);
+const struct object own_object = OBJECT("storage.agfs.knarr", own_keys);
 
 /* Check an endpoint and its directory of keys. */
 static void
@@ -133,9 +133,9 @@ read_own_settings(struct conf_reader *self, json_t *json, const struct json_path
 {
     struct conf *conf = self->conf;
 
-    set_defaults(&own, conf);
+    set_defaults(&own_object, conf);
     if (json)
-        read_object(self, json, where, &own, conf);
+        read_object(self, json, where, &own_object, conf);
     conf->http.is_requested |= json_object_get(json, "http") != NULL;
     if (conf->openviking_config && conf->openviking_config[0] != '/')
         complain(self, &(struct json_path){ where, "openviking_config", 0 },
@@ -166,7 +166,7 @@ compare_own_settings(struct conf_changes *changes, const struct conf *was, const
     const bool may_listen = !was->worker_endpoint && (!was->cluster.name || is->worker_curve_dir);
 
     compare_object(changes, "storage.agfs.knarr", &staleness, was, is);
-    compare_object(changes, "storage.agfs.knarr", &own, was, is);
+    compare_object(changes, "storage.agfs.knarr", &own_object, was, is);
     for (size_t i = 0; i < changes->count && may_listen; i++)
         if (strstr(changes->at[i].path, "storage.agfs.knarr.worker_") == changes->at[i].path)
             changes->at[i].needs_restart = false;

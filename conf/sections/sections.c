@@ -7,6 +7,8 @@
 #include "conf/sections/stores.h"
 #include "conf/text/guess.h"
 
+static const struct object storage;
+
 /* ---- storage.agfs -------------------------------------------------------------------- */
 
 static const char *const primary_kinds[] = { "local", "s3", "memory", NULL };
@@ -31,32 +33,19 @@ read_primary(struct conf_reader *self, json_t *value, const struct json_path *wh
     self->conf->primary.kind = memory_print("%s", kind);
 }
 
-#define DEPRECATED "it is deprecated"
-
 static const struct key agfs_keys[] = {
     { ROW_ALLOWED("name", KEY_TEXT) },
     { ROW_READ("backend", read_primary) },
     { ROW_UNUSED("path", "use storage.workspace"), .may_be_null = true },
-    { ROW_ALLOWED("timeout", KEY_ANY) },
+    { ROW_UNUSED("log_level", "use storage.agfs.knarr.log_level") },
     { ROW_ALLOWED("s3", KEY_OBJECT), .may_be_null = true },
     { ROW_ALLOWED("backups", KEY_OBJECT), .may_be_null = true },
     { ROW_ALLOWED("redirects", KEY_LIST), .may_be_null = true },
-    { ROW_ALLOWED("queuefs", KEY_ANY) },
-    { ROW_ALLOWED("queue_db_path", KEY_ANY) },
-    { ROW_ALLOWED("cache", KEY_ANY) },
-    { ROW_ALLOWED("cachefs", KEY_ANY) },
-    { ROW_ALLOWED("pathlock", KEY_ANY) },
     { ROW_ALLOWED("knarr", KEY_OBJECT) },
-    { ROW_UNUSED("port", DEPRECATED), .may_be_null = true },
-    { ROW_UNUSED("log_level", DEPRECATED "; use storage.agfs.knarr.log_level") },
-    { ROW_UNUSED("url", DEPRECATED), .may_be_null = true },
-    { ROW_UNUSED("mode", DEPRECATED), .may_be_null = true },
-    { ROW_UNUSED("impl", DEPRECATED), .may_be_null = true },
-    { ROW_UNUSED("retry_times", DEPRECATED), .may_be_null = true },
-    { ROW_UNUSED("use_ssl", DEPRECATED), .may_be_null = true },
-    { ROW_UNUSED("lib_path", DEPRECATED), .may_be_null = true },
 };
-static const struct object agfs = OBJECT("storage.agfs", agfs_keys);
+static const struct object *const around_agfs[] = { &top_object, &storage, &backups_object,
+    &item_object, &own_object, NULL };
+static const struct object agfs = SHARED_OBJECT("storage.agfs", agfs_keys, around_agfs);
 
 static json_t *
 object_in(json_t *json, const char *key)
@@ -70,12 +59,15 @@ static void
 resolve_primary_store(struct conf_reader *self, json_t *json, const struct json_path *at_agfs)
 {
     const struct json_path where = { at_agfs, "s3", 0 };
+    const struct object *const around[] = { &top_object, &storage, &agfs, NULL };
+    const struct object store = { store_object.what, store_object.keys, store_object.count,
+        around };
     struct store_parameters given = { NULL };
     json_t *parameters = object_in(json, "s3");
 
     set_defaults(&store_object, &given);
     if (parameters)
-        read_object(self, parameters, &where, &store_object, &given);
+        read_object(self, parameters, &where, &store, &given);
     if (given.directory_marker_mode == MARKER_NONE)
         complain(self, &(struct json_path){ &where, "directory_marker_mode", 0 },
             "the primary needs markers: 'empty' or 'nonempty'");
@@ -151,14 +143,10 @@ static const struct key storage_keys[] = {
     { ROW_TEXT("workspace", conf, workspace, "./data"), .needs_restart = true },
     { ROW_READ("skip_process_lock", read_process_lock) },
     { ROW_ALLOWED("agfs", KEY_OBJECT) },
-    { ROW_ALLOWED("vectordb", KEY_ANY) },
-    { ROW_ALLOWED("params", KEY_ANY) },
-    { ROW_ALLOWED("transaction", KEY_ANY) },
-    { ROW_ALLOWED("task_tracker", KEY_ANY) },
-    { ROW_ALLOWED("task_store", KEY_ANY) },
-    { ROW_ALLOWED("parse_output", KEY_ANY) },
 };
-static const struct object storage = OBJECT("storage", storage_keys);
+static const struct object *const around_storage[] = { &top_object, &agfs, &backups_object,
+    &own_object, NULL };
+static const struct object storage = SHARED_OBJECT("storage", storage_keys, around_storage);
 
 static void
 resolve_workspace(struct conf_reader *self, const struct json_path *at_storage)
@@ -190,64 +178,15 @@ static const struct key top_keys[] = {
     { ROW_ALLOWED("encryption", KEY_OBJECT) },
     { ROW_ALLOWED("server", KEY_OBJECT), .may_be_null = true },
     { ROW_ALLOWED("s3_api", KEY_OBJECT) },
-    /* Settings for other parts of OpenViking, up to version 0.5.2. */
-    { ROW_ALLOWED("agent_evolution", KEY_ANY) },
-    { ROW_ALLOWED("allow_private_networks", KEY_ANY) },
-    { ROW_ALLOWED("anydoc", KEY_ANY) },
-    { ROW_ALLOWED("audio", KEY_ANY) },
-    { ROW_ALLOWED("auto_generate_l0", KEY_ANY) },
-    { ROW_ALLOWED("auto_generate_l1", KEY_ANY) },
-    { ROW_ALLOWED("bot", KEY_ANY) },
-    { ROW_ALLOWED("cache", KEY_ANY) },
-    { ROW_ALLOWED("code", KEY_ANY) },
-    { ROW_ALLOWED("compile_api", KEY_ANY) },
-    { ROW_ALLOWED("connector", KEY_ANY) },
-    { ROW_ALLOWED("default_agent", KEY_ANY) },
-    { ROW_ALLOWED("default_search_limit", KEY_ANY) },
-    { ROW_ALLOWED("default_search_mode", KEY_ANY) },
-    { ROW_ALLOWED("directory", KEY_ANY) },
-    { ROW_ALLOWED("embedding", KEY_ANY) },
-    { ROW_ALLOWED("enable_watch_scheduler", KEY_ANY) },
-    { ROW_ALLOWED("expiry", KEY_ANY) },
-    { ROW_ALLOWED("feishu", KEY_ANY) },
-    { ROW_ALLOWED("gateway", KEY_ANY) },
-    { ROW_ALLOWED("git", KEY_ANY) },
-    { ROW_ALLOWED("glob", KEY_ANY) },
-    { ROW_ALLOWED("grep", KEY_ANY) },
-    { ROW_ALLOWED("html", KEY_ANY) },
-    { ROW_ALLOWED("image", KEY_ANY) },
-    { ROW_ALLOWED("ingest", KEY_ANY) },
-    { ROW_ALLOWED("language_fallback", KEY_ANY) },
-    { ROW_ALLOWED("log", KEY_ANY) },
-    { ROW_ALLOWED("markdown", KEY_ANY) },
-    { ROW_ALLOWED("memory", KEY_ANY) },
-    { ROW_ALLOWED("oauth", KEY_ANY) },
-    { ROW_ALLOWED("output_language_override", KEY_ANY) },
-    { ROW_ALLOWED("parser", KEY_ANY) },
-    { ROW_ALLOWED("parser_api", KEY_ANY) },
-    { ROW_ALLOWED("parsers", KEY_ANY) },
-    { ROW_ALLOWED("pdf", KEY_ANY) },
-    { ROW_ALLOWED("prompts", KEY_ANY) },
-    { ROW_ALLOWED("query_planner", KEY_ANY) },
-    { ROW_ALLOWED("queue_workers", KEY_ANY) },
-    { ROW_ALLOWED("reindex", KEY_ANY) },
-    { ROW_ALLOWED("rerank", KEY_ANY) },
-    { ROW_ALLOWED("retrieval", KEY_ANY) },
-    { ROW_ALLOWED("runtime_config", KEY_ANY) },
-    { ROW_ALLOWED("semantic", KEY_ANY) },
-    { ROW_ALLOWED("service_name", KEY_ANY) },
-    { ROW_ALLOWED("telemetry", KEY_ANY) },
-    { ROW_ALLOWED("text", KEY_ANY) },
-    { ROW_ALLOWED("video", KEY_ANY) },
-    { ROW_ALLOWED("vlm", KEY_ANY) },
-    { ROW_ALLOWED("webfeed", KEY_ANY) },
 };
-static const struct object top = OBJECT("ov.conf", top_keys);
+static const struct object *const around_top[] = { &storage, &agfs, &backups_object, &own_object,
+    &server_object, &encryption_object, NULL };
+const struct object top_object = SHARED_OBJECT("ov.conf", top_keys, around_top);
 
 void
 compare_top(struct conf_changes *changes, const struct conf *was, const struct conf *is)
 {
-    compare_object(changes, "", &top, was, is);
+    compare_object(changes, "", &top_object, was, is);
     compare_server(changes, was, is);
     compare_s3_api(changes, was, is);
     compare_encryption(changes, was, is);
@@ -278,9 +217,9 @@ read_top(struct conf_reader *self, json_t *json)
     json_t *storage_json = object_in(json, "storage");
     struct conf *conf = self->conf;
 
-    set_defaults(&top, conf);
+    set_defaults(&top_object, conf);
     set_defaults(&storage, conf);
-    read_object(self, json, NULL, &top, conf);
+    read_object(self, json, NULL, &top_object, conf);
     read_server(self, object_in(json, "server"), &(struct json_path){ NULL, "server", 0 });
     read_encryption(self, object_in(json, "encryption"));
     check_identity(self, "default_account", conf->default_account, "default");

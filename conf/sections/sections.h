@@ -18,6 +18,9 @@
 #include "conf/changes.h"
 #include "conf/text/schema.h"
 
+extern const struct object top_object, server_object, encryption_object, backups_object,
+    item_object, own_object, cluster_object;
+
 void read_top(struct conf_reader *, json_t *);
 void read_worker(struct conf_reader *, json_t *); /* for the configuration of a worker */
 void read_encryption(struct conf_reader *, json_t *);
@@ -30,10 +33,8 @@ void read_folders(struct conf_reader *, json_t *, const struct json_path *, void
 void free_folders(struct conf *);
 
 void read_cluster(struct conf_reader *, json_t *, const struct json_path *); /* after the places */
-extern const struct object cluster_object;
 
 void read_server(struct conf_reader *, json_t *, const struct json_path *);
-json_t *copy_server(const json_t *); /* without the settings for other parts of OpenViking */
 void read_s3_api(struct conf_reader *, json_t *, const struct json_path *);
 void read_listener(struct conf_reader *, struct conf_listener *, const struct json_path *section);
 

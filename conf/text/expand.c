@@ -1,6 +1,7 @@
 #include "conf/text/expand.h"
 
 #include "base/memory.h"
+#include "conf/text/locate.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -125,8 +126,6 @@ put_variable(struct expansion *self, struct view reference, struct view name)
     if (value)
         return put_value(self, checked_value(self, reference, value));
     note_unset(self, reference);
-    warn_line(self->reader, self->line,
-        "%.*s is not set in the environment and stays as it is written", VIEW(reference));
     return put(self, reference);
 }
 
@@ -171,6 +170,27 @@ expand(struct conf_reader *reader, struct view text, size_t *length)
     expansion.into[expansion.length] = '\0';
     *length = expansion.length;
     return expansion.into;
+}
+
+void
+expand_warn_of_unset(struct conf_reader *reader, const json_t *used)
+{
+    char *text = reader->unset.length > 0 ? json_dumps(used, JSON_COMPACT) : NULL;
+    const char *rest = reader->text.at;
+    unsigned line = 1;
+
+    for (size_t at = 0; at < reader->unset.length; at += strlen(reader->unset.at + at) + 1) {
+        const char *reference = reader->unset.at + at, *found = strstr(rest, reference);
+
+        if (!found || strcmp(reference, "${") == 0)
+            continue;
+        line += locate_offset((struct view){ rest, (size_t) (found - rest) }, SIZE_MAX) - 1;
+        rest = found + 1;
+        if (!text || strstr(text, reference))
+            warn_line(reader, line, "%s is not set in the environment and stays as it is written",
+                reference);
+    }
+    free(text);
 }
 
 /* Return false if the reference may be a part of a password. */

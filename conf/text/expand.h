@@ -6,8 +6,7 @@
  *
  * In a JSON string, a value must not contain quotes, backslashes or control characters. Outside of
  * strings, a value must be a complete JSON value. So a variable cannot add a key or close an object
- * unnoticed. References to unset variables stay unchanged, with a warning. Line numbers stay the
- * same.
+ * unnoticed. References to unset variables stay unchanged. Line numbers stay the same.
  */
 
 #include "conf/text/problems.h"
@@ -16,6 +15,12 @@ enum { CONF_BYTES_MAX = 1 << 20 };
 
 /* Return text on the heap with a NUL at the end, and *length. NULL: the result is too large. */
 char *expand(struct conf_reader *, struct view text, size_t *length);
+
+/*
+ * Warn of each unset variable in the settings that knarr uses; with NULL, in the whole text. The
+ * variables in OpenViking's other settings are often set only for OpenViking.
+ */
+void expand_warn_of_unset(struct conf_reader *, const json_t *used);
 
 /*
  * Return a copy of a secret from the expanded text, on the heap. A secret with a reference to an

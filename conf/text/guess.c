@@ -68,3 +68,9 @@ guess_phrase(struct guess *self)
         snprintf(self->phrase, sizeof self->phrase, "; did you mean '%s'?", self->best);
     return self->phrase;
 }
+
+bool
+guess_is_close(const struct guess *self)
+{
+    return self->best && self->distance <= least((strlen(self->best) - 1) / 3, 3);
+}

@@ -14,6 +14,7 @@
  * short words.
  */
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct guess {
@@ -26,5 +27,10 @@ struct guess {
 struct guess guess_begin(const char *given);
 void guess_try(struct guess *, const char *word);
 const char *guess_phrase(struct guess *);
+/*
+ * Return true if the best word is so close that the given word must be a typo, and not another
+ * word: one letter is wrong, or two from seven letters on, or three from ten on.
+ */
+bool guess_is_close(const struct guess *);
 
 #endif

@@ -118,6 +118,17 @@ describe_path(const struct conf_reader *self, const struct json_path *where)
     return line;
 }
 
+void
+note_path(struct bytes *list, const struct json_path *where)
+{
+    char *path = print_path(where, PARTS_SHOWN);
+
+    bytes_add_text(list, list->length > 0 ? ", " : "");
+    bytes_add_text(list, path);
+    bytes_text(list);
+    free(path);
+}
+
 /*
  * Return the line of a value.  Finding the line is slow, so skip this step for problems that are
  * only counted.

@@ -48,6 +48,9 @@ void warn_line(struct conf_reader *, unsigned line, const char *format, ...)
 /* Return "line 14, storage.agfs" on the heap, for a message about a different value. */
 char *describe_path(const struct conf_reader *, const struct json_path *);
 
+/* Add the path to a list such as conf->ignored. */
+void note_path(struct bytes *list, const struct json_path *);
+
 /* Sort the problems by line, and add the number of unlisted problems. */
 void problems_finish(struct conf_reader *);
 

@@ -175,26 +175,66 @@ read_key(struct conf_reader *self, const struct key *key, json_t *value,
         if (!json_is_array(value))
             wrong_type(self, value, where, "a list [...]");
         break;
-    case KEY_ANY: break;
     case KEY_UNUSED: warn_about(self, where, "has no effect: %s", key->text); break;
     }
 }
 
 /* ---- objects ---------------------------------------------------------------- */
 
+static bool
+has_effect(const struct key *key)
+{
+    return key->into != NOT_STORED || key->read || key->type == KEY_OBJECT || key->type == KEY_LIST;
+}
+
+/* Return the key of the object that `name` is a near miss of, or NULL. */
+static const char *
+find_near_miss(const struct object *object, const char *name)
+{
+    struct guess guess = guess_begin(name);
+
+    for (size_t i = 0; i < object->count; i++)
+        if (has_effect(&object->keys[i]))
+            guess_try(&guess, object->keys[i].name);
+    return guess_is_close(&guess) ? guess.best : NULL;
+}
+
+/* Complain if an unknown key of a shared object belongs into a neighbour. */
+static bool
+has_strayed(struct conf_reader *self, const struct object *object, const struct json_path *where)
+{
+    struct shown shown;
+
+    for (const struct object *const *other = object->neighbours; *other; other++) {
+        const char *meant = find_near_miss(*other, where->key);
+
+        if (meant) {
+            complain(self, where, "%s is not a key of %s; did you mean '%s' in %s?",
+                show_text(where->key, &shown), object->what, meant, (*other)->what);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void
-unknown_key(struct conf_reader *self, const struct object *object, const struct json_path *where)
+unknown_key(struct conf_reader *self, const struct object *object, json_t *json,
+    const struct json_path *where)
 {
     struct guess guess = guess_begin(where->key);
     struct shown shown;
 
+    if (object->neighbours && is_printable(where->key) && !find_near_miss(object, where->key)) {
+        if (!has_strayed(self, object, where)) {
+            note_path(&self->conf->ignored, where);
+            json_object_del(json, where->key);
+        }
+        return;
+    }
     for (size_t i = 0; i < object->count && self->unlisted == 0; i++)
         guess_try(&guess, object->keys[i].name);
-    if (object->is_open && !guess.best)
-        warn_about(self, where, "%s is not known here and not used", show_text(where->key, &shown));
-    else
-        complain(self, where, "%s is not a key of %s%s", show_text(where->key, &shown),
-            object->what, guess_phrase(&guess));
+    complain(self, where, "%s is not a key of %s%s", show_text(where->key, &shown), object->what,
+        guess_phrase(&guess));
 }
 
 void
@@ -204,12 +244,13 @@ read_object(struct conf_reader *self, json_t *json, const struct json_path *abov
     const char *name;
     json_t *value;
     struct shown shown;
+    void *next;
 
     if (!json_is_object(json)) {
         complain(self, above, "%s is not an object {...}", show_value(json, &shown));
         return;
     }
-    json_object_foreach(json, name, value)
+    json_object_foreach_safe(json, next, name, value)
     {
         struct json_path where = { above, name, 0 };
         const struct key *key = NULL;
@@ -220,7 +261,7 @@ read_object(struct conf_reader *self, json_t *json, const struct json_path *abov
         if (key)
             read_key(self, key, value, &where, target);
         else
-            unknown_key(self, object, &where);
+            unknown_key(self, object, json, &where);
     }
 }
 

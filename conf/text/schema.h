@@ -8,6 +8,10 @@
  * A row contains the type of the key, the position of the value in the target struct, the default,
  * and the valid range. Defaults are set first, so a missing key keeps its default, and so does null
  * where null is allowed.
+ *
+ * An unknown key is an error, except in the objects that knarr shares with OpenViking, because each
+ * version of OpenViking brings new settings. There, knarr ignores an unknown key unless it looks
+ * like a mistake: a key that knarr reads, but misspelt or at the wrong level.
  */
 
 #include "conf/text/problems.h"
@@ -23,7 +27,6 @@ enum key_type {
     KEY_READ,   /* with the function `read` */
     KEY_OBJECT, /* an object, read elsewhere or not at all */
     KEY_LIST,   /* a list, read elsewhere or not at all */
-    KEY_ANY,    /* for other parts of OpenViking, not checked */
     KEY_UNUSED, /* known but without effect; causes a warning */
 };
 
@@ -47,12 +50,17 @@ struct object {
     const char *what; /* for messages: "a backup" */
     const struct key *keys;
     size_t count;
-    bool is_open; /* OpenViking may have more keys, so an unknown key causes only a warning */
+    /* Only for a shared object: the objects whose keys may stray into it. Ends with NULL. */
+    const struct object *const *neighbours;
 };
 
-#define OBJECT(what, keys)                               \
-    {                                                    \
-        what, keys, sizeof(keys) / sizeof *(keys), false \
+#define OBJECT(what, keys)                              \
+    {                                                   \
+        what, keys, sizeof(keys) / sizeof *(keys), NULL \
+    }
+#define SHARED_OBJECT(what, keys, neighbours)                 \
+    {                                                         \
+        what, keys, sizeof(keys) / sizeof *(keys), neighbours \
     }
 
 /* For rows: { ROW_FLAG("enabled", encryption, is_enabled, false), .may_be_null = true } */
@@ -69,9 +77,10 @@ struct object {
     .name = key, .type = KEY_WORD, ROW_AT(type_, field), .words = words_
 #define ROW_READ(key, function) .name = key, .type = KEY_READ, .into = NOT_STORED, .read = function
 #define ROW_UNUSED(key, why) .name = key, .type = KEY_UNUSED, .into = NOT_STORED, .text = why
-/* A value that is not stored: KEY_ANY, KEY_OBJECT, KEY_LIST, or a type that is only checked. */
+/* A value that is not stored: KEY_OBJECT, KEY_LIST, or a type that is only checked. */
 #define ROW_ALLOWED(key, type_) .name = key, .type = type_, .into = NOT_STORED
 
+/* An ignored key is removed from the JSON, and its path goes to conf->ignored. */
 void read_object(struct conf_reader *, json_t *, const struct json_path *, const struct object *,
     void *target);
 void set_defaults(const struct object *, void *target);

@@ -108,11 +108,10 @@ static void
 sections_are_checked(void)
 {
     static const struct row rows[] = {
-        { "unknown section", "\"x\": 1", "2: x: 'x' is not a key of ov.conf" },
         { "misspelt", "\"storge\": {}",
             "2: storge: 'storge' is not a key of ov.conf; did you mean "
             "'storage'?" },
-        { "an odd key", "\"a.b\\n\": 1", "2: ['a.b\\x0a']: 'a.b\\x0a' is not a key of ov.conf" },
+        { "an odd key", "\"server\\n\": 1", "2: ['server\\x0a']: 'server\\x0a' is not a key of" },
         { "wrong type", "\"storage\": []", "2: storage: a list is not an object {...}" },
         { "wrong type", "\"default_user\": 5", "2: default_user: 5 is not a text in quotes" },
         { "unusable account", "\"default_account\": \"_system\"",

@@ -182,15 +182,13 @@ every_problem_is_listed_at_once(void)
             "4: storage.workspce: 'workspce' is not a key of storage; did you mean 'workspace'?",
             "6: storage.agfs.backend: Invalid RAGFS backend: 'locl'. Must be one of: 'local', "
             "'s3', 'memory'; did you mean 'local'?",
-            "6: storage.agfs.port: warning: has no effect: it is deprecated",
             "8: storage.agfs.backups.sync_type: 'snyc' is not 'async' or 'sync'; did you mean "
             "'sync'?",
             "10: storage.agfs.backups.items[0].s3.bucket: missing: the name of the bucket",
             "11: storage.agfs.backups.items[1].name: duplicate backup name 'a': items[0] has it",
             "11: storage.agfs.backups.items[1].backend: 'lcoal' is not a backend; 'local', "
             "'s3', 'memory' and 'remote' are; did you mean 'local'?",
-            "13: server.port: 70000 is not between 0 and 65535",
-            "13: server.new_in_openviking: warning: 'new_in_openviking' is not known here", NULL });
+            "13: server.port: 70000 is not between 0 and 65535", NULL });
     parsed_free(&parsed);
 }
 
@@ -224,8 +222,8 @@ variables_are_expanded_everywhere(void)
                         " \"server\": $T_SERVER,\n"
                         "\"storage\": {\"agfs\": {\"knarr\": {\"clients_max\": ${T_COUNT}}}},\n"
                         "\"grep\": [\"(a|b)$\", \"$ x\", \"${\", \"\\\\$T_COUNT\"],\n"
-                        "\"x\": 1}");
-    expect_problems(&parsed, (const char *const[]){ "4: x: 'x' is not a key", NULL });
+                        "\"serve\": 1}");
+    expect_problems(&parsed, (const char *const[]){ "4: serve: 'serve' is not a key", NULL });
     parsed_free(&parsed);
     parsed = parse_text("{ \"default_account\": \"$T_ACCOUNT\", \"default_user\": \"u${T_COUNT}x\","
                         "\"storage\": {\"agfs\": {\"knarr\": {\"clients_max\": ${T_COUNT}}}}}");
@@ -246,6 +244,16 @@ an_unset_variable_stays_with_a_warning(void)
         (const char *const[]){ "2: : warning: $T_UNSET is not set in the environment",
             "2: : warning: ${T_UNSET} is not set in the environment", "3: : not valid JSON",
             NULL });
+    parsed_free(&parsed);
+}
+
+static void
+an_unset_variable_matters_only_in_a_setting_that_knarr_uses(void)
+{
+    struct parsed parsed = parse_text("{\"vlm\": {\"api_key\": \"$T_UNSET_FOR_VLM\"},\n"
+                                      "\"server\": {\"root_api_key\": \"${T_UNSET}\"}}");
+
+    expect_problems(&parsed, (const char *const[]){ "2: : warning: ${T_UNSET} is not set", NULL });
     parsed_free(&parsed);
 }
 
@@ -359,6 +367,8 @@ static const struct test tests[] = {
     { "a problem is one line", a_problem_is_one_line },
     { "variables are expanded everywhere", variables_are_expanded_everywhere },
     { "an unset variable stays with a warning", an_unset_variable_stays_with_a_warning },
+    { "an unset variable matters only in a setting that knarr uses",
+        an_unset_variable_matters_only_in_a_setting_that_knarr_uses },
     { "a variable cannot change the structure", a_variable_cannot_change_the_structure },
     { "the option precedes the variable and the home directory",
         the_option_precedes_the_variable_and_the_home_directory },

@@ -422,6 +422,8 @@ change_settings(const struct call *call, bool has_values)
             check_backup(&revision, old->backups[b].name);
     if (revision_apply(&revision))
         text_line(stdout, "Changed %s.", revision.conf->file);
+    if (revision.code == EXIT_DONE && revision.conf->ignored.length > old->ignored.length)
+        call_notice("knarr leaves these settings to OpenViking: %s", revision.conf->ignored.at);
     if (revision.code == EXIT_DONE && has_rule)
         config_advise_apply();
     conf_free(&old);

@@ -50,6 +50,9 @@ check_config(const char *named, struct checks *checks)
             problems.count, list);
     else
         checks_pass(checks, "Config", "%s", problems.file);
+    if (conf && conf->ignored.length > 0)
+        checks_pass(checks, "Ignored", "knarr leaves these settings to OpenViking: %s",
+            conf->ignored.at);
     free(list);
     conf_problems_free(&problems);
     return conf;

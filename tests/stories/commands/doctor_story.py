@@ -161,6 +161,14 @@ def no_file(site):
     finds(site, "Config", "FAIL", "ov.conf")
 
 
+def ignored_settings(site):
+    site.configure(server={"ldap": {}})
+    done = site.run("config", "set", "storage.meta_store.password", "$ONLY_FOR_OPENVIKING")
+    has(done.stderr.decode(), "leaves these settings to OpenViking", "storage.meta_store")
+    checks = finds(site, "Ignored", "PASS", "server.ldap, storage.meta_store")
+    same(checks["Config"]["status"], "PASS")
+
+
 def open_workspace(site):
     site.configure()
     os.makedirs(site.path("data/.knarr"))
@@ -480,6 +488,7 @@ stories = [
     ("the text looks like OpenViking's", as_text),
     ("wrong usage is status 2", usage),
     ("a broken configuration is one failure with every problem", all_problems),
+    ("the settings that knarr ignores are named, without a warning", ignored_settings),
     ("a missing configuration is a failure", no_file),
     ("a workspace that other users can read is a warning", open_workspace),
     ("a workspace that is a file is a failure", workspace_is_file),

@@ -125,7 +125,7 @@ class Journey:
                                   env={"HOME": self.site.directory, "LITELLM_LOCAL_MODEL_COST_MAP": "True"}).stdout
         self.site.write_conf(settings.decode().splitlines()[-1])
         output = self.site.run("doctor", name="knarrd").stdout.decode()
-        assert "not known here" not in output and "Config: FAIL" not in " ".join(output.split()), output
+        assert "Config: FAIL" not in " ".join(output.split()), output
 
 
 def journey(version, site):
