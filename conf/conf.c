@@ -80,6 +80,7 @@ destroy(struct conf *conf)
     free(conf->text);
     json_decref(conf->json);
     bytes_free(&conf->ignored);
+    bytes_free(&conf->secrets);
     free(conf->workspace);
     free_folders(conf);
     free(conf->default_account);
@@ -293,6 +294,7 @@ read_plain(struct conf_reader *reader, struct view text)
     if (expanded)
         read_json(reader);
     bytes_free(&reader->unset);
+    json_decref(reader->literals);
     free(expanded);
 }
 
@@ -455,6 +457,12 @@ conf_replace(const char *file, const char *text, struct report *report)
     disk->unlinkat(AT_FDCWD, next, 0);
     free(next);
     return outcome;
+}
+
+bool
+conf_exposes_secrets(const struct conf *conf)
+{
+    return conf->secrets.length > 0 && rights_are_public(conf->file, S_IROTH);
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */

@@ -143,6 +143,7 @@ struct conf {
     char *text;           /* as written, with comments and variables */
     struct json_t *json;  /* without the ignored keys; for conf/gateway/excerpt.h */
     struct bytes ignored; /* their paths, for messages: "embedding, storage.vectordb" */
+    struct bytes secrets; /* likewise: the secrets that stand in the file, not in variables */
     char *workspace;      /* absolute */
     bool is_relative;     /* the workspace depends on the working directory */
     uint64_t read_ns;     /* when the file was read, since the epoch */
@@ -230,6 +231,9 @@ enum outcome conf_parse(struct conf **, const char *text, size_t length, const c
 
 /* Replace the file, or the target of a link, atomically.  Owner, group, mode and ACL stay. */
 enum outcome conf_replace(const char *file, const char *text, struct report *);
+
+/* Return true if the file has secrets, and every user of the machine can read it. */
+bool conf_exposes_secrets(const struct conf *);
 
 /* Take or drop a reference. Each holder calls conf_free(), in any thread. Both accept NULL. */
 struct conf *conf_hold(const struct conf *);

@@ -8,10 +8,9 @@
 #include <linux/magic.h>
 #include <pwd.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -285,4 +284,18 @@ rights_advice(int error, const char *path)
     if (!by_group(&advice, &denial, user.text) && !by_other_user(&advice, &denial, user.text))
         by_owner(&advice, &denial, user.text, missing);
     return advice;
+}
+
+bool
+rights_are_public(const char *path, mode_t right)
+{
+    char *rest = realpath(path, NULL);
+    bool is_public = rest;
+
+    for (struct stat found; is_public && *rest; right = S_IXOTH) {
+        is_public = stat(rest, &found) == 0 && found.st_mode & right;
+        *strrchr(rest, '/') = '\0';
+    }
+    free(rest);
+    return is_public;
 }

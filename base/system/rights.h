@@ -8,6 +8,9 @@
  *     cannot open /mnt/b: Permission denied for the user knarr; run: sudo chown knarr: /mnt/b
  */
 
+#include <stdbool.h>
+#include <sys/stat.h>
+
 enum { ADVICE_BYTES = 320 };
 
 #define RIGHTS_ADVICE " for the user " /* the start of each advice */
@@ -22,5 +25,8 @@ struct advice {
  * if the permissions are sufficient, or if the command would be too long.
  */
 struct advice rights_advice(int error, const char *path);
+
+/* Return true if every user can reach the path, and has the `right` there, such as S_IROTH. */
+bool rights_are_public(const char *path, mode_t right);
 
 #endif

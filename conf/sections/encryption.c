@@ -30,7 +30,7 @@ read_token(struct conf_reader *self, json_t *json, const struct json_path *where
     if (!json_is_string(json))
         complain(self, where, "the value is not a text");
     else
-        into->token = expand_secret(self, json_string_value(json));
+        into->token = expand_secret(self, where, json_string_value(json));
 }
 
 static const struct key vault_keys[] = {

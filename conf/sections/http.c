@@ -15,7 +15,7 @@ read_root_key(struct conf_reader *self, json_t *value, const struct json_path *w
     else if (json_string_length(value) == 0)
         complain(self, where, "the key is empty; give one, or leave the setting out");
     else
-        conf->http.root_key = expand_secret(self, json_string_value(value));
+        conf->http.root_key = expand_secret(self, where, json_string_value(value));
 }
 
 static void

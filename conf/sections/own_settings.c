@@ -59,7 +59,7 @@ read_consistency(struct conf_reader *self, json_t *value, const struct json_path
 static void
 read_notify_url(struct conf_reader *self, json_t *value, const struct json_path *where, void *conf)
 {
-    char *url = expand_secret(self, json_is_string(value) ? json_string_value(value) : "");
+    char *url = expand_secret(self, where, json_is_string(value) ? json_string_value(value) : "");
 
     ((struct conf *) conf)->notify_url = url;
     if (!secret_is_unset(url) && !view_begins(view_of(url), "https://") &&

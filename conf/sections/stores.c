@@ -5,6 +5,7 @@
 #include "conf/text/expand.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -24,7 +25,7 @@ read_secret(struct conf_reader *self, json_t *json, const struct json_path *wher
         return;
     }
     free(*into); /* the secret key has two names */
-    *into = expand_secret(self, json_string_value(json));
+    *into = expand_secret(self, where, json_string_value(json));
 }
 
 static void
@@ -54,6 +55,13 @@ is_reserved_header(const char *name)
     return false;
 }
 
+/* Among S3's own headers, only a customer's key is a secret. A proxy's header may be one, too. */
+static bool
+is_harmless_header(const char *name)
+{
+    return view_begins(view_of(name), "x-amz-") && fnmatch("*-customer-key", name, 0) != 0;
+}
+
 static void
 read_headers(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
 {
@@ -80,7 +88,9 @@ read_headers(struct conf_reader *self, json_t *json, const struct json_path *whe
             into->headers[count] = memory_print("%s", name);
             for (char *at = into->headers[count]; *at; at++)
                 *at = (char) tolower((unsigned char) *at);
-            into->headers[count + 1] = expand_secret(self, json_string_value(value));
+            into->headers[count + 1] =
+                expand_secret(self, is_harmless_header(into->headers[count]) ? NULL : &header,
+                    json_string_value(value));
             count += 2;
         }
     }

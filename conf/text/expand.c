@@ -14,7 +14,7 @@ struct expansion {
     char *into;
     size_t length, capacity;
     unsigned line;
-    bool in_string;
+    const char *string; /* the quote that opened the present string; or NULL */
 };
 
 static bool
@@ -92,14 +92,14 @@ put_value(struct expansion *self, const char *value)
 static const char *
 checked_value(struct expansion *self, struct view reference, const char *value)
 {
-    if (self->in_string && breaks_a_string(value)) {
+    if (self->string && breaks_a_string(value)) {
         complain_line(self->reader, self->line, NULL,
             "the value of %.*s has a quote, a backslash or a control byte, and cannot stand "
             "inside a JSON string",
             VIEW(reference));
         return "";
     }
-    if (!self->in_string && !is_one_value(value)) {
+    if (!self->string && !is_one_value(value)) {
         complain_line(self->reader, self->line, NULL,
             "the value of %.*s is not one JSON value; put the reference in quotes if it is text",
             VIEW(reference));
@@ -129,17 +129,30 @@ put_variable(struct expansion *self, struct view reference, struct view name)
     return put(self, reference);
 }
 
+/* Remember the string that ends here, as it is written. */
+static void
+note_literal(struct expansion *self)
+{
+    json_t *string =
+        json_loadb(self->string, (size_t) (self->at + 1 - self->string), JSON_DECODE_ANY, NULL);
+
+    json_object_set(self->reader->literals, json_string_value(string), json_true());
+    json_decref(string);
+}
+
 /* Copy a byte, or in a string a backslash with the next byte. */
 static bool
 put_byte(struct expansion *self)
 {
-    size_t length = self->in_string && *self->at == '\\' && self->at + 1 < self->end ? 2 : 1;
+    size_t length = self->string && *self->at == '\\' && self->at + 1 < self->end ? 2 : 1;
     struct view bytes = { self->at, length };
 
     if (view_begins((struct view){ self->at, (size_t) (self->end - self->at) }, "${"))
         note_unset(self, view_of("${")); /* a form of the shell, such as ${NAME:-} */
+    if (*self->at == '"' && self->string)
+        note_literal(self);
     if (*self->at == '"')
-        self->in_string = !self->in_string;
+        self->string = self->string ? NULL : self->at;
     self->line += *self->at == '\n' || (length == 2 && self->at[1] == '\n');
     self->at += length;
     return put(self, bytes);
@@ -152,6 +165,7 @@ expand(struct conf_reader *reader, struct view text, size_t *length)
     struct view reference, name;
     bool fits = true;
 
+    reader->literals = json_object();
     expansion.at = text.at;
     expansion.end = text.at + text.length;
     expansion.capacity = text.length;
@@ -205,7 +219,7 @@ is_surely_a_variable(const char *reference)
 }
 
 char *
-expand_secret(const struct conf_reader *reader, const char *secret)
+expand_secret(struct conf_reader *reader, const struct json_path *where, const char *secret)
 {
     for (size_t at = 0; at < reader->unset.length; at += strlen(reader->unset.at + at) + 1) {
         const char *reference = reader->unset.at + at;
@@ -214,5 +228,7 @@ expand_secret(const struct conf_reader *reader, const char *secret)
         if (found == secret || (found && is_surely_a_variable(reference)))
             return view_dup(view_of(reference));
     }
+    if (where && *secret && json_object_get(reader->literals, secret))
+        note_path(&reader->conf->secrets, where);
     return view_dup(view_of(secret));
 }

@@ -26,7 +26,9 @@ void expand_warn_of_unset(struct conf_reader *, const json_t *used);
  * Return a copy of a secret from the expanded text, on the heap. A secret with a reference to an
  * unset variable shrinks to that reference, for secret_is_unset(). But a password may have a '$':
  * in the middle of a secret, a name without braces counts only in capitals.
+ *
+ * If the secret stands in the file itself, `where` goes to conf->secrets, unless it is NULL.
  */
-char *expand_secret(const struct conf_reader *, const char *secret);
+char *expand_secret(struct conf_reader *, const struct json_path *where, const char *secret);
 
 #endif

@@ -26,6 +26,7 @@ struct conf_reader {
     struct conf *conf;
     struct view text;   /* valid JSON, variables expanded */
     struct bytes unset; /* the references that stay in the text, each with a NUL */
+    json_t *literals;   /* as keys: the strings of the text before the expansion */
     struct conf_problems *problems;
     void (*read_top)(struct conf_reader *, json_t *); /* reads the outermost object */
     size_t errors;                                    /* problems that are not warnings */

@@ -140,7 +140,6 @@ set_up_http(struct conf **conf)
 
     if (!revision_begin(&revision) || revision.conf->http.auth == AUTH_KEY)
         return end_setup(&revision, conf);
-    revision.has_secret = true;
     revision_set(&revision, "server.auth_mode", json_string("api_key"));
     if (!revision.conf->http.root_key)
         revision_set(&revision, "server.root_api_key", random_text());
@@ -171,7 +170,6 @@ access_set_up_s3(struct conf **conf, const char *account, bool maps_resources)
         return explain_s3(*conf, account);
     if (!revision_begin(&revision) || revision.conf->s3.is_on)
         return end_setup(&revision, conf);
-    revision.has_secret = true;
     revision_set(&revision, "s3_api.listen",
         json_sprintf("127.0.0.1:%u", listener_free_port(S3_PORT)));
     revision_set(&revision, "s3_api.keys[]",

@@ -372,12 +372,6 @@ full_key(const struct conf *conf, const char *key)
     return memory_print(KEY_BACKUPS "['%.*s']%s", (int) length, name, name + length);
 }
 
-static bool
-is_secret(const char *key)
-{
-    return strstr(key, "notify_url") || strstr(key, "secret_key") || strstr(key, "api_key");
-}
-
 /*
  * Set a value from the command line: JSON, a plain text, or "-" for standard input.  A '$' stays a
  * variable.
@@ -388,7 +382,6 @@ set_word(struct revision *revision, const char *key, const char *word)
     json_t *parsed = json_loads(word, JSON_DECODE_ANY, NULL), *text = json_string(word);
     char *quoted = json_dumps(text, JSON_ENCODE_ANY);
 
-    revision->has_secret |= is_secret(key) && !strchr(word, '$');
     if (strcmp(word, "-") == 0)
         revision_ask(revision, key, "Value (not shown): ");
     else

@@ -12,7 +12,6 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 static enum exit_code
@@ -88,7 +87,6 @@ revision_ask(struct revision *self, const char *key, const char *question)
         revision_set(self, key, json_stringn(line, strcspn(line, "\r\n")));
     else
         self->code = call_failed("%s needs a line on standard input", key);
-    self->has_secret = true;
 }
 
 bool
@@ -188,15 +186,6 @@ reload(struct revision *self)
         revision_undo(self);
 }
 
-static bool
-is_readable_by_all(const struct revision *self)
-{
-    struct stat file, directory;
-
-    return stat(self->path, &file) == 0 && (file.st_mode & S_IROTH) &&
-        fstat(self->directory, &directory) == 0 && (directory.st_mode & S_IXOTH);
-}
-
 static void
 advise_other_nodes(const struct conf_cluster *cluster)
 {
@@ -225,9 +214,9 @@ revision_apply(struct revision *self)
     }
     if (self->conf->cluster.name)
         advise_other_nodes(&self->conf->cluster);
-    if (self->has_secret && is_readable_by_all(self))
-        call_notice("warning: %s now has a secret, and its mode lets every user read the file",
-            self->path);
+    if (conf_exposes_secrets(self->conf))
+        call_notice("warning: every user can read the secrets in %s; run: chmod o-r '%s'",
+            self->conf->file, self->conf->file);
     return true;
 }
 

@@ -29,7 +29,6 @@ struct revision {
     char *old, *text;
     const char *lost;         /* a removed backup whose redirected files are given up; or NULL */
     bool is_forced;           /* a removal may leave files with no backup */
-    bool has_secret;          /* the change adds a secret */
     bool has_changed_setting; /* the reload has changed a setting */
 };
 

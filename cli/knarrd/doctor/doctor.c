@@ -58,6 +58,30 @@ check_config(const char *named, struct checks *checks)
     return conf;
 }
 
+static void
+check_secrets(const struct conf *conf, const char *label, struct checks *checks)
+{
+    char *remedy = memory_print("chmod o-r '%s'", conf->file);
+
+    if (conf_exposes_secrets(conf))
+        checks_warn(checks, label, remedy, "every user can read %s, with the secrets in %s",
+            conf->file, conf->secrets.at);
+    free(remedy);
+}
+
+/* The ov.conf of an OpenViking on knarr has the key to all of OpenViking's files. */
+static void
+check_secrets_of_openviking(const char *file, struct checks *checks)
+{
+    struct conf_problems ignored = { 0 };
+    struct conf *conf = NULL;
+
+    if (conf_load_openviking(&conf, file, &ignored) == DONE)
+        check_secrets(conf, "OpenViking config mode", checks);
+    conf_problems_free(&ignored);
+    conf_free(&conf);
+}
+
 /*
  * Stat the workspace.  Runs in a child process, because the workspace may hang.  All later checks
  * need the workspace.
@@ -179,6 +203,10 @@ doctor_run(const char *config, bool is_json)
 
     checks_begin(&checks, is_json);
     conf = check_config(config, &checks);
+    if (conf)
+        check_secrets(conf, "Config mode", &checks);
+    if (conf && conf->openviking_config)
+        check_secrets_of_openviking(conf->openviking_config, &checks);
     if (conf && conf->cluster.name)
         check_cluster(&conf->cluster, &checks);
     if (conf && probe_workspace(conf, &checks))

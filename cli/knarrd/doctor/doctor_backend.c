@@ -13,6 +13,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/size.h"
+#include "base/system/rights.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -227,13 +228,10 @@ check_space(struct tested *self)
 static bool
 is_open_to_all(const char *place)
 {
-    char *path = realpath(place, NULL), *marker = memory_print("%s" PLACE_MARKER, place);
-    bool is_open = path && access(marker, F_OK) == 0;
+    char *marker = memory_print("%s" PLACE_MARKER, place);
+    const bool is_open = access(marker, F_OK) == 0 && rights_are_public(place, S_IXOTH);
 
-    for (struct stat found; is_open && *path; *strrchr(path, '/') = '\0')
-        is_open = stat(path, &found) == 0 && found.st_mode & S_IXOTH;
     free(marker);
-    free(path);
     return is_open;
 }
 

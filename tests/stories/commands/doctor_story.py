@@ -169,6 +169,36 @@ def ignored_settings(site):
     same(checks["Config"]["status"], "PASS")
 
 
+def readable_secrets(site):
+    bucket = '{"name": "far", "backend": "s3", "s3": {"bucket": "b", "endpoint": "http://127.0.0.1:1", %s}}'
+    keys = '"access_key": "a", "secret_key": "$FROM_THE_ENVIRONMENT", '
+    settings = {
+        "server.root_api_key": '{"server": {"root_api_key": "VALUE"}}',
+        "encryption.vault.token": '{"encryption": {"vault": {"token": "VALUE"}}}',
+        "s3_api.keys[0].secret_key": '{"s3_api": {"keys": [{"access_key": "a", "secret_key": "VALUE", "buckets": []}]}}',
+        "knarr.notify_url": '{"storage": {"agfs": {"knarr": {"notify_url": "http://127.0.0.1:1/VALUE"}}}}',
+        **{"s3." + name: '{"storage": {"agfs": {"backups": {"items": [%s]}}}}' % (bucket % members) for name, members in {
+            "secret_access_key": '"access_key_id": "a", "secret_access_key": "VALUE"',
+            "session_token": keys + '"session_token": "VALUE"',
+            "headers.x-proxy-token": keys + '"headers": {"x-amz-acl": "private", "x-proxy-token": "VALUE"}'}.items()}}
+
+    def warning(text, value, mode):
+        site.write_conf(text.replace("VALUE", value))
+        os.chmod(site.conf, mode)
+        checks = json.loads(site.run("doctor", "--json").stdout)["checks"]
+        return next((check for check in checks if check["label"] == "Config mode"), None)
+
+    os.chmod(site.directory, 0o755)
+    for path, text in settings.items():
+        found = warning(text, "hush-\\u0024-hush", 0o644)
+        assert found["status"] == "WARN" and found["detail"].endswith(path) and "hush" not in found["detail"], found
+        same(warning(text, "${HOME}", 0o644), None, path)
+    text = settings["server.root_api_key"]
+    same((warning(text, "${NOT_SET}", 0o644), warning(text, "hush", 0o640)), (None, None))
+    os.chmod(site.directory, 0o700)
+    same(warning(text, "hush", 0o644), None)
+
+
 def open_workspace(site):
     site.configure()
     os.makedirs(site.path("data/.knarr"))
@@ -489,6 +519,7 @@ stories = [
     ("wrong usage is status 2", usage),
     ("a broken configuration is one failure with every problem", all_problems),
     ("the settings that knarr ignores are named, without a warning", ignored_settings),
+    ("each kind of secret that every user can read is a warning", readable_secrets),
     ("a missing configuration is a failure", no_file),
     ("a workspace that other users can read is a warning", open_workspace),
     ("a workspace that is a file is a failure", workspace_is_file),
