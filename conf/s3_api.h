@@ -12,6 +12,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/*
+ * As the timeout of a change, this value asks for write_ack_timeout_ms, or for S3_WAIT_MS if that
+ * sets no limit: an S3 client gives up after a minute, and would never learn why.
+ */
+#define S3_DEFAULT_TIMEOUT (UINT64_MAX - 1)
+enum { S3_WAIT_MS = 30000 };
+
 struct conf_s3_key {
     char *access_key;
     char *secret_key, *secret_file; /* exactly one is set; see conf_s3_secret() */

@@ -17,7 +17,6 @@
 
 enum {
     DRAINED_BYTES_MAX = 16 << 20,
-    WAIT_MS = 30000, /* for backups; less than the timeout of clients */
     WAIT_MS_MAX = 3600000,
 };
 
@@ -163,7 +162,7 @@ read_write_options(struct call *self)
     struct knarr_write_options *options = &self->options;
 
     *options = (struct knarr_write_options){ .wait = acks && strcmp(acks, "all") == 0,
-        .timeout_ms = self->service->gateway->conf->write_ack_timeout_ms ? 0 : WAIT_MS };
+        .timeout_ms = S3_DEFAULT_TIMEOUT };
     if (acks && !options->wait && !text_to_number(acks, &options->acks))
         return refuse(&self->refusal, S3_INVALID_ARGUMENT,
             "x-knarr-acks must be a number of backups, or 'all'.");

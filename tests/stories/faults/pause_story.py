@@ -8,6 +8,7 @@ import signal
 import time
 
 import paths  # noqa: F401
+import s3_api_support
 from support import TIMEOUT_SECONDS, content_of, flaky, has, main, same, tree, until
 
 PAUSES_UNDER_LOAD = 100
@@ -115,10 +116,22 @@ def keeps_its_workspace(site):
     same(site.knarr("read", "viking://resources/a"), "after")
 
 
+def long_wait_of_s3(site):
+    """Without the setting, the S3 API gives up after 30 s."""
+    s3 = s3_api_support.serve(site, items=[flaky("b1", site.path("b1"), site.steer("control", ""))],
+                              sync_type="sync", write_ack_timeout_ms=33_000)
+    s3.do("PUT", "/photos")
+    site.steer("control", "all down")
+    began = time.monotonic()
+    s3.ask("PUT", "/photos/a", b"x").fails(503, "ServiceUnavailable")
+    assert time.monotonic() - began > 32
+
+
 stories = [
     ("100 pauses under load break no promise", short_pauses),
     ("clients that gave up find the server again", beyond_the_timeout),
     ("a wait whose deadline passes during a pause gets a true answer", late_acks),
+    ("an S3 client waits for a backup as long as configured, also beyond 30 s", long_wait_of_s3),
     ("a client that is stopped in a transfer completes it", paused_client),
     ("a stopped server keeps its workspace", keeps_its_workspace),
 ]

@@ -420,6 +420,28 @@ def receipts_name_the_copies(site):
     same((b" 100 " in waiting[0][1], b" 503 " in waiting[-1][1]), (True, True), "the number of waits is limited")
 
 
+def changes_wait_as_long_as_configured(site):
+    s3 = with_bucket(site, items=[flaky("b1", site.path("b1"), site.steer("control", ""))],
+                     sync_type="sync", write_ack_timeout_ms=600_000)
+    for key in "abc":
+        s3.do("PUT", "/photos/" + key, b"x")
+    s3.do("PUT", "/empty")
+    upload = s3.begin_upload("/photos/large")
+    etag = s3.do("PUT", "/photos/large", b"x", query={"uploadId": upload, "partNumber": 1}).headers["ETag"]
+    s3 = after(site, lambda: site.knarr("config", "set", "storage.agfs.backups.write_ack_timeout_ms", "50"))
+    site.steer("control", "all down")
+    tags = b"<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>"
+    parts = "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>%s</ETag></Part></CompleteMultipartUpload>" % etag
+    for request in [("PUT", "/photos/d", b"x"), ("PUT", "/photos/e", b"x" * 200_000, {"x-knarr-acks": "all"}),
+                    ("PUT", "/photos/f", b"", {"x-amz-copy-source": "photos/a"}), ("DELETE", "/photos/b"),
+                    ("PUT", "/photos/a", tags, None, {"tagging": ""}),
+                    ("POST", "/photos", b"<Delete><Object><Key>c</Key></Object></Delete>", None, {"delete": ""}),
+                    ("POST", "/photos/large", parts.encode(), None, {"uploadId": upload}), ("PUT", "/new"), ("DELETE", "/empty")]:
+        began = time.monotonic()
+        assert b"ServiceUnavailable" in s3.ask(*request).body, request[:2]
+        assert 0.04 < time.monotonic() - began < 25, request[:2]
+
+
 def a_batch_waits_once(site):
     s3 = with_bucket(site, items=[flaky("b1", site.path("b1"), site.steer("control", ""))], knarr={"durability": "process"})
     keys = range(1000)
@@ -666,6 +688,7 @@ stories = [
     ("copies keep or replace metadata", copies_keep_or_replace_metadata),
     ("pages end anywhere in a tree", pages_end_anywhere_in_a_tree),
     ("receipts name the copies", receipts_name_the_copies),
+    ("each change waits for write_ack_timeout_ms, also after a reload", changes_wait_as_long_as_configured),
     ("a batch of deletions waits only once for an absent backup", a_batch_waits_once),
     ("batches of deletions answer for each key, and leave no empty directory", batches_answer_for_each_key),
     ("damaged bytes get into no copy and no finished upload", damage_is_never_joined),
