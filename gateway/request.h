@@ -30,7 +30,8 @@
 
 struct gateway; /* gateway/gateway.h: the configuration, and the state that requests share */
 
-enum role { ROLE_ANYONE, ROLE_USER, ROLE_ADMIN, ROLE_ROOT };
+/* Each role has the rights of those before it.  A reader is a user with a read-only key. */
+enum role { ROLE_ANYONE, ROLE_READER, ROLE_USER, ROLE_ADMIN, ROLE_ROOT };
 
 struct identity {
     char *account, *user;

@@ -16,7 +16,7 @@
 /* ---- health ------------------------------------------------------------------------------ */
 
 static const char *const auth_names[] = { "dev", "api_key", "trusted" };
-static const char *const role_names[] = { "anyone", "user", "admin", "root" };
+static const char *const role_names[] = { "anyone", "read-only", "user", "admin", "root" };
 
 void
 health(struct request *request)

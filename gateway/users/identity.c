@@ -157,7 +157,11 @@ listed_role(struct request *request, const char *key, const char *name)
     const bool is_right = right && keys_are_equal(right, key);
 
     free(right);
-    return !is_right ? ROLE_ANYONE : strcmp(listed->role, "admin") == 0 ? ROLE_ADMIN : ROLE_USER;
+    if (!is_right)
+        return ROLE_ANYONE;
+    if (listed->s3.is_read_only)
+        return ROLE_READER;
+    return strcmp(listed->role, "admin") == 0 ? ROLE_ADMIN : ROLE_USER;
 }
 
 static bool
@@ -252,6 +256,8 @@ check_role(struct request *request, enum role min_role)
 
     if (strcasecmp(request->identity.account, GATEWAY_ACCOUNT) == 0)
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL, "This account is knarr's own");
+    else if (role < min_role && role == ROLE_READER)
+        answer_error(request, CAUSE_PERMISSION_DENIED, NULL, "This key is read-only");
     else if (role < min_role)
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL, "Requires role: %s",
             min_role == ROLE_ADMIN ? "root, admin" : "root");
@@ -288,7 +294,7 @@ find_by_link(struct request *request)
     request->exchange->is_anonymous = link_is_valid(request);
     if (request->exchange->is_anonymous)
         set_identity(request, request_query(request, "account"), request_query(request, "user"),
-            ROLE_USER);
+            ROLE_READER);
     else if (credential_asks_for_list(request))
         return false;
     else

@@ -9,7 +9,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
-static const char *const role_names[] = { NULL, "user", "admin", NULL };
+static const char *const role_names[] = { [ROLE_USER] = "user", [ROLE_ADMIN] = "admin" };
 
 /* ---- base64url without padding ----------------------------------------------------------- */
 

@@ -269,14 +269,14 @@ check_options(const struct access_command *self)
                 "'%s' is not a name: begin with a letter or digit, and use at most %d letters, "
                 "digits and ._@-",
                 names[i], NAME_LENGTH_MAX);
-    if (buckets ? is_admin || self->user : is_read_only || is_add_only)
+    if (buckets ? is_admin || self->user : is_add_only)
         return call_usage(self->call,
-            "--admin and --user are for HTTP; --read-only and --add-only are for S3, with "
-            "--bucket");
+            "--admin and --user are for HTTP; --add-only is for S3, with --bucket");
     if (duration && until)
         return call_usage(self->call, "give either --for or --until");
-    if (is_read_only && is_add_only)
-        return call_usage(self->call, "give either --read-only or --add-only");
+    if (is_read_only && (is_add_only || is_admin))
+        return call_usage(self->call, "give either --read-only or %s",
+            is_admin ? "--admin" : "--add-only");
     for (size_t i = 0; buckets && buckets[i]; i++) {
         const char *flaw =
             strcmp(buckets[i], "*") == 0 ? NULL : bucket_name_flaw(view_of(buckets[i]));
@@ -471,7 +471,7 @@ static const struct poptOption no_options[] = { POPT_TABLEEND };
 static const struct poptOption add_options[] = {
     { "admin", 0, POPT_ARG_NONE, &is_admin, 0, "HTTP: may also back up and restore", NULL },
     { "bucket", 0, POPT_ARG_ARGV, &buckets, 0, "make an S3 key; repeat, or '*' for all", "BUCKET" },
-    { "read-only", 0, POPT_ARG_NONE, &is_read_only, 0, "S3: may change nothing", NULL },
+    { "read-only", 0, POPT_ARG_NONE, &is_read_only, 0, "may change nothing", NULL },
     { "add-only", 0, POPT_ARG_NONE, &is_add_only, 0, "S3: may neither replace nor remove", NULL },
     { "for", 0, POPT_ARG_STRING, &duration, 0, "the key ends after 12h, 90d, ...", "DURATION" },
     { "until", 0, POPT_ARG_STRING, &until, 0, "the key ends at YYYY-MM-DD [HH:MM]", "TIME" },

@@ -6,6 +6,7 @@ import contextlib
 import datetime
 import json
 import os
+import re
 import shutil
 import socket
 import urllib.parse
@@ -14,7 +15,7 @@ import paths  # noqa: F401
 import http_support
 from http_support import ask
 from s3_api_support import ALL, Client, after, configure, md5, md5_header
-from support import TIMEOUT_SECONDS, backup, content_of, has, main, needs_root, replace, same, until
+from support import TIMEOUT_SECONDS, backup, content_of, has, main, needs_root, replace, same, tree, until
 
 ROOT = "5f0c9a1e7b3d48266c1fe0a4"
 FILE = "/webdav/resources/a"
@@ -100,6 +101,31 @@ def keys_for_http(site):
     site.knarr("access", "revoke", "ann")
     same([status(site, key, connection=connection) for key in (ann, phone)], [401, 200])
     same([status(site, key) for key in (http_key(site, "ann"), ann)], [200, 401])
+
+
+def read_only_for_http(site):
+    """Tries every row of routes.def. A new row must refuse the key, unless you add its handler here."""
+    only_reads = re.compile("page|health|ready|metrics|content_(read|download|abstract|overview)|search_(glob|grep)|ovpack_export|"
+                            "fs_(ls|tree|stat|attrs|versions?|deleted)|system_(status|wait)|debug_health|constant_result|observer_.*|"
+                            "webdav_(options|get|propfind)")
+    table = content_of(os.path.join(os.path.dirname(__file__), "../../../gateway/routes.def")).decode()
+    rows = re.findall(r'(?m)^ROUTE\("(.*?)", "(.*?)", (\w+),', table)
+    serve(site)
+    key = http_key(site, "prometheus", "--read-only")
+    same(listed(site)["prometheus"][:2], ["http", "read-only"])
+    same([status(site, key, path) for path in (FILE, "/metrics", "/api/v1/fs/ls?uri=s3://photos")], [200, 200, 200])
+    site.in_sync()
+    before = tree(site.path("data/viking"))
+    uri = "viking://resources/a"
+    body = {"uri": uri, "content": "changed", "from_uri": uri, "to_uri": uri + "2", "pattern": "a", "backup": "b1"}
+    for method, pattern, handler in rows:
+        path = pattern.replace("/webdav/*", FILE).replace("*", "x")
+        answer = ask(site, method.replace("*", "POST"), path, None if method == "GET" else body, {"uri": uri},
+                     {"X-API-Key": key, "Destination": site.url + FILE + "2"})
+        is_allowed = bool(only_reads.fullmatch(handler)) or method == "GET" and handler.startswith("tasks_")
+        same(answer.status == 403, not is_allowed, (method, pattern, answer.body))
+    assert len(rows) > 80
+    same(tree(site.path("data/viking")), before)
 
 
 def all_keys_of_a_user(site):
@@ -323,7 +349,7 @@ def mistakes(site):
     serve(site, {"keys": [{**ALL, "buckets": ["photos"]}]})
     has(site.refused("access", "add", "app", "--bucket", "*"), "no key with these rights")
     has(site.refused("access", "revoke", "all"), "Remove the key from")
-    for words in ("add a/b", "add a --read-only", "add a --bucket photos --admin", "add a --bucket X", "add a --until 2001-01-01",
+    for words in ("add a/b", "add a --add-only", "add a --read-only --admin", "add a --bucket photos --admin", "add a --bucket X", "add a --until 2001-01-01",
                   "add a --for 1d --until 2150-01-01", "revoke", "revoke a --user b"):
         site.refused("access", *words.split(), code=2)
     same(list(listed(site)), ["all"])
@@ -338,6 +364,7 @@ def weak_secrets(site):
 
 stories = [
     ("an HTTP key has its user and role, until it is revoked", keys_for_http),
+    ("a read-only HTTP key changes nothing through any route", read_only_for_http),
     ("revoke --user also ends the keys of knarr-gateway and of OpenViking", all_keys_of_a_user),
     ("an S3 key has its buckets and rights, and its links end with the key", keys_for_s3),
     ("a key ends at its time", a_key_ends),
