@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "client/context.h"
+#include "transport/peer.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -89,6 +90,7 @@ open_socket(struct knarr *self, struct report *report)
     self->monitor = zmq_socket(context, ZMQ_PAIR);
     if (!self->socket || !self->monitor)
         return report_errno(report, errno, "%s: no socket", self->endpoint);
+    peer_require_handshake(self->socket);
     zmq_setsockopt(self->socket, ZMQ_MAXMSGSIZE, &frame_bytes, sizeof frame_bytes);
     set_number(self->socket, ZMQ_IMMEDIATE, 1);
     set_number(self->socket, ZMQ_IPV6, strchr(self->endpoint, '[') != NULL);

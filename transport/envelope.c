@@ -5,6 +5,7 @@
 #include "transport/message.h"
 
 #include "base/memory.h"
+#include "transport/peer.h"
 
 #include <errno.h>
 #include <string.h>
@@ -177,7 +178,7 @@ open_parts(struct parts *parts, int first)
 }
 
 static struct envelope *
-open_refusal(struct parts *parts)
+open_refusal(struct parts *parts, bool is_known)
 {
     struct message answer = { .tag = ANSWER, .answer.outcome = REFUSED };
     char header[2 * REPORT_TEXT_BYTES];
@@ -186,6 +187,9 @@ open_refusal(struct parts *parts)
     if (parts->count < 2 ||
         !request_explain(frame_view(&parts->frame[1]), &answer.answer.id, &report))
         return NULL;
+    if (!is_known)
+        report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "the server cannot tell who you are: connect with ZMTP 3.0 or later");
     answer.answer.cause = report.cause;
     answer.answer.reason = view_of(report.text);
     return envelope_open((struct view){ header, message_pack(&answer, header, sizeof header) },
@@ -199,11 +203,12 @@ receive(void *socket, int flags, enum sender sender, struct envelope **envelope)
 {
     struct parts parts;
     int got = receive_parts(socket, flags, &parts) == 0;
+    const bool is_known = got && peer_is_known(socket, &parts.frame[parts.count > 1]);
 
-    *envelope = got ? open_parts(&parts, sender != NO_PEER) : NULL;
+    *envelope = is_known ? open_parts(&parts, sender != NO_PEER) : NULL;
     if (got && !*envelope) {
         got = -1;
-        *envelope = sender == A_CLIENT ? open_refusal(&parts) : NULL;
+        *envelope = sender == A_CLIENT ? open_refusal(&parts, is_known) : NULL;
     }
     for (int i = 0; i < parts.count && i < 3; i++)
         zmq_msg_close(&parts.frame[i]);

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "transport/peer.h"
 
 #include <errno.h>
 #include <string.h>
@@ -104,7 +105,8 @@ parcel_receive(void *socket, bool has_peer, struct parcel *parcel)
             body_clear(&beyond);
     }
     stored = count < 4 ? count : 4;
-    if (count <= has_peer || count > has_peer + 3 || body_view(head).length != HEAD_BYTES) {
+    if (count <= has_peer || count > has_peer + 3 || body_view(head).length != HEAD_BYTES ||
+        !peer_is_known(socket, &head->frame)) {
         while (stored > 0)
             body_clear(&frames[--stored]);
         return -1;

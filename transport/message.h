@@ -95,10 +95,10 @@ void envelope_close(struct envelope **);
 bool message_send(void *socket, struct view peer, const struct message *, struct body *take_body);
 /*
  * Receive without waiting. Returns 1 and an envelope; 0 without a message; -1 after a malformed
- * message, which is dropped.
+ * message, or one without a sender (transport/peer.h), which is dropped.
  */
 int message_receive(void *socket, bool has_peer, struct envelope **);
-/* The same from a client. With -1, the envelope is the ANSWER to a malformed request, or NULL. */
+/* The same from a client. With -1, the envelope is the ANSWER that refuses the request, or NULL. */
 int request_receive(void *socket, struct envelope **);
 /* Say why a header is malformed. False: the header has no name and id, so nobody waits. */
 bool request_explain(struct view header, uint64_t *id, struct report *);

@@ -15,6 +15,7 @@
 #include "base/system/pool.h"
 #include "base/system/socket_file.h"
 #include "base/system/thread.h"
+#include "transport/peer.h"
 
 #include <assert.h>
 #include <czmq.h>
@@ -152,6 +153,9 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
     zsock_t *socket = zsock_new(ZMQ_ROUTER);
 
     assert(socket);
+    /* A client on this machine first learns why we drop it: see refuse(). */
+    if (!view_begins(view_of(endpoint), "ipc://"))
+        peer_require_handshake(zsock_resolve(socket));
     if (curve_dir && curve_guard(socket, curve_dir, false, &host->curve, report) != DONE) {
         zsock_destroy(&socket);
         return REFUSED;
@@ -237,6 +241,15 @@ dispatch(struct host *host, struct envelope *envelope, bool is_client)
         warn(host, "not_for_me", message_name(tag), is_client);
 }
 
+/* Answer a request that is malformed, or has no sender. In that case, also end the connection. */
+static void
+refuse(struct host *host, const struct envelope *answer)
+{
+    host_reply(host, envelope_peer(answer), envelope_message(answer), NULL);
+    if (envelope_message(answer)->answer.cause == CAUSE_PERMISSION_DENIED)
+        connection_limit_hurry(host->limit);
+}
+
 /* Handle the waiting messages. Returns the number of messages read. */
 static int
 drain(struct host *host, struct input *input)
@@ -255,7 +268,7 @@ drain(struct host *host, struct input *input)
             break;
         }
         if (got < 0 && envelope)
-            host_reply(host, envelope_peer(envelope), envelope_message(envelope), NULL);
+            refuse(host, envelope);
         if (got < 0)
             warn(host, "malformed", "none", is_client);
         else

@@ -21,8 +21,9 @@
 enum {
     ENDPOINT_BYTES = 64,
     WELCOME_TIMEOUT_MS = 30000, /* for a connection to be welcomed */
-    CHECK_MS = 1000,            /* interval of the check for that timeout */
-    CLOSE_TIMEOUT_MS = 200,     /* longest wait in connection_limit_close() */
+    HURRIED_TIMEOUT_MS = 2000,
+    CHECK_MS = 1000,        /* interval of the check for these timeouts */
+    CLOSE_TIMEOUT_MS = 200, /* longest wait in connection_limit_close() */
     CLOSE_POLL_MS = 5,
 };
 
@@ -30,7 +31,7 @@ enum {
 struct connection {
     UT_hash_handle hh; /* by descriptor; oldest first */
     int descriptor;
-    uint64_t since_ms;
+    uint64_t until_ms;
 };
 
 /*
@@ -112,7 +113,7 @@ on_accepted(struct connection_limit *self, int descriptor)
         eventfd_write(self->wakeup, 1);
     connection = memory_new(sizeof *connection);
     connection->descriptor = descriptor;
-    connection->since_ms = clock_ms();
+    connection->until_ms = clock_ms() + WELCOME_TIMEOUT_MS;
     HASH_ADD_INT(self->pending, descriptor, connection);
 }
 
@@ -145,13 +146,13 @@ close_expired(struct connection_limit *self)
 {
     size_t count = 0;
 
-    while (self->pending && clock_ms() - self->pending->since_ms >= WELCOME_TIMEOUT_MS) {
+    while (self->pending && clock_ms() >= self->pending->until_ms) {
         shutdown(self->pending->descriptor, SHUT_RDWR);
         forget(self, self->pending->descriptor);
         count++;
     }
     if (count > 0)
-        LOG(WARN, "connections_silent", "count=%zu after_ms=%d", count, WELCOME_TIMEOUT_MS);
+        LOG(WARN, "connections_silent", "count=%zu", count);
 }
 
 static void *
@@ -208,6 +209,19 @@ connection_limit_welcome(struct connection_limit *self, int descriptor)
     pthread_mutex_lock(&self->lock);
     receive_all(self);
     forget(self, descriptor);
+    pthread_mutex_unlock(&self->lock);
+}
+
+void
+connection_limit_hurry(struct connection_limit *self)
+{
+    const uint64_t until_ms = clock_ms() + HURRIED_TIMEOUT_MS;
+
+    pthread_mutex_lock(&self->lock);
+    receive_all(self);
+    for (struct connection *connection = self->pending; connection;
+         connection = connection->hh.next)
+        connection->until_ms = MIN(connection->until_ms, until_ms);
     pthread_mutex_unlock(&self->lock);
 }
 

@@ -24,6 +24,11 @@ struct connection_limit *connection_limit_open(void *socket, size_t connections_
 
 /* Accept the connection with this descriptor: the peer may stay. */
 void connection_limit_welcome(struct connection_limit *, int descriptor);
+/*
+ * Give the connections that are not welcomed yet only two more seconds. This is how we drop a peer
+ * without a handshake, because libzmq does not tell us its descriptor.
+ */
+void connection_limit_hurry(struct connection_limit *);
 /* Change the limit. Existing connections stay. */
 void connection_limit_allow(struct connection_limit *, size_t connections_max);
 

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/system/log_budget.h"
 #include "conf/roster.h"
+#include "transport/peer.h"
 
 #include <fcntl.h>
 #include <openssl/rand.h>
@@ -184,13 +185,14 @@ answer(zsock_t *zap, zhashx_t *rosters)
     const char *directory, *status = "200";
     zframe_t *key = NULL;
     char user_id[sizeof node_id + KEY_LETTERS] = "";
-    bool is_allowed = false;
+    bool is_allowed;
 
     if (zsock_recv(zap, "ssssssf", &version, &number, &domain, &address, &identity, &mechanism,
             &key) != 0)
         return;
     directory = domain + KIND_BYTES + (*domain == NODES ? KEY_LETTERS : 0);
-    if (streq(mechanism, "CURVE") && key && zframe_size(key) == 32) {
+    is_allowed = streq(domain, KEYLESS_DOMAIN);
+    if (!is_allowed && streq(mechanism, "CURVE") && key && zframe_size(key) == 32) {
         zmq_z85_encode(peer_key, zframe_data(key), 32);
         const bool is_node =
             *domain == NODES && memcmp(peer_key, domain + KIND_BYTES, KEY_LETTERS) == 0;

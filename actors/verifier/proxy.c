@@ -4,6 +4,7 @@
 #include "actors/worker/hub.h"
 #include "backends/read_ahead.h"
 #include "base/clock.h"
+#include "transport/peer.h"
 
 #include <sys/param.h>
 #include <uthash.h>
@@ -399,6 +400,7 @@ proxy_open(struct backend **backend, const struct backend_args *args, struct rep
     }
     self->socket = zsock_new(ZMQ_DEALER);
     assert(self->socket);
+    peer_require_handshake(zsock_resolve(self->socket));
     zsock_set_sndhwm(self->socket, 0);
     zsock_set_rcvhwm(self->socket, 0);
     zsock_connect(self->socket, "%s", address);

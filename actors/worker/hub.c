@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/socket_file.h"
+#include "transport/peer.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -218,14 +219,17 @@ hub_open(const struct hub_args *args, struct report *report)
     self->workers = zsock_new(ZMQ_ROUTER);
     self->mailbox = mailbox_open("hub");
     assert(self->proxies && self->workers && self->mailbox);
+    peer_require_handshake(zsock_resolve(self->proxies));
+    peer_require_handshake(zsock_resolve(self->workers));
     zsock_set_sndhwm(self->proxies, 0);
     zsock_set_rcvhwm(self->proxies, 0);
     zsock_set_router_mandatory(self->proxies, 1);
+    if (args->own_endpoint)
+        listen_for_commands(self, args->own_endpoint);
+    /* Last, because our own threads have no address: see peer_is_known(). */
     failed = zsock_bind(self->proxies, HUB_ENDPOINT);
     assert(!failed);
     (void) failed;
-    if (args->own_endpoint)
-        listen_for_commands(self, args->own_endpoint);
     if (listen_at(self, args, report) == DONE) {
         self->thread = zactor_new(thread_main, self);
         assert(self->thread);

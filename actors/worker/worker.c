@@ -6,6 +6,7 @@
 #include "base/fault/fault.h"
 #include "base/log.h"
 #include "transport/link.h"
+#include "transport/peer.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -138,6 +139,7 @@ connect_to_server(struct worker *self)
 {
     self->server = zsock_new(ZMQ_DEALER);
     assert(self->server);
+    peer_require_handshake(zsock_resolve(self->server));
     zsock_set_linger(self->server, 0);
     zsock_set_sndhwm(self->server, 0);
     zsock_set_maxmsgsize(self->server, FRAME_MAX);

@@ -8,6 +8,7 @@
 #include "cli/knarr/options.h"
 #include "conf/roster.h"
 #include "transport/message.h"
+#include "transport/peer.h"
 
 enum { TIMEOUT_MS = 30000 };
 
@@ -18,6 +19,7 @@ workers_reach_hub(const struct conf *conf)
 
     zsys_handler_set(NULL); /* stop czmq from catching Ctrl-C */
     hub = zsock_new(ZMQ_DEALER);
+    peer_require_handshake(zsock_resolve(hub));
     zsock_set_rcvtimeo(hub, TIMEOUT_MS);
     if (zsock_connect(hub, "ipc://%s/.knarr/hub.sock", conf->workspace) != 0)
         zsock_destroy(&hub);

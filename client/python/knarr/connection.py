@@ -63,6 +63,7 @@ class Connection:
         self.endpoint, self.timeout, self.last_id, self.process = endpoint, timeout, 0, os.getpid()
         self.socket = zmq.Context.instance().socket(zmq.DEALER)
         self.socket.linger, self.socket.ipv6, self.socket.sndhwm = 0, "[" in endpoint, 0
+        self.socket.zap_domain = b"keyless"  # makes libzmq refuse ZMTP 1.0 and 2.0, which have no handshake
         self.poller, self.monitor, self.server = zmq.Poller(), None, None
         self.poller.register(self.socket, zmq.POLLIN)
         try:

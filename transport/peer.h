@@ -1,0 +1,26 @@
+#ifndef TRANSPORT_PEER_H
+#define TRANSPORT_PEER_H
+
+/*
+ * peer - no message from outside the process counts unless we can tell who sent it.
+ *
+ * libzmq still speaks ZMTP 1.0 and 2.0. Those versions have no handshake, so their messages come
+ * without an address, a user or a process id, and a gateway could use them to hide what it is.
+ */
+
+#include <stdbool.h>
+#include <zmq.h>
+
+/* The ZAP domain of a socket without keys. An authenticator must admit everybody there. */
+#define KEYLESS_DOMAIN "keyless"
+
+/*
+ * Disconnect each peer that greets with an old version. Call this before you give the socket keys,
+ * bind it or connect it.
+ */
+void peer_require_handshake(void *socket);
+
+/* Return true if a received frame has a Peer-Address, or if the socket's last endpoint is inproc. */
+bool peer_is_known(void *socket, const zmq_msg_t *frame);
+
+#endif
