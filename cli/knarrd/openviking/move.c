@@ -158,8 +158,7 @@ static bool
 fill_bucket(struct move *self)
 {
     return clear_bucket(self) && files_to_knarr(self) &&
-        state_save(self->knarr, self->openviking->workspace, &self->report) &&
-        wait_for_backups(self);
+        state_save(self->knarr, self->own, &self->report) && wait_for_backups(self);
 }
 
 /* Send the new ov.conf to the backups at once. After a failure, the next write does that. */
@@ -202,7 +201,7 @@ recover(struct move *self, bool allows_new_index)
     puts("Bringing back OpenViking's search index, tags, queue and snapshots.");
     if (!servers_stop_openviking(self))
         return false;
-    if (state_restore(self->knarr, workspace, &self->report))
+    if (state_restore(self->knarr, self->own, &self->report))
         return true;
     reason = move_text(self, "%.300s", self->report.text);
     if (!allows_new_index)

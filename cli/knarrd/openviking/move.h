@@ -21,6 +21,7 @@
 #include <sys/types.h>
 
 #define MOVE_BUCKET "openviking"
+#define BELOW_OLD_BACKUP "_knarr" /* no account has such a name */
 
 /* How a stopped server starts again. */
 struct launch {

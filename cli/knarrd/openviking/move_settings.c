@@ -22,7 +22,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define BELOW_OLD_BACKUP "_knarr" /* no account has such a name */
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 enum {

@@ -6,10 +6,12 @@
  *
  * The search index with the tags is a LevelDB, and the queue is an SQLite database. Their files
  * stay open and depend on each other, so single copies would not fit together. A snapshot has each
- * SQLite database as of one transaction, and all other files as of one later moment.
+ * SQLite database as of one transaction, and the other files of each top directory as of one later
+ * moment. state_scope.h says which files belong to the state.
  *
  *     s3://openviking-state/pieces/SHA256   a piece of a file; an unchanged piece is sent once
- *     s3://openviking-state/list            {PATH: {"stamp": [...], "pieces": [SHA256, ...]}}
+ *     s3://openviking-state/list            {PATH: {"stamp": [...], "pieces": [SHA256, ...]}};
+ *                                           a directory is {}, and a link is {"link": TARGET}
  *
  * The primary gets the new pieces, then the list, then the removals of old pieces. So each whole point
  * has a complete snapshot, and a restore takes the bucket from such a point (base/names/object.h).
@@ -33,9 +35,10 @@ enum snapshot_presence state_presence(struct knarr *);
 bool state_is_marked(const char *workspace);
 bool state_mark(const char *workspace, bool is_marked, struct report *);
 
-bool state_save(struct knarr *, const char *workspace, struct report *);
-/* Set the present state aside, and mark the workspace at the end. */
-bool state_restore(struct knarr *, const char *workspace, struct report *);
+/* Save the `openviking_workspace` of knarr's configuration. */
+bool state_save(struct knarr *, const struct conf *, struct report *);
+/* Set aside what the snapshot replaces, and mark the workspace at the end. */
+bool state_restore(struct knarr *, const struct conf *, struct report *);
 /* Replace the snapshot by an empty snapshot, and mark the workspace. */
 bool state_give_up(struct knarr *, const char *workspace, struct report *);
 

@@ -151,9 +151,54 @@ def lost_disk(site):
         same(len(glob.glob(installation.data + "/vectordb.old-*")), 1)
 
         os.rmdir(installation.data + "/.knarr-state")
-        installation.knarr("write", "s3://openviking-state/list", "--content", '{"vectordb": {}, "vectordb/../../out": {"pieces": []}}')
-        has(installation.init(code=1), "is damaged")
-        assert not os.path.exists(installation.home + "/out")
+        for hostile in ({"vectordb": {}, "vectordb/../../../out": {"pieces": []}}, {"../../out": {"pieces": []}, "../..": {}},
+                        {"link": {"link": installation.home}, "link/out": {"pieces": []}}):
+            installation.knarr("write", "s3://openviking-state/list", "--content", json.dumps(hostile))
+            has(installation.init(code=1), "is damaged")
+            assert not os.path.exists(installation.home + "/out")
+
+
+def whole_workspace(site):
+    """knarr's workspace, a backup and the root key lie deep in OpenViking's workspace, and a log never holds still."""
+    data, key = site.path("home/data"), os.urandom(32).hex().encode() + b"\n"
+    items = [backup("b", site.path("b")), backup("inside", data + "/store/backup")]
+    with Installation(site, {"backups": {"items": items}},
+                      encryption={"enabled": True, "local": {"key_file": data + "/keys/root"}}) as installation:
+        kept = {INDEX: b"index", "/at-the-top": b"1", "/store/beside": b"2", "/keys/root-of-all": b"3", "/bot/log/no.db": bytes(512)}
+        left_out = {"/viking.old/a": b"", "/temp/a": b"", "/log/a": b"", "/store/backup/old": b"", "/keys/root": key,
+                    "/keys/root.retired": os.urandom(32).hex().encode() + b"\n", "/bot/copy-of-the-key": key}
+        for path, content in {**kept, **left_out}.items():
+            put(data + path, content, 0o600)
+        os.mkdir(data + "/viking")
+        put(site.path("fast/file"), b"elsewhere", 0o700)
+        for name, target in ("fast", site.path("fast")), ("to-a-backup", site.path("b")), ("bot/link", "../keys/root"):
+            os.symlink(target, data + "/" + name)
+        installation.init("--dir", data + "/store/own")
+        settings = installation.settings()
+        settings["storage"]["of_a_later_version"] = settings["encryption"]["of_a_later_version"] = {}
+        replace(installation.conf, json.dumps(settings))
+
+        def saved():
+            return json.loads(installation.knarr("read", "s3://openviking-state/list"))
+
+        site.clients.append(subprocess.Popen(["sh", "-c", "while echo >>%s/bot/busy; do :; done" % data], stderr=subprocess.DEVNULL))
+        with contextlib.closing(sqlite3.connect(data + "/tasks")) as tasks:
+            tasks.executescript("PRAGMA journal_mode = WAL; CREATE TABLE jobs AS SELECT 'only in the log'")
+            written = os.stat(data + "/tasks-wal").st_mtime_ns
+            until(lambda: saved().get("tasks", {}).get("stamp", [0])[-1] == written or time.sleep(0.5), "the new database is saved")
+            same({"/" + path for path, entry in saved().items() if "pieces" in entry}, {*kept, "/tasks", "/bot/busy", "/fast/file"})
+            site.clients[-1].kill()
+            installation.knarr("sync", "wait")
+            installation.lose_disk()
+        put(data + "/keys/root", key, 0o600)
+        has(installation.knarr("restore", code=1), "'inside' was not seen")
+        put(data + "/tasks-wal", b"of another database")
+        installation.init()
+        same({path: content_of(data + path) for path in kept}, kept)
+        same((os.path.exists(data + "/tasks-wal"), content_of(data + "/keys/root")), (False, key))
+        same(list(sqlite3.connect(data + "/tasks").execute("SELECT * FROM jobs")), [("only in the log",)])
+        same((os.readlink(data + "/bot/link"), os.access(data + "/fast/file", os.X_OK)), ("../keys/root", True))
+        installation.knarr("write", "s3://openviking/still-served", "--content", "x")
 
 
 def lost_machine(make):
@@ -273,4 +318,5 @@ if __name__ == "__main__":
           ("a slow bucket gives the earlier index after a lost disk, and keeps no other snapshots", slow_bucket),
           ("an incomplete snapshot changes nothing, and --new-index goes on without the snapshot", incomplete_snapshot),
           ("a backup in a bucket delivers its redirected file, and gets the new copies beside the old", bucket),
+          ("everything in the workspace returns, except for backups, keys and knarr's own files", whole_workspace),
           ("open databases return after a lost disk, and a new workspace does not replace them", lost_disk)])
