@@ -16,6 +16,7 @@ import msgpack
 import paths  # noqa: F401
 import knarr
 from cluster_support import NAMES, in_cluster, with_encryption, with_worker
+from greeting_story import refuses_old_peers
 from repair_story import rot
 from health_support import problems
 from support import LINK_PROTOCOL, backup, content_of, has, main, replace, same, until
@@ -231,6 +232,8 @@ def false_node(rig):
         peer.sendall(frame(1, bytes(32)) + frame(0, msgpack.packb(["HELLO", LINK_PROTOCOL, "intruder", absent, 1, 0])))
         until(lambda: "worker_refused" in rig.log(leader) or "intruder" in rig.log(leader), "the leader decides")
     assert "intruder" not in rig.log(leader)
+    with rig.net.inside(leader):
+        refuses_old_peers(*((rig.host(leader), rig.port(leader, "node") + offset) for offset in (0, 1)))
 
 
 def refused_settings(site):

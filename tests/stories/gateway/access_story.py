@@ -114,6 +114,8 @@ def read_only_for_http(site):
     key = http_key(site, "prometheus", "--read-only")
     same(listed(site)["prometheus"][:2], ["http", "read-only"])
     same([status(site, key, path) for path in (FILE, "/metrics", "/api/v1/fs/ls?uri=s3://photos")], [200, 200, 200])
+    blind = site.knarr("--account", "monitoring", "access", "add", "blind", "--read-only").strip()
+    same([status(site, blind, path) for path in (FILE, "/metrics")], [404, 200])
     site.in_sync()
     before = tree(site.path("data/viking"))
     uri = "viking://resources/a"

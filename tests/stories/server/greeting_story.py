@@ -36,7 +36,7 @@ def refuses_old_peers(*addresses):
     for address in addresses:
         for greeting in old_greetings(DEALER):
             connection = socket.socket(socket.AF_UNIX if isinstance(address, str) else socket.AF_INET)
-            connection.connect(address if isinstance(address, str) else ("127.0.0.1", address))
+            connection.connect(address)
             connection.sendall(greeting)
             read_to_end(connection)
 
@@ -82,7 +82,7 @@ def tcp(keys_setting):
         configure(site, endpoint="tcp://127.0.0.1:%d" % clients, worker_endpoint="tcp://127.0.0.1:%d" % workers,
                   **{keys_setting: site.path("keys")})
         site.start()
-        refuses_old_peers(clients, workers)
+        refuses_old_peers(("127.0.0.1", clients), ("127.0.0.1", workers))
         site.write("a", "a client is still served")
         if keys_setting == "curve_dir":
             start_worker(site, "tcp://127.0.0.1:%d" % workers)
@@ -104,10 +104,11 @@ def old_server(site):
             site.clients[-1].wait()
 
 
-main([
-    ("an old client at the Unix socket is refused with a reason, and dropped", local_client),
-    ("the Unix sockets for workers and commands drop an old peer", unix_sockets),
-    ("so do a port for clients with keys, and a port for workers without", tcp("curve_dir")),
-    ("so do a port for workers with keys, and a port for clients without", tcp("worker_curve_dir")),
-    ("a client and a worker send nothing to an old server", old_server),
-])
+if __name__ == "__main__":
+    main([
+        ("an old client at the Unix socket is refused with a reason, and dropped", local_client),
+        ("the Unix sockets for workers and commands drop an old peer", unix_sockets),
+        ("so do a port for clients with keys, and a port for workers without", tcp("curve_dir")),
+        ("so do a port for workers with keys, and a port for clients without", tcp("worker_curve_dir")),
+        ("a client and a worker send nothing to an old server", old_server),
+    ])
