@@ -5,11 +5,13 @@
 #include "cli/knarr/local_source.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 static int
 by_value(const void *a, const void *b)
@@ -17,6 +19,54 @@ by_value(const void *a, const void *b)
     const uint64_t *one = a, *other = b;
 
     return (*one > *other) - (*one < *other);
+}
+
+static bool
+is_own(int fd, mode_t open_bits)
+{
+    struct stat found;
+
+    errno = EACCES;
+    return fstat(fd, &found) == 0 && (found.st_uid == geteuid() || (found.st_mode & open_bits));
+}
+
+/* Open a subdirectory, and close `parent`. Create it only where the user needs no group for that. */
+static int
+enter(int parent, const char *name, bool creates)
+{
+    int fd;
+
+    if (creates && (geteuid() == 0 || is_own(parent, S_IWOTH)))
+        mkdirat(parent, name, 0700);
+    fd = openat(parent, name, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    close(parent);
+    return fd;
+}
+
+/*
+ * Open the cache, but only as a file of this user in a directory of this user. A watcher has the
+ * group knarr, which its user lacks. A link in her home must not lead it to the files of that group.
+ */
+static FILE *
+open_cache(const char *path, bool writes)
+{
+    char *names = memory_print("%s", path), *rest = names;
+    const char *name = strsep(&rest, "/");
+    int directory = open(*name ? "." : "/", O_PATH | O_DIRECTORY | O_CLOEXEC), fd = -1;
+
+    for (; rest && directory >= 0; name = strsep(&rest, "/"))
+        directory = *name ? enter(directory, name, writes) : directory;
+    if (directory >= 0 && is_own(directory, 0))
+        fd = openat(directory, name,
+            (writes ? O_WRONLY | O_CREAT : O_RDONLY) | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600);
+    if (fd >= 0 && (!is_own(fd, 0) || (writes && ftruncate(fd, 0) != 0))) {
+        close(fd);
+        fd = -1;
+    }
+    if (directory >= 0)
+        close(directory);
+    free(names);
+    return fd >= 0 ? fdopen(fd, writes ? "w" : "r") : NULL;
 }
 
 void
@@ -34,7 +84,7 @@ hash_cache_init(struct hash_cache *self, const char *top)
                                      has_cache ? "" : "/.cache",
                                      XXH3_64bits(real, real ? strlen(real) : 0)) };
     free(real);
-    file = fopen(self->path, "re");
+    file = open_cache(self->path, false);
     while (file && !feof(file) && !ferror(file))
         bytes_add(&self->earlier, (struct view){ block, fread(block, 1, sizeof block, file) });
     if (file)
@@ -42,18 +92,11 @@ hash_cache_init(struct hash_cache *self, const char *top)
 }
 
 static bool
-write_file(char *path, struct view content)
+write_file(const char *path, struct view content)
 {
-    FILE *file;
-    bool is_written;
+    FILE *file = open_cache(path, true);
+    const bool is_written = file && fwrite(content.at, content.length, 1, file) == 1;
 
-    for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        mkdir(path, 0700);
-        *slash = '/';
-    }
-    file = fopen(path, "we");
-    is_written = file && fwrite(content.at, content.length, 1, file) == 1;
     return file && fclose(file) == 0 && is_written;
 }
 

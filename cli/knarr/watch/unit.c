@@ -15,6 +15,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -56,13 +57,17 @@ systemctl(const char *verb, const char *option, const char *unit)
     return EXIT_DONE;
 }
 
+/* The unit's group is knarr. So the user's own group becomes a supplementary one. */
 static enum exit_code
 write_drop_in(const char *directory, const char *file, uid_t user)
 {
+    const struct passwd *entry = getpwuid(user);
     FILE *stream = mkdir(directory, 0755) == 0 || errno == EEXIST ? fopen(file, "we") : NULL;
 
     if (stream)
         fprintf(stream, "[Service]\nUser=%u\n", (unsigned) user);
+    if (stream && entry)
+        fprintf(stream, "SupplementaryGroups=%u\n", (unsigned) entry->pw_gid);
     if (!stream || fclose(stream) != 0)
         return call_failed("%s cannot be written: %s", file, strerror(errno));
     return EXIT_DONE;
