@@ -21,6 +21,8 @@ folders_fini(struct folders *self)
         free(folder->trouble);
         free(folder->held_paths);
         free(folder->lost_in);
+        free(folder->baseline);
+        free(folder->missing);
     }
     free(self->at);
     *self = (struct folders){ NULL, 0 };
@@ -51,8 +53,8 @@ take_folder(void *context, const struct message *message, struct texts *texts)
         return READ_MALFORMED;
     self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
     self->at[self->count++] = (struct folder){ *m, view_dup(m->uri), view_dup(m->directory),
-        view_dup(m->trouble), view_dup(m->held_paths), view_dup(m->lost_in),
-        split_patterns(m->excludes), health_code_find(m->code) };
+        view_dup(m->trouble), view_dup(m->held_paths), view_dup(m->lost_in), view_dup(m->baseline),
+        view_dup(m->missing), split_patterns(m->excludes), health_code_find(m->code) };
     return READ_ON;
 }
 

@@ -12,7 +12,7 @@
 /* A FOLDER with its own texts. */
 struct folder {
     struct message_folder state; /* only numbers and flags */
-    char *uri, *directory, *trouble, *held_paths, *lost_in;
+    char *uri, *directory, *trouble, *held_paths, *lost_in, *baseline, *missing;
     char **excludes;       /* ends with NULL */
     enum health_code code; /* of the trouble */
 };

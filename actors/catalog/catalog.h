@@ -159,6 +159,9 @@ void catalog_note_number(struct catalog *, const char *name,
 /* The same for bytes. The caller frees the result, which is empty if unset. */
 char *catalog_text(struct catalog *, const char *name);
 void catalog_note_bytes(struct catalog *, const char *name, struct view);
+/* The same for bytes of any length that tell about content, and so are encrypted like the hashes. */
+struct bytes catalog_secret(struct catalog *, const char *name);
+void catalog_note_secret(struct catalog *, const char *name, struct view);
 /* Visit the nonzero numbers whose names start with `beginning`. `rest` omits that prefix. */
 void catalog_numbers(struct catalog *, const char *beginning,
     void (*each)(void *context, const char *rest), void *context);

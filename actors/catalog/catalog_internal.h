@@ -102,6 +102,8 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         " FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_doubted = 1")                         \
     STATEMENT(BATCH_REKEY,                                                                         \
         "UPDATE file SET hash = rekey(hash), attributes = rekey(attributes)" IN_BATCH)             \
+    STATEMENT(SECRETS_REKEY,                                                                       \
+        "UPDATE number SET value = ifnull(rekey(value), x'') WHERE name GLOB 'secret:*'")          \
     STATEMENT(TOMBSTONES_DROP,                                                                     \
         "DELETE FROM file WHERE path IN (SELECT path FROM file INDEXED BY file_tombstones"         \
         " WHERE " IS_TOMBSTONE " AND position <= ?1 AND NOT is_doubted"                            \

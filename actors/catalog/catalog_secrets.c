@@ -2,7 +2,10 @@
 
 #include "actors/catalog/catalog_internal.h"
 
-#define KEY_ID "key" /* a number: the root key of all secrets; 0: the secrets are plain */
+#include <sys/param.h>
+
+#define KEY_ID "key"         /* a number: the root key of all secrets; 0: the secrets are plain */
+#define PART "secret:%zu:%s" /* a named secret is stored in parts; an empty part ends it */
 
 void
 catalog_encrypt(const struct catalog *self, struct view plain, struct attributes *stored)
@@ -14,6 +17,47 @@ void
 catalog_decrypt(const struct catalog *self, struct view stored, struct attributes *plain)
 {
     secrets_decrypt(self->secrets, stored, plain);
+}
+
+static bool
+read_part(struct catalog *self, const char *name, size_t index, struct attributes *plain)
+{
+    char *part = memory_print(PART, index, name);
+    sqlite3_stmt *statement = catalog_begin(self, NUMBER_GET);
+
+    catalog_bind_text(statement, 1, part);
+    catalog_decrypt(self,
+        catalog_step(statement) ? catalog_column_bytes(statement, 0) : view_of(""), plain);
+    catalog_end_or_break(self, statement);
+    free(part);
+    return plain->length > 0;
+}
+
+struct bytes
+catalog_secret(struct catalog *self, const char *name)
+{
+    struct bytes secret = { NULL, 0, 0 };
+    struct attributes plain;
+
+    for (size_t i = 0; read_part(self, name, i, &plain); i++)
+        bytes_add(&secret, attributes_view(&plain));
+    return secret;
+}
+
+void
+catalog_note_secret(struct catalog *self, const char *name, struct view rest)
+{
+    struct attributes stored;
+
+    for (size_t i = 0; rest.length > 0 || read_part(self, name, i, &stored); i++) {
+        const struct view plain = { rest.at, MIN(rest.length, ATTRIBUTES_BYTES) };
+        char *part = memory_print(PART, i, name);
+
+        catalog_encrypt(self, plain, &stored);
+        catalog_note_bytes(self, part, attributes_view(&stored));
+        rest = view_after(rest, plain.length);
+        free(part);
+    }
 }
 
 /*
@@ -58,6 +102,7 @@ catalog_use_keys(struct catalog *self, struct keys *keys, bool encrypts, struct 
     if (catalog_number(self, KEY_ID) == key_id)
         return DONE;
     catalog_run_batches(self, BATCH_REKEY, &(struct catalog_tree){ .path = "/" });
+    catalog_run_or_break(self, catalog_begin(self, SECRETS_REKEY));
     catalog_erase_log(self);
     outcome = catalog_set_number(self, KEY_ID, key_id, report);
     return outcome == DONE ? catalog_commit(self, report) : outcome;

@@ -17,6 +17,7 @@
 #include "actors/journal/recovery/recovery.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/reload.h"
+#include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/journal/scans/scans.h"
@@ -41,6 +42,7 @@ own_work(struct journal *self)
     due = earlier(due, stagings_work(self));
     due = earlier(due, migrate_work(self));
     due = earlier(due, inspection_work(self));
+    due = earlier(due, censuses_work(self));
     due = earlier(due, primary_watch_lifecycle(self));
     return earlier(due, scans_work(self));
 }

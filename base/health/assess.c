@@ -397,23 +397,58 @@ assess_place(const struct place_facts *place, struct health *health)
             "a restore cannot use the manifest of %s", place->manifest_refusal);
 }
 
+/* Add a problem of a folder. Without `take_remedy`, it gets the remedy of its code. */
+static void
+add_for_folder(struct health *health, const struct folder_facts *folder, enum health_code code,
+    char *take_text, char *take_remedy)
+{
+    const struct health_kind *kind = &health_kinds[code];
+    char *text = memory_print("folder %.400s: %s", folder->uri, take_text);
+    char *remedy = take_remedy
+        ? take_remedy
+        : health_folder_remedy(code, folder->uri, folder->directory, folder->before_loss_ns);
+
+    health_add(health,
+        &(struct health_item){ kind->is_problem, kind->code, folder->uri, text, "", remedy });
+    free(remedy);
+    free(text);
+    free(take_text);
+}
+
+static char *
+remedy_for_versions(const struct folder_facts *folder)
+{
+    if (!folder->backup)
+        return memory_print(
+            "every backup excludes them: let a backup with keep_days get them, or exclude "
+            "them from the folder");
+    if (folder->is_at_worker)
+        return memory_print("set keep_days in the configuration of the worker %s", folder->backup);
+    return memory_print("knarr config set backup.%s.keep_days 30", folder->backup);
+}
+
 static void
 assess_folder(const struct folder_facts *folder, struct health *health)
 {
-    const char *uri = folder->uri;
+    const char *files = folder->without_versions;
 
     if (folder->is_silent)
-        add(health, folder->is_external ? HEALTH_WATCHER_MISSING : HEALTH_WATCHER_FAILED, uri, NULL,
-            "folder %.400s: the watcher has ended or hangs", uri);
+        add_for_folder(health, folder,
+            folder->is_external ? HEALTH_WATCHER_MISSING : HEALTH_WATCHER_FAILED,
+            memory_print("the watcher has ended or hangs"), NULL);
     else if (*folder->trouble)
-        add(health, folder->code, uri, NULL, "folder %.400s: %s", uri, folder->trouble);
+        add_for_folder(health, folder, folder->code, memory_print("%s", folder->trouble), NULL);
     if (folder->lost > 0)
-        add(health, HEALTH_FOLDER_LOST_FILES, uri, NULL,
-            "folder %.400s: %" PRIu64 " files were removed or replaced, in %.300s", uri,
-            folder->lost, folder->lost_in);
-    if (folder->lacks_versions)
-        add(health, HEALTH_FOLDER_WITHOUT_VERSIONS, uri, NULL,
-            "folder %.400s: no backup keeps versions of its files", uri);
+        add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES,
+            memory_print("%" PRIu64 " files were removed or replaced, in %.300s", folder->lost,
+                folder->lost_in),
+            NULL);
+    if (files)
+        add_for_folder(health, folder, HEALTH_FOLDER_WITHOUT_VERSIONS,
+            strcmp(files, "*") == 0
+                ? memory_print("no backup keeps versions of its files")
+                : memory_print("no backup keeps versions of its files such as %s", files),
+            remedy_for_versions(folder));
 }
 
 static void

@@ -74,14 +74,17 @@ struct place_facts {
 };
 
 struct folder_facts {
-    const char *uri;
+    const char *uri, *directory;
     bool is_external;
     bool is_silent;        /* the watcher does not report */
     const char *trouble;   /* the last report; "": the folder is well */
     enum health_code code; /* of that report */
-    uint64_t lost;         /* files of a large loss that nobody has accepted */
+    uint64_t lost;         /* files of a large loss; or 0 */
     const char *lost_in;   /* their directories, with commas */
-    bool lacks_versions;
+    uint64_t before_loss_ns;
+    const char *without_versions; /* a name or pattern of such files; or NULL */
+    const char *backup;           /* that gets these files; or NULL */
+    bool is_at_worker;
 };
 
 /* What is wrong with the programs that one server runs; as in SERVICE_STATE. */

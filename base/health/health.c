@@ -1,6 +1,7 @@
 #include "base/health/health.h"
 
 #include "base/bytes.h"
+#include "base/names/moment.h"
 #include "base/names/utf8.h"
 
 #include <inttypes.h>
@@ -30,6 +31,42 @@ health_remedy(enum health_code code, const char *subject)
 
     for (const char *at = health_kinds[code].remedy; *at; at++)
         bytes_add(&text, *at == '@' ? view_of(subject) : (struct view){ at, 1 });
+    return bytes_text(&text);
+}
+
+static void
+add_word(struct bytes *text, const char *word)
+{
+    const bool is_plain = !word[strspn(word,
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_")];
+
+    bytes_add_text(text, is_plain ? "" : "'");
+    for (; *word; word++)
+        bytes_add(text, *word == '\'' ? view_of("'\\''") : (struct view){ word, 1 });
+    bytes_add_text(text, is_plain ? "" : "'");
+}
+
+char *
+health_folder_remedy(enum health_code code, const char *uri, const char *directory, uint64_t at_ns)
+{
+    char time[MOMENT_BYTES];
+    const struct {
+        const char *placeholder, *word;
+    } fills[] = { { "@", uri }, { "DIRECTORY", directory }, { "TIME", moment_print(at_ns, time) },
+        { NULL, NULL } };
+    struct bytes text = { NULL, 0, 0 };
+
+    for (const char *at = health_kinds[code].remedy; *at;) {
+        size_t i = 0;
+
+        while (fills[i].placeholder && !view_begins(view_of(at), fills[i].placeholder))
+            i++;
+        if (fills[i].placeholder)
+            add_word(&text, fills[i].word);
+        else
+            bytes_add(&text, (struct view){ at, 1 });
+        at += fills[i].placeholder ? strlen(fills[i].placeholder) : 1;
+    }
     return bytes_text(&text);
 }
 

@@ -61,6 +61,9 @@ extern const struct health_kind health_kinds[HEALTH_CODES];
 enum health_code health_code_find(struct view code);
 /* The remedy with the subject in place of each '@'. The caller frees the text. */
 char *health_remedy(enum health_code, const char *subject);
+/* The same for a folder: also fills in DIRECTORY and TIME, and quotes the words for a shell. */
+char *health_folder_remedy(enum health_code, const char *uri, const char *directory,
+    uint64_t at_ns);
 
 /* A problem or a note. In a list, each text is a single line of valid UTF-8. */
 struct health_item {

@@ -86,11 +86,11 @@ nofollow_stat(int directory, const char *path, struct stat *found)
 /* ---- the top --------------------------------------------------------------------------------- */
 
 /*
- * Read a link of root or of this user. The owner and the target come from the same descriptor,
+ * Read a link of root, of this user or of `trusted`. The owner and the target come from the same descriptor,
  * because the link can be replaced.
  */
 static bool
-read_trusted_link(int directory, const char *name, char target[PATH_MAX])
+read_trusted_link(int directory, const char *name, uid_t trusted, char target[PATH_MAX])
 {
     const int fd = openat(directory, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     ssize_t length = -1;
@@ -100,7 +100,7 @@ read_trusted_link(int directory, const char *name, char target[PATH_MAX])
         return false;
     if (fstat(fd, &found) != 0 || !S_ISLNK(found.st_mode))
         errno = ENOTDIR;
-    else if (found.st_uid != 0 && found.st_uid != geteuid())
+    else if (found.st_uid != 0 && found.st_uid != geteuid() && found.st_uid != trusted)
         errno = ELOOP;
     else
         length = readlinkat(fd, "", target, PATH_MAX - 1);
@@ -111,7 +111,7 @@ read_trusted_link(int directory, const char *name, char target[PATH_MAX])
 }
 
 static int
-open_trusted(int directory, const char *path, int *links)
+open_trusted(int directory, const char *path, uid_t trusted, int *links)
 {
     const int flags = O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
     char *names = memory_print("%s", path), *rest = names, target[PATH_MAX];
@@ -125,8 +125,8 @@ open_trusted(int directory, const char *path, int *links)
             continue;
         fd = openat(parent, name, flags);
         if (fd < 0 && errno == ENOTDIR && ++*links <= LINKS_MAX &&
-            read_trusted_link(parent, name, target))
-            fd = open_trusted(parent, target, links);
+            read_trusted_link(parent, name, trusted, target))
+            fd = open_trusted(parent, target, trusted, links);
         close(parent);
     }
     free(names);
@@ -134,7 +134,18 @@ open_trusted(int directory, const char *path, int *links)
 }
 
 int
-nofollow_open_top(const char *path)
+nofollow_open_top(const char *path, uid_t trusted)
 {
-    return open_trusted(AT_FDCWD, path, &(int){ 0 });
+    return open_trusted(AT_FDCWD, path, trusted, &(int){ 0 });
+}
+
+int
+nofollow_open_absolute(const char *path)
+{
+    const int root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    const int fd = root < 0 ? -1 : nofollow_open(root, path + 1, O_PATH | O_DIRECTORY);
+
+    if (root >= 0)
+        close(root);
+    return fd;
 }

@@ -22,9 +22,12 @@ int nofollow_open_file(int directory, const char *path);
 bool nofollow_stat(int directory, const char *path, struct stat *);
 
 /*
- * Open the top of a tree with O_PATH, from any path. Follows only the links that belong to root or
- * to this process's user. Another user's link is ELOOP.
+ * Open the top of a tree with O_PATH, from any path. Follows only the links that belong to root, to
+ * this process's user, or to `trusted`. Another user's link is ELOOP.
  */
-int nofollow_open_top(const char *path);
+int nofollow_open_top(const char *path, uid_t trusted);
+
+/* Open a directory with O_PATH, from an absolute path without any link. */
+int nofollow_open_absolute(const char *path);
 
 #endif

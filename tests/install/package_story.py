@@ -151,10 +151,13 @@ def private_folder(machine, shell):
 
     shell.compare(beginning)
     run_ok(shell, "mkdir -m 700 'My holiday-2' && cd My* && (umask 077; echo a >a; echo b >b)")
-    has(run_ok(shell, "sudo knarr folder add ~/My* mine"), "second copy: 2 files", "every client of knarr can read")
+    has(run_ok(shell, "sudo knarr folder add ~/My* mine"), "second copy: 2 files")
     until(lambda: "watching" in run_ok(shell, "knarr folder list"), "the unit watches")
     same(on_backup(), ["a", "b"])
-    same(machine.shell("stat -c %U /proc/$(pidof knarr)/status").split(), ["ann"])
+    same(machine.shell("for id in Uid Gid; do sed -n s/^$id://p /proc/$(pidof knarr)/status | cut -f2; done").split(),
+         machine.shell("id -u ann; id -g knarr").split())
+    has(machine.shell("grep ^Groups /proc/$(pidof knarr)/status").split(), machine.shell("id -g ann").strip())
+    run_ok(shell, "! cat /proc/$(pidof knarr)/environ")
     run_ok(shell, "echo c >c; rm a; sudo systemctl restart knarr")
     until(lambda: "watching" in run_ok(shell, "knarr folder list"), "the unit watches again")
     same(on_backup(), ["b", "c"])

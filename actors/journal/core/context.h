@@ -56,6 +56,7 @@ struct journal {
     /* The private state of the parts, from the bottom up. */
     struct findings *findings;
     struct inspection *inspection;
+    struct census *censuses;
     struct primary *primary;
     struct feeds *feeds;
     struct leader *leader; /* NULL unless this server leads a cluster */

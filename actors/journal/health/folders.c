@@ -4,42 +4,56 @@
  *     an operator ──FOLDERS──▶ the number of an order ◀──FOLDER_REPORT── the watcher
  *
  * The router tells the watcher of a new order, and the watcher then reports at once.
- * A folder is well only while its watcher says so. Two facts outlive a restart, in the catalog:
+ * A folder is well only while its watcher says so. Three things outlive a restart, in the catalog:
  *
- *     the baseline    with which directory and mounts the copy was last equal. A restore ends it
- *     a large loss    until an operator accepts the loss. Meanwhile no version expires
+ *     the baseline    which top directory and mounts the copy belongs to. A restore ends it
+ *     the census      the files of the day; see actors/journal/rows/census.h
+ *     the alarm       a large loss, until the files are back or an operator accepts the loss.
+ *                     Meanwhile no version expires
  */
 
 #include "actors/journal/health/health_internal.h"
 
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
-#include "actors/policy/rules.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "transport/folder.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <utlist.h>
 
-/* Each prefix is followed by the path of the folder's copy. The nodes of a cluster share the numbers. */
+/*
+ * Each prefix is followed by the path of the folder's copy; BASELINE also by that of each mount. The
+ * nodes of a cluster share the numbers.
+ */
 #define BASELINE "folder:baseline:"
-#define LOST_IN "folder-lost-in:"
+#define KNOWN "folder:known:" /* 1: the catalog may have state of this folder */
 
 enum { RESTART_MS = 8000 }; /* a watcher ends and starts again after a change of its settings */
 enum { LAG_MS = 60000 };    /* a shorter lag is ordinary work, and changes no manifest */
+enum { SETTLE_MS = 60000 }; /* so long, a busy watcher may still send the files that seem lost */
+enum { BACK_PART = 10, BACK_FILES = 20 }; /* see are_files_back() */
+enum { MISSING_ROWS = 1024 };             /* examined for one report */
 
 struct watched_folder {
     struct watched_folder *next;
     const struct conf_folder *conf;
-    char *baseline_key, *lost_key, *lost_in_key;
-    uint64_t expected_ms; /* the watcher should have reported by then */
-    uint64_t lags_ms;     /* without a report of a current copy, the folder lags from then on */
+    char *path, *baseline_key, *lost_key;
+    struct census *census;
+    uint64_t large_ms; /* since when the census shows a large loss; or 0 */
+    struct version_gap version_gap;
+    uint64_t missing_after; /* the content id at which the search for lost content goes on */
+    uint64_t expected_ms;   /* the watcher should have reported by then */
+    uint64_t lags_ms;       /* without a report of a current copy, the folder lags from then on */
     uint64_t flushes, accepts, accepted_hash;
 
     /* From the last report. */
@@ -49,80 +63,202 @@ struct watched_folder {
     char lost_text[FOLDER_LIST_BYTES]; /* for the facts */
 };
 
-static const char *
-path_of(const struct watched_folder *folder)
-{
-    return folder->baseline_key + strlen(BASELINE);
-}
-
 static struct watched_folder *
 find(struct watched_folder *list, struct view path)
 {
-    while (list && !view_is(path, path_of(list)))
+    while (list && !view_is(path, list->path))
         list = list->next;
     return list;
 }
 
-/* ---- the list of folders ----------------------------------------------------------------------- */
+/* ---- the baseline ------------------------------------------------------------------------------ */
 
-static struct watched_folder *
-folder_new(const char *path)
+struct baseline_lines {
+    struct catalog *catalog;
+    const char *key;
+    struct bytes *text; /* NULL: clear the numbers */
+};
+
+/* Convert an identity to its stored form, and back. After a restore, the result fits no directory. */
+static uint64_t
+bind_to_restores(struct catalog *catalog, uint64_t identity)
 {
-    struct watched_folder *folder = memory_new(sizeof *folder);
-
-    folder->baseline_key = memory_print(BASELINE "%s", path);
-    folder->lost_key = memory_print(FOLDER_LOSSES "%s", path);
-    folder->lost_in_key = memory_print(LOST_IN "%s", path);
-    folder->expected_ms = clock_ms() + FOLDER_SILENCE_MS;
-    return folder;
+    return identity ^ journal_count_restores(catalog);
 }
 
 static void
-free_list(struct watched_folder *folder)
+visit_identity(void *context, const char *rest)
 {
-    for (struct watched_folder *next; folder; folder = next) {
-        next = folder->next;
-        free(folder->baseline_key);
-        free(folder->lost_key);
-        free(folder->lost_in_key);
-        free(folder);
-    }
+    const struct baseline_lines *self = context;
+    char *name, *line;
+
+    if (*rest && *rest != '/') /* another folder, whose name begins like ours */
+        return;
+    name = memory_print("%s%s", self->key, rest);
+    line = memory_print(FOLDER_BASELINE_LINE,
+        bind_to_restores(self->catalog, catalog_number(self->catalog, name)),
+        rest + (*rest == '/'));
+    if (self->text)
+        bytes_add_text(self->text, line);
+    else
+        catalog_note_number(self->catalog, name, 0);
+    free(line);
+    free(name);
 }
 
-/* Collect a path that the catalog knows, but the configuration does not. */
 static void
-collect_removed(void *lists, const char *path)
+visit_baseline(struct journal *self, const struct watched_folder *folder, struct bytes *text)
 {
-    struct watched_folder **configured = lists, **removed = configured + 1;
+    catalog_numbers(self->catalog, folder->baseline_key, visit_identity,
+        &(struct baseline_lines){ self->catalog, folder->baseline_key, text });
+}
 
-    if (!find(*configured, view_of(path)) && !find(*removed, view_of(path))) {
-        struct watched_folder *folder = folder_new(path);
+static void
+save_baseline(struct journal *self, const struct watched_folder *folder, struct view lines)
+{
+    char *text = view_dup(lines), *rest = text;
+    const char *path;
+    uint64_t identity;
 
-        LL_PREPEND(*removed, folder);
+    visit_baseline(self, folder, NULL);
+    while (folder_baseline_next(&rest, &identity, &path)) {
+        char *name = memory_print("%s%s%s", folder->baseline_key, *path ? "/" : "", path);
+
+        catalog_note_number(self->catalog, name, bind_to_restores(self->catalog, identity));
+        free(name);
     }
+    journal_commit_soon(self); /* else a crash would hold the folder's next changes */
+    free(text);
+}
+
+/* ---- the alarm --------------------------------------------------------------------------------- */
+
+/* Return the most files that were lost since the alarm has begun. 0: there is no alarm. */
+static uint64_t
+alarm_of(struct journal *self, const struct watched_folder *folder)
+{
+    return catalog_number(self->catalog, folder->lost_key);
+}
+
+/* Store the alarm. If it begins or ends, tell the backups whether their versions may expire. */
+static void
+set_alarm(struct journal *self, const struct watched_folder *folder, uint64_t lost)
+{
+    const bool turns = (alarm_of(self, folder) > 0) != (lost > 0);
+
+    catalog_note_number(self->catalog, folder->lost_key, lost);
+    findings_mark_unsaved(self);
+    if (!turns)
+        return;
+    journal_commit_soon(self);
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (feed_of(self, b)->assignment > 0)
+            limits_send(self, b);
+}
+
+/*
+ * The day's ordinary edits and removals are losses, too, and nobody who fetches a directory from the
+ * trash wants to undo them. So a few files may stay lost.
+ */
+static bool
+are_files_back(struct census_count count, uint64_t alarm)
+{
+    return count.is_known && count.lost <= alarm / BACK_PART && count.lost < BACK_FILES;
+}
+
+/* A watcher may send a move as a removal and an upload, so a loss counts once its work has settled. */
+static void
+review_alarm(struct journal *self, struct watched_folder *folder, bool has_settled)
+{
+    const struct census_count count = census_count(folder->census);
+    const uint64_t alarm = alarm_of(self, folder);
+
+    if (!count.is_large)
+        folder->large_ms = 0;
+    else if (folder->large_ms == 0)
+        folder->large_ms = clock_ms();
+    has_settled |= count.is_large && clock_ms() >= folder->large_ms + SETTLE_MS;
+    if (has_settled && count.is_large && count.lost > alarm)
+        set_alarm(self, folder, count.lost);
+    else if (alarm > 0 && are_files_back(count, alarm))
+        set_alarm(self, folder, 0);
 }
 
 static void
 forget_loss(struct journal *self, const struct watched_folder *folder)
 {
-    catalog_note_number(self->catalog, folder->lost_key, 0);
-    catalog_note_bytes(self->catalog, folder->lost_in_key, view_of(""));
-    findings_mark_unsaved(self);
+    set_alarm(self, folder, 0);
+    census_forget(self, folder->census);
 }
 
-/* Forget the removed folders. A folder that is added again begins with a first comparison. */
+/* ---- the list of folders ----------------------------------------------------------------------- */
+
+static struct watched_folder *
+folder_new(struct journal *self, const char *path)
+{
+    struct watched_folder *folder = memory_new(sizeof *folder);
+
+    folder->path = memory_print("%s", path);
+    folder->baseline_key = memory_print(BASELINE "%s", path);
+    folder->lost_key = memory_print(FOLDER_LOSSES "%s", path);
+    folder->census = census_new(self, folder->path);
+    folder->expected_ms = clock_ms() + FOLDER_SILENCE_MS;
+    return folder;
+}
+
+static void
+free_list(struct journal *self, struct watched_folder *folder)
+{
+    for (struct watched_folder *next; folder; folder = next) {
+        next = folder->next;
+        census_free(self, &folder->census);
+        free(folder->path);
+        free(folder->baseline_key);
+        free(folder->lost_key);
+        free(folder);
+    }
+}
+
+static void
+set_known(struct journal *self, const struct watched_folder *folder, bool is_known)
+{
+    char *name = memory_print(KNOWN "%s", folder->path);
+
+    catalog_note_number(self->catalog, name, is_known);
+    free(name);
+}
+
+/* Forget a folder that the configuration has lost. If it is added again, its top counts as new. */
+static void
+forget_if_removed(struct journal *self, const char *known_path)
+{
+    struct watched_folder *folder;
+
+    if (find(self->health->folders, view_of(known_path)))
+        return;
+    folder = folder_new(self, known_path);
+    visit_baseline(self, folder, NULL);
+    catalog_note_number(self->catalog, folder->lost_key, 0);
+    census_forget(self, folder->census);
+    set_known(self, folder, false);
+    free_list(self, folder);
+}
+
+static void
+collect_path(void *paths, const char *path)
+{
+    bytes_add(paths, (struct view){ path, strlen(path) + 1 });
+}
+
 static void
 forget_removed(struct journal *self)
 {
-    struct watched_folder *lists[] = { self->health->folders, NULL };
+    struct bytes paths = { NULL, 0, 0 };
 
-    catalog_numbers(self->catalog, BASELINE, collect_removed, lists);
-    catalog_numbers(self->catalog, FOLDER_LOSSES, collect_removed, lists);
-    for (const struct watched_folder *folder = lists[1]; folder; folder = folder->next) {
-        catalog_note_number(self->catalog, folder->baseline_key, 0);
-        forget_loss(self, folder);
-    }
-    free_list(lists[1]);
+    catalog_numbers(self->catalog, KNOWN, collect_path, &paths);
+    for (size_t at = 0; at < paths.length; at += strlen(paths.at + at) + 1)
+        forget_if_removed(self, paths.at + at);
+    bytes_free(&paths);
 }
 
 void
@@ -138,11 +274,13 @@ folders_follow_conf(struct journal *self)
         if (folder)
             LL_DELETE(old, folder);
         else
-            folder = folder_new(conf->target);
+            folder = folder_new(self, conf->target);
         folder->conf = conf;
+        folder->version_gap.is_sampled = false;
+        census_set_excludes(folder->census, conf->excludes);
         LL_APPEND(self->health->folders, folder);
     }
-    free_list(old);
+    free_list(self, old);
     if (self->conf->cluster.role != AS_STANDBY) /* a standby has the numbers of its leader */
         forget_removed(self);
 }
@@ -150,7 +288,7 @@ folders_follow_conf(struct journal *self)
 void
 folders_close(struct journal *self)
 {
-    free_list(self->health->folders);
+    free_list(self, self->health->folders);
 }
 
 /* ---- the state of a folder --------------------------------------------------------------------- */
@@ -174,13 +312,6 @@ folders_lag_ns(const struct journal *self)
     return oldest_ns == UINT64_MAX ? 0 : oldest_ns;
 }
 
-/* Convert a baseline to its stored form, and back. After a restore, the result fits no folder. */
-static uint64_t
-bind_to_restores(struct journal *self, uint64_t baseline)
-{
-    return baseline == 0 ? 0 : baseline ^ journal_count_restores(self->catalog);
-}
-
 static uint64_t
 free_bytes(const struct journal *self)
 {
@@ -190,15 +321,18 @@ free_bytes(const struct journal *self)
     return primary && disk->space(*primary, &space) == 0 ? folder_free_bytes(&space) : UINT64_MAX;
 }
 
+/* `extra` has the fields that only a watcher gets. */
 static void
-pack_folder(struct journal *self, const struct watched_folder *folder, bool is_new,
+pack_folder(struct journal *self, const struct watched_folder *folder, struct message_folder extra,
     struct bytes *packed)
 {
     const bool is_alive = watcher_state_of(folder) == WATCHER_ALIVE;
     const bool has_trouble = is_alive && *folder->trouble;
-    char *lost_in = catalog_text(self->catalog, folder->lost_in_key);
+    char lost_in[FOLDER_LIST_BYTES] = "";
     struct bytes excludes = { NULL, 0, 0 };
 
+    if (alarm_of(self, folder) > 0)
+        census_list_losses(folder->census, lost_in, sizeof lost_in);
     for (char **pattern = folder->conf->excludes; pattern && *pattern; pattern++)
         bytes_add(&excludes, (struct view){ *pattern, strlen(*pattern) + 1 });
     message_append(&(struct message){ .tag = FOLDER,
@@ -211,20 +345,19 @@ pack_folder(struct journal *self, const struct watched_folder *folder, bool is_n
                            .trouble = view_of(has_trouble ? folder->trouble : ""),
                            .held = is_alive ? folder->held : 0,
                            .held_paths = view_of(is_alive ? folder->held_paths : ""),
-                           .lost = catalog_number(self->catalog, folder->lost_key),
+                           .lost = alarm_of(self, folder),
                            .lost_in = view_of(lost_in),
                            .current_ns = folder->current_ns,
                            .flushes = folder->flushes,
                            .flushed = folder->flushed,
                            .accepts = folder->accepts,
                            .accepted_hash = folder->accepted_hash,
-                           .baseline = bind_to_restores(self,
-                               catalog_number(self->catalog, folder->baseline_key)),
+                           .baseline = extra.baseline,
+                           .missing = extra.missing,
                            .free_bytes = free_bytes(self),
-                           .is_new = is_new } },
+                           .is_new = extra.is_new } },
         packed);
     bytes_free(&excludes);
-    free(lost_in);
 }
 
 static void
@@ -237,55 +370,79 @@ send_page(struct journal *self, struct message_page_response page, struct bytes 
         &(struct message){ .tag = PAGE_RESPONSE, .page_response = page }, &body);
 }
 
-/* Tell the backups that the first loss has begun, or that the last loss may have ended. */
+/* ---- files whose content is lost --------------------------------------------------------------- */
+
+struct missing_search {
+    struct journal *journal;
+    struct watched_folder *folder;
+    struct bytes *lines;
+};
+
+/* Add a path to the list, if it lies in the folder and the list has space. */
 static void
-tune_backups(struct journal *self)
+add_missing(const struct missing_search *search, const char *path)
 {
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (feed_of(self, b)->assignment > 0)
-            limits_send(self, b);
+    const char *top = search->folder->path;
+
+    if (search->lines->length < FOLDER_LIST_BYTES && path_is_under(view_of(path), view_of(top)) &&
+        !strchr(path, '\n')) {
+        bytes_add_text(search->lines, path + strlen(top) + 1);
+        bytes_add_text(search->lines, "\n");
+    }
+}
+
+static void
+add_if_unreachable(void *context, const struct catalog_redirected *file)
+{
+    const struct missing_search *search = context;
+    const bool is_unreachable = file->is_released && file->holders.length > 0 &&
+        !journal_set_of_ids(search->journal, file->holders);
+
+    if (search->lines->length < FOLDER_LIST_BYTES)
+        search->folder->missing_after = file->content_id;
+    if (is_unreachable)
+        add_missing(search, file->path);
+}
+
+/* Add the files that a place lacks or has damaged: any on the primary, and redirected ones elsewhere. */
+static void
+add_findings(const struct missing_search *search, unsigned place)
+{
+    struct catalog *catalog = search->journal->catalog;
+    const uint32_t id = place > 0 ? search->journal->ids[place - 1] : 0;
+    struct catalog_finding finding = { .path = "" };
+    struct catalog_redirected file;
+    char owner[PATH_BYTES_MAX + 1];
+
+    if (catalog_finding_count(catalog, id, FINDING_MISSING) == 0 &&
+        catalog_finding_count(catalog, id, FINDING_DAMAGED) == 0)
+        return;
+    if (place == 0)
+        strcpy(finding.path, search->folder->path);
+    for (size_t i = 0; i < MISSING_ROWS && catalog_finding_next(catalog, id, &finding); i++)
+        if ((finding.kind == FINDING_MISSING || finding.kind == FINDING_DAMAGED) &&
+            finding_owner(search->journal, place, finding.path, owner) &&
+            (place == 0 || (catalog_redirected_get(catalog, owner, &file) && file.is_released)))
+            add_missing(search, owner);
+}
+
+/* List some of the folder's files whose content is lost. Later reports get the others. */
+static void
+list_missing(struct journal *self, struct watched_folder *folder, struct bytes *lines)
+{
+    struct missing_search search = { self, folder, lines };
+    struct unreachable first;
+
+    if (redirected_find_unreachable(self, &first) &&
+        catalog_redirected_files(self->catalog, false, folder->missing_after, MISSING_ROWS,
+            add_if_unreachable, &search) < MISSING_ROWS &&
+        lines->length < FOLDER_LIST_BYTES)
+        folder->missing_after = 0;
+    for (unsigned place = 0; place <= self->backup_count; place++)
+        add_findings(&search, place);
 }
 
 /* ---- reports ----------------------------------------------------------------------------------- */
-
-/* Append the lines that the list lacks, as far as they fit. */
-static void
-add_lines(char list[FOLDER_LIST_BYTES], struct view lines)
-{
-    for (const char *end; (end = memchr(lines.at, '\n', lines.length));) {
-        const size_t length = (size_t) (end - lines.at) + 1;
-        const char *known = list;
-
-        while (*known && strncmp(known, lines.at, length) != 0)
-            known = strchr(known, '\n') + 1;
-        if (!*known && strlen(list) + length < FOLDER_LIST_BYTES && !memchr(lines.at, '\0', length))
-            strncat(list, lines.at, length);
-        lines = view_after(lines, length);
-    }
-}
-
-/* Record a large loss. A watcher that has started again knows only its later part. */
-static void
-note_loss(struct journal *self, const struct watched_folder *folder,
-    const struct message_folder_report *m)
-{
-    const uint64_t lost = catalog_number(self->catalog, folder->lost_key);
-    char *known = catalog_text(self->catalog, folder->lost_in_key);
-    char directories[FOLDER_LIST_BYTES] = "";
-
-    add_lines(directories, m->lost_in);
-    add_lines(directories, view_of(known));
-    if (m->lost > lost || strcmp(directories, known) != 0) {
-        catalog_note_number(self->catalog, folder->lost_key, MAX(lost, MIN(m->lost, INT64_MAX)));
-        catalog_note_bytes(self->catalog, folder->lost_in_key, view_of(directories));
-        findings_mark_unsaved(self);
-    }
-    if (lost == 0) {
-        journal_commit_soon(self);
-        tune_backups(self);
-    }
-    free(known);
-}
 
 /* Find the code of a trouble. A client can report only the problems of a folder. */
 static enum health_code
@@ -295,6 +452,27 @@ code_of(struct view name)
 
     return code < HEALTH_CODES && health_kinds[code].scope == SCOPE_FOLDER ? code
                                                                            : HEALTH_FOLDER_FAILING;
+}
+
+/*
+ * Keep a census going. Without a saved one, the copy as it is stands in until the first comparison
+ * has ended, so that the losses of that comparison count, too.
+ */
+static void
+follow_census(struct journal *self, struct watched_folder *folder,
+    const struct message_folder_report *m, bool is_new)
+{
+    const bool has_alarm = alarm_of(self, folder) > 0;
+
+    if (is_new) {
+        set_known(self, folder, true);
+        if (!census_load(self, folder->census) && !has_alarm)
+            census_renew(folder->census, true);
+        return;
+    }
+    if (m->has_compared && m->accepted == folder->accepts && !has_alarm)
+        census_renew(folder->census, false);
+    review_alarm(self, folder, m->is_idle || m->ends);
 }
 
 /* The first report of a watcher to this server may be about the files of another server. */
@@ -310,22 +488,37 @@ take_report(struct journal *self, struct watched_folder *folder,
         VIEW(is_new ? view_of("the watcher starts") : m->trouble));
     folder->held = is_new ? 0 : m->held;
     folder->held_hash = is_new ? 0 : m->held_hash;
-    folder->held_paths[0] = '\0';
+    snprintf(folder->held_paths, sizeof folder->held_paths, "%.*s",
+        VIEW(is_new ? view_of("") : m->held_paths));
+    follow_census(self, folder, m, is_new);
     if (is_new)
         return;
-    add_lines(folder->held_paths, m->held_paths);
     folder->flushed = MIN(m->flushed, folder->flushes);
     if (m->is_current) {
         folder->current_ns = clock_wall_ns();
         folder->lags_ms = clock_ms() + LAG_MS;
     }
-    if (m->lost > 0 && m->accepted == folder->accepts)
-        note_loss(self, folder, m);
-    if (m->sets_baseline) {
-        catalog_note_number(self->catalog, folder->baseline_key,
-            bind_to_restores(self, m->baseline));
-        journal_commit_soon(self); /* else a crash would hold the folder's next changes */
-    }
+    if (m->baseline.length > 0)
+        save_baseline(self, folder, m->baseline);
+}
+
+static void
+pack_for_watcher(struct journal *self, struct watched_folder *folder,
+    const struct message_folder_report *m, bool is_new, struct bytes *packed)
+{
+    struct bytes baseline = { NULL, 0, 0 }, missing = { NULL, 0, 0 };
+
+    if (is_new)
+        visit_baseline(self, folder, &baseline);
+    else if (m->is_idle)
+        list_missing(self, folder, &missing);
+    pack_folder(self, folder,
+        (struct message_folder){ .baseline = bytes_view(&baseline),
+            .missing = bytes_view(&missing),
+            .is_new = is_new },
+        packed);
+    bytes_free(&baseline);
+    bytes_free(&missing);
 }
 
 void
@@ -347,7 +540,7 @@ on_folder_report(void *arg, struct envelope *envelope)
         page.reason = view_of("another watcher of this folder has reported in the last 15 seconds");
     } else {
         take_report(self, folder, m, is_new);
-        pack_folder(self, folder, is_new, &packed);
+        pack_for_watcher(self, folder, m, is_new, &packed);
         page = (struct message_page_response){ .request = m->id, .count = 1 };
     }
     send_page(self, page, &packed);
@@ -364,16 +557,19 @@ on_folders_request(void *arg, struct envelope *envelope)
     struct bytes packed = { NULL, 0, 0 };
 
     for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next) {
-        if (m->uri.length > 0 && !path_overlaps(m->uri, view_of(path_of(folder))))
+        if (m->uri.length > 0 && !path_overlaps(m->uri, view_of(folder->path)))
             continue;
         folder->flushes += m->order == FOLDER_FLUSH;
         folder->accepts += m->order == FOLDER_ACCEPT;
-        pack_folder(self, folder, false, &packed); /* the answer names the accepted losses */
+        /* The answer names the accepted losses. */
+        pack_folder(self, folder,
+            (struct message_folder){ .baseline = view_of(""), .missing = view_of("") }, &packed);
         page.count++;
         if (m->order == FOLDER_ACCEPT) {
             folder->accepted_hash = folder->held_hash;
             forget_loss(self, folder);
-            tune_backups(self);
+            if (folder->held == 0) /* else the watcher first gives up the held files */
+                census_renew(folder->census, false);
         }
     }
     send_page(self, page, &packed);
@@ -381,44 +577,47 @@ on_folders_request(void *arg, struct envelope *envelope)
 
 /* ---- the verdict ------------------------------------------------------------------------------- */
 
-/* Return false if the backup certainly keeps no versions of the folder. Only a worker knows its term. */
-static bool
-may_keep_versions(struct journal *self, unsigned b, const struct watched_folder *folder)
-{
-    const struct conf_backend *backup = &self->conf->backups[b];
-    const struct version_usage *versions = &feed_of(self, b)->versions;
-    const bool has_term = backup->keep_days > 0 || versions->keep_days > 0 ||
-        (backup_has_worker(backup) && !versions->is_known);
-    char *file = memory_print("%s/file", path_of(folder));
-    const bool is_excluded = rules_exclusion(self->conf, b, file, 0);
-
-    free(file);
-    return has_term && !is_excluded;
-}
-
-static bool
-lacks_versions(struct journal *self, const struct watched_folder *folder)
-{
-    const uint64_t backups = conf_durable_receivers(self->conf);
-
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if ((backups >> b & 1) && may_keep_versions(self, b, folder))
-            return false;
-    return backups != 0; /* no_backup is a problem of its own */
-}
-
+/* Return the directories with lost files, with commas. */
 static const char *
-describe_loss(struct journal *self, struct watched_folder *folder)
+describe_loss(struct watched_folder *folder)
 {
-    char *lines = catalog_text(self->catalog, folder->lost_in_key), *rest = lines;
+    char lines[FOLDER_TROUBLE_BYTES], *rest = lines;
     size_t length = 0;
 
-    folder->lost_text[0] = '\0';
-    for (const char *line; (line = strsep(&rest, "\n")) && *line && length < FOLDER_TROUBLE_BYTES;)
+    census_list_losses(folder->census, lines, sizeof lines);
+    for (const char *line; (line = strsep(&rest, "\n")) && *line;)
         length += (size_t) snprintf(folder->lost_text + length, sizeof folder->lost_text - length,
-            "%s%.255s", length > 0 ? ", " : "", line);
-    free(lines);
+            "%s%s", length > 0 ? ", " : "", line);
     return length > 0 ? folder->lost_text : "the folder";
+}
+
+static struct folder_facts
+facts_of(struct journal *self, struct watched_folder *folder)
+{
+    const enum watcher_state state = watcher_state_of(folder);
+    struct version_gap *gap = &folder->version_gap;
+    struct folder_facts facts = { .uri = folder->conf->uri,
+        .directory = folder->conf->path,
+        .is_external = folder->conf->is_external,
+        .is_silent = state == WATCHER_SILENT,
+        .trouble = state == WATCHER_ALIVE ? folder->trouble : "the watcher has not reported yet",
+        .code = state == WATCHER_ALIVE ? folder->code : HEALTH_FOLDER_COMPARING };
+
+    review_alarm(self, folder, facts.is_silent);
+    facts.lost = alarm_of(self, folder);
+    if (facts.lost > 0) {
+        facts.lost_in = describe_loss(folder);
+        facts.before_loss_ns = census_time_before_loss(self, folder->census);
+    }
+    if (version_gap_find(self, folder->conf, gap))
+        facts.without_versions = gap->files;
+    if (facts.without_versions && gap->backups) {
+        const struct conf_backend *backup = &self->conf->backups[__builtin_ctzll(gap->backups)];
+
+        facts.backup = backup->name;
+        facts.is_at_worker = backup_has_worker(backup);
+    }
+    return facts;
 }
 
 size_t
@@ -426,18 +625,7 @@ folders_facts(struct journal *self, struct folder_facts facts[FOLDERS_MAX])
 {
     size_t count = 0;
 
-    for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next) {
-        const enum watcher_state state = watcher_state_of(folder);
-
-        facts[count++] = (struct folder_facts){ .uri = folder->conf->uri,
-            .is_external = folder->conf->is_external,
-            .is_silent = state == WATCHER_SILENT,
-            .trouble =
-                state == WATCHER_ALIVE ? folder->trouble : "the watcher has not reported yet",
-            .code = state == WATCHER_ALIVE ? folder->code : HEALTH_FOLDER_COMPARING,
-            .lost = catalog_number(self->catalog, folder->lost_key),
-            .lost_in = describe_loss(self, folder),
-            .lacks_versions = lacks_versions(self, folder) };
-    }
+    for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next)
+        facts[count++] = facts_of(self, folder);
     return count;
 }

@@ -11,6 +11,7 @@
  *     coverage.c       files that no backup gets
  *     writable.c       does the primary take writes?
  *     folders.c        watched folders: reports, orders and problems
+ *     folder_versions.c  finds their files of which no backup keeps versions
  *     snapshots.c      the snapshots of OpenViking's index
  *
  * All work follows a client's request. So the verdict costs an idle server no write.

@@ -52,6 +52,16 @@ void writable_add_facts(struct journal *, struct health_facts *facts);
 size_t folders_facts(struct journal *, struct folder_facts[FOLDERS_MAX]); /* returns their number */
 void folders_close(struct journal *);
 
+/* folder_versions.c. Zero the struct at first, and after each change of the configuration. */
+struct version_gap {
+    bool is_sampled, needs_search;
+    uint64_t keeping; /* the backups with versions, at the time of the samples */
+    uint64_t after;   /* no row up to this position lacks versions */
+    char files[384];  /* without versions, below the folder: "*.pdf"; or "" */
+    uint64_t backups; /* that get these files */
+};
+bool version_gap_find(struct journal *, const struct conf_folder *, struct version_gap *);
+
 /* snapshots.c */
 void snapshots_add_facts(const struct journal *, struct health_facts *);
 

@@ -18,6 +18,7 @@
 #include "actors/journal/rows/rows.h"
 
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
 #include "base/clock.h"
 
@@ -210,6 +211,7 @@ rows_note(struct journal *self, const struct op *op)
     struct catalog_row row;
 
     findings_follow(self, op);
+    censuses_follow(self, op);
     if (op->kind != RELEASE || op->stamp.position > 0)
         self->newest_seq = MAX(self->newest_seq, op->stamp.position > 0 ? op->stamp.seq : op->seq);
     if (op->stamp.position > 0) {

@@ -8,6 +8,7 @@
  *     stamps.c       the same on a standby
  *     inspection.c   completes rows that lack a hash, or are uncertain after a failed change
  *     findings.c     the known faults of each place; see findings.h
+ *     census.c       the files that each watched folder has lost; see census.h
  */
 
 #include "actors/journal/core/context.h"

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/path.h"
+#include "base/names/patterns.h"
 #include "base/names/uri.h"
 #include "base/system/nofollow.h"
 #include "cli/knarr/commands/past.h"
@@ -16,7 +17,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -140,6 +140,22 @@ item_of_stat(const struct stat *found)
             !S_ISDIR(found->st_mode) && !S_ISREG(found->st_mode) && !S_ISLNK(found->st_mode) };
 }
 
+static struct copy_item
+item_of_local(const struct copy_plan *self, char *path, const struct stat *found)
+{
+    struct copy_item item = item_of_stat(found);
+
+    item.path = path;
+    item.is_secret = self->is_upload && own_secrets_have(&self->secrets, self->top_fd, path, found);
+    return item;
+}
+
+static bool
+is_excluded(const struct copy_plan *self, const struct copy_item *item)
+{
+    return patterns_match(self->excludes, item->path, item->is_directory);
+}
+
 static bool
 take_entry(void *context, const struct knarr_entry *entry)
 {
@@ -163,18 +179,22 @@ stat_remote(struct copy_plan *self, struct copy_item *item, struct knarr_result 
     return result->outcome;
 }
 
+/* Excludes come first, because even a stat() of a dead mount fails or hangs. */
 static void
-add_local(DIR *stream, const char *name, char *take_path, struct copy_items *into)
+add_local(struct copy_plan *self, DIR *stream, const struct dirent *entry, char *take_path,
+    struct copy_items *into)
 {
-    struct copy_item item = { .path = take_path };
+    struct copy_item item = { .path = take_path, .is_directory = entry->d_type == DT_DIR };
     struct stat found;
 
-    if (fstatat(dirfd(stream), name, &found, AT_SYMLINK_NOFOLLOW) == 0) {
-        item = item_of_stat(&found);
-        item.path = take_path;
-    } else {
-        item.is_failed = item.is_special = true;
+    if (self->is_upload && is_excluded(self, &item)) {
+        free(take_path);
+        return;
     }
+    if (fstatat(dirfd(stream), entry->d_name, &found, AT_SYMLINK_NOFOLLOW) == 0)
+        item = item_of_local(self, take_path, &found);
+    else
+        item = (struct copy_item){ .path = take_path, .is_special = true, .is_failed = true };
     items_add(into, item);
 }
 
@@ -195,7 +215,7 @@ list_local(struct copy_plan *self, const struct copy_item *directory, struct cop
         if (!entry)
             break;
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            add_local(stream, entry->d_name, join(directory->path, entry->d_name), into);
+            add_local(self, stream, entry, join(directory->path, entry->d_name), into);
     }
     if (!is_complete && self->is_upload) /* in a target, the files are then copied again */
         copy_report_errno(self, path, "read");
@@ -251,35 +271,6 @@ list_remote(struct copy_plan *self, const struct copy_item *directory, struct co
     return copy_check_result(self, &result);
 }
 
-/* ---- patterns -------------------------------------------------------------------------------- */
-
-static bool
-matches(const char *text, const struct copy_item *item)
-{
-    const size_t length = strlen(text);
-    const bool is_for_directories = length > 1 && text[length - 1] == '/';
-    const bool is_bound = text[0] == '/';
-    char *whole = memory_copy(text, length - is_for_directories);
-    const char *pattern = whole + (is_bound ? 1 : strncmp(whole, "**/", 3) == 0 ? 3 : 0);
-    const int flags = strstr(pattern, "**") ? 0 : FNM_PATHNAME;
-    bool is_match = fnmatch(pattern, item->path, flags) == 0;
-
-    for (const char *slash = strchr(item->path, '/'); slash && !is_match && !is_bound;
-         slash = strchr(slash + 1, '/'))
-        is_match = fnmatch(pattern, slash + 1, flags) == 0;
-    free(whole);
-    return is_match && (item->is_directory || !is_for_directories);
-}
-
-static bool
-is_excluded(const struct copy_plan *self, const struct copy_item *item)
-{
-    for (char *const *pattern = self->excludes; pattern && *pattern; pattern++)
-        if (matches(*pattern, item))
-            return true;
-    return false;
-}
-
 /* ---- knarr's own directories ----------------------------------------------------------------- */
 
 /* Return true if the directory has the marker of a primary or a backup.  Needs no configuration. */
@@ -294,8 +285,8 @@ is_place(struct view directory)
 }
 
 /*
- * Return true, and print a notice, if an upload meets a place, or the state of a server or of this
- * command.
+ * Return true, and print a notice, if an upload meets a secret, a place, or the state of a server
+ * or of this command.
  */
 static bool
 leaves_out(struct copy_plan *self, const struct copy_item *item)
@@ -304,14 +295,16 @@ leaves_out(struct copy_plan *self, const struct copy_item *item)
     char *path;
     bool is_own;
 
-    if (!self->is_upload || !item->is_directory)
+    if (!self->is_upload || (!item->is_directory && !item->is_secret))
         return false;
     path = copy_path(self, item);
-    is_own = is_place(view_of(path)) || view_is(name, INTERNAL_PREFIX) ||
+    is_own = item->is_secret || is_place(view_of(path)) || view_is(name, INTERNAL_PREFIX) ||
         view_begins(name, INTERNAL_PREFIX ".old-") || view_is(name, HASH_CACHE_DIRECTORY);
     if (is_own) {
         progress_end(&self->progress);
-        call_notice("%s is left out: the directory belongs to knarr", path);
+        call_notice("%s is left out: %s", path,
+            item->is_secret ? "it has secret keys or settings of knarr"
+                            : "the directory belongs to knarr");
     }
     free(path);
     return is_own;
@@ -397,10 +390,8 @@ compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *
     /* For the server, mode 0 means the default. */
     const bool can_set_mode = !item->is_link && (item->mode != 0 || !self->is_upload);
     enum copy_action action = overwrite_for_copy(facts);
-    const bool is_old = there && there->mtime_ns < self->old_before_ns;
     const bool may_be_equal = facts.source == facts.target && facts.has_same_size &&
-        (action == COPY_REPLACE_IF_DIFFERENT ||
-            (action == COPY_REPLACE && (self->is_guarded || is_old)));
+        (action == COPY_REPLACE_IF_DIFFERENT || (action == COPY_REPLACE && self->is_guarded));
     const bool is_equal = may_be_equal && is_same_content(self, item, there);
 
     if (self->ignores_existing && there && !item->is_directory) {
@@ -410,7 +401,6 @@ compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *
     if (action == COPY_REPLACE_IF_DIFFERENT)
         action = is_equal ? COPY_KEEP : COPY_REPLACE;
     item->destroys = action == COPY_BLOCKED || (action == COPY_REPLACE && !is_equal);
-    item->target_mtime_ns = there ? there->mtime_ns : 0;
     item->needs_copy = action != COPY_KEEP;
     item->is_blocked = action == COPY_BLOCKED;
     item->has_other_time = !facts.has_same_time;
@@ -548,6 +538,8 @@ copy_plan_make(struct copy_plan *self)
 {
     progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
     hash_cache_init(&self->hashes, self->directory);
+    if (self->is_upload)
+        own_secrets_read(&self->secrets);
     open_top(self);
     compare_tops(self);
     for (size_t i = 0; i < self->items.count && !self->is_aborted; i++)
@@ -570,6 +562,7 @@ copy_plan_fini(struct copy_plan *self)
     copy_plan_close_top(self);
     items_fini(&self->items);
     hash_cache_fini(&self->hashes);
+    own_secrets_fini(&self->secrets);
 }
 
 /* ---- for a watcher --------------------------------------------------------------------------- */
@@ -606,10 +599,9 @@ copy_stat_local(struct copy_plan *self, struct copy_item *item)
     const bool exists = nofollow_stat(self->top_fd, below, &found);
 
     if (exists)
-        *item = item_of_stat(&found);
+        *item = item_of_local(self, below, &found);
     else if (errno != ENOENT && errno != ENOTDIR)
         copy_report_errno(self, path, "read");
-    item->path = below;
     free(path);
     return exists;
 }
@@ -666,6 +658,8 @@ copy_plan_item(struct copy_plan *self, struct copy_item *item)
     item->is_new = true;
     compare(self, item, copy_stat_remote(self, &there) ? &there : NULL);
     free(there.hash);
+    item->needs_copy |= self->is_missing && !item->is_directory;
+    item->has_grown &= !self->is_missing;
     if (item->is_blocked || (item->destroys && self->is_guarded))
         return;
     if (self->code != EXIT_DONE || !reserve_space(self, item))
@@ -677,6 +671,25 @@ copy_plan_item(struct copy_plan *self, struct copy_item *item)
     items_add(&self->items, work);
 }
 
+static void
+list_difference(struct copy_plan *self, struct copy_item *item, const struct copy_item *there,
+    copy_differs *differs, void *context)
+{
+    const bool is_unwanted = (item->is_special && !item->is_failed) || item->is_secret;
+
+    if (is_excluded(self, item))
+        return;
+    if (item->is_secret)
+        leaves_out(self, item);
+    item->is_new = true;
+    if (!is_unwanted)
+        compare(self, item, there);
+    if (there && (is_unwanted || (item->is_blocked && !item->is_failed)))
+        differs(context, there, true);
+    else if (!is_unwanted && (item->is_directory || item->needs_copy || item->has_other_mode))
+        differs(context, item, false);
+}
+
 void
 copy_list_differences(struct copy_plan *self, const struct copy_item *directory,
     copy_differs *differs, void *context)
@@ -686,19 +699,26 @@ copy_list_differences(struct copy_plan *self, const struct copy_item *directory,
         list_sorted(self, true, directory, &source) && list_sorted(self, false, directory, &target);
 
     self->reads_no_files = true;
-    for (size_t i = 0; i < source.count && is_complete; i++) {
-        struct copy_item *item = &source.at[i];
-
-        item->is_new = true;
-        compare(self, item, items_find(&target, item));
-        self->files += !item->is_directory && !is_excluded(self, item);
-        if (item->is_directory || item->needs_copy || item->has_other_mode)
-            differs(context, item, false);
-    }
+    for (size_t i = 0; i < source.count && is_complete; i++)
+        list_difference(self, &source.at[i], items_find(&target, &source.at[i]), differs, context);
     self->reads_no_files = false;
     for (size_t i = 0; i < target.count && is_complete; i++)
         if (!items_find(&source, &target.at[i]) && !is_excluded(self, &target.at[i]))
             differs(context, &target.at[i], true);
     items_fini(&source);
     items_fini(&target);
+}
+
+bool
+copy_list_stored(struct copy_plan *self, char *directory,
+    void (*each)(void *context, const struct copy_item *), void *context)
+{
+    struct copy_items stored = { NULL, 0, 0 };
+    const bool is_complete = list_remote(self, &(struct copy_item){ .path = directory }, &stored);
+
+    for (size_t i = 0; i < stored.count; i++)
+        if (!is_excluded(self, &stored.at[i]))
+            each(context, &stored.at[i]);
+    items_fini(&stored);
+    return is_complete;
 }

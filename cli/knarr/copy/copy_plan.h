@@ -9,13 +9,13 @@
  * keeps only the directories and the files with work.  A directory comes before its entries.
  * Below the two tops, no symbolic link is followed.
  *
- * A pattern excludes an entry if the pattern matches the end of the path, in whole names.  A slash
- * at the start binds the pattern to the top, and a slash at the end to directories.  The wildcards
- * are those of fnmatch(3).  In a pattern with two stars in a row, wildcards also match slashes.
+ * An upload leaves out what `excludes` matches (base/names/patterns.h), knarr's own directories, and
+ * its secrets (own_secrets.h).
  */
 
 #include "cli/knarr/call.h"
 #include "cli/knarr/copy/hash_cache.h"
+#include "cli/knarr/copy/own_secrets.h"
 #include "cli/knarr/output/progress.h"
 
 #include <stdatomic.h>
@@ -24,14 +24,14 @@ struct copy_item {
     char *path;    /* below the top; "" for the top */
     size_t parent; /* index of the directory */
     uint64_t size, mtime_ns;
-    uint64_t target_mtime_ns; /* of an existing target */
-    uint64_t stamp;           /* of a local file */
-    char *hash;               /* of a file on the server, during the comparison */
-    uint32_t mode;            /* permission bits */
+    uint64_t stamp; /* of a local file */
+    char *hash;     /* of a file on the server, during the comparison */
+    uint32_t mode;  /* permission bits */
     bool is_directory;
     bool is_link;       /* symbolic; counts as a file */
     bool replaces_link; /* the target has a link */
     bool is_special;    /* a device, a pipe or a socket */
+    bool is_secret;     /* a local entry that no upload may send */
     bool needs_copy;    /* create the directory, or copy the file */
     bool is_new;        /* the listing of the target lacks the name */
     bool is_blocked;    /* the target has a file instead of the directory, or the reverse */
@@ -59,16 +59,17 @@ struct copy_plan {
     int top_fd; /* of `directory`, for all local reads; or -1. A watcher sets the field itself */
     struct copy_items items;
     struct hash_cache hashes;
+    struct own_secrets secrets;                 /* a watcher reads them itself */
     uint64_t files, files_there, bytes_missing; /* without excluded files */
     uint64_t skipped;                           /* entries that cannot be copied, such as pipes */
     struct progress progress;
     enum exit_code code;
-    bool reads_no_files;    /* a file that the cache lacks is not read, and counts as different */
-    bool is_guarded;        /* for a watcher: skip a copy that would destroy other content */
-    uint64_t old_before_ns; /* for a watcher: a new time alone destroys no older file */
-    bool ignores_existing;  /* a file is copied only if the target lacks its name */
-    uint64_t free_bytes;    /* for a watcher: the server takes no more content than this */
-    bool is_aborted;        /* the server is gone, or a top cannot be used */
+    bool reads_no_files;   /* a file that the cache lacks is not read, and counts as different */
+    bool is_guarded;       /* for a watcher: skip a copy that would destroy other content */
+    bool is_missing;       /* for a watcher: the server has lost the content, so send it all */
+    bool ignores_existing; /* a file is copied only if the target lacks its name */
+    uint64_t free_bytes;   /* for a watcher: the server takes no more content than this */
+    bool is_aborted;       /* the server is gone, or a top cannot be used */
 };
 
 /* Compare the two trees, and fill `items`.  Print every problem, and set `code`. */
@@ -85,16 +86,20 @@ void copy_plan_tops(struct copy_plan *);
 /* Fill in an item from its path. False: nothing is there; or an error, in `code`. */
 bool copy_stat_local(struct copy_plan *, struct copy_item *);
 bool copy_stat_remote(struct copy_plan *, struct copy_item *); /* the caller frees `hash` */
+/* Return true if the item is a special file, is excluded, or belongs to knarr. */
 bool copy_ignores(struct copy_plan *, const struct copy_item *);
 /* Compare a local item without its entries, and add the work. A blocked item gets no work. */
 void copy_plan_item(struct copy_plan *, struct copy_item *);
 /*
  * Names the entries of a directory that need a full comparison, and all subdirectories. `is_extra`:
- * only the server has the entry. Reads no file, and adds the local files to `files`.
+ * the item is the server's, and would have to go. Reads no file.
  */
 typedef void copy_differs(void *context, const struct copy_item *, bool is_extra);
 void copy_list_differences(struct copy_plan *, const struct copy_item *directory, copy_differs *,
     void *context);
+/* Visit the server's entries of a directory, except the excluded ones. False: an error. */
+bool copy_list_stored(struct copy_plan *, char *directory,
+    void (*each)(void *context, const struct copy_item *), void *context);
 
 /* Return the local path and the URI of an item.  The caller frees the result. */
 char *copy_path(const struct copy_plan *, const struct copy_item *);

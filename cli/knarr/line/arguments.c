@@ -103,12 +103,14 @@ resolve_folder(const char *word)
 {
     struct conf *conf = options.config || !options.endpoint ? call_conf(false) : NULL;
     char *path = conf && *word && !arguments_has_scheme(word) ? places_absolute(word) : NULL;
-    char *uri = NULL;
+    char *real = path && conf->folder_count > 0 ? realpath(path, NULL) : NULL, *uri = NULL;
 
     for (size_t i = 0; path && !uri && i < conf->folder_count; i++)
         if (strcmp(path, conf->folders[i].path) == 0 ||
+            (real && strcmp(real, conf->folders[i].path) == 0) ||
             (*word == '/' && path_is_under(view_of(path), view_of(conf->folders[i].path))))
             uri = memory_print("%s", conf->folders[i].uri);
+    free(real);
     free(path);
     conf_free(&conf);
     return uri;

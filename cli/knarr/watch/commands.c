@@ -7,10 +7,11 @@
 #include "cli/knarr/output/folders.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarr/watch/watcher.h"
-#include "conf/places.h"
+#include "conf/conf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 enum { POLL_MS = 50 };
@@ -20,8 +21,11 @@ watch_is_named(const char *word, const char *directory, const char *uri)
 {
     char *as_uri = arguments_uri(word);
     char *as_path = *word && !arguments_has_scheme(word) ? places_absolute(word) : NULL;
-    const bool is_named = strcmp(as_uri, uri) == 0 || (as_path && strcmp(as_path, directory) == 0);
+    char *real = as_path ? realpath(as_path, NULL) : NULL;
+    const bool is_named = strcmp(as_uri, uri) == 0 ||
+        (as_path && strcmp(as_path, directory) == 0) || (real && strcmp(real, directory) == 0);
 
+    free(real);
     free(as_uri);
     free(as_path);
     return is_named;
@@ -54,27 +58,78 @@ run_list(struct call *call)
 
 /* ---- folder watch ---------------------------------------------------------------------------- */
 
-static enum exit_code
-run_watch(struct call *call)
+static const struct folder *
+find_directory(const struct folders *folders, const char *directory)
 {
-    const char *word = call->arguments[0];
+    for (size_t i = 0; i < folders->count; i++)
+        if (strcmp(folders->at[i].directory, directory) == 0)
+            return &folders->at[i];
+    return NULL;
+}
+
+/*
+ * Take the directory from the command line, and its excludes from ov.conf if that is at hand. A link
+ * is resolved only if its own path is no folder: the owner of a folder may have replaced it.
+ */
+static void
+read_local_settings(struct local_settings *local, const char *word, const struct folders *folders)
+{
+    struct conf *conf = call_conf(false);
+    char *real;
+
+    local->directory = places_absolute(word);
+    real = local->directory ? realpath(local->directory, NULL) : NULL;
+    if (real && !watch_find_configured(conf, local->directory) &&
+        !find_directory(folders, local->directory)) {
+        free(local->directory);
+        local->directory = real;
+    } else {
+        free(real);
+    }
+    if (local->directory && watch_find_configured(conf, local->directory))
+        watch_add_excludes(local, watch_find_configured(conf, local->directory)->excludes);
+    conf_free(&conf);
+}
+
+static enum exit_code
+watch_external(struct call *call, const char *word, struct local_settings *local)
+{
     struct folders folders = { NULL, 0 };
+    const struct folder *folder;
     struct knarr_result result;
     enum exit_code code;
-    size_t i = 0;
 
+    /* The process has the secrets of ov.conf and a client's access, which its user may lack. */
+    prctl(PR_SET_DUMPABLE, 0);
+    if (!*word || arguments_has_scheme(word))
+        return call_usage(call, "name the folder's directory; knarr folder list shows it");
     if (!call_connect(call))
         return call->status;
     folders_ask(call->knarr, NULL, FOLDER_LIST, &folders, &result);
     code = call_end(&result);
-    while (i < folders.count && !watch_is_named(word, folders.at[i].directory, folders.at[i].uri))
-        i++;
-    if (code == EXIT_DONE && i == folders.count)
+    read_local_settings(local, word, &folders);
+    folder = local->directory ? find_directory(&folders, local->directory) : NULL;
+    if (code == EXIT_DONE && !folder)
         code = call_failed(
             "%s is no watched folder. To add it: knarr folder add --external DIRECTORY", word);
     else if (code == EXIT_DONE)
-        code = watch_run(call, folders.at[i].uri);
+        code = watch_run(call, folder->uri, local);
     folders_fini(&folders);
+    return code;
+}
+
+/* The server gives its own watchers the URI. */
+static enum exit_code
+run_watch(struct call *call)
+{
+    struct local_settings local = { .directory = NULL };
+    const enum exit_code code = options.parent ? watch_run(call, call->arguments[0], &local)
+                                               : watch_external(call, call->arguments[0], &local);
+
+    for (size_t i = 0; i < local.count; i++)
+        free(local.excludes[i]);
+    free(local.excludes);
+    free(local.directory);
     return code;
 }
 

@@ -31,6 +31,8 @@ enum exit_code watch_accept(struct knarr *, const struct folder *, bool is_confi
 extern const struct poptOption add_folder_options[];
 enum exit_code run_add_folder(struct call *);
 enum exit_code run_remove_folder(struct call *);
+/* Find the folder with this directory. The configuration may be NULL. */
+const struct conf_folder *watch_find_configured(const struct conf *, const char *directory);
 /* Check the primary's space for the folders that a checked revision adds to `old`. */
 struct revision;
 enum exit_code watch_check_new_folders(const struct revision *, const struct conf *old);

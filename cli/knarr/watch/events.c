@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/path.h"
+#include "base/names/patterns.h"
 #include "base/system/nofollow.h"
 #include "cli/knarr/overwrite.h"
 #include "cli/knarr/watch/watcher.h"
@@ -137,7 +138,8 @@ may_move_file(struct watcher *self, char *from, char *to)
 
     if (guard_covers(self, from) || guard_covers(self, to))
         return false;
-    facts.has_moved_locally = !copy_stat_local(plan, &source) && copy_stat_local(plan, &here);
+    facts.has_moved_locally =
+        !copy_stat_local(plan, &source) && copy_stat_local(plan, &here) && !here.is_secret;
     facts.is_stored =
         facts.has_moved_locally && copy_stat_remote(plan, &source) && !source.is_directory;
     facts.is_stored_complete =
@@ -145,10 +147,6 @@ may_move_file(struct watcher *self, char *from, char *to)
     action = overwrite_for_rename(facts);
     is_free = action != RENAME_SKIP && !copy_stat_remote(plan, &target);
     may_move = action == RENAME_AND_REPLACE || is_free;
-    if (may_move && !is_free) {
-        here.target_mtime_ns = target.mtime_ns;
-        losses_note_replaced(self, &here);
-    }
     free(source.hash);
     free(target.hash);
     return may_move;
@@ -173,11 +171,10 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
     work_cancel(self, from);
     if (source.is_directory)
         move_watches(self, from, stays ? target.path : NULL);
-    if (stays && source.is_directory) {
-        guard_move(self, from, target.path);
-        guard_suspect(self, from);
-        guard_suspect(self, target.path);
-    }
+    if (stays && source.is_directory)
+        guard_follow_rename(self, from, target.path);
+    if (source.is_directory && sources_have_within(self, from))
+        sources_read(self, false); /* the kernel does not announce that a mount has moved */
     if (stays && !self->plan.is_aborted &&
         (source.is_directory || may_move_file(self, from, target.path))) {
         char *old = copy_uri(&self->plan, &source), *new = copy_uri(&self->plan, &target);
@@ -207,6 +204,8 @@ take_named(struct watcher *self, char *path, const struct inotify_event *event, 
         self->identity = 0; /* a watched directory has become a backup */
     if (event->mask & IN_MOVED_FROM)
         follow_rename(self, path, event, end);
+    if (patterns_match(self->plan.excludes, path, event->mask & IN_ISDIR))
+        return;
     if (event->mask & IN_ISDIR)
         job_add(&self->paths[URGENT], path)->is_deep |= !(event->mask & IN_ATTRIB);
     else
@@ -222,7 +221,7 @@ take(struct watcher *self, const struct inotify_event *event, const void *end)
     HASH_FIND_INT(self->watches, &event->wd, watched);
     if (event->mask & IN_Q_OVERFLOW)
         self->compare_ms = 0;
-    if (watched && (event->mask & IN_UNMOUNT || (event->mask & IN_IGNORED && !*watched->path)))
+    if (watched && event->mask & IN_IGNORED && !*watched->path)
         self->identity = 0;
     if (watched && event->mask & IN_IGNORED)
         remove_watch(self, watched);

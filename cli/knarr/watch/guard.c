@@ -1,63 +1,43 @@
 /*
- * guard - keeps the server's files while the directory may be the wrong one.
+ * guard - keeps the server's files where the directory may be the wrong one.
  *
- * The server stores a baseline: the path and the mounts with which the folder and its copy were last
- * equal. The guard is on while the folder does not fit that baseline: the folder is new, the primary
- * was restored, a disk is missing, or the folder has become empty. The server may then have the only
- * copy of a file.
+ * sources.c gives the guard the top, if that is new or another one, or if the primary was restored;
+ * and each mount that is gone. The server may have the only copy of a file there. The comparison then
+ * narrows the guard down, because each listing replaces a directory by its entries that differ:
  *
- *     a listing finds a difference ──▶ suspect ──other content, or no local file──▶ held
- *                                         └──────────equal──────▶ dropped ◀──equal───┘
+ *     suspect ──other content, or no local file──▶ held ──accept──▶ removed or replaced
+ *        └──────────equal──────▶ dropped ◀──equal───┘
  *
- * A guarded path is neither removed nor replaced. All other work goes on, so new files and new edits
- * arrive. The guard goes off when no path is left, or with `knarr accept`.
+ * A guarded path is neither removed nor replaced. Nothing else makes a path suspect, so once a file
+ * was equal on both sides, all its changes go on.
  */
 
 #include "base/memory.h"
-#include "base/system/nofollow.h"
 #include "cli/knarr/watch/watcher.h"
 
-#include <dirent.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
 bool
-guard_is_on(const struct watcher *self)
+guard_covers(const struct watcher *self, const char *path)
 {
-    return self->baseline != self->source;
+    return job_covering(self->guarded, path);
 }
 
-static void
-set_baseline(struct watcher *self, uint64_t baseline)
+bool
+guard_overlaps(const struct watcher *self, const char *path)
 {
-    self->has_new_baseline |= self->baseline != baseline;
-    self->baseline = baseline;
-    self->report_ms = 0;
+    for (const struct watch_job *job = self->guarded; job; job = job->hh.next)
+        if (watch_is_within(job->path, path) || watch_is_within(path, job->path))
+            return true;
+    return false;
 }
 
 void
 guard_suspect(struct watcher *self, const char *path)
 {
-    if (guard_is_on(self))
+    if (guard_covers(self, path))
         job_add(&self->guarded, path);
-}
-
-bool
-guard_covers(const struct watcher *self, const char *path)
-{
-    char *above;
-    bool is_found = false;
-
-    if (!self->guarded)
-        return false;
-    above = view_dup(view_of(path));
-    for (char *slash = above + strlen(above); slash && !is_found; slash = strrchr(above, '/')) {
-        *slash = '\0';
-        is_found = job_find(self->guarded, above);
-    }
-    free(above);
-    return is_found || job_find(self->guarded, "");
 }
 
 enum difference { SIDES_UNKNOWN, SIDES_AGREE, SIDES_DIFFER };
@@ -77,7 +57,6 @@ compare_sides(const struct guard_look *look)
     return look->local->destroys ? SIDES_DIFFER : SIDES_AGREE;
 }
 
-/* Only this function and `accept` end the guard for a path. The other functions move the guard. */
 void
 guard_note(struct watcher *self, const char *path, struct guard_look look)
 {
@@ -104,86 +83,67 @@ guard_pass_to_parent(struct watcher *self, const char *path)
     free(parent);
 }
 
+/* The server may refuse the move, so the old name stays suspect until it has been compared. */
 void
-guard_move(struct watcher *self, const char *from, const char *to)
+guard_follow_rename(struct watcher *self, const char *from, const char *to)
 {
-    for (struct watch_job *job = self->guarded, *next; job; job = next) {
-        next = job->hh.next;
-        if (!watch_is_within(job->path, from))
-            continue;
-        if (to) {
-            char *path = memory_print("%s%s", to, job->path + strlen(from));
+    const bool was_covered = guard_covers(self, from);
 
-            job_add(&self->guarded, path)->is_held = job->is_held;
-            job_add(&self->paths[URGENT], path)->is_deep = true;
-            free(path);
-        }
-        job_drop(&self->guarded, job);
-    }
+    self->absences.has_unreviewed |= jobs_move(&self->absences.paths, from, to);
+    if (!jobs_move(&self->guarded, from, to) && !was_covered)
+        return;
+    job_add(&self->guarded, from);
+    if (was_covered)
+        job_add(&self->guarded, to);
+    for (const struct watch_job *job = self->guarded; job; job = job->hh.next)
+        if (watch_is_within(job->path, to))
+            job_add(&self->paths[URGENT], job->path)->is_deep = true;
 }
 
-/* Return true for an entry that a new disk has, or that is not copied. */
-static bool
-is_no_content(struct watcher *self, struct dirent *entry)
-{
-    return strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-        strcmp(entry->d_name, "lost+found") == 0 ||
-        copy_ignores(&self->plan,
-            &(struct copy_item){ .path = entry->d_name, .is_directory = entry->d_type == DT_DIR });
-}
-
-/* Return true if the top has no content. A failed listing counts as empty. */
-static bool
-is_empty(struct watcher *self)
-{
-    DIR *stream = fdopendir(nofollow_open(self->plan.top_fd, "", O_RDONLY | O_DIRECTORY));
-    struct dirent *entry = stream ? readdir(stream) : NULL;
-    bool has_entry;
-
-    while (entry && is_no_content(self, entry))
-        entry = readdir(stream);
-    has_entry = entry;
-    if (stream)
-        closedir(stream);
-    return !has_entry;
-}
-
-/* While the guard is on, any directory may have files that no listing has seen yet. */
+/*
+ * A directory with a guarded path is held as a whole. And if a held absence is a directory, an empty
+ * one that comes and goes under its name is not the removal of its files.
+ */
 bool
 guard_allows_removal(struct watcher *self, const struct copy_item *stored)
 {
-    if (!watch_has_same_mounts(self))
-        return false;
-    if (!self->has_seen_content)
-        self->has_seen_content = !is_empty(self);
-    if (!self->is_accepting && !self->has_seen_content) {
-        set_baseline(self, 0);
-        guard_suspect(self, stored->path);
-    }
-    if (stored->is_directory && !job_find(self->guarded, stored->path)) {
-        guard_move(self, stored->path, NULL);
-        guard_suspect(self, stored->path);
-    }
+    const struct watch_job *absent = job_find(self->absences.paths, stored->path);
+
+    if (stored->is_directory && !job_find(self->guarded, stored->path) &&
+        jobs_move(&self->guarded, stored->path, NULL))
+        job_add(&self->guarded, stored->path);
     guard_note(self, stored->path, (struct guard_look){ .is_stored = true });
-    return !guard_covers(self, stored->path);
+    return !guard_covers(self, stored->path) &&
+        !(absent && absent->is_held && absent->is_directory);
 }
 
-void
-guard_review(struct watcher *self)
-{
-    self->is_accepting = false;
-    if (guard_is_on(self) && !self->guarded)
-        set_baseline(self, self->source);
-}
+/* ---- what is held ---------------------------------------------------------------------------- */
 
-/* If a path is held, the operator must also see the suspects, such as an unreadable directory. */
-static const struct watch_job *
-first_to_list(const struct watcher *self)
+/*
+ * Call `each` for the paths that wait for an operator. If one is held, the operator must also see the
+ * suspects, such as an unreadable directory.
+ */
+static void
+visit_held(const struct watcher *self, void (*each)(void *context, const struct watch_job *),
+    void *context)
 {
-    for (const struct watch_job *job = self->guarded; job && self->has_compared; job = job->hh.next)
+    const struct watch_job *job = self->guarded;
+
+    if (!self->has_compared)
+        return;
+    while (job && !job->is_held)
+        job = job->hh.next;
+    for (job = job ? self->guarded : NULL; job; job = job->hh.next)
+        each(context, job);
+    for (job = self->absences.paths; job; job = job->hh.next)
         if (job->is_held)
-            return self->guarded;
-    return NULL;
+            each(context, job);
+}
+
+static void
+add_hash(void *sum, const struct watch_job *job)
+{
+    *(uint64_t *) sum += XXH3_64bits(job->path, strlen(job->path));
 }
 
 uint64_t
@@ -191,32 +151,55 @@ guard_hash_held(const struct watcher *self)
 {
     uint64_t sum = 0;
 
-    for (const struct watch_job *job = first_to_list(self); job; job = job->hh.next)
-        sum += XXH3_64bits(job->path, strlen(job->path));
+    visit_held(self, add_hash, &sum);
     return sum;
+}
+
+static void
+add_job(void *queue, const struct watch_job *job)
+{
+    job_add(queue, job->path);
 }
 
 /* More paths may be held than the operator has seen. Then the operator must look again. */
 void
 guard_accept(struct watcher *self, uint64_t seen_hash)
 {
+    struct watch_job *accepted = NULL;
+
     if (seen_hash == 0 || seen_hash != guard_hash_held(self))
         return;
-    jobs_clear(&self->guarded);
-    set_baseline(self, self->source);
-    self->is_accepting = true;
+    visit_held(self, add_job, &accepted);
+    for (; accepted; job_drop(&accepted, accepted)) {
+        job_drop(&self->guarded, job_find(self->guarded, accepted->path));
+        job_drop(&self->absences.paths, job_find(self->absences.paths, accepted->path));
+        job_add(&self->paths[BACKGROUND], accepted->path)->is_deep = true;
+    }
     self->compare_ms = 0;
+    self->has_compared = self->has_ever_compared = false;
+}
+
+struct held_list {
+    char *lines;
+    uint64_t count;
+};
+
+static void
+add_line(void *context, const struct watch_job *job)
+{
+    enum { NAMED_MAX = 100 };
+    struct held_list *list = context;
+
+    if (list->count++ < NAMED_MAX)
+        job_append_line(job, list->lines);
 }
 
 uint64_t
-guard_list_held(const struct watcher *self, char list[FOLDER_LIST_BYTES])
+guard_list_held(const struct watcher *self, char lines[FOLDER_LIST_BYTES])
 {
-    enum { NAMED_MAX = 100 };
-    uint64_t count = 0;
+    struct held_list list = { lines, 0 };
 
-    list[0] = '\0';
-    for (const struct watch_job *job = first_to_list(self); job; job = job->hh.next)
-        if (count++ < NAMED_MAX)
-            job_append_line(job, list);
-    return count;
+    lines[0] = '\0';
+    visit_held(self, add_line, &list);
+    return list.count;
 }

@@ -11,6 +11,8 @@
 #include "cli/knarr/watch/commands.h"
 
 #include "base/memory.h"
+#include "base/names/patterns.h"
+#include "base/system/nofollow.h"
 #include "cli/knarr/config/revision.h"
 #include "cli/knarr/copy/copy_plan.h"
 #include "cli/knarr/line/arguments.h"
@@ -45,23 +47,25 @@ const struct poptOption add_folder_options[] = {
 /* ---- rights and space ------------------------------------------------------------------------ */
 
 struct contents {
-    char **excludes; /* given */
     uint64_t files, bytes;
     char unreadable[PATH_MAX]; /* the first such path; or "" */
     bool is_complete;
 };
 
+/* Count an entry, unless the watcher would leave it out. That prints a notice for knarr's own. */
 static void
-count_entry(FTS *tree, FTSENT *entry, size_t top_length, struct contents *contents)
+count_entry(FTS *tree, FTSENT *entry, struct copy_plan *plan, struct contents *contents)
 {
-    struct copy_plan plan = { .directory = "", .excludes = contents->excludes };
-    const struct copy_item item = { .path = entry->fts_path + top_length + 1,
-        .is_directory = entry->fts_info == FTS_D || entry->fts_info == FTS_DNR };
+    char *below = entry->fts_path + strlen(plan->directory);
+    struct copy_item item = { .path = below + (*below == '/') };
     const bool is_file = entry->fts_info == FTS_F;
     const bool has_error =
         entry->fts_info == FTS_DNR || entry->fts_info == FTS_NS || entry->fts_info == FTS_ERR;
 
-    if (entry->fts_level > 0 && copy_ignores(&plan, &item)) {
+    if (entry->fts_level > 0 &&
+        (patterns_match(plan->excludes, item.path, has_error || entry->fts_info == FTS_D) ||
+            (entry->fts_info != FTS_NS && copy_stat_local(plan, &item) &&
+                copy_ignores(plan, &item)))) {
         fts_set(tree, entry, FTS_SKIP);
         return;
     }
@@ -72,14 +76,15 @@ count_entry(FTS *tree, FTSENT *entry, size_t top_length, struct contents *conten
 }
 
 static void
-count_tree(char *directory, struct contents *contents)
+count_tree(char *directory, struct copy_plan *plan, struct contents *contents)
 {
     FTS *tree =
         fts_open((char *[]){ directory, NULL }, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
 
+    plan->top_fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     for (FTSENT *entry; tree && (entry = fts_read(tree));)
         if (entry->fts_info != FTS_DP)
-            count_entry(tree, entry, strlen(directory), contents);
+            count_entry(tree, entry, plan, contents);
     contents->is_complete = tree && fts_close(tree) == 0;
 }
 
@@ -108,11 +113,14 @@ count_as(uid_t user, char *directory, char **patterns)
 
     if (shared == MAP_FAILED)
         memory_exhausted();
-    shared->excludes = patterns;
+    fflush(stdout); /* a notice of the child flushes it, too */
     child = fork();
     if (child == 0) {
+        struct copy_plan plan = { .directory = directory, .is_upload = true, .excludes = patterns };
+
+        own_secrets_read(&plan.secrets);
         if (become(user))
-            count_tree(directory, shared);
+            count_tree(directory, &plan, shared);
         _exit(0);
     }
     if (child > 0)
@@ -220,6 +228,48 @@ server_user(const struct conf *conf)
     return stat(conf->workspace, &workspace) == 0 ? workspace.st_uid : geteuid();
 }
 
+/* Describe a folder's directory as its watcher will open it. False: an error is printed. */
+static bool
+stat_top(const char *directory, struct stat *top)
+{
+    const int fd = nofollow_open_absolute(directory);
+    const bool is_found = fd >= 0 && fstat(fd, top) == 0;
+
+    if (!is_found && errno == ELOOP)
+        call_failed("%s leads through a symbolic link of another user; name the real directory",
+            directory);
+    else if (!is_found && errno == ENOTDIR)
+        call_failed("%s is not a directory", directory);
+    else if (!is_found)
+        call_failed("%s cannot be read: %s", directory, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return is_found;
+}
+
+/*
+ * Replace the path by one without links, because the watcher follows none. With a link to a directory
+ * of somebody else, a user could get that directory copied, so such a path stays as it is.
+ */
+static void
+resolve_links(char **directory)
+{
+    struct stat target, opened;
+    char *real = realpath(*directory, NULL);
+    const int fd =
+        real && lstat(real, &target) == 0 ? nofollow_open_top(*directory, target.st_uid) : -1;
+
+    if (fd >= 0 && fstat(fd, &opened) == 0 && opened.st_dev == target.st_dev &&
+        opened.st_ino == target.st_ino) {
+        free(*directory);
+        *directory = real;
+    } else {
+        free(real);
+    }
+    if (fd >= 0)
+        close(fd);
+}
+
 /* Choose the watcher's user, and check its rights and the space. */
 static enum exit_code
 examine(struct revision *revision, struct new_folder *folder)
@@ -227,10 +277,8 @@ examine(struct revision *revision, struct new_folder *folder)
     const struct conf *conf = revision->conf;
     struct stat top;
 
-    if (stat(folder->directory, &top) != 0)
-        return call_failed("%s cannot be read: %s", folder->directory, strerror(errno));
-    if (!S_ISDIR(top.st_mode))
-        return call_failed("%s is not a directory", folder->directory);
+    if (!stat_top(folder->directory, &top))
+        return EXIT_FAILED;
     folder->has_unit = !is_external && unit_is_available(conf) &&
         (top.st_uid != server_user(conf) || conf->cluster.name);
     folder->user = folder->has_unit ? top.st_uid : is_external ? geteuid() : server_user(conf);
@@ -268,7 +316,7 @@ may_keep_versions(const struct conf *conf)
 static void
 print_added(const struct conf *conf, const struct new_folder *folder)
 {
-    char files[TEXT_FIELD_BYTES], size[TEXT_FIELD_BYTES];
+    char files[TEXT_FIELD_BYTES], size[TEXT_FIELD_BYTES], *quoted = text_quote(folder->directory);
 
     text_line(stdout, "Added the folder %s as %s.", folder->directory, folder->uri);
     printf("The primary holds a second copy: %s file%s, %s. To wait for the backups: knarr sync "
@@ -276,21 +324,18 @@ print_added(const struct conf *conf, const struct new_folder *folder)
         text_count(folder->contents.files, files), folder->contents.files == 1 ? "" : "s",
         size_text(folder->contents.bytes, size));
     if (is_external)
-        text_line(stdout, "Now start its watcher: knarr folder watch %s", folder->uri);
+        text_line(stdout, "Now start its watcher: knarr folder watch %s", quoted);
+    free(quoted);
     fflush(stdout);
     if (!may_keep_versions(conf))
         call_notice("warning: removals follow, and no backup keeps versions. Add a backup, or set "
                     "keep_days");
-    if (folder->has_unit)
-        call_notice(
-            "every client of knarr can read the copy. Until the first knarr access add, that "
-            "includes each local user, through the page");
 }
 
-static const struct conf_folder *
-find_configured(const struct conf *conf, const char *directory)
+const struct conf_folder *
+watch_find_configured(const struct conf *conf, const char *directory)
 {
-    for (size_t i = 0; i < conf->folder_count; i++)
+    for (size_t i = 0; conf && i < conf->folder_count; i++)
         if (strcmp(conf->folders[i].path, directory) == 0)
             return &conf->folders[i];
     return NULL;
@@ -304,9 +349,7 @@ add_again(const struct conf *conf, const struct conf_folder *folder)
 
     if (!folder->is_external || !unit_is_available(conf))
         return call_failed("%s is watched already, as %s", folder->path, folder->uri);
-    if (stat(folder->path, &top) != 0)
-        return call_failed("%s cannot be read: %s", folder->path, strerror(errno));
-    if (unit_enable(folder->path, top.st_uid) != EXIT_DONE)
+    if (!stat_top(folder->path, &top) || unit_enable(folder->path, top.st_uid) != EXIT_DONE)
         return EXIT_FAILED;
     text_line(stdout, "The folder %s is %s, and its watcher runs.", folder->path, folder->uri);
     return EXIT_DONE;
@@ -337,8 +380,10 @@ run_add_folder(struct call *call)
         return call_usage(call, "'%s' is not a path of a directory", call->arguments[0]);
     name = uri_escape(view_of(local_name(folder.directory)), ESCAPE_TO_WRITE);
     folder.uri = arguments_uri(call->count > 1 ? call->arguments[1] : name);
+    resolve_links(&folder.directory);
     if (revision_begin(&revision)) {
-        const struct conf_folder *configured = find_configured(revision.conf, folder.directory);
+        const struct conf_folder *configured =
+            watch_find_configured(revision.conf, folder.directory);
 
         if (configured)
             revision.code = add_again(revision.conf, configured);

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/patterns.h"
 #include "base/system/nofollow.h"
 #include "base/system/thread.h"
 #include "cli/knarr/commands/folder.h"
@@ -13,7 +14,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <linux/magic.h>
-#include <mntent.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/param.h>
@@ -22,11 +22,10 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
-#include <xxhash.h>
 
 enum {
-    DEBOUNCE_MS = 50,    /* after an event, so that the steps of one save arrive together */
-    COMPARE_MS = DAY_MS, /* for changes without events, such as writes through mmap() */
+    DEBOUNCE_MS = 50,      /* after an event, so that the steps of one save arrive together */
+    COMPARE_MS = 86400000, /* for changes without events, such as writes through mmap() */
     POLL_COMPARE_MS = 60000,
     RECONNECT_MS = 500,
     STOP_S = 3,
@@ -37,85 +36,64 @@ static volatile sig_atomic_t is_stopping;
 /* ---- the top --------------------------------------------------------------------------------- */
 
 static uint64_t
-hash_of(const char *path)
-{
-    return XXH3_64bits(path, strlen(path));
-}
-
-/*
- * Hash the top's path with the excludes and the mount points above and below the top. Device and inode numbers change
- * with a reboot, and so are left out. The result is never 0, and fits into the catalog.
- */
-static void
-read_mounts(struct watcher *self)
-{
-    uint64_t sum = 3 * hash_of(self->top);
-
-    for (char **pattern = self->started.at->excludes; *pattern; pattern++)
-        sum += 5 * hash_of(*pattern);
-    rewind(self->mount_table);
-    for (const struct mntent *mount = getmntent(self->mount_table); mount;
-         mount = getmntent(self->mount_table))
-        if (path_overlaps(view_of(mount->mnt_dir), view_of(self->top)))
-            sum += hash_of(mount->mnt_dir);
-    self->source = sum >> 2 | UINT64_C(1) << 62;
-}
-
-static uint64_t
-identity_of(const struct watcher *self)
+identity_of(int top_fd)
 {
     struct stat found;
 
-    return fstat(self->plan.top_fd, &found) == 0
-        ? (found.st_ino * 1000003 + found.st_dev) * 1009 + self->source
+    return fstat(top_fd, &found) == 0
+        ? (found.st_ino * 1000003 + found.st_dev) * 1009 + sources_identify(top_fd)
         : 0;
 }
 
-bool
-watch_has_same_mounts(struct watcher *self)
+static void
+report_top(struct watcher *self, int error)
 {
-    if (poll(&(struct pollfd){ fileno(self->mount_table), POLLPRI, 0 }, 1, 0) > 0)
-        read_mounts(self);
-    if (self->identity != identity_of(self))
-        self->identity = 0;
-    return self->identity != 0;
+    char *real = realpath(self->top, NULL);
+
+    errno = error;
+    if (error == ELOOP || (real && strcmp(real, self->top) != 0))
+        self->plan.code =
+            call_failed("%s leads through a symbolic link, and a watcher follows none "
+                        "(remove the link, or watch the real directory)",
+                self->top);
+    else
+        copy_report_errno(&self->plan, self->top, "read");
+    free(real);
 }
 
 /*
- * Open the top, and begin again if the top is another directory now, or has other mounts. False: no
- * usable top.
+ * Open the top, and begin again if it is another directory now. With a new server, the events stay
+ * valid, but the copy may come from a restore. False: no usable top.
  */
 static bool
 follow_top(struct watcher *self)
 {
     struct copy_plan *plan = &self->plan;
-    int error;
+    const int fd = plan->top_fd = nofollow_open_absolute(self->top), error = fd < 0 ? errno : 0;
+    const uint64_t identity = identity_of(fd);
+    const bool is_same = identity != 0 && identity == self->identity;
 
-    plan->top_fd = nofollow_open_top(self->named);
-    error = plan->top_fd < 0 ? errno : 0;
-    if (watch_has_same_mounts(self))
+    if (is_same && !self->has_new_server)
         return true;
-    work_close(self);
-    events_close(self);
+    if (!is_same) {
+        work_close(self);
+        events_close(self);
+    }
     self->identity = self->compare_ms = 0;
-    self->is_comparing = self->has_compared = self->is_accepting = false;
-    errno = error;
-    if (error == ELOOP) {
-        plan->code = call_failed("%s leads through a symbolic link of another user (remove the "
-                                 "link, or name the real directory)",
-            self->named);
-    } else if (!error && realpath(self->named, self->top)) {
-        read_mounts(self);
+    self->is_comparing = self->has_compared = self->has_ever_compared = self->has_new_server =
+        false;
+    if (error) {
+        report_top(self, error);
+    } else {
+        sources_read(self, true);
         copy_plan_tops(plan);
         folder_send(plan, &watch_write_options);
-    } else {
-        copy_report_errno(plan, self->named, "read");
     }
     self->unusable = self->error;
     if (plan->code != EXIT_DONE)
         return false;
     self->unusable.text[0] = '\0';
-    self->identity = identity_of(self);
+    self->identity = identity;
     if (!plan->hashes.path)
         hash_cache_init(&plan->hashes, self->top);
     return true;
@@ -143,13 +121,13 @@ schedule_comparison(struct watcher *self)
 {
     const uint64_t now_ms = clock_ms();
 
-    if (self->is_comparing && work_is_done(self, BACKGROUND)) {
-        losses_note_comparison(self, self->plan.files);
+    if (self->is_comparing && work_is_done(self, BACKGROUND) && !self->absences.has_unreviewed &&
+        !self->absences.review.directories) {
         hash_cache_save(&self->plan.hashes);
         bytes_free(&self->plan.hashes.earlier);
         hash_cache_merge(&self->plan.hashes);
         self->is_comparing = false;
-        self->has_compared = true;
+        self->has_compared = self->has_ever_compared = true;
         self->report_ms = 0;
     }
     if (self->is_comparing)
@@ -162,10 +140,13 @@ schedule_comparison(struct watcher *self)
     self->compare_ms = now_ms + (is_on_network(self->top) ? POLL_COMPARE_MS : COMPARE_MS);
     self->is_comparing = true;
     self->has_dropped = self->has_changed_link = false;
-    self->plan.files = 0;
+    own_secrets_read(&self->plan.secrets);
     hash_cache_merge(&self->plan.hashes);
     events_open(self);
     job_add(&self->listings[BACKGROUND], "");
+    for (const struct watch_job *job = self->guarded; job; job = job->hh.next)
+        if (*job->path) /* no listing names a path that both sides lack, or have equal */
+            job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
 }
 
 /* ---- reports --------------------------------------------------------------------------------- */
@@ -175,14 +156,20 @@ static bool
 is_idle(const struct watcher *self)
 {
     return self->has_compared && !self->is_comparing && self->compare_ms > 0 &&
-        work_is_done(self, URGENT) && work_is_done(self, BACKGROUND);
+        work_is_done(self, URGENT) && work_is_done(self, BACKGROUND) && absences_are_reviewed(self);
+}
+
+static bool
+is_current(const struct watcher *self)
+{
+    return is_idle(self) && !self->failed && !self->guarded && !self->absences.paths;
 }
 
 /* Return true if only an event or an order can change the next report. */
 static bool
 is_at_rest(const struct watcher *self)
 {
-    return is_idle(self) && self->identity != 0 && !self->failed && !self->guarded;
+    return is_current(self) && self->identity != 0;
 }
 
 /* Count the failed paths that a retry has confirmed, and find the first. */
@@ -211,9 +198,12 @@ describe(const struct watcher *self, const struct message_folder_report *m,
     }
     if (m->held > 0) {
         snprintf(text, FOLDER_TROUBLE_BYTES,
-            "%.300s is new, restored, empty or without its disk. The server keeps %" PRIu64
+            "%.300s %s. The server keeps %" PRIu64
             " %s that the folder lacks or has with other content, such as %.*s",
-            self->named, m->held, m->held == 1 ? "path" : "paths",
+            self->top,
+            self->guarded ? "is new, restored or without its disk"
+                          : "has lost many files while nobody watched",
+            m->held, m->held == 1 ? "path" : "paths",
             (int) MIN(strcspn(m->held_paths.at, "\n"), 200), m->held_paths.at);
         return HEALTH_FOLDER_DIFFERS;
     }
@@ -223,7 +213,7 @@ describe(const struct watcher *self, const struct message_folder_report *m,
         return HEALTH_FOLDER_FAILING;
     }
     if (self->lacks_watches) {
-        snprintf(text, FOLDER_TROUBLE_BYTES, "%.600s is compared only once a minute", self->named);
+        snprintf(text, FOLDER_TROUBLE_BYTES, "%.600s is compared only once a minute", self->top);
         return HEALTH_FOLDER_POLLED;
     }
     strcpy(text, self->has_compared ? "" : "the comparison is under way");
@@ -235,7 +225,8 @@ static void
 log_state(struct watcher *self, enum health_code code, const char *trouble)
 {
     const bool is_well = !self->plan.is_aborted && !*trouble;
-    char *remedy = *trouble ? health_remedy(code, self->plan.uri) : NULL, *state;
+    char *remedy = *trouble ? health_folder_remedy(code, self->plan.uri, self->top, 0) : NULL,
+         *state;
 
     if (self->plan.is_aborted)
         state = memory_print("%s", self->error.text);
@@ -249,17 +240,34 @@ log_state(struct watcher *self, enum health_code code, const char *trouble)
     free(remedy);
 }
 
-static bool
-has_same_settings(const struct folder *one, const struct folder *other)
+static const char *
+find_missing(char *const *patterns, char *const *others)
 {
-    size_t i = 0;
+    while (*patterns && patterns_have(others, *patterns))
+        patterns++;
+    return *patterns;
+}
 
-    while (
-        one->excludes[i] && other->excludes[i] && strcmp(one->excludes[i], other->excludes[i]) == 0)
-        i++;
-    return !one->excludes[i] && !other->excludes[i] &&
-        strcmp(one->directory, other->directory) == 0 &&
-        one->state.is_external == other->state.is_external;
+/*
+ * Compare the server's settings with those of the start. The watcher of an external folder may read
+ * more than the server's user, so it ends rather than read more than before.
+ */
+static void
+follow_settings(struct watcher *self, const struct folder *folder)
+{
+    const struct folder *started = self->started.at;
+    const char *dropped = find_missing(started->excludes, folder->excludes);
+
+    if (dropped || find_missing(folder->excludes, started->excludes) ||
+        strcmp(folder->directory, self->top) != 0 ||
+        folder->state.is_external != started->state.is_external)
+        self->course = WATCH_IS_RECONFIGURED;
+    if (dropped && self->local->directory) {
+        self->course = WATCH_IS_WIDENED;
+        call_notice(
+            "%s: the server no longer excludes %s. If ov.conf agrees, start the watcher again",
+            self->top, dropped);
+    }
 }
 
 static void
@@ -267,25 +275,26 @@ take_answer(struct watcher *self, const struct folder *folder)
 {
     const struct message_folder *m = &folder->state;
 
-    if (!has_same_settings(folder, self->started.at))
-        self->course = WATCH_IS_RECONFIGURED;
+    follow_settings(self, folder);
     self->plan.free_bytes = m->free_bytes;
     for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
         self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->path ? lane->size : 0);
-    if (m->is_new) { /* the server may come from a restore */
-        self->identity = self->flushes = self->flushed = self->report_ms = 0;
-        self->has_compared = false;
-        self->baseline = m->baseline;
+    self->has_new_baseline = false;
+    if (m->is_new) {
+        self->flushes = self->flushed = self->report_ms = 0;
+        self->has_new_server = true;
+        self->has_compared = self->has_ever_compared = false;
         self->accepts = m->accepts;
+        sources_take_baseline(self, folder->baseline);
     }
     if (m->accepts != self->accepts) {
-        losses_begin(self, self->losses.files);
         guard_accept(self, m->accepted_hash);
         self->report_ms = 0;
     }
+    free(self->missing);
+    self->missing = memory_print("%s", folder->missing);
     if (m->flushes != self->flushes)
         self->is_flush_due = true;
-    self->has_new_baseline &= self->baseline != m->baseline;
     self->accepts = m->accepts;
     self->flushes = m->flushes;
 }
@@ -293,24 +302,24 @@ take_answer(struct watcher *self, const struct folder *folder)
 static void
 report(struct watcher *self, bool ends)
 {
-    char trouble[FOLDER_TROUBLE_BYTES], held[FOLDER_LIST_BYTES] = "", lost[FOLDER_LIST_BYTES];
+    char trouble[FOLDER_TROUBLE_BYTES], held[FOLDER_LIST_BYTES] = "";
+    char *baseline = self->has_new_baseline ? sources_print_baseline(self) : NULL;
     struct message_folder_report m = { .uri = view_of(self->plan.uri),
         .watcher = self->number,
         .ends = ends,
         .held = guard_list_held(self, held),
         .held_hash = guard_hash_held(self),
-        .lost = losses_list(self, lost),
-        .is_current = is_idle(self) && !self->failed && !self->guarded,
+        .has_compared = self->has_ever_compared,
+        .is_idle = is_idle(self),
+        .is_current = is_current(self),
         .flushed = self->flushed,
         .accepted = self->accepts,
-        .sets_baseline = self->has_new_baseline,
-        .baseline = self->baseline };
+        .baseline = view_of(baseline ? baseline : "") };
     struct folders answer = { NULL, 0 };
     struct knarr_result result;
     enum health_code code;
 
     m.held_paths = view_of(held);
-    m.lost_in = view_of(lost);
     code = describe(self, &m, trouble);
     m.code = view_of(*trouble ? health_kinds[code].code : "");
     m.trouble = view_of(trouble);
@@ -324,6 +333,7 @@ report(struct watcher *self, bool ends)
     if (!self->plan.is_aborted && !ends)
         take_answer(self, answer.at);
     folders_fini(&answer);
+    free(baseline);
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */
@@ -380,28 +390,32 @@ static uint64_t
 step(struct watcher *self)
 {
     const struct watch_job *first;
-    uint64_t due_ms;
+    uint64_t due_ms, review_ms;
 
     if (!follow_top(self)) {
         end_flush(self);
         return UINT64_MAX;
     }
+    sources_follow_mounts(self);
     events_read(self);
     if (self->identity == 0)
         return 0;
+    if (own_secrets_are_outdated(&self->plan.secrets) && own_secrets_read(&self->plan.secrets))
+        self->compare_ms = 0; /* the copy may have a file that has become a secret */
+    work_send_missing(self, self->missing);
+    free(self->missing);
+    self->missing = NULL;
     due_ms = pace_release(self, self->is_flush_due);
     if (self->is_flush_due)
         begin_flush(self);
     self->is_flush_due = false;
     work_step(self);
-    if (self->identity == 0)
-        return 0;
+    sources_review(self);
+    review_ms = absences_step(self);
     schedule_comparison(self);
-    if (is_idle(self))
-        guard_review(self);
     if (is_idle(self) && count_failed(self, &first) == HASH_COUNT(self->failed))
         end_flush(self);
-    return work_is_ready(self) ? 0 : due_ms;
+    return work_is_ready(self) ? 0 : MIN(due_ms, review_ms);
 }
 
 /* Ask the loop to stop.  The alarm ends a wait for a dead server. */
@@ -445,39 +459,56 @@ watcher_fini(struct watcher *self)
         hash_cache_save(hashes);
     }
     events_close(self);
-    jobs_clear(&self->losses.directories);
+    sources_close(self);
     copy_plan_fini(&self->plan);
     wakeup_free(&self->wakeup);
     if (self->mount_table)
         fclose(self->mount_table);
     folders_fini(&self->started);
     free(self->last_logged);
+    free(self->missing);
+}
+
+void
+watch_add_excludes(struct local_settings *self, char *const *excludes)
+{
+    for (; excludes && *excludes; excludes++) {
+        if (patterns_have(self->excludes, *excludes))
+            continue;
+        self->excludes = memory_resize(self->excludes, (self->count + 2) * sizeof *self->excludes);
+        self->excludes[self->count++] = memory_print("%s", *excludes);
+        self->excludes[self->count] = NULL;
+    }
 }
 
 /* Ask the server for the settings of the folder. */
 static enum exit_code
-watcher_init(struct watcher *self, struct call *call, const char *uri)
+watcher_init(struct watcher *self, struct call *call, const char *uri, struct local_settings *local)
 {
     struct knarr_result result;
     const struct folder *folder;
 
-    *self = (struct watcher){ .plan.top_fd = -1, .inotify = -1 };
+    *self = (struct watcher){ .plan.top_fd = -1, .local = local, .inotify = -1 };
     folders_ask(call->knarr, uri, FOLDER_LIST, &self->started, &result);
     if (call_end(&result) != EXIT_DONE)
         return EXIT_FAILED;
     folder = self->started.at;
     if (self->started.count != 1)
         return call_failed("%s is no watched folder; see knarr folder list", uri);
-    if (!folder->state.is_external && !options.parent)
+    if (local->directory && strcmp(folder->directory, local->directory) != 0)
+        return call_failed("the server names %s instead of %s, so the watcher ends",
+            folder->directory, local->directory);
+    if (local->directory && !folder->state.is_external)
         return call_failed("the server itself watches %s", folder->directory);
-    self->named = folder->directory;
+    watch_add_excludes(local, folder->excludes);
+    self->top = folder->directory;
     self->plan = (struct copy_plan){ .knarr = call->knarr,
         .directory = self->top,
         .top_fd = -1,
         .uri = folder->uri,
         .is_upload = true,
-        .excludes = folder->excludes };
-    losses_begin(self, UINT64_MAX);
+        .excludes = local->excludes };
+    own_secrets_read(&self->plan.secrets);
     self->mount_table = fopen("/proc/self/mounts", "re");
     self->wakeup = self->mount_table ? wakeup_new() : NULL;
     if (!self->wakeup || getrandom(&self->number, sizeof self->number, 0) < 0)
@@ -486,7 +517,7 @@ watcher_init(struct watcher *self, struct call *call, const char *uri)
 }
 
 enum exit_code
-watch_run(struct call *call, const char *uri)
+watch_run(struct call *call, const char *uri, struct local_settings *local)
 {
     struct watcher self;
     enum exit_code code;
@@ -499,10 +530,10 @@ watch_run(struct call *call, const char *uri)
     signal(SIGINT, on_stop);
     signal(SIGTERM, on_stop);
     do {
-        code = watcher_init(&self, call, uri);
+        code = watcher_init(&self, call, uri, local);
         if (code == EXIT_DONE)
             run(&self);
         watcher_fini(&self);
     } while (self.course == WATCH_IS_RECONFIGURED && !options.parent && !is_stopping);
-    return self.course == WATCH_IS_REFUSED ? EXIT_FAILED : code;
+    return self.course == WATCH_IS_REFUSED || self.course == WATCH_IS_WIDENED ? EXIT_FAILED : code;
 }

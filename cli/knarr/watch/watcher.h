@@ -12,10 +12,13 @@
  * (cli/knarr/copy/copy_plan.h), so a late or repeated event does no harm. A comparison of the whole
  * tree is the path "", and has its own queues, so events do not wait behind the comparison.
  *
- * Removals follow at once, because the backups' versions protect the files. Two parts cover the rest:
+ * A removal that the watcher sees follows at once, because the backups' versions protect the files,
+ * and the server raises an alarm if many are lost (actors/journal/rows/census.h). Three parts deal
+ * with the differences that nobody has seen happen:
  *
- *     guard.c    the directory may be the wrong one: removes and replaces nothing until `accept`
- *     losses.c   many files have gone: raises an alarm before their versions expire
+ *     sources.c    notices that the top or a mount is not the directory that the copy belongs to
+ *     guard.c      removes and replaces nothing there until `accept`
+ *     absences.c   holds the removals if a comparison misses a large part of the files
  *
  * watcher.c has the loop, and reports to the server. The same thread reads the directory, so a hung
  * disk ends the reports, and the server notices the silence.
@@ -27,15 +30,17 @@
 #include <stdio.h>
 #include <uthash.h>
 
-enum { LANES = 3, JOBS_MAX = 100000, SLICE_MS = 100, DAY_MS = 86400000 };
+enum { LANES = 3, JOBS_MAX = 100000, SLICE_MS = 100 };
 enum priority { URGENT, BACKGROUND, PRIORITIES }; /* from an event; from a comparison */
 
 /* A queue is a pointer to its oldest job, and has each path once. */
 struct watch_job {
     UT_hash_handle hh;
     bool is_deep;           /* a directory also needs a listing */
-    bool is_held;           /* in `guarded`: the difference is certain */
-    uint64_t count;         /* in `losses.directories`: files */
+    bool is_missing;        /* in `paths` and `large`: the server has lost the content */
+    bool is_held;           /* in `guarded` and `absences`: the path waits for `accept` */
+    bool is_directory;      /* in `absences`, like the next field */
+    struct bytes digests;   /* of the hashes of the server's files at and below the path */
     unsigned failures;      /* in `failed`, like the next fields */
     bool gets_silent_retry; /* the first failure is not reported */
     uint64_t due_ms;
@@ -58,31 +63,53 @@ struct lane {
     bool destroys; /* as in the item */
 };
 
-struct losses {
-    uint64_t since_ns, since_ms; /* the start of the count */
-    uint64_t files;              /* in the folder at that time; UINT64_MAX: not counted yet */
-    uint64_t removed, replaced;  /* of these files */
-    struct watch_job *directories;
-    bool is_large;
+/* Each `struct bytes` is a set of 64-bit digests. */
+struct absences {
+    struct watch_job *paths;                    /* that a comparison has found only on the server */
+    struct bytes sent_paths;                    /* of the files that it has added there */
+    struct bytes earlier_paths, earlier_hashes; /* of the files before the comparison */
+    uint64_t most_held; /* lost files, since the hold has begun; 0: there is no hold */
+    bool has_unreviewed;
+    bool is_outdated; /* the copy has changed since the last review */
+    uint64_t due_ms;  /* no review begins earlier */
+    struct {
+        struct watch_job *directories;      /* still to list; NULL: no review is under way */
+        struct bytes present, at_new_paths; /* hashes */
+        uint64_t began_ms;
+    } review;
+};
+
+/* What a watcher of an external folder knows without the server, which it does not trust. */
+struct local_settings {
+    char *directory; /* NULL: the server has started the watcher */
+    char **excludes; /* only grow; end with NULL. Or NULL */
+    size_t count;
 };
 
 struct watcher {
     struct copy_plan plan;  /* `directory` is `top` */
     struct report error;    /* the newest error of the plan */
     struct folders started; /* one folder: the settings */
-    const char *named;      /* the top as in the settings */
-    char top[PATH_MAX];     /* without links */
+    const char *top;        /* absolute; no part of it may be a link */
+    struct local_settings *local;
 
     /* watcher.c */
-    uint64_t number;        /* as in FOLDER_REPORT */
-    struct report unusable; /* why the work has stopped; or "" */
-    FILE *mount_table;
-    uint64_t identity;                  /* of the open top and its mounts; 0: check the top again */
-    uint64_t source;                    /* a hash of the top's path and its mounts */
+    uint64_t number;                    /* as in FOLDER_REPORT */
+    struct report unusable;             /* why the work has stopped; or "" */
+    uint64_t identity;                  /* of the open top; 0: begin again */
     uint64_t report_ms, compare_ms;     /* when these are due */
     uint64_t flushes, flushed, accepts; /* as in FOLDER */
     bool is_comparing, has_compared, is_flush_due;
-    enum { WATCH_RUNS, WATCH_IS_RECONFIGURED, WATCH_IS_REMOVED, WATCH_IS_REFUSED } course;
+    bool has_ever_compared; /* with this top, this server and the last `accept` */
+    bool has_new_server;
+    enum {
+        WATCH_RUNS,
+        WATCH_IS_RECONFIGURED,
+        WATCH_IS_WIDENED,
+        WATCH_IS_REMOVED,
+        WATCH_IS_REFUSED
+    } course;
+    char *missing;     /* as in the last FOLDER, until the next step; or NULL */
     char *last_logged; /* the last printed state */
 
     /* events.c */
@@ -101,20 +128,20 @@ struct watcher {
     struct lane lanes[LANES];
     struct wakeup *wakeup;
 
-    /* guard.c */
-    uint64_t baseline;         /* the `source` with which the copy was last equal */
-    bool has_new_baseline;     /* that the server lacks */
-    bool is_accepting;         /* the comparison after `accept` is under way */
-    bool has_seen_content;     /* in the top, during the present slice of paths */
-    struct watch_job *guarded; /* the server may have other content at or below these paths */
+    /* sources.c */
+    FILE *mount_table;
+    struct source *sources;
+    bool has_new_baseline; /* that the server lacks */
 
-    struct losses losses;
+    /* guard.c */
+    struct watch_job *guarded; /* the server may have the only copy at or below these paths */
+
+    struct absences absences;
 };
 
 /* watcher.c */
-enum exit_code watch_run(struct call *, const char *uri);
-/* Return true if the folder has the mounts with which the work has begun. Else the work begins again. */
-bool watch_has_same_mounts(struct watcher *);
+enum exit_code watch_run(struct call *, const char *uri, struct local_settings *);
+void watch_add_excludes(struct local_settings *, char *const *excludes);
 
 /* events.c */
 void events_open(struct watcher *);
@@ -134,13 +161,20 @@ void pace_close(struct watcher *);
 extern const struct knarr_write_options watch_write_options;
 struct watch_job *job_find(struct watch_job *queue, const char *path);
 struct watch_job *job_add(struct watch_job **queue, const char *path); /* or finds the job */
-void job_drop(struct watch_job **queue, struct watch_job *);           /* accepts NULL */
+struct watch_job *job_covering(struct watch_job *queue,
+    const char *path); /* at or above the path */
+/* Rename the jobs within `from`; or drop them if `to` is NULL. False: there is none. */
+bool jobs_move(struct watch_job **queue, const char *from, const char *to);
+void job_drop(struct watch_job **queue, struct watch_job *); /* accepts NULL */
 void jobs_clear(struct watch_job **queue);
 /* Append the path as a line, if the list has space. */
 void job_append_line(const struct watch_job *, char list[FOLDER_LIST_BYTES]);
 bool watch_is_within(const char *path, const char *outer); /* or equal; "" is the top */
-void work_cancel(struct watcher *, const char *path);      /* large uploads within the path */
-void work_retry(struct watcher *, bool retries_all);       /* queue the failed paths that are due */
+/* Return true if a path from outside is legal, and neither it nor a parent is left out. */
+bool watch_may_read(struct watcher *, const char *path);
+void work_send_missing(struct watcher *, char *lines); /* as in FOLDER */
+void work_cancel(struct watcher *, const char *path);  /* large uploads within the path */
+void work_retry(struct watcher *, bool retries_all);   /* queue the failed paths that are due */
 void work_step(struct watcher *);
 bool work_is_ready(const struct watcher *); /* for another step */
 bool work_is_done(const struct watcher *, enum priority);
@@ -153,25 +187,34 @@ struct guard_look { /* at both sides of a path */
     bool is_listed;                /* `local` is a directory, and both sides are listed */
     bool is_stored;                /* without `local`: the server has an entry that would go */
 };
-bool guard_is_on(const struct watcher *);
-void guard_suspect(struct watcher *, const char *path); /* the server may have other content */
 bool guard_covers(const struct watcher *, const char *path);
+bool guard_overlaps(const struct watcher *, const char *path); /* also below the path */
+/* The server may have other content at the path. That matters only if the guard covers the path. */
+void guard_suspect(struct watcher *, const char *path);
 void guard_note(struct watcher *, const char *path, struct guard_look);
 void guard_pass_to_parent(struct watcher *, const char *path); /* the local parent has gone */
-/* Follow the rename of a directory. `to` NULL: the directory itself is held instead. */
-void guard_move(struct watcher *, const char *from, const char *to);
+void guard_follow_rename(struct watcher *, const char *from, const char *to); /* of a directory */
 bool guard_allows_removal(struct watcher *, const struct copy_item *stored);
-void guard_review(struct watcher *);              /* when no work is left */
+/* These three also cover the held absences. */
 uint64_t guard_hash_held(const struct watcher *); /* 0 during a first comparison */
 void guard_accept(struct watcher *, uint64_t seen_hash);
 uint64_t guard_list_held(const struct watcher *, char list[FOLDER_LIST_BYTES]); /* returns all */
 
-/* losses.c */
-void losses_begin(struct watcher *, uint64_t files);
-void losses_note_removal(struct watcher *, const struct copy_item *stored); /* before the removal */
-void losses_note_replaced(struct watcher *, const struct copy_item *);
-void losses_note_comparison(struct watcher *, uint64_t files); /* at its end */
-uint64_t losses_list(struct watcher *,
-    char list[FOLDER_LIST_BYTES]); /* returns the files; 0: few */
+/* sources.c */
+uint64_t sources_identify(int directory_fd);               /* 0: an error */
+void sources_take_baseline(struct watcher *, char *lines); /* as in FOLDER */
+char *sources_print_baseline(struct watcher *);            /* the caller frees the text */
+void sources_read(struct watcher *, bool begins);          /* guards those in doubt */
+void sources_follow_mounts(struct watcher *);              /* cheap if no mount has changed */
+bool sources_have_within(const struct watcher *, const char *directory);
+void sources_review(struct watcher *); /* queues the changed ones, and updates the baseline */
+void sources_close(struct watcher *);
+
+/* absences.c */
+void absences_add(struct watcher *, const struct copy_item *stored);
+void absences_note_new_file(struct watcher *, const char *path);
+uint64_t absences_step(struct watcher *); /* returns the next due time */
+bool absences_are_reviewed(const struct watcher *);
+void absences_clear(struct watcher *);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/patterns.h"
 #include "base/system/nofollow.h"
 #include "base/system/thread.h"
 #include "cli/knarr/commands/folder.h"
@@ -41,12 +42,47 @@ job_add(struct watch_job **queue, const char *path)
     return job;
 }
 
+struct watch_job *
+job_covering(struct watch_job *queue, const char *path)
+{
+    struct watch_job *job = NULL;
+
+    for (size_t length = strlen(path); queue && !job && length > 0; length--)
+        if (path[length] == '/' || path[length] == '\0')
+            HASH_FIND(hh, queue, path, length, job);
+    return job ? job : job_find(queue, "");
+}
+
+bool
+jobs_move(struct watch_job **queue, const char *from, const char *to)
+{
+    bool has_moved = false;
+
+    for (struct watch_job *job = *queue, *next; job; job = next) {
+        next = job->hh.next;
+        if (!watch_is_within(job->path, from))
+            continue;
+        if (to) {
+            char *path = memory_print("%s%s", to, job->path + strlen(from));
+            struct watch_job *moved = job_add(queue, path);
+
+            moved->is_held = job->is_held;
+            moved->is_directory = job->is_directory;
+            free(path);
+        }
+        job_drop(queue, job);
+        has_moved = true;
+    }
+    return has_moved;
+}
+
 void
 job_drop(struct watch_job **queue, struct watch_job *job)
 {
     if (!job)
         return;
     HASH_DEL(*queue, job);
+    bytes_free(&job->digests);
     free(job->reason);
     free(job);
 }
@@ -95,6 +131,36 @@ watch_reaches(const struct watcher *self, const char *path)
     return reaches;
 }
 
+bool
+watch_may_read(struct watcher *self, const char *path)
+{
+    char *absolute = memory_print("/%s", path), *above = absolute + 1;
+    bool may_read =
+        !path_flaw(view_of(absolute)) && !patterns_exclude(self->plan.excludes, path, true);
+
+    for (char *slash = strrchr(above, '/'); slash && may_read; slash = strrchr(above, '/')) {
+        struct copy_item parent = { .path = above };
+
+        *slash = '\0';
+        may_read = !copy_stat_local(&self->plan, &parent) || !copy_ignores(&self->plan, &parent);
+    }
+    free(absolute);
+    return may_read;
+}
+
+/* If the folder lacks such a file, too, the comparison decides about its removal. */
+void
+work_send_missing(struct watcher *self, char *lines)
+{
+    struct stat found;
+
+    for (const char *path; (path = strsep(&lines, "\n")) && *path;)
+        if (watch_may_read(self, path) && !job_find(self->failed, path) &&
+            !guard_covers(self, path) && nofollow_stat(self->plan.top_fd, path, &found) &&
+            !S_ISDIR(found.st_mode))
+            job_add(&self->paths[BACKGROUND], path)->is_missing = true;
+}
+
 /*
  * Record the result for a path, and schedule a retry after an error.  After an event, the first
  * failure is excused: often the file has just changed, or has gone.
@@ -136,16 +202,20 @@ is_on_server(struct watcher *self, const struct copy_item *item)
     return exists && stored.size == item->size && stored.mtime_ns == item->mtime_ns;
 }
 
-/* Note the files that a plan has replaced. After a failure, only the server knows these files. */
+/* Note the files that a plan has sent. After a failure, only the server knows these files. */
 static void
 note_sent(struct watcher *self, const struct copy_plan *plan, bool has_failed)
 {
     for (const struct copy_item *item = plan->items.at; item < plan->items.at + plan->items.count;
-         item++)
-        if (item->destroys && !item->is_directory && (!has_failed || is_on_server(self, item))) {
+         item++) {
+        if (item->is_directory || !item->needs_copy || (has_failed && !is_on_server(self, item)))
+            continue;
+        if (item->is_new)
+            absences_note_new_file(self, item->path);
+        else if (item->destroys)
             pace_note_replaced(self, item->path, item->size);
-            losses_note_replaced(self, item);
-        }
+        self->absences.is_outdated = true;
+    }
 }
 
 static const char *
@@ -196,8 +266,10 @@ waits_for_lane(struct watcher *self, const char *path)
 }
 
 static void
-lane_begin(struct watcher *self, struct lane *lane, const char *path, enum priority priority)
+lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
+    enum priority priority)
 {
+    const char *path = job->path;
     struct stat found = { .st_size = 0 };
 
     nofollow_stat(self->plan.top_fd, path, &found);
@@ -211,7 +283,7 @@ lane_begin(struct watcher *self, struct lane *lane, const char *path, enum prior
             .is_upload = true,
             .is_guarded = guard_covers(self, path),
             .free_bytes = self->plan.free_bytes,
-            .old_before_ns = self->plan.old_before_ns,
+            .is_missing = job->is_missing,
             .is_cancelled = &lane->is_cancelled } };
     self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->size);
     lane->thread = thread_start(lane_run, lane);
@@ -263,7 +335,7 @@ run_lanes(struct watcher *self)
                 if (!watch_reaches(self, (*queue)->path))
                     guard_pass_to_parent(self, (*queue)->path);
                 else if (!waits_for_lane(self, (*queue)->path))
-                    lane_begin(self, lane, (*queue)->path, priority);
+                    lane_begin(self, lane, *queue, priority);
     }
 }
 
@@ -286,9 +358,7 @@ remove_stored(struct watcher *self, const struct copy_item *stored)
 
     if (!guard_allows_removal(self, stored))
         return false;
-    losses_note_removal(self, stored);
-    if (error_of(self))
-        return false;
+    self->absences.is_outdated = true;
     uri = copy_uri(&self->plan, stored);
     knarr_remove(self->plan.knarr, uri, stored->is_directory, &watch_write_options, &result);
     free(uri);
@@ -325,15 +395,17 @@ examine_local(struct watcher *self, struct watch_job *job, struct copy_item *ite
     if ((is_large || item->is_directory) && *job->path && !clear_path(self, job->path, item))
         return true;
     if (is_large) {
-        job_add(&self->large[item->size > URGENT_BYTES ? BACKGROUND : priority], job->path);
+        job_add(&self->large[item->size > URGENT_BYTES ? BACKGROUND : priority], job->path)
+            ->is_missing |= job->is_missing;
         return false;
     }
     plan->is_guarded = guard_covers(self, job->path);
+    plan->is_missing = job->is_missing;
     if (*job->path)
         copy_plan_item(plan, item);
     if (item->is_blocked && clear_path(self, job->path, item))
         copy_plan_item(plan, item);
-    plan->is_guarded = false;
+    plan->is_guarded = plan->is_missing = false;
     if (item->is_directory && (job->is_deep || job_find(self->failed, job->path))) {
         job_add(&self->listings[priority], job->path);
         return false;
@@ -349,6 +421,10 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     struct copy_item item = { .path = job->path };
     bool exists, is_clear;
 
+    if (*job->path && patterns_match(self->plan.excludes, job->path, false)) {
+        guard_note(self, job->path, (struct guard_look){ .local = NULL });
+        return true;
+    }
     if (waits_for_lane(self, job->path))
         return false;
     if (!watch_reaches(self, job->path)) {
@@ -356,11 +432,13 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
         return true;
     }
     exists = copy_stat_local(&self->plan, &item);
+    sources_follow_mounts(self); /* only now: the entry may have gone with its disk just before */
+    self->absences.is_outdated |= job_covering(self->absences.paths, job->path) != NULL;
     if (exists && (!*job->path || !copy_ignores(&self->plan, &item)))
         return examine_local(self, job, &item, priority);
-    /* An excluded entry leaves the server's entry alone. A special file counts as no entry. */
-    is_clear =
-        (exists && !item.is_special) || (!error_of(self) && clear_path(self, job->path, NULL));
+    /* An excluded entry leaves the server's entry alone. A special file or a secret counts as no entry. */
+    is_clear = (exists && !item.is_special && !item.is_secret) ||
+        (!error_of(self) && clear_path(self, job->path, NULL));
     guard_note(self, job->path,
         (struct guard_look){ error_of(self) != NULL, .is_stored = !is_clear });
     return true;
@@ -376,9 +454,8 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
     size_t count = 0;
 
     copy_plan_clear(&self->plan);
-    self->has_seen_content = false;
-    for (; job && count < most && !error_of(self) && self->identity != 0 &&
-         self->plan.bytes_missing < SLICE_BYTES && clock_ms() < until_ms;
+    for (; job && count < most && !error_of(self) && self->plan.bytes_missing < SLICE_BYTES &&
+         clock_ms() < until_ms;
          job = job->hh.next)
         is_complete[count++] = examine(self, job, priority);
     folder_send(&self->plan, &watch_write_options);
@@ -403,16 +480,24 @@ struct listing {
     enum priority priority;
 };
 
-/* Queue an entry that differs. A directory on both sides differs only in its entries. */
+/*
+ * Queue an entry that differs. Only a listing after an event stands for a change that the watcher has
+ * seen. Any other entry that the folder lacks is an absence, unless the guard holds it anyway.
+ */
 static void
 take_difference(void *context, const struct copy_item *item, bool is_extra)
 {
     const struct listing *listing = context;
-    const bool may_destroy = item->is_blocked || (!item->is_directory && !item->is_new);
+    struct watcher *self = listing->watcher;
 
-    if (is_extra || may_destroy)
-        guard_suspect(listing->watcher, item->path);
-    job_add(&listing->watcher->paths[listing->priority], item->path)->is_deep = true;
+    if (is_extra && !guard_covers(self, item->path) &&
+        (listing->priority == BACKGROUND || job_covering(self->absences.paths, item->path))) {
+        absences_add(self, item);
+        return;
+    }
+    if (is_extra || !item->is_new)
+        guard_suspect(self, item->path);
+    job_add(&self->paths[listing->priority], item->path)->is_deep = true;
 }
 
 /* Watch and compare the next queued directory. A failed listing may hide any difference. */
@@ -420,7 +505,6 @@ static void
 list_directory(struct watcher *self, enum priority priority)
 {
     struct copy_item item = { .path = self->listings[priority]->path };
-    const uint64_t files = self->plan.files;
 
     copy_plan_clear(&self->plan);
     if (watch_reaches(self, item.path) && copy_stat_local(&self->plan, &item) &&
@@ -430,9 +514,9 @@ list_directory(struct watcher *self, enum priority priority)
             &(struct listing){ self, priority });
         guard_note(self, item.path,
             (struct guard_look){ error_of(self) != NULL, &item, .is_listed = true });
+        if (!error_of(self)) /* the entries that are still absent now stand for the directory */
+            job_drop(&self->absences.paths, job_find(self->absences.paths, item.path));
     }
-    if (priority == URGENT) /* only a comparison counts the files */
-        self->plan.files = files;
     if (error_of(self))
         guard_suspect(self, item.path);
     if (self->plan.is_aborted)
@@ -496,5 +580,6 @@ work_close(struct watcher *self)
     }
     jobs_clear(&self->failed);
     jobs_clear(&self->guarded);
+    absences_clear(self);
     pace_close(self);
 }

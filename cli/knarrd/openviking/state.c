@@ -265,7 +265,7 @@ open_file(const char *path)
 {
     const char *slash = strchr(path, '/');
     char *name = memory_copy(path, slash ? (size_t) (slash - path) : 0);
-    const int top = nofollow_open_top(name);
+    const int top = nofollow_open_top(name, 0);
     const int fd = top >= 0 ? nofollow_open_file(top, slash ? slash + 1 : path) : -1;
 
     if (top >= 0)

@@ -5,6 +5,8 @@ import contextlib
 import json
 import os
 import random
+import re
+import shlex
 import shutil
 import signal
 import sqlite3
@@ -17,7 +19,7 @@ import manifest
 from disk_story import Mounted
 from encryption_story import configure as encrypt
 from import_story import MIB, URI, make, on, serve
-from redirect_story import extensions, rule
+from redirect_story import extensions, over_size, rule
 from support import AT_WORKERS, LeftOut, backup, content_if_there, content_of, has, main, needs_root, same, tree, until
 from versions_story import moment
 
@@ -77,6 +79,37 @@ def rename(site, old, new):
 def children(site):
     pid = site.servers[-1].pid
     return subprocess.run(["pgrep", "-P", str(pid)], capture_output=True, text=True).stdout.split()
+
+
+@contextlib.contextmanager
+def stopped(site):
+    """Nobody watches the changes in this block."""
+    same(site.stop(), 0)
+    yield
+    site.start()
+
+
+def is_exact(site):
+    """The folder is well and equal to its copy, without an operator."""
+    site.in_sync()
+    assert tree(on(site, "b1")) == tree(site.path("source"))
+    has(site.knarr("status", "--check"), "OK")
+
+
+def remove(site, *names):
+    for name in names:
+        (shutil.rmtree if os.path.isdir(site.path("source", name)) else os.remove)(site.path("source", name))
+
+
+@contextlib.contextmanager
+def mounted(site, disk, name):
+    needs_root()
+    if subprocess.run(["mount", "--bind", site.path(disk), site.path("source", name)]).returncode:
+        raise LeftOut("needs mount")
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "-l", site.path("source", name)], check=True)
 
 
 def changes(site):
@@ -243,11 +276,11 @@ def configured(site):
 def external(site):
     make(site, {"a": b"a", "b.tmp": b"b"})
     serve(site, keeping(site))
-    has(site.knarr("folder", "add", "source", URI, "--external"), "knarr folder watch " + URI)
+    has(site.knarr("folder", "add", "source", URI, "--external"), "knarr folder watch '%s'" % site.path("source"))
     watcher = start_watcher(site)
     mirrored(site)
     same(children(site), [])
-    has(site.refused("folder", "watch", URI), "another watcher")
+    has(site.refused("folder", "watch", "source"), "another watcher")
     site.knarr("config", "set", "knarr.folders[0].exclude", '["*.tmp"]')
     site.in_sync()
     site.stop()
@@ -258,7 +291,7 @@ def external(site):
     assert not os.path.exists(on(site, "primary", "d.tmp"))
     watcher.terminate()
     same(watcher.wait(), 0)
-    await_finding(site, "the watcher has ended", "knarr folder watch " + URI)
+    await_finding(site, "the watcher has ended", "knarr folder watch " + site.path("source"))
     has(site.refused("sync", "wait"), "its watcher does not run")
     watcher = start_watcher(site)
     await_ok(site)
@@ -384,21 +417,226 @@ def held_large_file_goes(site):
     stays(site, "z")
 
 
-def exclude_goes(site):
-    guarded(site, {"a": b"a", "x.raw": b"the only copy"}, {"a": b"a"}, "--exclude", "*.raw")
+def another_top(site):
+    """The new directory lacks only one file, and often gets the inode of the old one."""
+    watching(site, {**MANY, "only": b"the only copy", "data": b"the only copy"})
+    with stopped(site):
+        shutil.rmtree(site.path("source"))
+        make(site, {**MANY, "data": b"empty", ".directory": b"new"})
+    await_finding(site, "is new", "2 paths")
+    remove(site, "d0")
+    make(site, {"d1/f1": b"an edit"})
+    stays(site, "data")
+    same(sorted(os.listdir(on(site, "primary"))), [".directory", "d1", "d2", "d3", "data", "only"])
+    same(content_of(on(site, "primary", "d1/f1")), b"an edit")
+
+
+def missed_removals(site):
+    watching(site, {**MANY, "cache/x": b"x"}, exclude=["cache/"])
+    with stopped(site):
+        remove(site, "d0", "cache")
+        make(site, {"d1/f1": b"an edit", "new": b"n"})
+        rename(site, "d2", "moved")
+    await_finding(site, "while nobody watched", "1 path", "such as d0")
+    has(site.refused("sync", "wait"), "is not complete")
+    same((content_of(on(site, "primary", "d1/f1")), os.path.exists(on(site, "primary", "d2"))), (b"an edit", False))
+    make(site, {name: MANY[name] for name in MANY if name.startswith("d0/") and name != "d0/f0"})
+    remove(site, "d3/f3")
+    has(site.refused("sync", "wait"), "such as d0/f0")  # the last file of a slow restore is not given up
+    assert not os.path.exists(on(site, "primary", "d3/f3"))
+    make(site, {"elsewhere": MANY["d0/f0"]})
+    is_exact(site)
+
+
+def daily_life(site):
+    watching(site, {"monday.sql": b"monday"})
+    remove(site, "monday.sql")
+    is_exact(site)
+    make(site, {"tuesday.sql": b"tuesday"})
+    is_exact(site)
+    with stopped(site):
+        remove(site, "tuesday.sql")
+    await_finding(site, "such as tuesday.sql")
+    make(site, {"dump.part": b"wednesday"})
+    arrives(site, "dump.part", b"wednesday")
+    rename(site, "dump.part", "wednesday.sql")
+    is_exact(site)
+
+
+def tidying(site):
+    watching(site, MANY)
+    os.mkdir(site.path("source/2026"))
+    for name in MANY:
+        rename(site, name, "2026/" + os.path.basename(name))
+    is_exact(site)
+    with stopped(site):
+        rename(site, "2026", "old")
+        remove(site, *("old/f%d" % number for number in range(9)))
+    is_exact(site)
+
+
+def small_folder_is_lost(site):
+    watching(site, {"%d.mp4" % number: b"%d" % number for number in range(5)})
+    remove(site, "0.mp4", "1.mp4", "2.mp4", "3.mp4")
+    is_exact(site)
+    remove(site, "4.mp4")
+    await_finding(site, "5 files were removed")
+    site.knarr("accept", "source", "--yes")
+    is_exact(site)
+
+
+def loss_is_undone(site):
+    """The folder's name needs quotes, and the catalog is encrypted."""
+    top = site.path("Ann's photos")
+    make(site, MANY, top)
+    encrypt(site, keeping(site), knarr={"folders": [{"path": top, "uri": URI}]})
+    site.start()
     site.in_sync()
+    make(site, {"d0/later": b"is younger than the census"}, top)
+    site.in_sync()
+    before = tree(top)
+    shutil.rmtree(top + "/d0")
+    site.in_sync()
+    with stopped(site):
+        make(site, {name: b"scrambled" for name in MANY if name.startswith("d1/")}, top)
+    await_finding(site, "20 files were removed or replaced")
+    site.in_sync()
+    with stopped(site):
+        site.knarr("key", "rotate")
+    site.knarr(*shlex.split(re.search(r"knarr (get -r .*?)\. Then", check(site))[1]))
+    same(tree(top), before)
+    until(lambda: "removed or replaced" not in check(site), "the alarm ends")
+
+
+def census_of_many(site):
+    """The census needs several slices of a scan and several parts in the catalog, and a rename overtakes the scan."""
+    files = {"%s/%d" % (name, number): b"%s %d" % (name.encode(), number) for name in "abcd" for number in range(400)}
+    watching(site, {**files, "twin": files["a/0"]})
+    with stopped(site):
+        remove(site, *("a/%d" % number for number in range(399)))
+    rename(site, "d", "0")
+    make(site, {"b/0": b"x", "b/1": b"x"})
+    is_exact(site)  # 400 of 1,601 files
+    with stopped(site):
+        remove(site, "twin")
+    await_finding(site, "402 files were removed or replaced, in a, b")
+    make(site, {"again/" + name: files[name] for name in files if name.startswith("a/")})
+    is_exact(site)
+
+
+def versions_for_each_rule(site):
+    def verdict(*items, exclude=(), **agfs):
+        site.configure(list(items), knarr=folder(site, exclude=list(exclude)), agfs=agfs)
+        site.knarr("reload")
+        return "".join(item["text"] + item["remedy"] for item in json.loads(site.run("status", "--check", "--json").stdout)["items"]
+                       if item["code"] == "folder_without_versions")
+
+    def excluding(policy):
+        return {**keeping(site), "excludes": [policy]}
+
+    if AT_WORKERS:
+        raise LeftOut("a worker has its own keep_days")
+    plain = backup("b2", site.path("b2"))
+    watching(site, {"a.txt": b"a", "b.iso": b"b"})
+    to_plain = [rule(extensions("pdf"), "b2")]
+    has(verdict(keeping(site), plain, redirects=to_plain), "such as *.pdf", "knarr config set backup.b2.keep_days 30")
+    same(verdict(keeping(site), plain, redirects=to_plain, exclude=["*.pdf"]), "")
+    same(verdict(keeping(site), plain, redirects=[rule(extensions("pdf"), "b1", "b2")]), "")
+    has(verdict(excluding(over_size(1)), plain), "above 1048576 bytes")
+    has(verdict(excluding({"type": "FilePathPolicy", "paths": [URI + "/deep/down"]}), plain), "such as deep/down/*")
+    same(verdict(excluding({"type": "FilePathPolicy", "paths": [URI + "-other"]}), plain), "")
+    same(verdict(excluding(extensions("tmp"))), "")
+    has(verdict(excluding(extensions("iso"))), "such as b.iso", "every backup excludes")
+
+
+def lost_content(site):
+    files = {"small.pdf": b"s", "large.pdf": os.urandom(2 * MIB), "text": b"t"}
+    make(site, files)
+    serve(site, keeping(site), keeping(site, "b2"), knarr=folder(site), agfs={"redirects": [rule(extensions("pdf"), "b2")]})
+    site.in_sync()
+    until(lambda: not any(name.endswith(".pdf") for name in os.listdir(on(site, "primary"))), "the release")
+    with stopped(site):
+        shutil.rmtree(site.path("b2"))
+        os.mkdir(site.path("b2"))
+    site.knarr("accept", "b2", "--force")
     await_ok(site)
-    site.knarr("config", "set", "knarr.folders[0].exclude", "[]")
-    await_finding(site, "such as x.raw")
-    stays(site, "x.raw")
+    site.in_sync()
+    for place in "primary", "b1":
+        os.remove(on(site, place, "text"))
+    site.run("verify")
+    until(lambda: all(site.run("cat", URI + "/" + name).stdout == files[name] for name in files), "the files are back")
+
+
+def secrets_stay(site):
+    """The folder is the home, which has ov.conf, and is added through a link."""
+    os.symlink(".", site.path("link"))
+    make(site, {"ov.conf.from-backup": b"kit", "tls.pem": b"a key of the future",
+                "notes/ov.conf": b"harmless", "notes/my_secret": b"harmless"}, ".")
+    encrypt(site, keeping(site), on=False)
+    site.start()
+    added = site.run("folder", "add", "link", URI, "--exclude", "/log", "--exclude", "/link")
+    has(added.stdout.decode(), "Added the folder %s as" % site.directory)
+    has(added.stderr.decode(), site.path("ov.conf") + " is left out")
+    arrives(site, "tls.pem", b"a key of the future")
+    site.knarr("key", "rotate")
+    site.knarr("keygen", site.path("notes/client"))
+    conf = json.loads(content_of(site.conf))
+    conf["s3_api"] = {"keys": [{"access_key": "AK", "secret_key_file": site.path("tls.pem"), "buckets": ["*"]}]}
+    site.write_conf(json.dumps(conf))
+    site.in_sync()
+    has(site.run("import", "link/", "imported", "--exclude", "/log", "--exclude", "/link").stderr.decode(), "master.key is left out")
+    for copy in on(site, "b1"), site.path("data/viking/default/resources/imported"):
+        same(sorted(name for name, content in tree(copy).items() if content is not None),
+             [b"notes/client", b"notes/my_secret", b"notes/ov.conf"])
+
+
+def server_steers(site):
+    """An edit of ov.conf stands for an intruder in the server."""
+    def watch_until(ending, **settings):
+        site.configure([keeping(site)], knarr=folder(site, external=True, exclude=[".ssh"]))
+        site.knarr("reload")
+        watcher = start_watcher(site)
+        until(lambda: "watching" in site.knarr("folder", "list"), "the watcher runs")
+        site.configure([keeping(site)], knarr=folder(site, external=True, **settings))
+        site.knarr("reload")
+        has(watcher.communicate()[1].decode(), ending)
+        same((watcher.returncode, tree(on(site, "primary"))), (1, {b"a": b"a"}))
+
+    make(site, {"a": b"a", ".ssh/id": b"private"})
+    serve(site, keeping(site))
+    watch_until("the server names", path=site.path("source/.ssh"), exclude=[".ssh"])
+    watch_until("no longer excludes .ssh")
+    has(site.refused("folder", "watch", URI, code=2), "name the folder's directory")
+    site.configure([keeping(site)], knarr=folder(site, external=True, exclude=[".ssh"]))  # the server keeps the other list
+    start_watcher(site)
+    until(lambda: "watching" in site.knarr("folder", "list"), "the watcher runs")
+    same(tree(on(site, "primary")), {b"a": b"a"})
+
+
+def owner_stays_outside(site):
+    """The watcher runs as the owner, but with a further group."""
+    needs_root()
+    make(site, {"a": b"a"})
+    make(site, {"of the group/file": b"precious"}, ".")
+    site.run_as_nobody()
+    serve(site, keeping(site), knarr=folder(site, external=True))
+    os.chmod(site.path("of the group"), 0o770)
+    os.chown(site.path("of the group"), 0, 4711)
+    os.symlink("of the group", site.path(".cache"))
+    watcher = subprocess.Popen([os.path.join(site.programs, "knarr"), "folder", "watch", "source"], cwd=site.directory,
+                               env=site.environment(), stderr=site.log, user=65534, group=65534, extra_groups=[4711])
+    site.clients.append(watcher)
+    site.in_sync()
+    same(os.stat("/proc/%d/mem" % watcher.pid).st_uid, 0)
+    same(os.listdir(site.path("of the group")), ["file"])
 
 
 def formatted_disk(site):
     watching(site, {"a": b"the only copy"}, exclude=[".DS_Store"])
-    site.stop()
-    os.remove(site.path("source/a"))
-    make(site, {"lost+found/1": b"", ".DS_Store": b""})
-    site.start()
+    with stopped(site):
+        remove(site, "a")
+        os.mkdir(site.path("source/lost+found"))
+        make(site, {".DS_Store": b""})
     stays(site, "a")
 
 
@@ -418,7 +656,7 @@ def accept_names_unreadable(site):
 
 def remedy_keeps_edits(site):
     guarded(site, {"thesis": b"monday", "only": b"o"}, {"thesis": b"friday"})
-    await_finding(site, "knarr get -r %s DIRECTORY --ignore-existing" % URI)
+    await_finding(site, "knarr get -r %s %s --ignore-existing" % (URI, site.path("source")))
     site.knarr("get", "-r", URI, "source", "--ignore-existing")
     assert tree(site.path("source")) == {b"thesis": b"friday", b"only": b"o"}
     await_finding(site, "1 path that the folder lacks", "such as thesis")
@@ -457,7 +695,7 @@ def after_a_restore(site):
 
 
 def large_loss(site):
-    files = {"%s/%d" % (name, number): b"%d" % number for name in ("build", "photos", "letters") for number in range(30)}
+    files = {"%s/%d" % (name, number): os.urandom(8) for name in ("build", "photos", "letters") for number in range(30)}
     watching(site, files)
     make(site, {"new/%d" % number: b"n" for number in range(50)})
     site.in_sync()
@@ -481,7 +719,7 @@ def large_loss(site):
     mirrored(site)
     has(site.knarr("accept", URI, code=1), "build", "photos")
     site.knarr("get", "-r", URI + "/photos", "source/photos", "--at", before)
-    same(content_of(site.path("source/photos/7")), b"7")
+    same(content_of(site.path("source/photos/7")), files["photos/7"])
     site.in_sync()
     site.knarr("accept", URI, "--yes")
     site.in_sync()
@@ -624,8 +862,6 @@ def small_disk(site):
         site.write("viking://resources/other", "clients still have space")
         shutil.rmtree(site.path("source/big"))
         make(site, {"small": b"s"})
-        site.run("sync", "wait")
-        site.knarr("accept", "source", "--yes")
         mirrored(site)
         site.stop()
 
@@ -653,31 +889,45 @@ def features_meet(site):
 
 
 def mounts(site):
-    def mount():
-        if subprocess.run(["mount", "--bind", site.path("disk"), site.path("source/disk")]).returncode:
-            raise LeftOut("needs mount")
-
-    needs_root()
     serve(site, keeping(site), knarr=folder(site))
     await_finding(site, "source cannot be read")
     make(site, MANY)
     make(site, {"stray": b"on the disk", "only": b"o"}, "disk")
     os.mkdir(site.path("source/disk"))
     for restarts in (False, True):
-        mount()
-        try:
+        with mounted(site, "disk", "disk"):
             arrives(site, "disk/only", b"o")
             site.in_sync()
             await_ok(site)
             if restarts:
                 same(site.stop(), 0)
-        finally:
-            subprocess.run(["umount", "-l", site.path("source/disk")], check=True)
+        make(site, {"d0/f0": b"edit %d" % restarts})
         if restarts:
             make(site, {"disk/stray": b"s"})
             site.start()
         await_finding(site, "without its disk", "2 paths")
+        arrives(site, "d0/f0", b"edit %d" % restarts)
     same([content_of(on(site, "primary", "disk/" + name)) for name in ("only", "stray")], [b"o", b"on the disk"])
+    make(site, {"only": b"edited elsewhere"}, "disk")
+    with mounted(site, "disk", "disk"):
+        is_exact(site)
+
+
+def harmless_mounts(site):
+    for name in "disk", "source/.cache/doc", "source/usb":
+        os.makedirs(site.path(name))
+    watching(site, {"notes": b"one"}, exclude=[".cache/"])
+    with open(site.path("source/notes"), "ab", buffering=0) as notes, mounted(site, "disk", ".cache/doc"):
+        notes.write(b" waits")
+        with mounted(site, "disk", "usb"):
+            site.in_sync()
+        notes.write(b" again")
+        site.in_sync()
+        same(site.stop(), 0)
+    make(site, {"notes": b"edited"})
+    site.start()
+    site.in_sync()
+    same(content_of(on(site, "b1", "notes")), b"edited")
 
 
 def lost_events(site):
@@ -752,21 +1002,24 @@ def few_watches(site):
 
 
 def swapped_top(site):
-    needs_root()
     make(site, {"home/docs/a": b"a", "private/docs/secret": b"s"}, ".")
     os.symlink("home/docs", site.path("source"))
-    serve(site, keeping(site), knarr=folder(site))
-    arrives(site, "a", b"a")
+    serve(site, keeping(site))
+    site.knarr("folder", "add", "source", URI)
+    site.knarr("sync", "wait", "source")
     for name, target in ("home/docs", "private/docs"), ("home", "private"):
         os.symlink(site.path(target), site.path("link"))
-        os.lchown(site.path("link"), 65534, 65534)
         os.rename(site.path(name), site.path("real"))
         os.rename(site.path("link"), site.path(name))
-        await_finding(site, "symbolic link of another user")
+        has(site.refused("sync", "wait"), "leads through a symbolic link")
         os.remove(site.path(name))
         os.rename(site.path("real"), site.path(name))
         await_ok(site)
     same(tree(on(site, "primary")), {b"a": b"a"})
+    site.knarr("folder", "remove", "source")
+    needs_root()
+    os.lchown(site.path("source"), 65534, 65534)
+    has(site.refused("folder", "add", "source", URI), "symbolic link of another user")
 
 
 stories = [
@@ -783,7 +1036,16 @@ stories = [
     ("after a restore, the folder removes nothing until accept", after_a_restore),
     ("a large loss stops no copying, and is a problem until accept", large_loss),
     ("removals and changes of kind follow", removals),
-    ("the watcher follows no other user's link in the folder's own path", swapped_top),
+    ("folder add resolves the path, and the watcher follows no link in it", swapped_top),
+    ("another top directory holds its differences, and lets the seen changes pass", another_top),
+    ("a comparison holds a quarter of lost files until the last one is back", missed_removals),
+    ("a nightly dump needs no operator", daily_life),
+    ("moves are no loss, seen or not", tidying),
+    ("the loss of all five files is an alarm", small_folder_is_lost),
+    ("the printed command undoes a loss, and the alarm ends", loss_is_undone),
+    ("each rule that can match in the folder needs versions", versions_for_each_rule),
+    ("the watcher and import leave knarr's secrets out, also later ones", secrets_stay),
+    ("the server cannot make an external watcher read more", server_steers),
 ]
 
 slow_stories = [
@@ -791,8 +1053,11 @@ slow_stories = [
     ("a user runs the only watcher of an external folder", external),
     ("a held path outlives a pipe, a rename and the removal of its parent", held_paths_move),
     ("a large file that goes during the first comparison stays on the server", held_large_file_goes),
-    ("the end of an exclude removes nothing", exclude_goes),
-    ("a formatted disk counts as empty", formatted_disk),
+    ("the watcher sends a file again if the server has lost its content", lost_content),
+    ("the count of lost files is exact across restarts, and two edits need no undoing", census_of_many),
+    ("the owner can neither inspect the watcher nor lead its cache elsewhere", owner_stays_outside),
+    ("a mount that hides no file holds no edit", harmless_mounts),
+    ("a folder that was emptied unseen removes nothing", formatted_disk),
     ("accept also names an unreadable directory", accept_names_unreadable),
     ("the remedy for a difference overwrites no edit", remedy_keeps_edits),
     ("hard links and pipes follow, and new times are no loss", unusual_changes),

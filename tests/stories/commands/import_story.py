@@ -285,7 +285,7 @@ def own_places(site):
         done = site.run("import", top, URI, "--exclude", "link", "--wait", *more)
         same(done.returncode, 0, done.stderr)
         has(done.stderr.decode(), *(name + " is left out" for name in ("b1", "data/viking", "data/.knarr")))
-    same(sorted(site.on_primary()), ["copy/data/mine", "copy/log", "copy/ov.conf", "first"])
+    same(sorted(site.on_primary()), ["copy/data/mine", "copy/log", "first"])
     for top in ("link/b1", "data/viking/default/resources"):
         has(site.refused("import", top, URI), "is in a directory of knarr")
     has(site.knarr("import", on(site, "b1", "data"), "recovered"), "1 sent")

@@ -20,7 +20,7 @@ WATCHES = "/proc/sys/user/max_inotify_watches"  # of the user namespace
 def troubles(site):
     make(site, MANY)
     begin(site, knarr=folder(site))
-    has(expect(site, "folder_without_versions", URI), "knarr config set backup.NAME.keep_days 30")
+    has(expect(site, "folder_without_versions", URI), "knarr config set backup.b1.keep_days 30")
     site.knarr("config", "set", "backup.b1.keep_days", "30")
     ends_ok(site)
     make(site, {".sync_log.json": b"a reserved name"})
@@ -35,7 +35,8 @@ def troubles(site):
         shutil.rmtree(site.path("source", name))
     follow(site, expect(site, "folder_lost_files", URI, "d0"), "knarr accept " + URI, "--yes")
     ends_ok(site)
-    os.rename(site.path("source/d3"), site.path("d3"))  # the watcher may get the order to accept only now
+    os.rename(site.path("source"), site.path("unmounted"))
+    os.mkdir(site.path("source"))
     has(expect(site, "folder_differs", URI, "d3"), "knarr get -r " + URI, "knarr accept " + URI)
     site.knarr("get", "-r", URI, "source")
     ends_ok(site)
@@ -51,7 +52,7 @@ def silent_watchers(site):
     ends_ok(site)
     users.kill()
     os.kill(int(children(site.servers[-1])[0]), signal.SIGSTOP)
-    has(expect(site, "watcher_missing", URI), "knarr folder watch " + URI)
+    has(expect(site, "watcher_missing", URI), "knarr folder watch " + site.path("source"))
     start_watcher(site)
     restart(site, expect(site, "watcher_failed", URI + "-2"))
     ends_ok(site)

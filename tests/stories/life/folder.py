@@ -29,7 +29,7 @@ def put(life, path, content):
 
 
 def add(life):
-    """The first file always stays, because an empty folder removes nothing."""
+    """The first file always stays, so that the folder never loses all its files."""
     put(life, TOP + "/first", b"first")
     life.real.knarr("folder", "add", TOP)
     settle(life)
