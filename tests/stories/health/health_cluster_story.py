@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 
 import paths  # noqa: F401
 from cluster_support import NAMES, in_cluster, with_worker
@@ -27,14 +28,20 @@ def with_encryption_on(rig, name, conf):
     conf["encryption"]["enabled"] = True
 
 
+@contextlib.contextmanager
 def notify(rig, name):
-    """Return a receiver for the messages of this node. The other nodes cannot reach the receiver."""
-    with rig.net.inside(name):
-        receiver = Receiver()
-    for node in NAMES:
-        rig.knarr("config", "set", "knarr.notify_url", receiver.url, "knarr.notify_after_s", "1", at=node)
-    rig.site.conf = rig.path("a/ov.conf")
-    return receiver
+    """Give each node a receiver that only it can reach. Yields the receiver of this node."""
+    with contextlib.ExitStack() as stack:
+        receivers = {}
+        for node in NAMES:
+            with rig.net.inside(node):
+                receivers[node] = stack.enter_context(Receiver())
+            rig.knarr("config", "set", "knarr.notify_url", receivers[node].url, "knarr.notify_after_s", "1", at=node)
+        rig.site.conf = rig.path("a/ov.conf")
+        yield receivers[name]
+        for node in NAMES:
+            rig.knarr("config", "unset", "knarr.notify_url", at=node)
+        rig.site.conf = rig.path("a/ov.conf")
 
 
 @contextlib.contextmanager
@@ -150,6 +157,23 @@ def newer_root_key(rig):
     rig.write("file", b"x")
 
 
+def with_s3_api(rig, name, conf):
+    conf["s3_api"] = {"listen": "127.0.0.1:9100", "keys": [{"access_key": "app", "secret_key": "9f2c41d07be35a68c1d4", "buckets": ["*"]}]}
+
+
+@in_cluster(with_worker, with_s3_api)
+def api_of_a_standby(rig):
+    rig.start_worker()
+    same(rig.await_complete(), "a")
+    rig.stop("b", how=signal.SIGTERM)
+    with rig.net.inside("b"):
+        other = socket.create_server(("127.0.0.1", 9100))
+    with other:
+        rig.start_node("b")
+        expect(rig, "api_down", "S3 API on node 'b'", "Address already in use")
+    ends_ok(rig)
+
+
 def with_client_keys(rig, name, conf):
     conf["storage"]["agfs"]["knarr"].update(endpoint="tcp://*:1934", curve_dir=rig.path(name, "clients"))
 
@@ -178,6 +202,7 @@ main([
     ("a dead member of etcd and missing nodes are problems", missing_nodes),
     ("a standby reports a cluster without a leader", no_leader),
     ("different backups and rules are a problem, also for a node that was down, and after a failover", different_settings),
+    ("an API that does not serve on a standby is a problem", api_of_a_standby),
     ("different keys are a problem", different_keys),
     ("a newer root key on one node stops no writes", newer_root_key),
     ("a client's key that only the leader has lost is a problem", client_keys),
