@@ -21,14 +21,17 @@
 extern const struct backend_kind backend_s3;
 
 enum {
-    PROBE_MS = 15000, /* between two reads of a standby that has no failure */
-    DOUBT_MS = 1000,  /* between all other reads */
+    PROBE_MS = 15000,  /* between two reads of a standby that has no failure */
+    DOUBT_MS = 1000,   /* between all other reads */
+    ANSWER_MS = 10000, /* the backend itself would try for minutes */
     CONFIRM_MS = 4000,
     OUTAGE_MS = 30000,
 };
 
 struct probe {
-    uint64_t due_ms;       /* UINT64_MAX: a read is under way */
+    struct fibers job;
+    bool is_reading;
+    uint64_t due_ms;       /* of the next read, or of the answer */
     uint64_t good_ms;      /* the start of the last read that has succeeded */
     uint64_t failed_ms;    /* the end of the last read that has failed; or 0 */
     struct report failure; /* the first in a row; or "" */
@@ -36,7 +39,6 @@ struct probe {
 
 struct bucket_probes {
     uint64_t epoch; /* of the configuration, whose backups have the same order */
-    struct fibers jobs;
     struct probe at[BACKUPS_MAX];
 };
 
@@ -95,6 +97,7 @@ run_probe(struct fiber *fiber, void *journal, void *arg, struct report *report)
         probe->failed_ms = clock_ms();
         probe->failure = probe->failure.text[0] ? probe->failure : *report;
     }
+    probe->is_reading = false;
     probe->due_ms = clock_ms() + (self->leader || probe->failure.text[0] ? DOUBT_MS : PROBE_MS);
     conf_free(&conf);
     return DONE;
@@ -166,11 +169,29 @@ needs_probe(const struct journal *self, const struct conf_backend *backup)
     return backup->bucket && (self->standby || is_doubted);
 }
 
+static void
+probe_work(struct journal *self, struct probe *probe, const struct conf_backend *backup)
+{
+    fibers_resume(&probe->job);
+    if (clock_ms() < probe->due_ms)
+        return;
+    if (probe->is_reading) {
+        if (!probe->failure.text[0])
+            report_set(&probe->failure, RETRY, CAUSE_TIMEOUT, "%.300s does not answer",
+                backup->bucket->server);
+        fibers_cancel(&probe->job);
+    } else if (needs_probe(self, backup)) {
+        probe->is_reading = true;
+        probe->due_ms = clock_ms() + ANSWER_MS;
+        fiber_start(&probe->job, run_probe, NULL, probe);
+    }
+}
+
 void
 buckets_close(struct journal *self)
 {
-    if (self->node->probes)
-        fibers_cancel(&self->node->probes->jobs);
+    for (size_t b = 0; self->node->probes && b < BACKUPS_MAX; b++)
+        fibers_cancel(&self->node->probes->at[b].job);
     free(self->node->probes);
     self->node->probes = NULL;
 }
@@ -184,15 +205,9 @@ buckets_work(struct journal *self)
         buckets_close(self);
         node->probes = memory_new(sizeof *node->probes);
         node->probes->epoch = self->epoch;
-        node->probes->jobs = (struct fibers){ .owner = self, .limit = BACKUPS_MAX };
+        for (size_t b = 0; b < BACKUPS_MAX; b++)
+            node->probes->at[b].job = (struct fibers){ .owner = self, .limit = 1 };
     }
-    fibers_resume(&node->probes->jobs);
-    for (size_t b = 0; b < conf_all_backups(self->conf); b++) {
-        struct probe *probe = &node->probes->at[b];
-
-        if (clock_ms() < probe->due_ms || !needs_probe(self, &self->conf->backups[b]))
-            continue;
-        probe->due_ms = UINT64_MAX;
-        fiber_start(&node->probes->jobs, run_probe, NULL, probe);
-    }
+    for (size_t b = 0; b < conf_all_backups(self->conf); b++)
+        probe_work(self, &node->probes->at[b], &self->conf->backups[b]);
 }

@@ -146,6 +146,14 @@ def wrong_secret(rig, service, proxies):
     ends_ok(rig)
 
 
+def silent_endpoint(rig, service, proxies):
+    same(await_bucket(rig), "a")
+    proxies["c"].choose_fault = lambda *_: lambda _: threading.Event().wait()
+    expect(rig, "node_lacks_bucket", "c", "does not answer")
+    proxies["c"].choose_fault = lambda *_: None
+    ends_ok(rig)
+
+
 def down_for_all(rig, service, proxies):
     """The backup is paused, so it does not notice the outage. The node c gets the bucket back last."""
     def fails_again(name):
@@ -166,6 +174,7 @@ def down_for_all(rig, service, proxies):
 if __name__ == "__main__":
     main([("a woken leader changes no bucket", with_bucket(woken)),
           ("a standby with a wrong secret for the bucket is a problem", with_bucket(wrong_secret)),
+          ("a standby whose endpoint for the bucket hangs is a problem", with_bucket(silent_endpoint)),
           ("a bucket that is down for all nodes is no fault of a standby", with_bucket(down_for_all)),
           ("each node adds the same bucket, and another keep_days is a problem", with_bucket(added_on_each_node)),
           ("the new leader repairs a late removal, file, segment and marker", with_bucket(late_requests, takeover_scan_s=40)),
