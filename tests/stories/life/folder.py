@@ -63,6 +63,14 @@ def settle(life, may_be_held=False):
     life.recent.append(Files(life.model.files))
 
 
+def remove_unprotected(life):
+    """A file of the folder that every backup excludes has no versions, which is a problem."""
+    for path in life.model.excluded_everywhere():
+        if is_within(path, TOP):
+            os.unlink(local(life, path))
+    settle(life)
+
+
 def unplug(life):
     """A missing folder leaves its copy alone."""
     if is_watched(life):

@@ -84,6 +84,8 @@ def await_ok(life):
             if code != 0 and "down" not in states:  # a backup comes back by itself
                 clear_costly_alarm(life, advice, tries)
                 follow_advice(life, advice, tries)
+                if "no backup keeps versions" in advice:
+                    folder.remove_unprotected(life)
         return False
 
     poll(is_ok, "status --check ends with 0 after all faults are undone")
