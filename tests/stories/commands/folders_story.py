@@ -563,6 +563,10 @@ def lost_content(site):
     site.in_sync()
     for place in "primary", "b1":
         os.remove(on(site, place, "text"))
+    for directory, _, names in os.walk(site.path("b2")):
+        for path in (os.path.join(directory, name) for name in names):
+            if os.path.getsize(path) == 2 * MIB:
+                os.remove(path)
     site.run("verify")
     until(lambda: all(site.run("cat", URI + "/" + name).stdout == files[name] for name in files), "the files are back")
 
@@ -574,7 +578,8 @@ def secrets_stay(site):
                 "notes/ov.conf": b"harmless", "notes/my_secret": b"harmless"}, ".")
     encrypt(site, keeping(site), on=False)
     site.start()
-    added = site.run("folder", "add", "link", URI, "--exclude", "/log", "--exclude", "/link")
+    excludes = "--exclude", "/log", "--exclude", "/link", "--exclude", "/worker-*"
+    added = site.run("folder", "add", "link", URI, *excludes)
     has(added.stdout.decode(), "Added the folder %s as" % site.directory)
     has(added.stderr.decode(), site.path("ov.conf") + " is left out")
     arrives(site, "tls.pem", b"a key of the future")
@@ -584,7 +589,7 @@ def secrets_stay(site):
     conf["s3_api"] = {"keys": [{"access_key": "AK", "secret_key_file": site.path("tls.pem"), "buckets": ["*"]}]}
     site.write_conf(json.dumps(conf))
     site.in_sync()
-    has(site.run("import", "link/", "imported", "--exclude", "/log", "--exclude", "/link").stderr.decode(), "master.key is left out")
+    has(site.run("import", "link/", "imported", *excludes).stderr.decode(), "master.key is left out")
     for copy in on(site, "b1"), site.path("data/viking/default/resources/imported"):
         same(sorted(name for name, content in tree(copy).items() if content is not None),
              [b"notes/client", b"notes/my_secret", b"notes/ov.conf"])
