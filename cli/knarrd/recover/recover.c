@@ -161,7 +161,8 @@ can_start(const struct recovery *self)
 
 /*
  * Start the service only after a complete restore. Else the operator may want another attempt,
- * or must first replace what an intruder knows. After a failure, a workspace that `could_start` before may have got no file.
+ * or must first replace what an intruder knows. After a failure, a workspace that `could_start`
+ * before may have got no file.
  */
 static void
 conclude(struct recovery *self, int status, bool could_start)

@@ -388,7 +388,7 @@ write_minimal(struct recovery *self, const char *workspace)
     struct draft *draft = &self->draft;
     enum outcome outcome;
 
-    self->was_region = self->suspect_text && looks_like_region(self);
+    self->was_region = recovery_suspects_kit(self) && looks_like_region(self);
     free(draft->directory);
     draft->directory = memory_print("%s", workspace);
     draft->key_file = draft_key_file(self->file);

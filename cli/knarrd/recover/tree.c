@@ -4,8 +4,8 @@
  * A primary stores a symbolic link as a small file, escapes some parts of S3 keys, and leaves the
  * times of most directories to the catalog.
  *
- * The links come after the last file, so no write can follow one. A hostile backup can
- * still have rows below a link, so we touch a path only if we can open it without passing a link.
+ * The links come after the last file, so no write can follow one. A hostile backup can still have
+ * rows below a link, so we touch a path only if we can open it without passing a link.
  */
 #include "cli/knarrd/recover/recover_internal.h"
 

@@ -432,6 +432,17 @@ def at_a_region(site):
     same(site.knarr("cat", "x"), "x")
 
 
+def region_after_an_intruder(site):
+    with region(site):
+        key, before = copy_key(site), moment(site)
+        site.write("x", "ransom", "--wait")
+        site.in_sync()
+        burn(site)
+    has(recover(site, "--key", key, "--at", before, "--dir", "files", source="eu"), "storage.agfs.knarr.worker_curve_dir")
+    has(content_of(site.path("eu/.knarr-place")).decode(), "\npromoted ")
+    same(sorted(os.listdir(site.path("machine"))), ["master.key", "ov.conf", "ov.conf.from-backup"])
+
+
 # ---- only the files ----------------------------------------------------------------------------
 
 def only_files(site, encrypts):
@@ -556,6 +567,7 @@ if __name__ == "__main__":
         ("the key may be in Vault", from_vault),
         ("the kit has the present keys of the regions", with_a_region),
         ("a region becomes the server's backup, and is promoted", at_a_region),
+        ("after an intruder, too, and the workers' keys stay away", region_after_an_intruder),
         ("--to writes only the files, and changes no byte of the backup", lambda site: only_files(site, False)),
         ("--to decrypts the files", lambda site: only_files(site, True)),
         ("--to gives the same tree as get -r", odd_tree),
