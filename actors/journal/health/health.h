@@ -5,14 +5,14 @@
  * health - the status of a running server, and its facts for health_assess()
  * (base/health/assess.h).
  *
- *     status.c         the status and the metrics
- *     facts.c          collects the facts, and answers ASSESS
- *     backup_state.c   the state and the lag of a backup
- *     coverage.c       files that no backup gets
- *     writable.c       does the primary take writes?
- *     folders.c        watched folders: reports, orders and problems
+ *     status.c           the status and the metrics
+ *     facts.c            collects the facts, and answers ASSESS
+ *     backup_state.c     the state and the lag of a backup
+ *     coverage.c         files that no backup gets
+ *     writable.c         does the primary take writes?
+ *     folders.c          watched folders: reports, orders and problems
  *     folder_versions.c  finds their files of which no backup keeps versions
- *     snapshots.c      the snapshots of OpenViking's index
+ *     snapshots.c        the snapshots of OpenViking's index
  *
  * All work follows a client's request. So the verdict costs an idle server no write.
  */

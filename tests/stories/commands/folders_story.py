@@ -20,7 +20,7 @@ from disk_story import Mounted
 from encryption_story import configure as encrypt
 from import_story import MIB, URI, make, on, serve
 from redirect_story import extensions, over_size, rule
-from support import AT_WORKERS, LeftOut, backup, content_if_there, content_of, has, main, needs_root, same, tree, until
+from support import AT_WORKERS, TIMEOUT_SECONDS, LeftOut, backup, content_if_there, content_of, has, main, needs_root, same, tree, until
 from versions_story import moment
 
 MANY = {"d%d/f%d" % (number % 4, number): b"%d" % number for number in range(40)}
@@ -604,7 +604,7 @@ def server_steers(site):
         until(lambda: "watching" in site.knarr("folder", "list"), "the watcher runs")
         site.configure([keeping(site)], knarr=folder(site, external=True, **settings))
         site.knarr("reload")
-        has(watcher.communicate()[1].decode(), ending)
+        has(watcher.communicate(timeout=TIMEOUT_SECONDS)[1].decode(), ending)
         same((watcher.returncode, tree(on(site, "primary"))), (1, {b"a": b"a"}))
 
     make(site, {"a": b"a", ".ssh/id": b"private"})
