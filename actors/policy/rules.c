@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/names/object.h"
+#include "base/names/path.h"
 #include "conf/policy.h"
 
 #include <stdlib.h>
@@ -160,13 +161,14 @@ rules_may_exclude_everywhere(const struct conf *conf)
     return backups != 0;
 }
 
-/* ---- who may acknowledge alone --------------------------------------------------------------- */
+/* ---- samples --------------------------------------------------------------------------------- */
 
-/* A walk through one sample file for each path, extension and size that any rule knows. */
 struct sampling {
     const struct conf *conf;
-    uint64_t asked, found; /* sets of backups */
-    const char *directory, *path;
+    const char *top;
+    sample_visitor *visit;
+    void *context;
+    const char *directory, *path; /* of the present samples */
 };
 
 /* Return the redirects for index 0, and then the excludes of each backup. */
@@ -177,7 +179,60 @@ policies_at(const struct conf *conf, size_t index)
 }
 
 static void
-try_targets(struct sampling *self, uint64_t targets)
+sample_above_limit(void *sampling, uint64_t max_bytes)
+{
+    const struct sampling *self = sampling;
+
+    self->visit(self->context, self->path, max_bytes + 1);
+}
+
+static void
+sample_extension(void *sampling, const char *extension)
+{
+    struct sampling *self = sampling;
+    char *path = memory_print("%s/" POLICY_ANY_NAME "%s%s", self->directory, *extension ? "." : "",
+        extension);
+
+    self->path = path;
+    self->visit(self->context, path, 0);
+    for (size_t i = 0; i <= self->conf->backup_count; i++)
+        policies_each_limit(policies_at(self->conf, i), sample_above_limit, self);
+    free(path);
+}
+
+static void
+sample_directory(void *sampling, const char *directory)
+{
+    struct sampling *self = sampling;
+
+    if (directory != self->top && *self->top &&
+        !path_is_under(view_of(directory), view_of(self->top)))
+        return;
+    self->directory = directory;
+    sample_extension(self, "");
+    for (size_t i = 0; i <= self->conf->backup_count; i++)
+        policies_each_extension(policies_at(self->conf, i), sample_extension, self);
+}
+
+void
+rules_each_sample(const struct conf *conf, const char *top, sample_visitor *visit, void *context)
+{
+    struct sampling self = { conf, top, visit, .context = context };
+
+    sample_directory(&self, top);
+    for (size_t i = 0; i <= conf->backup_count; i++)
+        policies_each_path(policies_at(conf, i), sample_directory, &self);
+}
+
+/* ---- who may acknowledge alone --------------------------------------------------------------- */
+
+struct acknowledgers {
+    const struct conf *conf;
+    uint64_t asked, found; /* sets of backups */
+};
+
+static void
+try_targets(struct acknowledgers *self, uint64_t targets)
 {
     const uint64_t quorum = rules_quorum(self->conf, targets);
 
@@ -186,49 +241,23 @@ try_targets(struct sampling *self, uint64_t targets)
 }
 
 static void
-try_above_limit(void *sampling, uint64_t max_bytes)
+try_file(void *acknowledgers, const char *path, uint64_t size)
 {
-    struct sampling *self = sampling;
+    struct acknowledgers *self = acknowledgers;
 
-    try_targets(self, rules_backups(self->conf, self->path, max_bytes + 1));
-}
-
-static void
-try_extension(void *sampling, const char *extension)
-{
-    struct sampling *self = sampling;
-    char *path = memory_print("%s/" POLICY_ANY_NAME "%s%s", self->directory, *extension ? "." : "",
-        extension);
-
-    self->path = path;
-    try_targets(self, rules_backups(self->conf, path, 0));
-    for (size_t i = 0; i <= self->conf->backup_count; i++)
-        policies_each_limit(policies_at(self->conf, i), try_above_limit, self);
-    free(path);
-}
-
-static void
-try_directory(void *sampling, const char *directory)
-{
-    struct sampling *self = sampling;
-
-    self->directory = directory;
-    try_extension(self, "");
-    for (size_t i = 0; i <= self->conf->backup_count && self->found != self->asked; i++)
-        policies_each_extension(policies_at(self->conf, i), try_extension, self);
+    if (self->found != self->asked)
+        try_targets(self, rules_backups(self->conf, path, size));
 }
 
 uint64_t
 rules_sole_acknowledgers(const struct conf *conf, uint64_t backups)
 {
-    struct sampling self = { conf, .asked = backups & conf_durable_receivers(conf) };
+    struct acknowledgers self = { conf, .asked = backups & conf_durable_receivers(conf) };
 
     if (conf->sync_type != SYNC_SYNC)
         return 0;
     try_targets(&self, conf_durable_receivers(conf)); /* of a directory */
-    try_directory(&self, "");
-    for (size_t i = 0; i <= conf->backup_count; i++)
-        policies_each_path(policies_at(conf, i), try_directory, &self);
+    rules_each_sample(conf, "", try_file, &self);
     return self.found;
 }
 

@@ -29,6 +29,14 @@ uint64_t rules_targets(const struct conf *, uint64_t receivers, const struct sub
 uint64_t rules_quorum(const struct conf *, uint64_t targets);
 
 /*
+ * Visit sample files that stand for all files below the directory `top`; "" is the root. Rules tell
+ * files apart only by their path, extension and size, and name a finite number of each. So one
+ * sample for each combination is enough.
+ */
+typedef void sample_visitor(void *context, const char *path, uint64_t size);
+void rules_each_sample(const struct conf *, const char *top, sample_visitor *, void *context);
+
+/*
  * Return those of these backups that may take part in the acknowledgement of a change without any
  * other backup. If they are out of reach, nothing else shows that change.
  */

@@ -1,8 +1,7 @@
 /*
  * folder_versions - finds files of a watched folder of which no backup keeps versions.
  *
- * Rules tell files apart only by their path, extension and size, and name a finite number of each.
- * So a sample for every combination stands for all files that the folder can ever have.
+ * The samples of the rules (rules_each_sample) stand for all files that the folder can ever have.
  *
  * A sample that every backup or the folder itself excludes proves nothing: whoever excludes "tmp"
  * may never have such a file. In that case we look for a real file among the rows. We also do so if a
@@ -14,20 +13,16 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
-#include "base/memory.h"
 #include "base/names/patterns.h"
-#include "conf/policy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 struct sampling {
     const struct journal *journal;
     struct version_gap *gap;
     const struct conf *conf;
     const struct conf_folder *folder;
-    const char *directory, *path; /* of the present samples */
 };
 
 /* Return the backups that may keep versions. Only a worker knows its own term. */
@@ -54,67 +49,23 @@ is_excluded(const struct conf_folder *folder, const char *path)
 }
 
 static void
-try_size(struct sampling *self, uint64_t size)
+try_sample(void *sampling, const char *path, uint64_t size)
 {
+    const struct sampling *self = sampling;
     struct version_gap *gap = self->gap;
-    const uint64_t backups = rules_backups(self->conf, self->path, size);
+    const uint64_t backups = rules_backups(self->conf, path, size);
     char above[64] = "";
 
     if (*gap->files || (backups & gap->keeping))
         return;
-    gap->needs_search = backups == 0 || is_excluded(self->folder, self->path);
+    gap->needs_search = backups == 0 || is_excluded(self->folder, path);
     if (gap->needs_search)
         return;
     if (size > 0)
         snprintf(above, sizeof above, " above %" PRIu64 " bytes", size - 1);
     gap->backups = backups;
-    snprintf(gap->files, sizeof gap->files, "%.300s%s",
-        self->path + strlen(self->folder->target) + 1, above);
-}
-
-static void
-try_limit(void *context, uint64_t max_bytes)
-{
-    try_size(context, max_bytes + 1);
-}
-
-static void
-try_extension(void *context, const char *extension)
-{
-    struct sampling *self = context;
-    char *path = memory_print("%s/" POLICY_ANY_NAME "%s%s", self->directory, *extension ? "." : "",
-        extension);
-
-    self->path = path;
-    try_size(self, 0);
-    policies_each_limit(self->conf->redirects, try_limit, self);
-    for (size_t b = 0; b < self->conf->backup_count; b++)
-        policies_each_limit(self->conf->backups[b].excludes, try_limit, self);
-    free(path);
-}
-
-static void
-try_directory(void *context, const char *directory)
-{
-    struct sampling *self = context;
-    const char *top = self->folder->target;
-
-    if (directory != top && !path_is_under(view_of(directory), view_of(top)))
-        return;
-    self->directory = directory;
-    try_extension(self, "");
-    policies_each_extension(self->conf->redirects, try_extension, self);
-    for (size_t b = 0; b < self->conf->backup_count; b++)
-        policies_each_extension(self->conf->backups[b].excludes, try_extension, self);
-}
-
-static void
-try_samples(struct sampling *self)
-{
-    try_directory(self, self->folder->target);
-    policies_each_path(self->conf->redirects, try_directory, self);
-    for (size_t b = 0; b < self->conf->backup_count; b++)
-        policies_each_path(self->conf->backups[b].excludes, try_directory, self);
+    snprintf(gap->files, sizeof gap->files, "%.300s%s", path + strlen(self->folder->target) + 1,
+        above);
 }
 
 static uint64_t
@@ -159,7 +110,7 @@ version_gap_find(struct journal *self, const struct conf_folder *folder, struct 
         *gap = (struct version_gap){ true, .keeping = keeping, .after = self->lost_position };
         for (unsigned b = 0; b < self->backup_count; b++)
             gap->needs_search |= (keeping >> b & 1) && !self->conf->backups[b].has_history;
-        try_samples(&sampling);
+        rules_each_sample(self->conf, folder->target, try_sample, &sampling);
     }
     if (gap->needs_search) {
         gap->files[0] = '\0';
