@@ -292,6 +292,14 @@ zmq_msg_get(const zmq_msg_t *frame, int property)
     return -1;
 }
 
+/* Every simulated peer has completed its handshake, and has no key. */
+const char *
+zmq_msg_gets(const zmq_msg_t *frame, const char *property)
+{
+    (void) frame;
+    return strcmp(property, "Peer-Address") == 0 ? "192.0.2.1" : NULL;
+}
+
 /* ---- waiting --------------------------------------------------------------------------------- */
 
 static uint64_t
@@ -402,6 +410,13 @@ int
 zsock_signal(void *self, byte status)
 {
     (void) self, (void) status;
+    return 0;
+}
+
+int
+zmq_setsockopt(void *socket, int option, const void *value, size_t length)
+{
+    (void) socket, (void) option, (void) value, (void) length;
     return 0;
 }
 
