@@ -152,7 +152,7 @@ struct knarr_write_options {
     uint32_t mode;       /* permission bits; 0: unchanged, or 0644 and 0755 for new paths */
     uint64_t acks;       /* backups to wait for, or KNARR_ACKS_NONE; 0: as configured */
     bool wait;           /* wait for every backup that gets the file */
-    uint64_t timeout_ms; /* for `acks` and `wait`; 0: as configured */
+    uint64_t timeout_ms; /* of the wait for backups; 0: as configured, or no limit with `wait` */
 
     /*
      * The modification time for KNARR_REPLACE and KNARR_CREATE; 0: now. Also for knarr_chmod of a

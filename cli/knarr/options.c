@@ -34,7 +34,7 @@ const struct poptOption change_options[] = {
     { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when all of its backups have the change",
         NULL },
     { "timeout", 0, POPT_ARG_STRING, &options.timeout, 0,
-        "for --wait and --acks; default: as configured", "SECONDS" },
+        "for backups; default: as configured, or no limit with --wait", "SECONDS" },
     { "acks", 0, POPT_ARG_STRING, &options.acks, 0,
         "backups that must have the change; default: as configured", "COUNT" },
     { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0,
