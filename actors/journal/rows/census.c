@@ -133,9 +133,14 @@ tallies_merge(struct tallies *self)
 
     if (count > 0)
         qsort(at, count, sizeof *at, by_digest);
-    for (size_t i = 0; i<count; kept += at[kept].files> 0)
-        for (at[kept] = at[i++]; i < count && at[i].digest == at[kept].digest; i++)
-            at[kept].files += at[i].files;
+    for (size_t i = 0; i < count;) {
+        struct tally sum = at[i++];
+
+        while (i < count && at[i].digest == sum.digest)
+            sum.files += at[i++].files;
+        if (sum.files > 0)
+            at[kept++] = sum;
+    }
     self->all.length = kept * sizeof *at;
 }
 
