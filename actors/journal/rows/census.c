@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 #include <utlist.h>
+#include <xxhash.h>
 
 /*
  * Each prefix is followed by the path of the copy. The nodes of a cluster share the two numbers, but
@@ -45,6 +46,7 @@ struct tallies {
 
 struct head {
     uint64_t taken_ns, is_provisional, count;
+    uint64_t excludes; /* their digest */
 };
 
 struct census {
@@ -199,6 +201,23 @@ parse(struct census *self, struct view saved, uint64_t taken_ns)
     bytes_add(&self->taken.directories, view_after(saved, self->taken.all.length));
 }
 
+static uint64_t
+digest_of_excludes(const struct census *self)
+{
+    uint64_t sum = 0;
+
+    for (char *const *pattern = self->excludes; pattern && *pattern; pattern++)
+        sum += XXH3_64bits(*pattern, strlen(*pattern));
+    return sum;
+}
+
+/* With other excludes, the files that are now left out would count as lost. */
+static bool
+is_usable(const struct census *self)
+{
+    return self->head.taken_ns > 0 && self->head.excludes == digest_of_excludes(self);
+}
+
 bool
 census_load(struct journal *journal, struct census *self)
 {
@@ -206,14 +225,14 @@ census_load(struct journal *journal, struct census *self)
     struct bytes saved;
 
     if (self->head.taken_ns > 0)
-        return true;
+        return is_usable(self);
     name = memory_print(SAVED "%s", self->path);
     saved = catalog_secret(journal->catalog, name);
     parse(self, bytes_view(&saved), number_of(journal, self, TAKEN));
     self->scan.runs |= self->head.taken_ns > 0;
     bytes_free(&saved);
     free(name);
-    return self->head.taken_ns > 0;
+    return is_usable(self);
 }
 
 /* ---- a census -------------------------------------------------------------------------------- */
@@ -272,9 +291,11 @@ census_count(const struct census *self)
 void
 census_renew(struct census *self, bool is_provisional)
 {
-    const bool is_fresh = self->head.taken_ns > 0 && !self->head.is_provisional &&
+    const bool is_fresh = is_usable(self) && !self->head.is_provisional &&
         clock_wall_ns() - self->head.taken_ns < day_ns;
 
+    if (self->head.taken_ns > 0 && !is_usable(self))
+        clear(self);
     if (is_fresh || census_count(self).is_large)
         return;
     self->scan.runs = self->scan.renews = true;
@@ -372,8 +393,8 @@ end_scan(struct journal *journal, struct census *self)
     if (scan->renews && !census_count(self).is_large) {
         tallies_fini(&self->taken);
         self->taken = scan->found;
-        self->head =
-            (struct head){ clock_wall_ns(), scan->is_provisional, tallies_count(&self->taken) };
+        self->head = (struct head){ clock_wall_ns(), scan->is_provisional,
+            tallies_count(&self->taken), digest_of_excludes(self) };
         self->unhashed = 0;
         recount(self, &self->taken);
         save(journal, self);

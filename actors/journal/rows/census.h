@@ -28,11 +28,14 @@ struct census *census_new(struct journal *, const char *path);
 void census_free(struct journal *, struct census **);
 void census_set_excludes(struct census *, char *const *excludes); /* borrows them */
 
-/* Begin to count with the saved census, unless that has happened. False: none was saved. */
+/*
+ * Begin to count with the saved census, unless that has happened. False: none was saved, or it was
+ * taken with other excludes.
+ */
 bool census_load(struct journal *, struct census *);
 /*
  * Take a new census, unless the present one is less than a day old, or shows a large loss. A
- * provisional census counts as old at once.
+ * provisional census counts as old at once, and one with other excludes is dropped.
  */
 void census_renew(struct census *, bool is_provisional);
 void census_forget(struct journal *, struct census *);

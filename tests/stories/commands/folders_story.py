@@ -508,6 +508,16 @@ def loss_is_undone(site):
     until(lambda: "removed or replaced" not in check(site), "the alarm ends")
 
 
+def later_exclude(site):
+    watching(site, {**MANY, **{"mine/%d" % number: b"mine %d" % number for number in range(5)}})
+    site.configure([keeping(site)], knarr=folder(site, exclude=["d?/"]))
+    with stopped(site):
+        pass
+    is_exact(site)
+    remove(site, "mine")
+    await_finding(site, "5 files were removed or replaced, in mine")
+
+
 def census_of_many(site):
     """The census needs several slices of a scan and several parts in the catalog, and a rename overtakes the scan."""
     files = {"%s/%d" % (name, number): b"%s %d" % (name.encode(), number) for name in "abcd" for number in range(400)}
@@ -547,6 +557,21 @@ def versions_for_each_rule(site):
     same(verdict(excluding({"type": "FilePathPolicy", "paths": [URI + "-other"]}), plain), "")
     same(verdict(excluding(extensions("tmp"))), "")
     has(verdict(excluding(extensions("iso"))), "such as b.iso", "every backup excludes")
+
+
+def versions_after_a_rule(site):
+    """A redirected file stays on its target when the rule changes."""
+    items = keeping(site), backup("b2", site.path("b2"))
+    make(site, {"a.pdf": b"a"})
+    serve(site, *items, knarr=folder(site), agfs={"redirects": [rule(extensions("pdf"), "b2")]})
+    site.in_sync()
+    until(lambda: not os.path.exists(on(site, "primary", "a.pdf")), "the release")
+    for redirects in [rule(extensions("pdf"), "b1")], []:
+        site.configure(list(items), knarr=folder(site), agfs={"redirects": redirects})
+        site.knarr("reload")
+        has(site.knarr("status", "--check", code=1), "such as a.pdf", "backup.b2.keep_days")
+    site.knarr("plan", "--apply", "--wait")
+    await_ok(site)
 
 
 def lost_content(site):
@@ -1048,7 +1073,9 @@ stories = [
     ("moves are no loss, seen or not", tidying),
     ("the loss of all five files is an alarm", small_folder_is_lost),
     ("the printed command undoes a loss, and the alarm ends", loss_is_undone),
+    ("a new exclude loses no file", later_exclude),
     ("each rule that can match in the folder needs versions", versions_for_each_rule),
+    ("a file that an earlier rule has redirected needs versions, too", versions_after_a_rule),
     ("the watcher and import leave knarr's secrets out, also later ones", secrets_stay),
     ("the server cannot make an external watcher read more", server_steers),
 ]
