@@ -367,6 +367,15 @@ fetch_listed(struct attempt *attempt, enum search_scope scope, bool *tried)
     return is_done;
 }
 
+static bool
+fetch_from_any_backup(struct attempt *attempt, char *path)
+{
+    for (unsigned i = SOURCE_BACKUPS; i < attempt->run->source_count; i++)
+        if (fetch_from(attempt, &(struct copy_address){ i, path, false }))
+            return true;
+    return false;
+}
+
 /* Ask each backup for redirected content by its id. The backup may have lost its manifest. */
 static bool
 fetch_redirected(struct attempt *attempt)
@@ -374,11 +383,22 @@ fetch_redirected(struct attempt *attempt)
     char path[REDIRECTED_PATH_BYTES];
 
     redirected_path(path, attempt->version->content_id);
-    for (unsigned i = SOURCE_BACKUPS; i < attempt->run->source_count; i++)
-        if (attempt->version->content_id != 0 &&
-            fetch_from(attempt, &(struct copy_address){ i, path, false }))
-            return true;
-    return false;
+    return attempt->version->content_id != 0 && fetch_from_any_backup(attempt, path);
+}
+
+/*
+ * Ask each backup for a prior with the version's hash. A full backup moves the copy of a renamed
+ * file there even if it has no space to say so in its manifest.
+ */
+static bool
+fetch_unlisted_prior(struct attempt *attempt)
+{
+    uint8_t hash[CONTENT_HASH_BYTES];
+    char path[PRIOR_PATH_BYTES];
+
+    content_hash_from(hash, attempt->version->hash);
+    prior_path(hash, path);
+    return fetch_from_any_backup(attempt, path);
 }
 
 /*
@@ -400,7 +420,7 @@ fetch_anywhere(struct attempt *attempt)
     free(own.path);
     is_done = is_done || fetch_redirected(attempt) || fetch_listed(attempt, BY_HASH, tried) ||
         (run->conf->keys && fetch_listed(attempt, BY_TIME, tried));
-    is_done = is_done || (!is_replaced && fetch_any_kept(attempt));
+    is_done = is_done || (!is_replaced && fetch_any_kept(attempt)) || fetch_unlisted_prior(attempt);
     if (is_done && !run->is_recheck) {
         run->summary.fetched.files++;
         run->summary.fetched.bytes += attempt->row.size;

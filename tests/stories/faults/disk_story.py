@@ -129,6 +129,29 @@ def no_space_for_the_manifest(site):
         same(restored_files(site), before)
 
 
+def renames_on_a_full_backup(site):
+    """The old names go, because that may free space, but no segment fits to say where their content is kept."""
+    with Mounted(site, "b1", 16 * MIB) as disk:
+        site.configure()
+        site.start()
+        os.mkdir(site.path("tree"))
+        for i in range(150):
+            replace(site.path("tree", str(i)), "old %d" % i)
+        site.knarr("import", "tree", "tree")
+        site.in_sync()
+        before = replica(site, "b1")
+        site.knarr("sync", "pause", "b1")
+        for i in range(150):
+            replace(site.path("tree", str(i)), "newer %d" % i)
+        site.knarr("import", "tree", "tree")
+        for i in range(3):
+            site.knarr("mv", "tree/%d" % i, "tree/renamed-%d" % i)
+        disk.fill()
+        site.knarr("sync", "resume", "b1")
+        until(lambda: not os.path.exists(site.path("b1/default/resources/tree/0")), "an old name is gone")
+        same(restored_files(site), before)
+
+
 def removal_from_a_full_backup(keep_days):
     """With versions, the removal frees nothing. Without, it makes the space for its own segment."""
     def story(site):
@@ -433,6 +456,7 @@ stories = [
     ("an outdated copy on a new backup does not stand in for an unreadable file", older_copy),
     ("a backup on a full disk falls behind, and catches up when there is space", backup_full),
     ("a backup without space for its manifest replaces no copy", no_space_for_the_manifest),
+    ("a file that is renamed while its backup is full comes back in a restore", renames_on_a_full_backup),
     ("a removal makes space on a full backup, and then holds in a restore", removal_from_a_full_backup(0)),
     ("a full backup acknowledges no removal that its manifest lacks", removal_from_a_full_backup(30)),
     ("the server starts with a full backup", backup_full_at_start),
