@@ -209,6 +209,13 @@ prune(const struct conf_backend *backup, const char *uri, const char *time, bool
         (await_order(order) && write_order(order, &scope) && await_order(order) &&
             measure(backup, &scope, &left));
     free(order);
+    if (is_done && left > 0 && left >= bytes) {
+        fprintf(stderr,
+            "knarr-worker: '%s' cannot free these versions now: pending changes may need them. See "
+            "knarr sync status on the server\n",
+            backup->name);
+        return EXIT_FAILED;
+    }
     if (is_done)
         printf("%s %" PRIu64 " bytes of versions%s\n", removes ? "removed" : "would remove",
             bytes > left ? bytes - left : 0, removes ? "" : "; add --yes");

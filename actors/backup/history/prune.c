@@ -13,12 +13,13 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-enum { WATCH_MS = 1000, COMMAND_DELAY_S = 60, COARSE_TIME_S = 4 };
+enum { WATCH_MS = 1000, FIRST_POINT_MS = 10000, COMMAND_DELAY_S = 60, COARSE_TIME_S = 4 };
 
 struct prune {
     struct prune_scope scope;
     bool removes;
     uint64_t ticket; /* of the router's request */
+    uint64_t began_ms;
     uint64_t bytes;
     char path[];
 };
@@ -201,7 +202,8 @@ begin(struct backup *self, const struct message_access *m)
 {
     struct prune *prune = memory_new(sizeof *prune + m->path.length + 1);
 
-    *prune = (struct prune){ { prune->path, m->before_ns }, m->removes, .ticket = m->ticket };
+    *prune = (struct prune){ { prune->path, m->before_ns }, m->removes, .ticket = m->ticket,
+        .began_ms = clock_ms() };
     snprintf(prune->path, m->path.length + 1, "%.*s", VIEW(m->path));
     self->prune.running = prune;
     rounds_want(self, true); /* empties the intake log */
@@ -275,6 +277,17 @@ prune_watch(struct backup *self)
     read_order(self, directory, place.st_uid);
 }
 
+/*
+ * A session frees nothing before its first whole point, and the prune that `knarr encrypt` prints
+ * comes right after a restart. A backup that is full or far behind may not reach that point soon.
+ */
+static bool
+awaits_first_point(const struct backup *self, const struct prune *prune)
+{
+    return prune->removes && !self->whole.is_saved && !self->whole.lacks_room &&
+        clock_ms() < prune->began_ms + FIRST_POINT_MS;
+}
+
 void
 prune_run(struct job *job)
 {
@@ -283,6 +296,8 @@ prune_run(struct job *job)
     struct report report = { CAUSE_NONE, "" };
     enum outcome outcome = DONE;
 
+    if (awaits_first_point(self, prune))
+        return;
     if (prune->removes)
         outcome = remove_versions(job, prune, &report);
     else

@@ -113,6 +113,17 @@ def follow_advice(site, output, **variables):
         assert done.returncode == 0 or command.endswith("knarr encrypt"), (command, done.stdout, done.stderr)
 
 
+def prune_at_once(site):
+    """The last restart has only just admitted the worker again when the operator runs the printed command."""
+    site.configure([FAR])
+    site.start()
+    Worker(site, backup=backup("far", site.path("far"), keep_days=30))
+    site.write(ROOT + "a", SECRET, "--wait")
+    site.in_sync()
+    follow_advice(site, site.knarr("encrypt"))
+    finds_nothing(site, "data", "far")
+
+
 def leftovers(site):
     s3 = s3_api_support.serve(site, items=[backup("b1", site.path("b1"), keep_days=30), FAR, backup("gone", site.path("gone")),
                                            backup("open", site.path("open"), encryption={"enabled": False})],
@@ -320,6 +331,7 @@ stories = [
 ]
 slow_stories = [
     ("a bucket, a worker, a redirect and a watched folder are encrypted", in_bucket(every_place)),
+    ("the printed prune works right after the encryption", prune_at_once),
     ("the printed commands remove all plain data that the encryption leaves", leftovers),
     ("commands write during the encryption", lambda site: clients_go_on(site, Site.write)),
     ("Python writes during the encryption", lambda site: clients_go_on(site, write_in_python)),
