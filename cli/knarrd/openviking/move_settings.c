@@ -203,7 +203,7 @@ knarr_json(struct move *self, const char *workspace, const char *secret)
     copy_member(agfs_of(json), agfs_of(self->json), "redirects");
     if (old->key_provider == KEY_LOCAL)
         json_object_set_new(section(section(json, "encryption"), "local"), "key_file",
-            json_string(old->keys ? old->key_file : new_key_file));
+            json_string(old->keys || old->unused_keys ? old->key_file : new_key_file));
     free(new_key_file);
     items = json_object_get(json_object_get(agfs_of(json), "backups"), "items");
     for (size_t i = 0; i < old->backup_count; i++)

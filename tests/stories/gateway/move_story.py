@@ -201,6 +201,19 @@ def whole_workspace(site):
         installation.knarr("write", "s3://openviking/still-served", "--content", "x")
 
 
+def unused_key(site):
+    """Nothing is encrypted, so a saved key would lie in each backup as plain text."""
+    data = site.path("home/data")
+    with Installation(site, {"backups": {"items": [backup("b", site.path("b"))]}},
+                      encryption={"enabled": False, "local": {"key_file": data + "/root"}}) as installation:
+        put(data + "/root", os.urandom(32).hex().encode(), 0o600)
+        put(data + INDEX, b"index", 0o600)
+        os.mkdir(data + "/viking")
+        installation.init()
+        until(lambda: "list" in installation.knarr("ls", "s3://openviking-state"), "the workspace is saved")
+        same({path.split("/")[0] for path in json.loads(installation.knarr("read", "s3://openviking-state/list"))}, {"vectordb"})
+
+
 def lost_machine(make):
     def story(site):
         with make(site) as installation:
@@ -319,4 +332,5 @@ if __name__ == "__main__":
           ("an incomplete snapshot changes nothing, and --new-index goes on without the snapshot", incomplete_snapshot),
           ("a backup in a bucket delivers its redirected file, and gets the new copies beside the old", bucket),
           ("everything in the workspace returns, except for backups, keys and knarr's own files", whole_workspace),
+          ("a root key in the workspace is not saved, even if nothing is encrypted", unused_key),
           ("open databases return after a lost disk, and a new workspace does not replace them", lost_disk)])
