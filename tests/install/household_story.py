@@ -122,7 +122,6 @@ def suffer(ann, original):
     has(ann.types("knarr status --check", status=1), "removed or replaced")
     ann.types('knarr get -r Pictures ~/Pictures --at "$before"')
     ann.types("knarr sync wait")
-    ann.types("sudo knarr accept ~/Pictures --yes")
     ann.is_protected(4)
     same(ann.does(CONTENTS % "Pictures"), original)
 
