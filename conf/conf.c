@@ -574,19 +574,10 @@ conf_load(struct conf **self, const char *named, struct conf_problems *problems)
     return outcome;
 }
 
-/* After the move, the encryption that knarr uses is in knarr.conf. */
-static void
-read_top_of_openviking(struct conf_reader *reader, json_t *json)
-{
-    if (is_moved(json))
-        json_object_del(json, "encryption");
-    read_top(reader, json);
-}
-
 enum outcome
 conf_load_openviking(struct conf **self, const char *named, struct conf_problems *problems)
 {
-    return load(self, named, problems, read_top_of_openviking);
+    return load(self, named, problems, read_top);
 }
 
 enum outcome

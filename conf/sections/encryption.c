@@ -12,7 +12,8 @@ static const char *const provider_words[] = { "local", "vault", "volcengine_kms"
 static const struct key local_keys[] = {
     { ROW_TEXT("key_file", conf, key_file, "~/.openviking/master.key"), .needs_restart = true },
 };
-static const struct object local = OBJECT("encryption.local", local_keys);
+static const struct object *const around_provider[] = { &encryption_object, NULL };
+static const struct object local = SHARED_OBJECT("encryption.local", local_keys, around_provider);
 
 static void
 read_local(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
@@ -44,7 +45,7 @@ static const struct key vault_keys[] = {
         "openviking-encrypted-root-key") },
     { ROW_UNUSED("key_name", "use root_key_name") },
 };
-static const struct object vault = OBJECT("encryption.vault", vault_keys);
+static const struct object vault = SHARED_OBJECT("encryption.vault", vault_keys, around_provider);
 
 static void
 read_vault(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
@@ -59,11 +60,10 @@ static const struct key encryption_keys[] = {
     { ROW_WORD("provider", conf, key_provider, provider_words), .needs_restart = true },
     { ROW_READ("local", read_local) },
     { ROW_READ("vault", read_vault) },
-    { ROW_ALLOWED("volcengine_kms", KEY_OBJECT) },
-    { ROW_ALLOWED("api_key_hashing", KEY_OBJECT) },
-    { ROW_ALLOWED("params", KEY_OBJECT) },
 };
-const struct object encryption_object = OBJECT("encryption", encryption_keys);
+static const struct object *const around_encryption[] = { &top_object, &local, &vault, NULL };
+const struct object encryption_object =
+    SHARED_OBJECT("encryption", encryption_keys, around_encryption);
 
 /*
  * Return true if an unreadable key file is no mistake.  The first start creates the file.  A member

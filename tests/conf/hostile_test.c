@@ -206,10 +206,10 @@ many_problems_end_in_time(void)
     struct parsed parsed;
     clock_t begin = clock();
 
-    used += (size_t) sprintf(unknown, "{\"encryption\":{");
+    used += (size_t) sprintf(unknown, "{\"storage\":{\"agfs\":{\"knarr\":{");
     for (unsigned i = 0; used < (1 << 20) - 100; i++)
         used += (size_t) sprintf(unknown + used, "\"storagf%u\":0,\n", i);
-    used += (size_t) sprintf(unknown + used, "\"local\":{}}}");
+    used += (size_t) sprintf(unknown + used, "\"http\":true}}}}");
     parsed = parse_bytes((struct view){ unknown, used });
     check(parsed.outcome == REFUSED && parsed.problems.count == 201);
     check(strncmp(parsed.problems.at[200].text, "and ", 4) == 0);

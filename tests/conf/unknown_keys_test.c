@@ -13,6 +13,8 @@ struct row {
 
 #define TOP "", "{", "}"
 #define SERVER "server.", "{\"server\": {", "}}"
+#define ENCRYPTION "encryption.", "{\"encryption\": {", "}}"
+#define VAULT "encryption.vault.", "{\"encryption\": {\"vault\": {", "}}}"
 #define STORAGE "storage.", "{\"storage\": {", "}}"
 #define IN_AGFS(path, before, after) \
     "storage.agfs." path, "{\"storage\": {\"agfs\": {" before, after "}}}"
@@ -63,6 +65,8 @@ no_setting_of_openviking_is_taken_for_a_mistake(void)
             "timeout queuefs queue_db_path cache cachefs pathlock port url mode impl retry_times "
             "use_ssl lib_path" },
         { BUCKET, "in_a_later_version" },
+        { ENCRYPTION, "api_key_hashing params volcengine_kms in_a_later_version" },
+        { VAULT, "in_a_later_version" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
@@ -80,6 +84,8 @@ a_misspelt_or_misplaced_key_is_an_error(void)
         { IN_AGFS("", "", ""),
             "bakups bakup redirect knar items write_ack_count excludes keep_days folders "
             "workspace encryption" },
+        { ENCRYPTION, "enable Enabled enabeld provder key_file keyfile token storage" },
+        { VAULT, "adress tokn enabled" },
         { BUCKET, "prefx secretkey backups" },
     };
 
@@ -91,7 +97,6 @@ static void
 knarrs_own_sections_take_no_unknown_key(void)
 {
     static const struct row rows[] = {
-        { "encryption.", "{\"encryption\": {", "}}", "novel" },
         { "s3_api.",
             "{\"s3_api\": {\"keys\": [{\"access_key\": \"a\", \"secret_key\": \"s\", \"buckets\": "
             "[]}], ",
