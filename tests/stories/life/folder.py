@@ -4,6 +4,8 @@ Each step waits until the primary has the folder's state, so the model stays exa
 """
 
 import os
+import re
+import shutil
 
 from installation import files_below, poll
 from model import ROOT, Files, is_within
@@ -63,11 +65,17 @@ def settle(life, may_be_held=False):
     life.recent.append(Files(life.model.files))
 
 
+def remove(life, path):
+    """Wait for the watcher first. If it misses the removal, it may rightly hold it: the folder has only a few files."""
+    poll(lambda: not re.search("^(starting|comparing|stopped) ", life.real.site.knarr("folder", "list"), re.M), "the watcher watches")
+    (shutil.rmtree if os.path.isdir(local(life, path)) else os.unlink)(local(life, path))
+
+
 def remove_unprotected(life):
     """A file of the folder that every backup excludes has no versions, which is a problem."""
     for path in life.model.excluded_everywhere():
         if is_within(path, TOP):
-            os.unlink(local(life, path))
+            remove(life, path)
     settle(life)
 
 

@@ -186,7 +186,7 @@ def rename(life, source, target):
 def delete(life, path):
     require(os.path.exists(folder.local(life, path)))
     watch(life)
-    (shutil.rmtree if os.path.isdir(folder.local(life, path)) else os.unlink)(folder.local(life, path))
+    folder.remove(life, path)
     folder.settle(life)
 
 
