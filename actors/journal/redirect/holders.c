@@ -161,7 +161,6 @@ holders_take_result(struct journal *self, unsigned backup, const char *path,
             (handover->position == row.position ? handover->hashed : 0) | UINT64_C(1) << backup;
         handover->position = row.position;
         holders_add(self, &copy, backup);
-        offload_forget_request(self, m->content_id); /* an earlier release was refused */
         finding_clear(self, 1 + backup, redirected_path(content_path, m->content_id));
     } else if (copy.file.is_released && content_hash_view(row.hash).length == 0) {
         holders_add(self, &copy, backup);

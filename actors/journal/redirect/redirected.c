@@ -244,6 +244,7 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
     case RELEASE_HAS_NO_TARGET:
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);
     case RELEASE_HAS_NO_HOLDER:
+        offload_forget_request(self, op->content_id); /* ask again as soon as a target has it */
         return report_set(report, REFUSED, CAUSE_CONFLICT, "no target has %s yet", op->path);
     case RELEASE_IS_ALLOWED: break;
     }

@@ -52,6 +52,24 @@ a_refusing_target_does_not_delay_the_release(void)
     inbox_close(&to_other);
 }
 
+/* Each request takes the path's lock, so a client would wait behind all of them. */
+static void
+a_second_target_does_not_repeat_the_release(void)
+{
+    struct backup_work first, second;
+
+    begin_with_two_targets();
+    write_redirected();
+    first = backup_await_redirected(to_backup);
+    second = backup_await_redirected(to_other);
+    backup_answer(first, DONE, CAUSE_NONE);
+    check(journal_receive(to_router)->tag == RELEASE_FILE);
+    backup_answer(second, DONE, CAUSE_NONE);
+    check(!journal_receive_soon(to_router));
+    journal_end();
+    inbox_close(&to_other);
+}
+
 enum { A = 1, B = 2, OLD = 4 }; /* two targets, and a former target */
 
 static void
@@ -126,6 +144,7 @@ static const struct test tests[] = {
         the_newest_listed_row_of_a_target_counts },
     { "a refusing target does not delay the release",
         a_refusing_target_does_not_delay_the_release },
+    { "a second target does not repeat the release", a_second_target_does_not_repeat_the_release },
 };
 
 TEST_MAIN(tests)
