@@ -80,7 +80,8 @@ struct observation { /* an `s` or `p` line */
     uint64_t at_ns;
     char *who; /* "primary" or the backup's name */
     char *file;
-    bool is_after_cut; /* a `p` line */
+    bool is_after_cut;      /* a `p` line */
+    uint64_t away_until_ns; /* the backup was out of the configuration at some time before this */
 };
 
 struct recorded_read { /* an `r` line */

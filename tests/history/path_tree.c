@@ -211,7 +211,8 @@ add_version(struct node *self, const struct value *value, const struct op *by)
         self->versions =
             memory_resize(self->versions, self->version_capacity * sizeof *self->versions);
     }
-    self->versions[self->version_count++] = (struct version){ .value = value, .by = by };
+    self->versions[self->version_count++] =
+        (struct version){ .value = value, .by = by, .seq = by ? by->seq : 0 };
 }
 
 /* Return true if the node can have `value` now, even if `op` was not applied. */

@@ -35,6 +35,7 @@ struct possibilities {
 struct version {
     const struct value *value;
     const struct op *by; /* NULL: the initial state, or observed */
+    uint64_t seq;        /* of the change that made it first; 0: unknown */
     bool is_misplaced;   /* the path had this value later, not at this position */
     bool is_sure;        /* holds even without `by`: a second operation made the value, too */
 };

@@ -59,6 +59,7 @@ has_next(enum end end)
     }
     if (*world->rule || (end == END_IDLE && !past_age()))
         return false;
+    world_note_run_ended();
     world_capture_backups(false);
     if (end == END_CUT)
         sim_disk_cut(DEVICES_MAX);

@@ -19,6 +19,26 @@ enum { HISTORY_BYTES = 4 << 20, BEGIN_NS = 1000000000 };
 
 struct simulation *world;
 
+static unsigned
+unconfigured_backups(void)
+{
+    unsigned backups = 0;
+
+    for (unsigned i = 1; i <= world->settings.known_backups; i++)
+        backups |= (unsigned) !settings_has(&world->settings, i) << i;
+    return backups;
+}
+
+/* A reload may take effect late, but the next start surely uses the present configuration. */
+void
+world_note_run_ended(void)
+{
+    for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
+        if (world->away >> i & 1)
+            world->away_until_ns[i - 1] = sim_now_ns();
+    world->away = unconfigured_backups();
+}
+
 void
 world_write_conf(void)
 {
@@ -26,6 +46,7 @@ world_write_conf(void)
     char *text = settings_conf(&world->settings);
     int fd;
 
+    world->away |= unconfigured_backups();
     sim_disk_at_change = NULL;
     fd = sim_disk.openat(AT_FDCWD, "/d0/ov.conf", O_WRONLY | O_CREAT | O_TRUNC, 0600);
     sim_disk.pwrite(fd, text, strlen(text), 0);
@@ -145,6 +166,7 @@ world_capture_backups(bool is_busy)
     sim_disk_took = NULL;
     capture = new_capture();
     capture->is_busy = is_busy;
+    memcpy(capture->away_until_ns, world->away_until_ns, sizeof capture->away_until_ns);
     for (unsigned i = 1; i <= world->settings.known_backups; i++)
         take_snapshot(i, &capture->seen[capture->backups++]);
     sim_disk_took = took;

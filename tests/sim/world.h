@@ -28,6 +28,7 @@ struct capture {
     bool is_busy;     /* the server is still running */
     unsigned backups; /* the number of backups in `seen`, in order; 0: the primary */
     struct snapshot seen[SCRIPT_BACKUPS_MAX];
+    uint64_t away_until_ns[SCRIPT_BACKUPS_MAX]; /* as in struct observation */
 };
 
 struct simulation {
@@ -40,6 +41,8 @@ struct simulation {
     bool is_damaged;          /* backups may have content that never should exist */
     unsigned rotten;          /* a bit for each backup that rot has struck */
     unsigned filled;          /* a bit for each disk that has been full */
+    unsigned away;            /* a bit for each backup that this run has seen unconfigured */
+    uint64_t away_until_ns[SCRIPT_BACKUPS_MAX]; /* the end of the last such run */
     bool has_clock_gone_back;
     size_t next_action;
     struct random random; /* for every choice outside the script */
@@ -85,6 +88,7 @@ void world_capture_caches(void); /* while a server runs */
 void world_keep(struct snapshot *, struct snapshot *seen);
 /* Write the configuration as the operator. No crash tears the file. */
 void world_write_conf(void);
+void world_note_run_ended(void);
 bool end_is_known(int status);
 
 /* clients.c: in a run */

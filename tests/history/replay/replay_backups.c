@@ -8,6 +8,7 @@
 #include "base/names/path.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 bool
 version_is_denied(const struct version *version)
@@ -199,6 +200,36 @@ is_for_moved(const struct path_tree *tree, const struct node *node, const struct
     return file && may_have_moved(file, version);
 }
 
+/* Return true if the path lost this version through a change that began before `ns`. */
+static bool
+is_removed_before(const struct node *node, int64_t version, uint64_t ns)
+{
+    for (size_t i = (size_t) version + 1; i < node->version_count; i++)
+        if (node->versions[i].value->kind == VALUE_ABSENT && node->versions[i].by &&
+            node->versions[i].by->begin_ns < ns)
+            return true;
+    return false;
+}
+
+/*
+ * Return true if the backup may hold this path until a prune. While a backup is out of the
+ * configuration, no tombstone waits for it. So it keeps the files that were removed meanwhile, and
+ * the directories around them, even if it acknowledges the removal of such a directory later.
+ */
+static bool
+may_be_held(const struct node *top, const struct snapshot *copy, uint64_t away_until_ns)
+{
+    for (const struct node *node = top; node; node = node_next(top, node)) {
+        const struct snapshot_entry *found = snapshot_find(copy, node->path);
+        const int64_t last = (int64_t) node->version_count - 1;
+        const int64_t version = found ? version_find(node, found, 0, last) : -1;
+
+        if (version >= 0 && is_removed_before(node, version, away_until_ns))
+            return true;
+    }
+    return false;
+}
+
 static void
 check_acks(struct replay *self, const struct node *node, const int64_t *newest, size_t count)
 {
@@ -285,6 +316,9 @@ replay_check_backups(struct replay *self, const struct observation *seen, size_t
             const struct snapshot_entry *found = snapshot_find(&snapshots[i], node->path);
             newest[i] = seen->is_after_cut ? match_after_cut(node, found)
                                            : check_copy(self, node, seen[i].who, found);
+            if (may_be_held(node, &snapshots[i], seen[i].away_until_ns))
+                newest[i] =
+                    MAX(newest[i], version_find(node, NULL, (int64_t) node->version_count - 1, 0));
         }
         check_acks(self, node, newest, count);
     }

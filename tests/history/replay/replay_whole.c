@@ -51,7 +51,7 @@ flaw_of(const struct node *node, uint64_t seq, const struct snapshot_entry *row,
     for (size_t first = node_version_at(node, seq), i = first; i < node->version_count; i++) {
         const struct value *value = node->versions[i].value;
 
-        if (i > first && node->versions[i].by && node->versions[i].by->seq > seq)
+        if (i > first && node->versions[i].seq > seq)
             break;
         if (value->kind == VALUE_ANYTHING || (!row && value->kind != VALUE_FILE))
             return NULL;

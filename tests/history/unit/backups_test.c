@@ -1,5 +1,6 @@
 #include "tests/check.h"
 #include "tests/history/support/fixture.h"
+#include "tests/history/whole.h"
 
 #define COPY(i) (&fixture.copies[i])
 
@@ -531,7 +532,68 @@ an_idle_backup_equals_the_primary(void)
     check(differences("/b", 1, 0644, false) == 2);
 }
 
+/* Count the violations if a backup acknowledges the removal of /d, but keeps the older /d/a. */
+static size_t
+violations_by_held_file(uint64_t away_until_ns)
+{
+    const struct observation seen = { 100, (char *) "one", .away_until_ns = away_until_ns };
+
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /d/a -");
+    add_line("e 11 1 done 1 1 1 none");
+    add_line("b 20 2 0 remove 0 /d/a -");
+    add_line("e 21 2 done 2 0 0 none");
+    add_line("b 30 3 0 remove_tree 0 /d -");
+    add_line("e 31 3 done 3 1 1 none");
+    fixture_replay();
+    add_directory(COPY(0), "/d");
+    add_payload(COPY(0), "/d/a", 1, 20);
+    replay_check_backups(&fixture.replay, &seen, 1, fixture.copies);
+    snapshot_free(COPY(0));
+    fixture_end();
+    return fixture.violations.total;
+}
+
+static void
+a_backup_may_hold_only_what_was_removed_before_its_return(void)
+{
+    check(violations_by_held_file(25) == 0);
+    check(violations_by_held_file(15) == 2);
+    check(violations_by_held_file(0) == 2);
+}
+
+/* Count the violations of a whole point at seq 2 that has no file. */
+static size_t
+violations_by_empty_point(bool has_unanswered_rename)
+{
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /d/a -");
+    add_line("e 11 1 done 1 0 0 none");
+    add_line("b 20 2 0 remove_tree 0 /d -");
+    if (has_unanswered_rename)
+        add_line("b 21 3 1 rename 0 /d/a /d/b");
+    add_line("e 30 2 done 3 0 0 none");
+    fixture_replay();
+    fixture_check_primary(UINT64_MAX);
+    snapshot_add(COPY(0), &(struct snapshot_entry){ strdup(WHOLE), .size = 2, .hash = "-" });
+    replay_check_whole(&fixture.replay, "one", COPY(0));
+    snapshot_free(COPY(0));
+    fixture_end();
+    return fixture.violations.total;
+}
+
+/* The removal began first and has the same result at /d/a, but the rename has overtaken it. */
+static void
+a_whole_point_may_show_an_unanswered_rename(void)
+{
+    check(violations_by_empty_point(true) == 0);
+    check(violations_by_empty_point(false) == 1);
+}
+
 static const struct test tests[] = {
+    { "a whole point may show an unanswered rename", a_whole_point_may_show_an_unanswered_rename },
+    { "a backup may hold only what was removed before its return",
+        a_backup_may_hold_only_what_was_removed_before_its_return },
     { "a backup may be behind and catch up", a_backup_may_be_behind_and_catch_up },
     { "a backup never goes back", a_backup_never_goes_back },
     { "a backup never loses a copy", a_backup_never_loses_a_copy },

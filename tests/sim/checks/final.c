@@ -163,7 +163,9 @@ check_capture(struct replay *replay, const struct capture *capture)
     struct observation observations[SCRIPT_BACKUPS_MAX];
 
     for (unsigned i = 0; i < capture->backups; i++)
-        observations[i] = (struct observation){ .at_ns = capture->at_ns, .who = names[i] };
+        observations[i] = (struct observation){ .at_ns = capture->at_ns,
+            .who = names[i],
+            .away_until_ns = capture->away_until_ns[i] };
     if (capture->backups > 0)
         replay_check_backups(replay, observations, capture->backups, capture->seen);
     else

@@ -67,7 +67,7 @@ check_path(const struct state_claim *claim, const struct node *node, struct seqs
     const size_t first = node_version_at(node, seqs.least);
 
     for (size_t i = first; i < node->version_count; i++) {
-        if (i > first && node->versions[i].by && node->versions[i].by->seq > seqs.most)
+        if (i > first && node->versions[i].seq > seqs.most)
             break;
         if (!flaw_with(claim, node->path, node->versions[i].value))
             return;
