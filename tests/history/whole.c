@@ -44,11 +44,12 @@ static void
 read_redone(const struct whole_place *place, struct message_segment *head, struct bytes *items)
 {
     struct bytes file = { NULL, 0, 0 };
-    const bool exists = place->read(place->context, SEGMENTS "/redone", &file);
-    struct view rest = bytes_view(&file);
+    struct view rest = place->logged;
     struct message logged;
 
-    if (exists && rest.length > 0 && message_next(&rest, &logged) &&
+    if (rest.length == 0 && place->read(place->context, SEGMENTS "/redone", &file))
+        rest = bytes_view(&file);
+    if (rest.length > 0 && message_next(&rest, &logged) &&
         head->number <= logged.segment.number + 1) {
         bytes_add(items, rest);
         if (logged.segment.series == head->series && logged.segment.whole_seq >= head->whole_seq)

@@ -24,7 +24,8 @@ struct whole_place {
     bool (*read)(const void *context, const char *path, struct bytes *stored); /* false: no file */
     const void *context;
     uint64_t last_segment;
-    bool is_ahead; /* of its manifest: the place has an intake log, or no space for a segment */
+    bool is_ahead; /* of its manifest: it has an unread intake log, or no space for a segment */
+    struct view logged; /* what a redo of the intake log would write to the file "redone" */
 };
 
 /* Add the rows of the place's whole point, if the place has such a point. */

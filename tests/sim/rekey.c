@@ -42,6 +42,7 @@ rekey_end(void)
 {
     if (world->settings.keep_days == 0) /* earlier versions keep their key */
         remove_old();
+    world->locked_out |= world_unconfigured_backups();
     sim_trace("no present file needs the old root key");
     world->has_old_key = false;
     world->has_other_conf = world->is_damaged = true;

@@ -28,8 +28,9 @@
 #include <unistd.h>
 
 enum {
-    HANGS_S = 120,   /* of CPU time: detects a loop without a turn */
-    MAIL_MAX = 1000, /* messages that wait in one mailbox */
+    HANGS_S = 120,       /* of CPU time: detects a loop without a turn */
+    MAIL_MAX = 1000,     /* messages that wait in one mailbox */
+    SAMPLE_CHANGES = 41, /* of backups' disks, between two looks at a whole point */
 };
 
 void
@@ -47,6 +48,17 @@ run_end(enum end end)
     _exit((int) end);
 }
 
+/* Now and then, look at a backup in the middle of its work. */
+static void
+sample_point(const char *path)
+{
+    static unsigned changes;
+    unsigned backup;
+
+    if (sscanf(path, "/d%u/", &backup) == 1 && backup > 0 && ++changes % SAMPLE_CHANGES == 0)
+        world_capture_points(1U << backup);
+}
+
 /* Run the checks before a change of any disk, and crash here if the script says so. */
 static void
 at_change(const char *call, const char *path)
@@ -54,6 +66,7 @@ at_change(const char *call, const char *path)
     sim_sum_add(view_of(path));
     sim_trace("           %s %s", call, path);
     last_copy_check(call, path);
+    sample_point(path);
     workers_change();
     if (world->changes_left == 0 || --world->changes_left > 0)
         return;

@@ -61,8 +61,10 @@ has_next(enum end end)
         return false;
     world_note_run_ended();
     world_capture_backups(false);
-    if (end == END_CUT)
+    if (end == END_CUT) {
         sim_disk_cut(DEVICES_MAX);
+        world_capture_points(~0U);
+    }
     if (end == END_IDLE) {
         world->is_idle = false;
     } else {

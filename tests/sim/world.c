@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "tests/sim/bucket/objects.h"
 #include "tests/sim/checks/inspect.h"
+#include "tests/sim/checks/points.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/past/past.h"
@@ -19,8 +20,8 @@ enum { HISTORY_BYTES = 4 << 20, BEGIN_NS = 1000000000 };
 
 struct simulation *world;
 
-static unsigned
-unconfigured_backups(void)
+unsigned
+world_unconfigured_backups(void)
 {
     unsigned backups = 0;
 
@@ -36,7 +37,7 @@ world_note_run_ended(void)
     for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
         if (world->away >> i & 1)
             world->away_until_ns[i - 1] = sim_now_ns();
-    world->away = unconfigured_backups();
+    world->away = world_unconfigured_backups();
 }
 
 void
@@ -46,7 +47,7 @@ world_write_conf(void)
     char *text = settings_conf(&world->settings);
     int fd;
 
-    world->away |= unconfigured_backups();
+    world->away |= world_unconfigured_backups();
     sim_disk_at_change = NULL;
     fd = sim_disk.openat(AT_FDCWD, "/d0/ov.conf", O_WRONLY | O_CREAT | O_TRUNC, 0600);
     sim_disk.pwrite(fd, text, strlen(text), 0);
@@ -142,9 +143,38 @@ world_capture_primary(void)
         take_snapshot(0, &new_capture()->seen[0]);
 }
 
+/* Take snapshots of some backups, in no simulated time. */
+static void
+capture_backups(enum capture_kind kind, unsigned backups)
+{
+    void (*const took)(uint64_t) = sim_disk_took;
+    struct capture *capture;
+
+    if (!world->captures)
+        return;
+    sim_disk_took = NULL;
+    capture = new_capture();
+    capture->kind = kind;
+    capture->backups = world->settings.known_backups;
+    memcpy(capture->away_until_ns, world->away_until_ns, sizeof capture->away_until_ns);
+    for (unsigned i = 1; i <= capture->backups; i++)
+        if (backups >> i & 1) {
+            take_snapshot(i, &capture->seen[i - 1]);
+            points_check_snapshot(i, &capture->seen[i - 1]);
+        }
+    sim_disk_took = took;
+}
+
+void
+world_capture_points(unsigned backups)
+{
+    capture_backups(CAPTURE_POINTS,
+        backups & ~(world->rotten | world->locked_out | world->settings.in_memory));
+}
+
 /*
- * Take snapshots of the backups, in no simulated time. In three cases, do so only while they are
- * busy:
+ * Only the whole points count once files may be damaged. In three more cases, the same is true at
+ * the end of a run:
  *
  * - Policies keep files from backups. More backups then acknowledge a directory than have its whole
  *   content.
@@ -156,20 +186,13 @@ world_capture_backups(bool is_busy)
 {
     const bool has_policies =
         world->settings.excludes || world->settings.has_redirected || world->needs_migration;
-    void (*const took)(uint64_t) = sim_disk_took;
-    struct capture *capture;
     const bool must_be_busy =
         has_policies || world->settings.in_memory || world->settings.in_buckets;
 
-    if (!world->captures || world->is_damaged || (must_be_busy && !is_busy))
-        return;
-    sim_disk_took = NULL;
-    capture = new_capture();
-    capture->is_busy = is_busy;
-    memcpy(capture->away_until_ns, world->away_until_ns, sizeof capture->away_until_ns);
-    for (unsigned i = 1; i <= world->settings.known_backups; i++)
-        take_snapshot(i, &capture->seen[capture->backups++]);
-    sim_disk_took = took;
+    if (world->is_damaged || (must_be_busy && !is_busy))
+        world_capture_points(~0U);
+    else
+        capture_backups(is_busy ? CAPTURE_BUSY : CAPTURE_STILL, ~0U);
 }
 
 void

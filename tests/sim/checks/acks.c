@@ -4,6 +4,7 @@
 #include "base/names/path.h"
 #include "tests/history/payload.h"
 #include "tests/sim/checks/inspect.h"
+#include "tests/sim/checks/logged.h"
 #include "tests/sim/checks/redirects.h"
 #include "tests/sim/past/ledger.h"
 #include "tests/sim/world.h"
@@ -70,7 +71,7 @@ find_copies(const struct step *step, const char *path, uint64_t id)
                 (world->settings.has_redirected &&
                     redirects_has(i, "/.knarr-kept/", (struct view){ bytes, step->size })) ||
                 (world->is_damaged && settings_is_remote(&world->settings, i) &&
-                    inspect_has_logged(i, path, (struct view){ bytes, step->size }))))
+                    logged_has(i, path, (struct view){ bytes, step->size }))))
             holders |= 1U << i;
     free(bytes);
     return holders;

@@ -176,8 +176,17 @@ static void
 check_busy_captures(struct replay *replay)
 {
     for (const struct capture *capture = world->captures; capture; capture = capture->next)
-        for (unsigned i = 0; i < capture->backups && capture->is_busy; i++)
-            replay_check_busy(replay, names[i], &capture->seen[i]);
+        for (unsigned i = 0; i < capture->backups; i++) {
+            const size_t before = replay->violations->total;
+
+            if (capture->kind == CAPTURE_BUSY)
+                replay_check_busy(replay, names[i], &capture->seen[i]);
+            else if (capture->kind == CAPTURE_POINTS)
+                replay_check_whole(replay, names[i], &capture->seen[i]);
+            if (replay->violations->total > before)
+                sim_trace("the snapshot of %s at %.6f is wrong", names[i],
+                    (double) capture->at_ns / 1e9);
+        }
 }
 
 void
@@ -196,7 +205,7 @@ final_check(void)
     replay_start(&replay, history, &violations);
     replay.may_be_half = settings_is_in_bucket(&world->settings, 0);
     for (const struct capture *capture = world->captures; capture; capture = capture->next)
-        if (!capture->is_busy)
+        if (capture->kind == CAPTURE_STILL)
             check_capture(&replay, capture);
     inspect_snapshot(0, &primary);
     if (world->settings.has_redirected)

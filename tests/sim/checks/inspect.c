@@ -1,6 +1,6 @@
 #include "tests/sim/checks/inspect.h"
 
-#include "actors/backup/intake/intake_internal.h"
+#include "actors/backup/intake/intake.h"
 #include "actors/backup/manifest.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
@@ -10,6 +10,7 @@
 #include "tests/sim/bucket/http.h"
 #include "tests/sim/bucket/objects.h"
 #include "tests/sim/checks/cache.h"
+#include "tests/sim/checks/logged.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/world.h"
 
@@ -155,10 +156,15 @@ inspect_is_ahead(unsigned place)
 void
 inspect_whole_point(unsigned place, struct snapshot *snapshot)
 {
-    if (!settings_is_in_memory(&world->settings, place))
-        whole_add(snapshot,
-            &(struct whole_place){ read_for_whole, &place, last_number(place, SEGMENTS),
-                inspect_is_ahead(place) });
+    struct bytes redone = { 0 };
+
+    if (settings_is_in_memory(&world->settings, place))
+        return;
+    logged_add(place, snapshot, &redone);
+    whole_add(snapshot,
+        &(struct whole_place){ read_for_whole, &place, last_number(place, SEGMENTS),
+            .is_ahead = world->filled >> place & 1, .logged = bytes_view(&redone) });
+    bytes_free(&redone);
     if (world->settings.has_versioning)
         read_all(snapshot, place, BUCKET_VERSIONS);
     for (struct snapshot_entry *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
@@ -233,70 +239,6 @@ inspect_attributes(unsigned place, const char *path, struct attributes *found)
         attributes_decrypt(keys, path, found);
     keys_free(&keys);
     free(whole);
-}
-
-/* Keep the content of the path's last record since a flush. The layout is in base/wal/wal.c. */
-static void
-read_segment(struct view file, const char *path, struct bytes *content, bool *is_logged)
-{
-    enum { FIRST = 4096, TYPE = 7, LENGTH = 8, NUMBER = 16, HEAD = 40 };
-    struct message m;
-    uint32_t length;
-
-    for (size_t at = FIRST; at + HEAD <= file.length; at += HEAD + (length + 7) / 8 * 8) {
-        const char *record = file.at + at;
-        struct view data;
-
-        memcpy(&length, record + LENGTH, sizeof length);
-        if (memcmp(record + NUMBER, file.at + NUMBER, 8) != 0 || length > file.length - at - HEAD)
-            return;
-        data = (struct view){ record + HEAD, length };
-        *is_logged &= record[TYPE] != INTAKE_FLUSHED;
-        if (record[TYPE] == INTAKE_CHANGE && message_next(&data, &m) &&
-            view_is(m.item.path, path)) {
-            *is_logged = m.item.kind == PUT;
-            content->length = 0;
-            bytes_add(content, data);
-        }
-    }
-}
-
-static bool
-read_logged(unsigned place, const char *path, struct bytes *content)
-{
-    char *directory = memory_print("/d%u/copy/" INTAKE_NAME, place);
-    struct snapshot segments = { 0 };
-    bool is_logged = false;
-
-    sim_disk_snapshot(&segments, directory);
-    for (size_t i = 0; i < segments.count; i++) {
-        char *name = memory_print("%s%s", directory, segments.at[i].path);
-        struct bytes file = { 0 };
-
-        if (strstr(name, ".wal") && sim_disk_read(name, &file))
-            read_segment(bytes_view(&file), path, content, &is_logged);
-        bytes_free(&file);
-        free(name);
-    }
-    snapshot_free(&segments);
-    free(directory);
-    return is_logged;
-}
-
-bool
-inspect_has_logged(unsigned place, const char *path, struct view content)
-{
-    struct keys *keys = settings_encrypts(&world->settings, place) ? inspect_keys() : NULL;
-    struct bytes stored = { 0 }, plain = { 0 };
-    struct report report;
-    const bool has = read_logged(place, path, &stored) &&
-        (!keys || cipher_decrypt(keys, path, bytes_view(&stored), &plain, &report) == DONE) &&
-        view_equal(bytes_view(keys ? &plain : &stored), content);
-
-    bytes_free(&stored);
-    bytes_free(&plain);
-    keys_free(&keys);
-    return has;
 }
 
 /* ---- a place without faults and delays, for the reader of manifests ------------------------- */

@@ -30,8 +30,6 @@ struct keys *inspect_keys(void);
  */
 bool inspect_read(struct keys *, unsigned place, const char *path, struct bytes *content);
 
-/* Return true if a redo of the backup's intake log would write this file. */
-bool inspect_has_logged(unsigned place, const char *path, struct view content);
 void inspect_redirected_rows(unsigned place, row_visit *, void *context);
 
 /* Return true if the files may be ahead of the manifest: see struct whole_place. */

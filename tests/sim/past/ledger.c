@@ -2,6 +2,7 @@
 
 #include "actors/backup/backup_internal.h"
 #include "actors/backup/history/query.h"
+#include "tests/sim/checks/points.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/world.h"
@@ -147,6 +148,7 @@ __wrap_manifest_write(struct manifest *manifest, struct blocking place, struct i
     struct ledger *self = ledger_of(owner);
     struct item item = { .path = NULL };
 
+    points_check_head((unsigned) (self - ledgers), &manifest->head);
     if (manifest->head.keep_days > 0) {
         note_head(self, &manifest->head);
         for (struct view rest = bytes_view(&manifest->ready); item_next(&rest, &item);)

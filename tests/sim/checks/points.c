@@ -1,0 +1,43 @@
+#include "tests/sim/checks/points.h"
+
+#include "actors/backup/backup_internal.h"
+#include "tests/history/whole.h"
+#include "tests/sim/world.h"
+
+#include <inttypes.h>
+
+/* The linker leads these calls here (cmake/sim.cmake). The status shows a point from then on. */
+void __real_whole_note_saved(struct backup *);
+void __wrap_whole_note_saved(struct backup *);
+
+void
+__wrap_whole_note_saved(struct backup *owner)
+{
+    const unsigned backup = (unsigned) (owner->args.backend.name[1] - '0');
+
+    __real_whole_note_saved(owner);
+    world->points[backup].exists = owner->manifest.head.whole_ns > 0;
+    world->points[backup].seq = owner->manifest.head.whole_seq;
+}
+
+static void
+check_kept(unsigned backup, bool has_point, const char *how)
+{
+    if (!has_point && world->points[backup].exists && !(world->filled >> backup & 1))
+        world_fail("I14 given up", "b%u had a whole point at seq %" PRIu64 ", and %s", backup,
+            world->points[backup].seq, how);
+}
+
+void
+points_check_head(unsigned backup, const struct message_segment *head)
+{
+    check_kept(backup, head->whole_ns > 0, "writes a segment without one");
+}
+
+void
+points_check_snapshot(unsigned backup, const struct snapshot *seen)
+{
+    const struct snapshot_entry *point = snapshot_find(seen, WHOLE);
+
+    check_kept(backup, point, "a reader finds none");
+}
