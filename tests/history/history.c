@@ -130,7 +130,7 @@ read_to(struct op *op, const char *field)
 static bool
 add_begin(struct op_history *self, char **field)
 {
-    struct op op = { .end_ns = UINT64_MAX, .deadline_ns = UINT64_MAX };
+    struct op op = { .end_ns = UINT64_MAX, .deadline_ns = UINT64_MAX, .losses = self->losses };
     uint64_t client;
 
     if (!number(field[1], &op.begin_ns) || !number(field[2], &op.id) ||
@@ -186,6 +186,7 @@ add_mark(struct op_history *self, char **field)
 
     if (!number(field[1], &at_ns))
         return false;
+    self->losses += strcmp(field[2], "loss") == 0;
     if (strcmp(field[2], "start") == 0)
         return true;
     self->server_ends_ns = grow(self->server_ends_ns, self->server_end_count,

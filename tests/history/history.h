@@ -16,6 +16,7 @@
  *                                           file; -: the file was absent. The result must
  *                                           contain change MIN; 0: must match the primary
  *     m NS start|kill|cut|stop              the server started, or had ended at that time
+ *     m NS loss                             a restore has ended, which may have lost changes
  *     s NS primary|BACKUP FILE              a snapshot, with no operation in progress
  *     p NS BACKUP FILE                      a snapshot right after a power cut: unacknowledged
  *                                           changes may be torn until the next start
@@ -66,6 +67,7 @@ struct op {
     uint64_t begin_ns;
     uint64_t end_ns;      /* UINT64_MAX if no answer came */
     uint64_t deadline_ns; /* no effect is possible after this time: the server had ended */
+    unsigned losses;      /* of the primary, before the operation began */
     bool acknowledged;    /* answered "done" */
     enum op_result result;
     uint64_t seq;
@@ -95,6 +97,7 @@ struct op_history {
     size_t count, capacity;
     uint64_t *server_ends_ns; /* ascending */
     size_t server_end_count, server_end_capacity;
+    unsigned losses;
     struct observation *observations; /* in the order of the file */
     size_t observation_count, observation_capacity;
     struct recorded_read *reads; /* sorted by end time, after history_seal */

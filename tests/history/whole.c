@@ -19,7 +19,7 @@ struct row {
     struct view version_id; /* of the copy */
 };
 
-/* Append the items of a valid segment. */
+/* Append the head and the items of a valid segment. */
 static bool
 read_segment(const struct whole_place *place, uint64_t number, struct message *head,
     struct bytes *items)
@@ -34,7 +34,7 @@ read_segment(const struct whole_place *place, uint64_t number, struct message *h
     is_valid = is_valid && memcmp(checksum, rest.at + rest.length, sizeof checksum) == 0 &&
         message_next(&rest, head);
     if (is_valid && items)
-        bytes_add(items, rest);
+        bytes_add(items, (struct view){ file.at, file.length - sizeof checksum });
     bytes_free(&file);
     free(path);
     return is_valid;
@@ -58,17 +58,34 @@ read_redone(const struct whole_place *place, struct message_segment *head, struc
     bytes_free(&file);
 }
 
-/*
- * Build the rows from the items.  No history has a restore, so positions also grow from one series
- * to the next.
- */
+/* Return true if the announced row is newer than the item. A restore may lower the positions. */
+static bool
+is_announced_later(const struct message_item *row, const struct message_item *item, uint64_t series)
+{
+    const bool series_differ = row->series != item->series && row->series != 0 && item->series != 0;
+
+    if (row->state != ANNOUNCED || item->kind == WITHOUT_ROW)
+        return false;
+    if (series_differ && (row->series == series || item->series == series))
+        return row->series == series;
+    return row->position > item->position;
+}
+
+/* Build the rows from the segments. */
 static struct row *
 replay_items(struct view items)
 {
     struct row *rows = NULL, *row;
+    uint64_t series = 0;
     struct message m;
 
     while (items.length > 0 && message_next(&items, &m)) {
+        if (m.tag == SEGMENT) {
+            series = m.segment.series;
+            continue;
+        }
+        if (m.item.state == ANNOUNCED && m.item.series == 0)
+            m.item.series = series;
         HASH_FIND(hh, rows, m.item.path.at, m.item.path.length, row);
         if (!row) {
             row = memory_new(sizeof *row);
@@ -79,8 +96,7 @@ replay_items(struct view items)
         if (row->item.state == FAILED && m.item.state == ANNOUNCED &&
             row->item.position == m.item.position)
             continue;
-        if (row->item.state != ANNOUNCED || row->item.position <= m.item.position ||
-            m.item.kind == WITHOUT_ROW)
+        if (!is_announced_later(&row->item, &m.item, series))
             row->item = m.item;
     }
     return rows;

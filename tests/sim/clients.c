@@ -15,6 +15,7 @@
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/rot.h"
+#include "tests/sim/losses.h"
 #include "tests/sim/operator.h"
 #include "tests/sim/past/past.h"
 #include "tests/sim/pieces.h"
@@ -75,7 +76,7 @@ clients_start(void)
         clients[i] = (struct client){ .state = DISCONNECTED, .due_ns = UINT64_MAX };
         snprintf(clients[i].name, sizeof clients[i].name, "c%u", i);
         if (i < count || i == OPERATOR)
-            clients[i].due_ns = sim_now_ns();
+            clients[i].due_ns = losses_need_restore() ? UINT64_MAX : sim_now_ns();
     }
     strcpy(clients[OPERATOR].name, "op");
 }
@@ -202,8 +203,7 @@ do_fault(const struct client *client, const struct action *action)
     struct device *device = sim_device(action->device);
     const uint64_t until_ns = sim_now_ns() + action->lasts_ms * MS_NS;
 
-    if (action->kind > ACTION_CONF && action->kind <= ACTION_FILL &&
-        device->bad_until_ns <= sim_now_ns())
+    if (action_strikes_device(action) && device->bad_until_ns <= sim_now_ns())
         *device =
             (struct device){ .is_ordered = device->is_ordered, .used_bytes = device->used_bytes };
     switch (action->kind) {
@@ -230,6 +230,9 @@ do_fault(const struct client *client, const struct action *action)
     case ACTION_WORKER: workers_disturb_machine(action->amount, action->lasts_ms); return;
     case ACTION_KEY: rekey_begin(action->amount % 2); return;
     case ACTION_ROT: rot_strike(action->device, action->amount); return;
+    case ACTION_LOSS: losses_plan(action->amount); return;
+    case ACTION_UNPLUG: losses_plan_unplug(action->device); return;
+    case ACTION_BLOCK: device->failing_name = strrchr(action->step.path, '/') + 1; break;
     case ACTION_SLOW: device->slow_ns = action->amount; break;
     case ACTION_HANG: device->hangs_until_ns = until_ns; break;
     case ACTION_FAIL: device->errors_per_mille = (unsigned) action->amount; break;
@@ -333,6 +336,7 @@ on_answer(const struct client *client, const struct message_answer *m)
 
     if (action->kind == ACTION_CHANGE && !is_uncertain)
         acks_on_answer(client->action, m->seq, m->acked);
+    losses_note_change(client->began_ns, m->seq);
     if (action->kind == ACTION_READ && m->cause == CAUSE_NOT_FOUND)
         world_record("r %" PRIu64 " %" PRIu64 " 0 - 0 - " PREFIX "%s\n", client->began_ns,
             sim_now_ns(), action->step.path);

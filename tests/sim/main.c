@@ -10,6 +10,8 @@
  *               [--seeds N]                          worlds; by default from a new seed
  *     knarr-sim --file FILE                          the worlds in FILE, one per line
  *
+ * With --scenario all, the seeds take all scenarios in turn.
+ *
  * Exit status: 0 all promises were kept, 1 a promise was broken, 2 usage.
  */
 
@@ -30,7 +32,7 @@ struct options {
     struct trial trial;
     uint64_t count, seconds, orders;
     const char *file;
-    bool keeps_going, is_shrunk, has_first;
+    bool has_all_scenarios, keeps_going, is_shrunk, has_first;
 };
 
 struct totals {
@@ -84,7 +86,8 @@ run(struct options *options, struct totals *totals)
         return;
     totals->failures++;
     if (options->keeps_going) {
-        printf("%" PRIu64 " %s: %.150s\n", trial.seed, world->rule, world->violation);
+        printf("%" PRIu64 " %s %s: %.200s\n", trial.seed, trial.scenario->name, world->rule,
+            world->violation);
         return;
     }
     if (!options->is_shrunk) {
@@ -128,6 +131,8 @@ run_many(struct options *options, struct totals *totals)
     for (uint64_t i = 0; i < options->count || time(NULL) < end; i++) {
         const uint64_t first = options->trial.order;
 
+        if (options->has_all_scenarios)
+            options->trial.scenario = scenario_at(options->trial.seed);
         for (uint64_t other = 0; other < options->orders; other++) {
             options->trial.order = first + other;
             run(options, totals);
@@ -179,7 +184,10 @@ read_options(struct options *self, int argc, char **argv)
             self->trial.seed = strtoull(optarg, NULL, 10);
             self->has_first = true;
             break;
-        case 'S': self->trial.scenario = scenario_find(optarg); break;
+        case 'S':
+            self->has_all_scenarios = strcmp(optarg, "all") == 0;
+            self->trial.scenario = self->has_all_scenarios ? scenario_at(0) : scenario_find(optarg);
+            break;
         case 't': sim_traces = self->is_shrunk = true; break;
         case 'c': self->trial.order = strtoull(optarg, NULL, 10); break;
         case 'C': self->orders = strtoull(optarg, NULL, 10); break;
@@ -198,6 +206,16 @@ read_options(struct options *self, int argc, char **argv)
     return optind == argc && self->trial.scenario;
 }
 
+static void
+print_usage(void)
+{
+    fputs("usage: knarr-sim --seed N | --seeds N | --seconds N | --file FILE [--scenario all",
+        stderr);
+    for (uint64_t i = 0; i == 0 || scenario_at(i) != scenario_at(0); i++)
+        fprintf(stderr, "|%s", scenario_at(i)->name);
+    fputs("] [--trace]\n", stderr);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -210,11 +228,7 @@ main(int argc, char **argv)
     const time_t began = time(NULL);
 
     if (!read_options(&options, argc, argv)) {
-        fprintf(stderr,
-            "usage: knarr-sim --seed N | --seeds N | --seconds N | --file FILE "
-            "[--scenario any|calm|crashes|devices|reloads|disks|bucket|"
-            "large|keys|openviking|workers|logs|paths|history|history-keys|history-logs] "
-            "[--trace]\n");
+        print_usage();
         return 2;
     }
     if (options.seconds > 0 && !options.has_first)

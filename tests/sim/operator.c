@@ -4,6 +4,7 @@
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/rot.h"
+#include "tests/sim/losses.h"
 #include "tests/sim/rekey.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/host.h"
@@ -55,6 +56,7 @@ operator_begin(void)
             opened_ns = sim_now_ns() + OPENED_MS * (uint64_t) MS_NS;
         sim_device(i)->bad_until_ns = 0;
     }
+    losses_plug_in();
     workers_calm();
     sim_mail_hurry();
     sim_trace("all is done, and nothing fails any more");
@@ -164,6 +166,28 @@ may_be_closed(void)
 }
 
 /*
+ * Give up the files that a restore has missed, if the backup is ahead or counts them as lost. Return
+ * true if the backup needs that.
+ */
+static bool
+accept_backup(const struct message_lag *lag)
+{
+    static uint64_t next_ns[1 + SCRIPT_BACKUPS_MAX];
+    const unsigned backup = (unsigned) (lag->backup.at[1] - '0');
+    const bool is_ahead = memmem(lag->reason.at, lag->reason.length, "knarr accept", 12);
+
+    if (!losses_excuse(backup) || (!is_ahead && lag->missing == 0))
+        return false;
+    if (sim_now_ns() >= next_ns[backup]) {
+        sim_send(view_of("op"), &(struct message){ ACCEPT, .accept = { PRUNE_ID, lag->backup } },
+            NULL);
+        next_ns[backup] = sim_now_ns() + TRIED_MS * (uint64_t) MS_NS;
+        least_pending = UINT64_MAX; /* the backup has new work */
+    }
+    return true;
+}
+
+/*
  * Check a backup's status.  Return true if the backup is complete, and that state is its whole
  * point.
  */
@@ -173,7 +197,7 @@ on_lag(const struct message_lag *lag, uint64_t waited_ms)
     const bool is_complete = lag->pending == 0 || lacks_only_large(lag, waited_ms);
     const bool is_whole = lag->whole_ms == 0 || view_is(lag->kind, "memory");
     const bool is_open = !view_is(lag->state, "down") && !may_be_closed();
-    const bool is_idle = is_complete && is_whole && is_open;
+    const bool is_idle = !accept_backup(lag) && is_complete && is_whole && is_open;
 
     if (lag->promised != lag->applied + lag->superseded + lag->excluded + lag->pending)
         world_fail("counters",

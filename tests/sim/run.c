@@ -14,6 +14,7 @@
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/vfs.h"
+#include "tests/sim/losses.h"
 #include "tests/sim/openviking.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/host.h"
@@ -163,6 +164,8 @@ run_server(void)
     conf = read_conf();
     if (!conf)
         run_end(END_BROKEN);
+    if (losses_need_restore())
+        losses_restore(conf);
     if (world->is_openviking_next)
         openviking_run(conf);
     world_record("m %" PRIu64 " start\n", sim_now_ns());

@@ -3,6 +3,7 @@
 #include "tests/sim/checks/macs.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
+#include "tests/sim/losses.h"
 #include "tests/sim/past/past.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/process.h"
@@ -61,6 +62,7 @@ has_next(enum end end)
         return false;
     world_note_run_ended();
     world_capture_backups(false);
+    losses_before_cut();
     if (end == END_CUT) {
         sim_disk_cut(DEVICES_MAX);
         world_capture_points(~0U);
@@ -77,6 +79,7 @@ has_next(enum end end)
         end == END_CUT                           ? "cut"
             : end == END_STOP || end == END_IDLE ? "stop"
                                                  : "kill");
+    losses_after_run(end);
     if (++world->runs > RUNS_MAX)
         world_fail("I1 no progress", "the server does not last: %d runs", RUNS_MAX);
     return !*world->rule;

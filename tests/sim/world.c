@@ -7,6 +7,7 @@
 #include "tests/sim/checks/points.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
+#include "tests/sim/losses.h"
 #include "tests/sim/past/past.h"
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/runtime/clock.h"
@@ -75,6 +76,7 @@ world_new(uint64_t seed, uint64_t order, const struct scenario *scenario)
     world->settings = world->script.settings;
     objects_new();
     past_new();
+    losses_new();
     world_write_conf();
     sim_disk_sync_all();
 }
@@ -169,7 +171,8 @@ void
 world_capture_points(unsigned backups)
 {
     capture_backups(CAPTURE_POINTS,
-        backups & ~(world->rotten | world->locked_out | world->settings.in_memory));
+        backups &
+            ~(world->rotten | world->locked_out | world->unplugged | world->settings.in_memory));
 }
 
 /*
@@ -193,6 +196,15 @@ world_capture_backups(bool is_busy)
         world_capture_points(~0U);
     else
         capture_backups(is_busy ? CAPTURE_BUSY : CAPTURE_STILL, ~0U);
+}
+
+void
+world_capture_loss(const struct loss *loss)
+{
+    struct capture *capture = new_capture();
+
+    capture->kind = CAPTURE_LOSS;
+    capture->loss = loss;
 }
 
 void

@@ -29,7 +29,9 @@ struct capture {
         CAPTURE_STILL,  /* no server runs, or it has only begun to serve */
         CAPTURE_BUSY,   /* each file must be some version of its path */
         CAPTURE_POINTS, /* only the whole points count */
+        CAPTURE_LOSS,
     } kind;
+    const struct loss *loss;
     unsigned backups; /* the number of backups in `seen`, in order; 0: the primary */
     struct snapshot seen[SCRIPT_BACKUPS_MAX];
     uint64_t away_until_ns[SCRIPT_BACKUPS_MAX]; /* as in struct observation */
@@ -47,11 +49,14 @@ struct simulation {
     unsigned filled;          /* a bit for each disk that has been full */
     unsigned away;            /* a bit for each backup that this run has seen unconfigured */
     uint64_t away_until_ns[SCRIPT_BACKUPS_MAX]; /* the end of the last such run */
+    unsigned unplugged;                         /* a bit for each backup whose disk is away */
+    unsigned touched;    /* a bit for each backup that has written a segment in this run */
     unsigned locked_out; /* a bit for each backup with files whose root key is deleted */
     struct {
         bool exists;
         uint64_t seq;
     } points[1 + SCRIPT_BACKUPS_MAX]; /* the whole point that each backup has saved last */
+    uint64_t restored_seq;            /* of the state that the last restore has made; or 0 */
     bool has_clock_gone_back;
     size_t next_action;
     struct random random; /* for every choice outside the script */
@@ -93,7 +98,8 @@ enum end { END_IDLE = 0, END_SELF = 1, END_CUT = 40, END_KILL, END_STOP, END_BRO
 void world_capture_primary(void); /* when the server starts to serve */
 void world_capture_backups(bool is_busy);
 void world_capture_points(unsigned backups); /* a bit for each backup */
-void world_capture_caches(void);             /* while a server runs */
+void world_capture_loss(const struct loss *);
+void world_capture_caches(void); /* while a server runs */
 /* Move a snapshot to memory that outlives this process. */
 void world_keep(struct snapshot *, struct snapshot *seen);
 /* Write the configuration as the operator. No crash tears the file. */

@@ -109,7 +109,7 @@ check_removal(struct path_ops *all, const struct op *removal, struct violations 
 
     HASH_FIND_STR(all, removal->path, at);
     write = at ? last_write(at, removal->begin_ns) : NULL;
-    if (write && !may_be_gone(all, write, removal))
+    if (write && write->losses == removal->losses && !may_be_gone(all, write, removal))
         violations_add(violations, RULE_IMPOSSIBLE,
             "%s %s (id %" PRIu64 ") found nothing, after %s (seq %" PRIu64 ", id %" PRIu64 ")",
             op_names[removal->kind], removal->path, removal->id, op_names[write->kind], write->seq,

@@ -156,8 +156,8 @@ match_after_cut(const struct node *node, const struct snapshot_entry *found)
  * Return the version that `acks` backups have acknowledged.  If the version's operation did not
  * happen, use the earlier version with the same value.
  */
-static uint32_t
-acked_version(const struct node *node, size_t acks)
+uint32_t
+node_acked_version(const struct node *node, size_t acks)
 {
     uint32_t version = node->acked[acks];
 
@@ -172,8 +172,8 @@ acked_version(const struct node *node, size_t acks)
  * Return true if a rename has taken the file away since this version.  A renamed file is
  * acknowledged at the new name.  The old name may keep an older version until its removal.
  */
-static bool
-may_have_moved(const struct node *node, uint32_t version)
+bool
+node_may_have_moved(const struct node *node, uint32_t version)
 {
     for (size_t i = version; i < node->version_count; i++)
         if (node->versions[i].by && node->versions[i].by->kind == OP_RENAME &&
@@ -186,8 +186,8 @@ may_have_moved(const struct node *node, uint32_t version)
  * Return true if `by` made the directory for a file that may have moved.  A directory that was
  * created for a file arrives with the file, or later if the file was renamed.
  */
-static bool
-is_for_moved(const struct path_tree *tree, const struct node *node, const struct op *by)
+bool
+node_is_for_moved(const struct path_tree *tree, const struct node *node, const struct op *by)
 {
     const char *path = !by ? NULL : by->kind == OP_RENAME ? by->to : by->path;
     const struct node *file = NULL;
@@ -197,7 +197,7 @@ is_for_moved(const struct path_tree *tree, const struct node *node, const struct
         file = path_tree_find(tree, path);
     while (file && version < file->version_count && file->versions[version].by != by)
         version++;
-    return file && may_have_moved(file, version);
+    return file && node_may_have_moved(file, version);
 }
 
 /* Return true if the path lost this version through a change that began before `ns`. */
@@ -234,14 +234,14 @@ static void
 check_acks(struct replay *self, const struct node *node, const int64_t *newest, size_t count)
 {
     for (size_t k = 1; k <= BACKUPS_MAX; k++) {
-        const uint32_t wanted = acked_version(node, k);
+        const uint32_t wanted = node_acked_version(node, k);
         const struct op *by = node->versions[wanted].by;
         size_t have = 0;
 
         for (size_t i = 0; i < count; i++)
             have += newest[i] >= (int64_t) wanted;
-        if (wanted > 0 && have < k && !may_have_moved(node, wanted) &&
-            !is_for_moved(&self->tree, node, node->acked_by[k]))
+        if (wanted > 0 && have < k && !node_may_have_moved(node, wanted) &&
+            !node_is_for_moved(&self->tree, node, node->acked_by[k]))
             violations_add(self->violations, RULE_ACKS,
                 "%s: %zu acknowledged %s (seq %llu), %zu have it", node->path, k,
                 by ? op_names[by->kind] : "it", (unsigned long long) (by ? by->seq : 0), have);
@@ -249,8 +249,8 @@ check_acks(struct replay *self, const struct node *node, const int64_t *newest, 
 }
 
 /* Return the path that surely has this file now; or NULL. */
-static const char *
-path_of(const struct path_tree *tree, const struct value *file)
+const char *
+path_tree_path_of(const struct path_tree *tree, const struct value *file)
 {
     for (const struct node *node = tree->first; node && file->kind == VALUE_FILE;
          node = node->next_in_tree)
@@ -280,7 +280,8 @@ check_renamed(struct replay *self, const struct node *node, uint32_t version, si
     const struct snapshot *snapshots, size_t count)
 {
     const struct value *file = node->versions[version].value;
-    const char *path = may_have_moved(node, version) ? path_of(&self->tree, file) : NULL;
+    const char *path =
+        node_may_have_moved(node, version) ? path_tree_path_of(&self->tree, file) : NULL;
 
     if (path && count_holders(snapshots, count, file) < wanted)
         violations_add(self->violations, RULE_DESTROYED,
@@ -296,8 +297,8 @@ check_destroyed(struct replay *self, const struct node *node, const struct obser
 
         if (backup < BACKUPS_MAX && node->seen[backup] > 0 && !seen->is_after_cut)
             check_renamed(self, node, node->seen[backup], 1, &snapshots[i], 1);
-        if (acked_version(node, i + 1) > 0)
-            check_renamed(self, node, acked_version(node, i + 1), i + 1, snapshots, count);
+        if (node_acked_version(node, i + 1) > 0)
+            check_renamed(self, node, node_acked_version(node, i + 1), i + 1, snapshots, count);
     }
 }
 

@@ -7,6 +7,7 @@
  *     replay.c            runs changes, and compares the primary
  *     replay_backups.c    finds the version of a path that a backup shows
  *     replay_whole.c      checks the whole point of a backup
+ *     loss.c              runs a loss of the primary, with its restore
  */
 
 #include "tests/history/replay/replay.h"
@@ -22,6 +23,12 @@ bool version_is_denied(const struct version *);
  */
 int64_t version_find(const struct node *, const struct snapshot_entry *, int64_t begin,
     int64_t end);
+
+/* For acknowledgements; replay_backups.c explains them. */
+uint32_t node_acked_version(const struct node *, size_t acks);
+bool node_may_have_moved(const struct node *, uint32_t version);
+bool node_is_for_moved(const struct path_tree *, const struct node *, const struct op *by);
+const char *path_tree_path_of(const struct path_tree *, const struct value *file);
 
 /* Describe an entry: "a file", "a directory" or "nothing". */
 const char *found_kind(const struct snapshot_entry *);

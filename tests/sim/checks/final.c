@@ -6,6 +6,7 @@
  */
 
 #include "base/memory.h"
+#include "tests/history/replay/loss.h"
 #include "tests/history/replay/reads.h"
 #include "tests/history/replay/replay.h"
 #include "tests/history/whole.h"
@@ -207,6 +208,8 @@ final_check(void)
     for (const struct capture *capture = world->captures; capture; capture = capture->next)
         if (capture->kind == CAPTURE_STILL)
             check_capture(&replay, capture);
+        else if (capture->kind == CAPTURE_LOSS)
+            replay_lose(&replay, capture->loss);
     inspect_snapshot(0, &primary);
     if (world->settings.has_redirected)
         use_readback(&primary);

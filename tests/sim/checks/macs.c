@@ -61,7 +61,8 @@ check_all(void)
 
     sim_vfs_use(&world->random);
     for (unsigned b = 1; keys && b <= world->settings.known_backups; b++)
-        if (!settings_is_in_memory(&world->settings, b) && settings_has(&world->settings, b))
+        if (!settings_is_in_memory(&world->settings, b) && settings_has(&world->settings, b) &&
+            !(world->unplugged >> b & 1))
             check_place(keys, b);
     _exit(0);
 }

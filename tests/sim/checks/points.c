@@ -23,7 +23,10 @@ __wrap_whole_note_saved(struct backup *owner)
 static void
 check_kept(unsigned backup, bool has_point, const char *how)
 {
-    if (!has_point && world->points[backup].exists && !(world->filled >> backup & 1))
+    const bool is_excused =
+        world->filled >> backup & 1 || world->points[backup].seq < world->restored_seq;
+
+    if (!has_point && world->points[backup].exists && !is_excused)
         world_fail("I14 given up", "b%u had a whole point at seq %" PRIu64 ", and %s", backup,
             world->points[backup].seq, how);
 }
@@ -31,6 +34,7 @@ check_kept(unsigned backup, bool has_point, const char *how)
 void
 points_check_head(unsigned backup, const struct message_segment *head)
 {
+    world->touched |= 1U << backup;
     check_kept(backup, head->whole_ns > 0, "writes a segment without one");
 }
 

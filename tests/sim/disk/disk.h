@@ -34,6 +34,7 @@ struct device {
     const char *bad_part;            /* only paths with this substring have faults; or NULL */
     uint64_t capacity_bytes;         /* 0 is unlimited */
     unsigned errors_per_mille;       /* changes that fail with EIO */
+    const char *failing_name;        /* all changes of files with this name do; or NULL */
     unsigned denied_per_mille;       /* changes that fail with EACCES */
     unsigned failed_syncs_per_mille; /* syncs that fail and drop the pages */
     unsigned losses;                 /* the number of failed syncs that dropped pages */

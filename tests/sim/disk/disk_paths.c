@@ -92,6 +92,8 @@ disk_refuses(const struct node *node, const char *call, const char *name)
     errno = random_chance(disks->random, device->errors_per_mille) ? EIO
         : random_chance(disks->random, device->denied_per_mille)   ? EACCES
                                                                    : 0;
+    if (device->failing_name && strcmp(name, device->failing_name) == 0)
+        errno = EIO;
     return errno != 0;
 }
 

@@ -18,6 +18,9 @@ enum { SCRIPT_LENGTH_MIN = 20, SCRIPT_LENGTH_MAX = 260 };
 /* Rot would destroy versions, and so hide their loss. */
 #define HISTORY \
     .faults = ~BIT(ACTION_ROT), .has_stores = true, .workers_per_mille = 300, .keeps_versions = true
+/* Rot would excuse a restore that lacks a file. */
+#define LOSSES \
+    .faults = ~BIT(ACTION_ROT), .has_stores = true, .workers_per_mille = 200, .has_losses = true
 
 static const struct scenario scenarios[] = {
     { "any", ANYTHING, .large_per_mille = 10, .openviking_per_mille = 50 },
@@ -36,6 +39,8 @@ static const struct scenario scenarios[] = {
     { "paths", ANYTHING, .rules_paths = true },
     { "logs", .faults = ~(CONF | OPERATIONS), .large_per_mille = 50, .has_logs = true,
         .workers_per_mille = 300 },
+    { "groups", .faults = ENDS | BIT(ACTION_FAIL), .workers_per_mille = 200, .has_groups = true },
+    { "losses", LOSSES },
     { "history", HISTORY },
     { "history-keys", HISTORY, .replaces_keys = true },
     { "history-logs", HISTORY, .has_logs = true },
@@ -48,6 +53,19 @@ scenario_find(const char *name)
         if (strcmp(scenarios[i].name, name) == 0)
             return &scenarios[i];
     return NULL;
+}
+
+const struct scenario *
+scenario_at(uint64_t number)
+{
+    return &scenarios[number % (sizeof scenarios / sizeof *scenarios)];
+}
+
+bool
+action_strikes_device(const struct action *action)
+{
+    return (action->kind > ACTION_CONF && action->kind <= ACTION_FILL) ||
+        action->kind == ACTION_BLOCK;
 }
 
 /* Choose a random subset of the scenario's faults. */
@@ -165,7 +183,7 @@ add_operations(struct script *self, uint64_t seed, const struct scenario *scenar
 {
     struct random random;
 
-    for (unsigned kind = ACTION_FILL + 1; kind < ACTION_KINDS; kind++) {
+    for (unsigned kind = ACTION_FILL + 1; kind <= ACTION_KEY; kind++) {
         random_seed(&random, seed, kind);
         if (!(scenario->faults & BIT(kind)) ||
             !random_chance(&random, worlds_per_mille(scenario, kind)))
@@ -305,6 +323,58 @@ add_history(struct script *self, uint64_t seed)
     }
 }
 
+/*
+ * Let the intake logs take groups of several changes, and let single names fail on a backup. Such a
+ * group then fails in its middle.
+ */
+static void
+add_groups(struct script *self, uint64_t seed, struct plan *plan)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'g');
+    self->settings.clients = SCRIPT_CLIENTS_MAX;
+    self->settings.is_sync = random_chance(&random, 700);
+    self->settings.in_flight = 4096;
+    self->settings.batch_max = 512;
+    for (struct action *action = self->actions; action < self->actions + self->count; action++) {
+        if (action->kind != ACTION_CHANGE || !random_chance(&random, 60))
+            continue;
+        *action = (struct action){ .kind = ACTION_BLOCK, .lasts_ms = PICK(&random, 5, 50, 500) };
+        action->device = (unsigned) random_between(&random, 1, self->settings.backups);
+        plan_file(plan, action->step.path);
+        add_extension(action->step.path);
+    }
+}
+
+/* Put an action there, and a crash behind it. The crash may strike again in the next run. */
+static void
+add_before_crash(struct action *at, struct action action, struct random *random)
+{
+    at[0] = action;
+    at[1] = (struct action){ .kind = random_chance(random, 300) ? ACTION_CUT : ACTION_KILL };
+    at[1].amount = random_below(random, PICK(random, 1, 10, 100));
+    at[1].again = random_chance(random, 200) ? 1 + random_below(random, 200) : 0;
+}
+
+static void
+add_losses(struct script *self, uint64_t seed)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'z');
+    for (uint64_t left = random_between(&random, 1, 2); left > 0; left--) {
+        const size_t at = random_between(&random, self->count / 3, self->count - 5);
+        const struct action unplug = { .kind = ACTION_UNPLUG,
+            .device = (unsigned) random_between(&random, 1, self->settings.backups) };
+
+        if (self->settings.backups > 1 && random_chance(&random, 600))
+            add_before_crash(&self->actions[random_below(&random, at - 1)], unplug, &random);
+        add_before_crash(&self->actions[at],
+            (struct action){ .kind = ACTION_LOSS, .amount = random_next(&random) }, &random);
+    }
+}
+
 /* Change the plain script. Each addition has its own random stream. */
 static void
 add_specials(struct script *self, uint64_t seed, const struct scenario *scenario, struct plan *plan)
@@ -319,6 +389,10 @@ add_specials(struct script *self, uint64_t seed, const struct scenario *scenario
     add_interruptions(self, seed, scenario);
     if (scenario->keeps_versions)
         add_history(self, seed);
+    if (scenario->has_groups)
+        add_groups(self, seed, plan);
+    if (scenario->has_losses)
+        add_losses(self, seed);
 }
 
 void
@@ -384,7 +458,8 @@ script_print_action(const struct action *action, FILE *out)
     static const char *const names[ACTION_KINDS] = { "", "read", "power cut", "kill", "stop",
         "turned clock", "reload", "slow disk", "hanging disk", "failing disk", "forbidding disk",
         "failing syncs", "short writes", "full disk", "other policies", "other backups",
-        "plan --apply", "rot", "network", "worker", "another root key" };
+        "plan --apply", "rot", "network", "worker", "another root key", "failing name", "loss",
+        "unplugged disk" };
     const struct step *step = &action->step;
 
     if (action->kind == ACTION_READ) {
@@ -393,7 +468,7 @@ script_print_action(const struct action *action, FILE *out)
         fprintf(out, "%s", names[action->kind]);
         if (action->kind <= ACTION_KILL)
             fprintf(out, " after %" PRIu64 " changes of disks", action->amount);
-        else if (action->kind > ACTION_CONF && action->kind <= ACTION_FILL)
+        else if (action_strikes_device(action))
             fprintf(out, " %u, %" PRIu64 ", for %" PRIu64 " ms", action->device, action->amount,
                 action->lasts_ms);
         if (action->again)

@@ -37,6 +37,10 @@ enum action_kind {
     ACTION_NETWORK,   /* a worker's network breaks or is partitioned, by `amount`, for `lasts_ms` */
     ACTION_WORKER,    /* likewise, a worker freezes, loses power, or is killed */
     ACTION_KEY,       /* a new root key encrypts stored files from the next start on */
+    /* Only some scenarios have the following kinds. */
+    ACTION_BLOCK,  /* for `lasts_ms`, the device fails for files with the name in `step` */
+    ACTION_LOSS,   /* the primary or its catalog is lost when this run ends, by `amount` */
+    ACTION_UNPLUG, /* likewise, a backup's disk leaves until some time after the restore */
     ACTION_KINDS
 };
 
@@ -71,12 +75,18 @@ struct scenario {
     bool replaces_keys;            /* every world is encrypted, and gets a new root key */
     bool has_logs;                 /* most writes are appends, and can be made in place */
     bool keeps_versions;           /* backups have keep_days, and hours and days pass */
+    bool has_groups;  /* many clients wait for small writes, and single files fail on backups */
+    bool has_losses;  /* of the primary or its catalog, each with a restore */
     bool rules_paths; /* policies match directories, and clients rename many directories */
 };
 
 /* Find a scenario by its name, or return NULL. */
 const struct scenario *scenario_find(const char *name);
 
+/* Return the scenarios in turn. */
+const struct scenario *scenario_at(uint64_t number);
+
+bool action_strikes_device(const struct action *);
 void script_write(struct script *, uint64_t seed, const struct scenario *);
 void script_print_action(const struct action *, FILE *);
 

@@ -1,0 +1,39 @@
+#ifndef TESTS_HISTORY_REPLAY_LOSS_H
+#define TESTS_HISTORY_REPLAY_LOSS_H
+
+/*
+ * loss - the primary or its catalog is lost, and a restore follows.
+ *
+ * A restore may lose changes that no backup had, so it acts like an operation with many possible
+ * results. Each path gets the versions that docs/users/restore.md allows. The next snapshot of the
+ * primary, or a read, then has to show one of them.
+ */
+
+#include "tests/history/snapshot.h"
+
+struct replay;
+
+/* Which backups get a path. */
+enum coverage {
+    COVERED_BY_ALL,
+    COVERED_BY_SOME, /* a whole point or the acknowledgement of a directory may lack the content */
+    COVERED_BY_NONE, /* or that is unknown, because the rules have changed */
+};
+
+struct loss {
+    uint64_t at_ns;           /* the end of the restore */
+    bool keeps_files;         /* only the catalog was lost */
+    bool trusts_times;        /* a later write has a later time */
+    bool is_whole;            /* --whole */
+    uint64_t point_seq;       /* the newest whole point of the backups that the restore has seen */
+    uint64_t next_seq;        /* of the restored state; later changes are higher */
+    size_t unseen;            /* the number of other backups */
+    struct snapshot returned; /* removed files that the restore has brought back, and named */
+    struct snapshot missing;  /* files that it has named as missing */
+    struct snapshot restored; /* the primary after the restore */
+    enum coverage (*coverage)(const struct loss *, const char *path);
+};
+
+void replay_lose(struct replay *, const struct loss *);
+
+#endif

@@ -1,0 +1,351 @@
+#include "tests/sim/losses.h"
+
+#include "actors/catalog/catalog.h"
+#include "actors/restore/restore.h"
+#include "actors/server/serve.h"
+#include "tests/history/replay/loss.h"
+#include "tests/history/whole.h"
+#include "tests/sim/checks/inspect.h"
+#include "tests/sim/checks/trace.h"
+#include "tests/sim/disk/disk.h"
+#include "tests/sim/runtime/arena.h"
+#include "tests/sim/runtime/clock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <sys/param.h>
+
+#define WORKSPACE "/d0/data"
+#define STATE WORKSPACE "/.knarr"
+
+struct noted_loss {
+    struct loss loss; /* first: coverage() gets a pointer to it */
+    struct settings settings;
+    unsigned seen; /* a bit for each backup */
+    bool have_rules_changed;
+};
+
+static struct {
+    bool is_planned;
+    uint64_t chance;
+    unsigned leaving;           /* a bit for each disk that is unplugged after this run */
+    struct noted_loss *pending; /* until its restore has ended */
+    char logs[64 << 10];        /* of all attempts of that restore */
+    unsigned count;
+    unsigned excused; /* a bit for each backup */
+    struct absence {
+        uint64_t since_ns;  /* 0: the backup is there */
+        uint64_t later_seq; /* a change that began after that time; or 0 */
+    } absences[1 + SCRIPT_BACKUPS_MAX];
+} * self;
+
+void
+losses_new(void)
+{
+    self = arena_new(sizeof *self);
+}
+
+/* Rename a directory as an operator: durably, and without faults. */
+static void
+move(const char *from, const char *to)
+{
+    void (*const at_change)(const char *, const char *) = sim_disk_at_change;
+
+    sim_disk_at_change = NULL;
+    for (unsigned i = 0; i < DEVICES_MAX; i++)
+        sim_device(i)->bad_until_ns = 0;
+    if (sim_disk.renameat(AT_FDCWD, from, AT_FDCWD, to) != 0)
+        world_fail("I13 foreign", "%s cannot become %s: %s", from, to, strerror(errno));
+    sim_disk_sync_all();
+    sim_disk_at_change = at_change;
+}
+
+/* ---- backups that are away ------------------------------------------------------------------ */
+
+void
+losses_plan_unplug(unsigned backup)
+{
+    self->leaving |= 1U << backup;
+}
+
+static void
+set_plugged(unsigned backup, bool is_plugged)
+{
+    char place[16], shelf[16];
+
+    snprintf(place, sizeof place, "/d%u/copy", backup);
+    snprintf(shelf, sizeof shelf, "/d%u/shelf", backup);
+    sim_trace("b%u is %s", backup, is_plugged ? "plugged in" : "unplugged");
+    move(is_plugged ? shelf : place, is_plugged ? place : shelf);
+    world->unplugged ^= 1U << backup;
+    world->is_damaged = true; /* the checker must not look for acknowledged copies */
+}
+
+void
+losses_plug_in(void)
+{
+    for (unsigned b = 1; b <= SCRIPT_BACKUPS_MAX; b++)
+        if (world->unplugged >> b & 1)
+            set_plugged(b, true);
+}
+
+static void
+note_absences(void)
+{
+    const struct settings *settings = &world->settings;
+    const unsigned disks = ~(settings->in_memory | settings->in_buckets | settings->remote);
+
+    for (unsigned b = 1; b <= SCRIPT_BACKUPS_MAX; b++) {
+        const bool leaves = (self->leaving & disks & ~world->unplugged) >> b & 1;
+
+        if (leaves && world->points[b].exists && !settings->has_redirected && !world->is_calm)
+            set_plugged(b, false);
+        if (!((world->unplugged | world_unconfigured_backups()) >> b & 1))
+            self->absences[b] = (struct absence){ 0 };
+        else if (self->absences[b].since_ns == 0 || world->touched >> b & 1)
+            self->absences[b] = (struct absence){ .since_ns = sim_now_ns() };
+    }
+    self->leaving = world->touched = 0;
+}
+
+void
+losses_note_change(uint64_t began_ns, uint64_t seq)
+{
+    for (struct absence *at = self->absences; at <= self->absences + SCRIPT_BACKUPS_MAX; at++)
+        if (at->since_ns > 0 && at->since_ns < began_ns && at->later_seq == 0)
+            at->later_seq = seq;
+}
+
+bool
+losses_excuse(unsigned backup)
+{
+    return self->excused >> backup & 1;
+}
+
+/* ---- the loss ------------------------------------------------------------------------------- */
+
+void
+losses_plan(uint64_t chance)
+{
+    self->is_planned = true;
+    self->chance = chance;
+}
+
+static enum coverage
+coverage(const struct loss *loss, const char *path)
+{
+    const struct noted_loss *noted = (const struct noted_loss *) loss;
+    const struct settings *settings = &noted->settings;
+
+    if (!settings_is_ruled(settings, path))
+        return COVERED_BY_ALL;
+    if (noted->have_rules_changed)
+        return COVERED_BY_NONE;
+    return settings->excludes || settings->redirects ? COVERED_BY_SOME : COVERED_BY_ALL;
+}
+
+/* Find the backups that the restore will see, and their newest whole point. */
+static void
+survey_backups(struct noted_loss *noted)
+{
+    for (unsigned b = 1; b <= world->settings.known_backups; b++) {
+        struct snapshot seen = { 0 };
+        const struct snapshot_entry *point;
+
+        if (settings_is_in_memory(&world->settings, b))
+            continue;
+        if (self->absences[b].since_ns > 0) {
+            noted->loss.unseen++;
+            continue;
+        }
+        noted->seen |= 1U << b;
+        inspect_whole_point(b, &seen);
+        point = snapshot_find(&seen, WHOLE);
+        if (point && !(world->filled >> b & 1))
+            noted->loss.point_seq = MAX(noted->loss.point_seq, point->size);
+        snapshot_free(&seen);
+    }
+}
+
+/* Without its journal, the primary has all answered changes only if its disk has not failed. */
+static void
+choose_kind(struct noted_loss *noted, enum end end)
+{
+    const bool is_disk_sound = end != END_CUT && !world->may_end_itself;
+
+    noted->loss.keeps_files = self->chance % 3 == 0 && is_disk_sound;
+    noted->loss.is_whole = self->chance / 3 % 3 == 0 && !(world->filled & noted->seen);
+    noted->loss.trusts_times = !world->has_clock_gone_back;
+}
+
+static bool
+may_be_ahead(unsigned backup, uint64_t point_seq)
+{
+    const struct absence *absence = &self->absences[backup];
+
+    return absence->since_ns > 0 && (absence->later_seq == 0 || absence->later_seq > point_seq);
+}
+
+/* Without a catalog, a place that was never used looks like a disk that is not mounted. */
+static bool
+has_marker(unsigned backup)
+{
+    struct bytes marker = { 0 };
+    const bool has = world->points[backup].exists ||
+        settings_is_in_memory(&world->settings, backup) ||
+        inspect_read(NULL, backup, PLACE_MARKER, &marker);
+
+    bytes_free(&marker);
+    return has;
+}
+
+static void
+lose(enum end end)
+{
+    struct noted_loss *noted = arena_new(sizeof *noted);
+    char lost[32];
+
+    *noted = (struct noted_loss){ { .coverage = coverage }, world->settings,
+        .have_rules_changed = world->needs_migration };
+    survey_backups(noted);
+    if (noted->loss.point_seq <= world->restored_seq)
+        return; /* there is no backup to speak of */
+    choose_kind(noted, end);
+    for (unsigned b = 1; b <= world->settings.known_backups; b++)
+        if (may_be_ahead(b, noted->loss.point_seq) || !has_marker(b))
+            self->excused |= 1U << b;
+    sim_trace("LOST: the %s; the newest whole point is %" PRIu64 "%s",
+        noted->loss.keeps_files ? "catalog" : "primary", noted->loss.point_seq,
+        noted->loss.is_whole ? ", and the operator wants it" : "");
+    snprintf(lost, sizeof lost, "/d0/lost%u", ++self->count);
+    move(noted->loss.keeps_files ? STATE : WORKSPACE, lost);
+    self->pending = noted;
+    *self->logs = '\0';
+    world->is_damaged = true; /* backups may have changes that the primary has lost */
+    world->is_openviking_next = false;
+}
+
+/* ---- the restore ---------------------------------------------------------------------------- */
+
+bool
+losses_need_restore(void)
+{
+    return self->pending;
+}
+
+static bool
+on_summary(void *context, const char *text)
+{
+    json_t *summary = json_loads(text, 0, NULL);
+    const json_t *notes = json_object_get(summary, "notes");
+
+    (void) context;
+    if (notes)
+        sim_trace("the restore says %s", text);
+    if (json_object_get(notes, "missing") || json_object_get(notes, "older"))
+        self->excused = ~0U;
+    if (json_object_get(notes, "forged"))
+        world_fail("forged", "the restore says %s", text);
+    json_decref(summary);
+    return true;
+}
+
+static uint64_t
+read_restored_seq(void)
+{
+    struct catalog *catalog = NULL;
+    struct report report;
+    uint64_t seq = 0;
+
+    if (catalog_open(&catalog, STATE, &report) == DONE)
+        seq = catalog_checkpoint_seq(catalog);
+    catalog_close(&catalog);
+    return seq;
+}
+
+void
+losses_restore(struct conf *conf)
+{
+    struct restore_options options = { .backup = "",
+        .is_whole = self->pending->loss.is_whole,
+        .show = on_summary };
+    struct report report;
+
+    if (serve_restore(conf, &options, &report) != DONE)
+        world_fail("restore", "%s", report.text);
+    sim_disk_at_change = NULL;
+    world->restored_seq = read_restored_seq();
+    run_end(*world->rule ? END_BROKEN : END_STOP);
+}
+
+void
+losses_before_cut(void)
+{
+    const size_t length = strlen(self->logs);
+    struct bytes log = { 0 };
+
+    if (self->pending && sim_disk_read(STATE "/" RESTORE_LOG, &log) && log.length > 0)
+        snprintf(self->logs + length, sizeof self->logs - length, "%.*s\n", VIEW(bytes_view(&log)));
+    bytes_free(&log);
+}
+
+/* Collect the paths of one kind of line in the restore's log. */
+static void
+read_named(const char *start, struct snapshot *kept)
+{
+    struct snapshot named = { 0 };
+
+    for (const char *at = strstr(self->logs, start); at; at = strstr(at, start)) {
+        at += strlen(start);
+        snapshot_add(&named,
+            &(struct snapshot_entry){
+                .path = memory_print("/default%.*s", (int) strcspn(at, "\n"), at) });
+    }
+    snapshot_sort(&named);
+    world_keep(kept, &named);
+}
+
+static void
+end_restore(void)
+{
+    struct loss *loss = &self->pending->loss;
+    struct snapshot restored = { 0 };
+
+    read_named("returned\tviking:/", &loss->returned);
+    read_named("missing\tviking:/", &loss->missing);
+    inspect_snapshot(0, &restored);
+    world_keep(&loss->restored, &restored);
+    loss->at_ns = sim_now_ns();
+    loss->next_seq = world->restored_seq;
+    world_capture_loss(loss);
+    world_record("m %" PRIu64 " loss\n", loss->at_ns);
+    self->pending = NULL;
+    world->is_openviking_next = false;
+    if (self->chance / 9 % 2 == 0)
+        losses_plug_in();
+}
+
+bool
+losses_have_missed(const char *path)
+{
+    for (const struct capture *capture = world->captures; capture; capture = capture->next)
+        if (capture->kind == CAPTURE_LOSS && snapshot_find(&capture->loss->missing, path))
+            return true;
+    return false;
+}
+
+void
+losses_after_run(enum end end)
+{
+    if (self->pending) {
+        if (end == END_STOP)
+            end_restore();
+        return;
+    }
+    note_absences();
+    if (self->is_planned && !world->is_calm)
+        lose(end);
+    self->is_planned = false;
+}

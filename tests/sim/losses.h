@@ -1,0 +1,37 @@
+#ifndef TESTS_SIM_LOSSES_H
+#define TESTS_SIM_LOSSES_H
+
+/*
+ * losses - the primary's disk or its catalog is lost, and the operator runs `knarr restore`.
+ *
+ *     server ──crash──▶ loss ──▶ restore ──▶ server
+ *                                 ▲   │ a crash: the same command again
+ *                                 └───┘
+ *
+ * A backup's disk may be unplugged meanwhile. tests/history/replay/loss.h says what must come back.
+ */
+
+#include "tests/sim/world.h"
+
+struct conf;
+
+void losses_new(void);
+
+/* Actions. Both take effect when the run ends. `chance` chooses the kind of loss. */
+void losses_plan(uint64_t chance);
+void losses_plan_unplug(unsigned backup);
+
+void losses_before_cut(void);    /* after each run, before a power cut changes the disks */
+void losses_after_run(enum end); /* may lose the primary */
+bool losses_need_restore(void);
+noreturn void losses_restore(struct conf *); /* a run, instead of the server */
+void losses_plug_in(void);                   /* all disks */
+
+/* Note a client's change. A whole point that includes it shows that an absent backup is behind. */
+void losses_note_change(uint64_t began_ns, uint64_t seq);
+/* Return true if the backup may have files that a restore has missed, so it needs `knarr accept`. */
+bool losses_excuse(unsigned backup);
+/* Return true if a restore has named the file as missing. Its row may stay without a file. */
+bool losses_have_missed(const char *path);
+
+#endif
