@@ -31,7 +31,6 @@
 #include <string.h>
 
 #define ROOT SIM_TOP
-#define PREFIX "/default/resources/" ROOT
 
 enum {
     MS_NS = 1000000,
@@ -159,9 +158,9 @@ begin_change(struct client *client, const struct action *action, uint64_t id)
     client->began_ns = sim_now_ns();
     acks_on_request(client->action);
     if (!step->is_chmod)
-        world_record("b %" PRIu64 " %" PRIu64 " %u %s %" PRIu64 " " PREFIX "%s %s\n",
+        world_record("b %" PRIu64 " %" PRIu64 " %u %s %" PRIu64 " " SIM_PREFIX "%s %s\n",
             client->began_ns, id, (unsigned) (client - clients), op_names[step->kind], step->size,
-            step->path, step_to(step, PREFIX, to));
+            step->path, step_to(step, SIM_PREFIX, to));
     send_step(client, step, id);
     set_state(client, WAITING, action->leaves_ms > 0 ? action->leaves_ms : TIMEOUT_MS);
 }
@@ -310,6 +309,21 @@ are_all_done(void)
     return true;
 }
 
+/* Let a client replace the files that a restore has missed. A restart repeats that. */
+static void
+settle(void)
+{
+    static bool has_asked;
+
+    if (!has_asked && losses_give_up_missing()) {
+        set_state(clients, clients->state, 0);
+    } else {
+        world->is_settled = true;
+        operator_poll();
+    }
+    has_asked = true;
+}
+
 static void
 run_operator(struct client *operator)
 {
@@ -318,8 +332,10 @@ run_operator(struct client *operator)
     if (!world->is_calm && are_all_done()) {
         operator_begin();
         pause_ms += world->settings.late_ms; /* late requests of clients that left */
-    } else if (world->is_calm) {
+    } else if (world->is_settled) {
         operator_poll();
+    } else if (are_all_done()) {
+        settle();
     }
     set_state(operator, IDLE, pause_ms);
 }
@@ -338,7 +354,7 @@ on_answer(const struct client *client, const struct message_answer *m)
         acks_on_answer(client->action, m->seq, m->acked);
     losses_note_change(client->began_ns, m->seq);
     if (action->kind == ACTION_READ && m->cause == CAUSE_NOT_FOUND)
-        world_record("r %" PRIu64 " %" PRIu64 " 0 - 0 - " PREFIX "%s\n", client->began_ns,
+        world_record("r %" PRIu64 " %" PRIu64 " 0 - 0 - " SIM_PREFIX "%s\n", client->began_ns,
             sim_now_ns(), action->step.path);
     if (action->kind == ACTION_CHANGE && !action->step.is_chmod && !is_uncertain)
         world_record("e %" PRIu64 " %zu %s %" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n", sim_now_ns(),
@@ -374,7 +390,7 @@ on_content(struct client *client, struct envelope *envelope)
     if (read->length != m->size)
         return true;
     hash_print(read->at ? read->at : "", read->length, hash);
-    world_record("r %" PRIu64 " %" PRIu64 " 0 %.*s %zu %s " PREFIX "%s\n", client->began_ns,
+    world_record("r %" PRIu64 " %" PRIu64 " 0 %.*s %zu %s " SIM_PREFIX "%s\n", client->began_ns,
         sim_now_ns(), VIEW(m->source), read->length, hash, path);
     return true;
 }

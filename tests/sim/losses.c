@@ -11,6 +11,7 @@
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/runtime/clock.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -328,12 +329,20 @@ end_restore(void)
 }
 
 bool
-losses_have_missed(const char *path)
+losses_give_up_missing(void)
 {
+    struct script *script = &world->script;
+    const size_t before = script->count;
+
     for (const struct capture *capture = world->captures; capture; capture = capture->next)
-        if (capture->kind == CAPTURE_LOSS && snapshot_find(&capture->loss->missing, path))
-            return true;
-    return false;
+        for (size_t i = 0; capture->loss && i < capture->loss->missing.count; i++) {
+            struct action *action = &script->actions[script->count++];
+
+            assert(script->count <= ACTIONS_MAX);
+            *action = (struct action){ ACTION_CHANGE, .step = { .kind = OP_PUT, .size = 10 } };
+            strcpy(action->step.path, capture->loss->missing.at[i].path + strlen(SIM_PREFIX));
+        }
+    return script->count > before;
 }
 
 void

@@ -31,7 +31,10 @@ void losses_plug_in(void);                   /* all disks */
 void losses_note_change(uint64_t began_ns, uint64_t seq);
 /* Return true if the backup may have files that a restore has missed, so it needs `knarr accept`. */
 bool losses_excuse(unsigned backup);
-/* Return true if a restore has named the file as missing. Its row may stay without a file. */
-bool losses_have_missed(const char *path);
+/*
+ * Add a write to the script for each file that a restore has named as missing, because its row may
+ * wait for content until then. Return false if there is no such file.
+ */
+bool losses_give_up_missing(void);
 
 #endif

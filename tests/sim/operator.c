@@ -24,8 +24,9 @@ enum {
     REST_MS = 8000, /* for releases, and for backups to free content */
     LATE_WRITE_MS = 20000,
     READBACK_MS = 600000, /* for clients to read every file */
+    STATUS_ID = 1,
     ARRANGE_ID = 2,
-    PRUNE_ID = 3,
+    REMEDY_ID = 3,  /* of a PRUNE or an ACCEPT */
     SCAN_TRIES = 3, /* a request to a worker may only discover that the connection broke earlier */
 };
 
@@ -42,7 +43,7 @@ static uint64_t since_ns;                /* the start of the task */
 static uint64_t least_pending, moved_ns; /* the fewest pending paths since then, and when */
 static uint64_t opened_ns;               /* every healthy place is open by then */
 static bool is_arranged;
-static uint64_t verify_id = PRUNE_ID; /* of the last VERIFY */
+static uint64_t verify_id = REMEDY_ID; /* of the last VERIFY */
 static bool is_asking;
 static unsigned failed_scans;
 
@@ -100,7 +101,7 @@ end_when_idle(void)
 void
 operator_poll(void)
 {
-    const struct message status = { .tag = STATUS, .status = { .id = 1, .limit = 1 } };
+    const struct message status = { .tag = STATUS, .status = { .id = STATUS_ID, .limit = 1 } };
 
     if (since_ns == 0)
         begin_task(AWAITING);
@@ -172,16 +173,16 @@ may_be_closed(void)
 static bool
 accept_backup(const struct message_lag *lag)
 {
-    static uint64_t next_ns[1 + SCRIPT_BACKUPS_MAX];
+    static uint64_t next_ns; /* one reload at a time */
     const unsigned backup = (unsigned) (lag->backup.at[1] - '0');
     const bool is_ahead = memmem(lag->reason.at, lag->reason.length, "knarr accept", 12);
 
     if (!losses_excuse(backup) || (!is_ahead && lag->missing == 0))
         return false;
-    if (sim_now_ns() >= next_ns[backup]) {
-        sim_send(view_of("op"), &(struct message){ ACCEPT, .accept = { PRUNE_ID, lag->backup } },
+    if (sim_now_ns() >= next_ns) {
+        sim_send(view_of("op"), &(struct message){ ACCEPT, .accept = { REMEDY_ID, lag->backup } },
             NULL);
-        next_ns[backup] = sim_now_ns() + TRIED_MS * (uint64_t) MS_NS;
+        next_ns = sim_now_ns() + TRIED_MS * (uint64_t) MS_NS;
         least_pending = UINT64_MAX; /* the backup has new work */
     }
     return true;
@@ -273,7 +274,7 @@ prune(const struct message_lag *lag)
     if (lag->held + lag->set_aside == 0)
         return false;
     sim_send(view_of("op"),
-        &(struct message){ .tag = PRUNE, .prune = { .id = PRUNE_ID, .backup = lag->backup } },
+        &(struct message){ .tag = PRUNE, .prune = { .id = REMEDY_ID, .backup = lag->backup } },
         NULL);
     least_pending = UINT64_MAX; /* the backup has new work */
     return true;
@@ -411,7 +412,7 @@ operator_receive(struct envelope *envelope)
 {
     const struct message *m = envelope_message(envelope);
 
-    if (task == AWAITING && m->tag == PAGE)
+    if (task == AWAITING && m->tag == PAGE && m->page.id == STATUS_ID)
         on_status(envelope);
     else if (is_asking && (m->tag == PAGE || m->tag == ANSWER) && m->ping.id == verify_id)
         on_verified(envelope);

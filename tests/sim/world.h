@@ -17,6 +17,7 @@
 #include <stdnoreturn.h>
 
 #define SIM_TOP "w" /* clients work only below this directory */
+#define SIM_PREFIX "/default/resources/" SIM_TOP
 #define SIM_PRIMARY "/d0/data/viking"
 
 enum { FAULT_NAME_BYTES = 64, COMPLAINT_BYTES = 2048 };
@@ -70,6 +71,7 @@ struct simulation {
     unsigned runs;
     bool is_openviking_next; /* OpenViking runs before the next run */
     bool is_calm;            /* the actions are done, and the faults have ended */
+    bool is_settled;         /* and the operator has given up the files that restores have missed */
     bool is_idle;            /* and every backup is complete */
 
     uint64_t changes_left; /* changes of disks until the planned crash; 0: none is planned */

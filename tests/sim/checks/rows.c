@@ -6,7 +6,7 @@
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/vfs.h"
-#include "tests/sim/losses.h"
+#include "tests/sim/world.h"
 
 #include <string.h>
 
@@ -15,7 +15,6 @@ static void
 check_row(void *primary, const struct catalog_row *row)
 {
     if (!row->is_uncertain && !snapshot_find(primary, row->path) &&
-        !losses_have_missed(row->path) &&
         (row->kind != MKDIR || !settings_is_in_bucket(&world->settings, 0)))
         world_fail("rows", "%s has a row, but does not exist", row->path);
 }
