@@ -7,18 +7,17 @@
 """
 
 import contextlib
-import fcntl
 import io
 import json
 import os
 import random
 import shutil
-import struct
 import subprocess
 import threading
 import time
 
 import knarr
+from image import cut
 from one_machine import NAMES, Cluster
 from proxy import Proxy
 from regions import Regions
@@ -26,7 +25,6 @@ from s3_story import store
 from services import Ceph
 from support import LeftOut, backup, content_of, needs_private_mounts, replace, tree, until
 
-SHUTDOWN, WITHOUT_LOG_FLUSH = 0x8004587D, 2  # an ioctl of ext4
 
 
 class Rig(Cluster):
@@ -102,9 +100,7 @@ class Rig(Cluster):
 
     def fail_disk(self, name):
         """Every call fails from now on, and the disk loses all that is not durable."""
-        directory = os.open(self.path(name, "data"), os.O_RDONLY)
-        fcntl.ioctl(directory, SHUTDOWN, struct.pack("I", WITHOUT_LOG_FLUSH))
-        os.close(directory)
+        cut(self.path(name, "data"))
 
     def cut_power(self, *names):
         for name in names:

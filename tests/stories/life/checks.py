@@ -3,7 +3,6 @@
 A check uses exit statuses and files, never the time that something takes.
 """
 
-import os
 import re
 
 from installation import poll
@@ -66,10 +65,9 @@ def backups_restore_the_model(life):
 
 
 def mount_points_are_unused(life):
-    real = life.real
-    for name in sorted(real.detached):
-        if real.is_local(name) and os.path.exists(real.site.path(name)):
-            life.fail("mount point is used", "the server has created the directory of " + name, backup=name)
+    for name, disk in life.real.disks.items():
+        if disk.is_mount_point_used():
+            life.fail("mount point is used", "knarr has written to the mount point of " + name, backup=name)
             raise Abandoned
 
 

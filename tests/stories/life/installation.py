@@ -1,25 +1,30 @@
 """installation - the real side of a life: a server, a worker, the backups' disks, and a transcript.
 
 Each backup is the directory with the backup's name. The backup WORKER is at a worker, which outlives the server.
-The backups in BUCKETS have no directory.
+The backup NO_VERSIONS has no keep_days, and the backups in BUCKETS have no directory.
 """
 
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import stat
 import subprocess
 import time
 
+import s3_api_support
+import upload
 from bucket import BUCKETS, KEEP_DAYS, Bucket
+from disks import Directory, Disk
 from model import ROOT, Files
 from support import TIMEOUT_SECONDS, Site, backup, content_of, replace, same, suspended, tree, until
 
 import knarr
 
-WORKER = "w"
+WORKER, NO_VERSIONS = "w", "z"
+S3_API = {"listen": "127.0.0.1:0", "keys": [s3_api_support.ALL], "buckets": {upload.BUCKET: ROOT}}
 CACHE = {"name": "cache", "backend": "memfs", "operations": [{"operation": "read", "priority": 10}]}
 POLL_SECONDS_MAX = 2
 STORED_ROOT = "default/resources/"
@@ -50,6 +55,8 @@ class Installation:
         self.site = site
         self.service = service  # for buckets
         self.buckets = {}  # by the backup's name
+        self.disks = {}  # by the backup's name, and "primary"
+        self.has_images = False
         self.transcript = transcript  # a list of lines
         self.worker = None
         self.log_start = 0  # where the log of the running server begins
@@ -57,13 +64,13 @@ class Installation:
         self.detached = set()  # backups whose disk is unmounted, or whose worker or bucket is down
 
     def close(self):
-        for bucket in self.buckets.values():
-            bucket.close()
+        for place in [*self.buckets.values(), *self.disks.values()]:
+            place.close()
 
     # ---- the configuration -----------------------------------------------------------------
 
     def disk_item(self, name):
-        return backup(name, self.site.path(name), keep_days=KEEP_DAYS)
+        return backup(name, self.site.path(name), keep_days=0 if name == NO_VERSIONS else KEEP_DAYS)
 
     def item(self, name):
         if name in self.buckets:
@@ -79,14 +86,20 @@ class Installation:
     def conf(self):
         return json.loads(content_of(self.site.conf))
 
-    def create(self, names, is_encrypted):
+    def add_disk(self, name):
+        self.disks[name] = (Disk if self.has_images else Directory)(self.site.path("data" if name == "primary" else name))
+
+    def create(self, names, is_encrypted, has_images, has_s3_api):
         site = self.site
+        self.has_images = has_images
+        for name in {"primary", *names}.difference(BUCKETS):
+            self.add_disk(name)
         endpoint = "ipc://" + site.path("workers.sock")
         os.mkdir(site.path("keys"))
         self.buckets = {name: Bucket(self.service, name) for name in names if name in BUCKETS}
         site.configure([self.item(name) for name in names], knarr={"quarantine_ms": 500, "worker_endpoint": endpoint})
         encryption = {"enabled": is_encrypted, "local": {"key_file": site.path("keys/root")}}
-        site.write_conf(json.dumps({**self.conf(), "encryption": encryption}, indent=1))
+        site.write_conf(json.dumps({**self.conf(), "encryption": encryption, **({"s3_api": S3_API} if has_s3_api else {})}, indent=1))
         replace(site.path("worker.conf"), json.dumps({"server": endpoint, "backup": self.disk_item(WORKER)}))
         self.start()
         if WORKER in names:
@@ -115,6 +128,24 @@ class Installation:
         self.worker.kill()
         same(self.worker.wait(), -signal.SIGKILL, "the worker's exit status")
         self.worker = None
+
+    def cut_power(self):
+        """Ends the server and the worker. The disks come back with what was durable, and so does the worker."""
+        had_worker = bool(self.worker)
+        with self.frozen():
+            for disk in self.disks.values():
+                disk.cut()
+            self.kill()
+            if had_worker:
+                self.kill_worker()
+        for disk in self.disks.values():
+            disk.image.remount()
+        if had_worker:
+            self.start_worker()
+
+    def crash(self):
+        """Ends the server in the worst way that the disks allow."""
+        (self.cut_power if self.has_images else self.kill)()
 
     def log_since_start(self):
         return self.site.logged()[self.log_start:]
@@ -158,6 +189,13 @@ class Installation:
     def client(self):
         return knarr.Client(self.site.endpoint(), timeout=TIMEOUT_SECONDS)
 
+    @contextlib.contextmanager
+    def s3(self):
+        urls = until(lambda: re.findall(r"s3_ready url=(\S+)", self.log_since_start()), "the S3 API is ready")
+        client = s3_api_support.Client(urls[-1])
+        with contextlib.closing(client.connection):
+            yield client
+
     def is_directory(self, path):
         with self.client() as client, contextlib.suppress(FileNotFoundError):
             return client.stat(path).is_directory
@@ -177,6 +215,10 @@ class Installation:
                     self.transcript.append("    read %s: %s" % (path, error))
         return found
 
+    def sizes(self):
+        with self.client() as client:
+            return {entry.uri.removeprefix(ROOT + "/"): entry.size for entry in client.ls(recursive=True)}
+
     def modes(self):
         with self.client() as client:
             return Files({entry.uri.removeprefix(ROOT + "/"): entry.mode | (stat.S_IFDIR if entry.is_directory else stat.S_IFREG)
@@ -186,9 +228,7 @@ class Installation:
 
     def disk(self, name):
         """Returns the directory of "primary" or of a backup, also while the backup is detached."""
-        if name in self.detached and self.is_local(name):
-            return self.site.path(name + ".detached")
-        return self.site.path("data/viking" if name == "primary" else name)
+        return self.site.path("data/viking") if name == "primary" else self.disks[name].location
 
     def stored_path(self, name, path=""):
         return os.path.join(self.disk(name), STORED_ROOT, path)
@@ -202,6 +242,14 @@ class Installation:
         else:
             os.unlink(self.stored_path(name, path))
 
+    def erase(self, directory):
+        """Removes a directory of the workspace. If that is a whole disk, an empty disk takes its place."""
+        path = self.site.path(directory)
+        if os.path.ismount(path):
+            self.disks["primary"].replace()
+        else:
+            shutil.rmtree(path)
+
     def detach(self, name):
         self.detached.add(name)
         if self.is_remote(name):
@@ -209,15 +257,20 @@ class Installation:
         elif name in self.buckets:
             self.buckets[name].set_reachable(False)
         else:
-            os.rename(self.site.path(name), self.disk(name))
+            self.disks[name].unplug()
+
+    def pull(self, name):
+        """A worker keeps running without its disk."""
+        self.detached.add(name)
+        self.disks[name].pull()
 
     def attach(self, name):
-        if self.is_remote(name):
-            self.start_worker()
-        elif name in self.buckets:
+        if name in self.buckets:
             self.buckets[name].set_reachable(True)
+        elif self.disks[name].is_plugged():
+            self.start_worker()
         else:
-            os.rename(self.disk(name), self.site.path(name))
+            self.disks[name].plug()
         self.detached.remove(name)
 
     @contextlib.contextmanager
@@ -226,6 +279,7 @@ class Installation:
         directory = self.site.path("clone")
         os.mkdir(directory)
         conf = self.conf()
+        conf.pop("s3_api", None)
         shutil.copytree(self.site.path("keys"), os.path.join(directory, "keys"))
         with contextlib.ExitStack() as buckets, contextlib.closing(Site(self.site.programs, directory)) as site:
             with self.frozen():
@@ -235,7 +289,7 @@ class Installation:
                         item.update(buckets.enter_context(self.buckets[name].clone()).item())
                     elif item != CACHE:
                         item.update(self.disk_item(name))
-                        subprocess.run(["cp", "-a", self.disk(name), os.path.join(directory, name)], check=True)
+                        self.disks[name].copy_to(os.path.join(directory, name))
             site.write_conf(json.dumps(conf).replace(self.site.directory, directory))
             self.transcript.append("    with copies of the backups:")
             yield Installation(site, self.transcript)

@@ -22,7 +22,8 @@ class Abandoned(Exception):
 
 
 class Life:
-    def __init__(self, site, service):
+    def __init__(self, site, service, allows_images):
+        self.allows_images = allows_images
         self.transcript = []
         self.real = Installation(site, self.transcript, service)
         self.model = Model()
@@ -30,6 +31,8 @@ class Life:
         self.marks = []
         self.recent = []  # each state of the files since all backups were last complete
         self.paused = set()
+        self.full = set()  # backups
+        self.uploads = {}  # the open uploads in parts, by path
         self.remedies = set()  # the commands that the faults so far may require
         self.has_damage = False  # a stored file is damaged, and the server may not know
         self.endangered = []  # contents whose only copy on a backup was damaged
@@ -38,7 +41,7 @@ class Life:
         self.known_failures = collections.Counter()
 
     def available(self):
-        return self.model.backups - self.paused - self.real.detached
+        return self.model.backups - self.paused - self.full - self.real.detached
 
     def has_outage(self):
         return self.available() != self.model.backups
@@ -46,6 +49,11 @@ class Life:
     def has_done(self, *words):
         """Has a step begun with these words?"""
         return any(step[:len(words)] == words for step in self.done)
+
+    def note_acknowledged(self, path):
+        """A backup has the file's present content, so no loss may bring an earlier one back."""
+        for files in self.recent:
+            files[path] = self.model.files[path]
 
     def forget_past_of(self, name):
         for mark in self.marks:

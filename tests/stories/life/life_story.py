@@ -18,9 +18,10 @@ import sys
 
 import paths  # noqa: F401
 import steps
+from image import reason_against_images
 from life import Abandoned, Life
 from model import Files
-from script import REGRESSIONS, THEMES, TOUR, parse, script_of
+from script import REGRESSIONS, THEMES, TOUR, TOUR_OF_DISKS, parse, script_of
 from services import Ceph
 from support import SEED, run_story
 
@@ -46,7 +47,7 @@ def live(options, title, script):
 
     def story(site):
         nonlocal life, failure
-        life = Life(site, options.service)
+        life = Life(site, options.service, not options.no_images)
         try:
             for line in [*script, "end"]:
                 take_step(life, line)
@@ -91,7 +92,8 @@ def run_script(options):
 
 
 def run_seeds(options):
-    scripts = {} if options.themes else {title: parse(text) for title, text in {"the tour": TOUR, **REGRESSIONS}.items()}
+    fixed = {} if options.themes else {"the tour": TOUR, "the tour of disks": TOUR_OF_DISKS, **REGRESSIONS}
+    scripts = {title: parse(text) for title, text in fixed.items()}
     scripts.update({"life %d" % seed: script_of(seed, options.themes, options.buckets) for seed in range(SEED, SEED + options.lives)})
     done, known_failures, failed = collections.Counter(), collections.Counter(), 0
     with concurrent.futures.ProcessPoolExecutor(options.jobs) as pool:
@@ -106,7 +108,8 @@ def run_seeds(options):
     for defect, count in known_failures.most_common():
         print("known, in %d lives: %s" % (count, defect))
     print("%d lives, %d failed" % (len(scripts), failed))
-    unused = [] if options.themes else [name for name in steps.BY_NAME if not done[name]]
+    left_out = steps.IMAGE_STEPS if options.no_images else []
+    unused = [] if options.themes else [name for name in steps.BY_NAME if not done[name] and name not in left_out]
     if unused:
         print("FAILED every step has run. The tour lacks:", ", ".join(unused))
     return not failed and not unused
@@ -122,6 +125,9 @@ def main():
     parser.add_argument("--script", help="run these steps, separated by semicolons, and print the transcript")
     parser.add_argument("--shrink", action="store_true", help="with --script: drop the steps that the failure does not need")
     options = parser.parse_args()
+    options.no_images = reason_against_images("ext4")
+    if options.no_images:
+        print("left out (%s): the steps %s" % (options.no_images, ", ".join(steps.IMAGE_STEPS)))
     with Ceph(durable=True) if options.buckets else contextlib.nullcontext() as options.service:
         has_passed = run_script(options) if options.script else run_seeds(options)
     sys.exit(0 if has_passed else 1)

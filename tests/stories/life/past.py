@@ -9,10 +9,11 @@ import re
 import shutil
 
 import folder
+import race
 from installation import files_below, modes_below
 from model import ROOT, Files, is_within
 
-UNCOVERED = re.compile("no backup reaches|no backup's history goes back|nothing can be restored")
+UNCOVERED = re.compile("no backup reaches|no backup's history goes back|nothing can be restored|keeps no versions")
 
 
 def is_announced(path, text):
@@ -26,16 +27,22 @@ def doubted_paths(text):
 
 def may_change(step, path):
     name, *words = step
-    if name in ("write", "append", "move", "copy", "remove", "mkdir", "chmod", "save", "rename", "delete"):
+    if name in ("write", "append", "move", "copy", "remove", "mkdir", "chmod", "save", "rename", "delete", "finish_upload"):
         return any(is_within(path, word) or is_within(word, path) for word in words)
-    return name == "undo" or "lagging" in words or (path == "note" and name in ("replace_disk", "lose_in_outage", "end"))
+    return name == "undo" or "lagging" in words or "racing" in words or (path == "note" and name in ("replace_disk", "lose_in_outage", "end"))
+
+
+def count_changes(steps, path):
+    """Returns how often these steps may have changed the path."""
+    races = sum(step[0] in ("overwrite", "fill_primary") or "racing" in step for step in steps)
+    return sum(may_change(step, path) for step in steps) + races * race.WRITES * is_within(path, race.TOP)
 
 
 def has_only_fair_doubts(life, mark, text):
     """A backup can miss a change only if a second change follows. A file that was set aside returns without a history."""
     doubted = doubted_paths(text)
     return doubted and not UNCOVERED.search(text) and all(
-        ".aside-" in path or sum(may_change(step, path) for step in life.done[mark.steps:]) > 1 for path in doubted)
+        ".aside-" in path or count_changes(life.done[mark.steps:], path) > 1 for path in doubted)
 
 
 def is_right_or_says_so(life, mark, result, differences):
@@ -84,10 +91,10 @@ def restore_without_primary(life, mark):
     real = life.real
     real.stop()
     folder.unplug(life)
-    shutil.rmtree(real.site.path("data"))
+    real.erase("data")
     result = real.run("restore", "--at", mark.time)
     files = modes = {}
-    if "nothing can be restored" not in result[1]:
+    if not re.search("nothing can be restored|keeps no versions", result[1]):
         real.start()
         files, modes = real.files(), real.modes()
     is_right_or_says_so(life, mark, result, differences_from(mark, files, modes))

@@ -55,7 +55,7 @@ def follow_advice(life, advice, tries):
 def clear_costly_alarm(life, advice, tries):
     """No fault justifies these remedies. The life continues only if known.py lists the failure."""
     for name in sorted(life.model.backups):
-        if "prune %s --versions-before" % name in advice:
+        if "prune %s --versions-before" % name in advice and not life.has_done("fill", name):  # until its next try
             life.fail("remedy costs versions", advice, backup=name)
         elif "these versions: knarr prune " + name in advice and tries["verify --repair"] >= REPAIRS_MAX:
             life.fail("version is not repaired", advice, backup=name)
@@ -101,7 +101,14 @@ def resume(life, name):
     life.paused.remove(name)
 
 
+def free(life, name):
+    life.real.disks[name].free()
+    life.full.remove(name)
+
+
 def end_outages(life):
+    for name in sorted(life.full):
+        free(life, name)
     for name in sorted(life.real.detached):
         attach(life, name)
     for name in sorted(life.paused & life.model.backups):

@@ -7,7 +7,8 @@ import os
 import random
 
 from model import MIB, RULES, Files
-from steps import STEPS
+from steps import IMAGE_THEMES, STEPS
+from upload import STYLES
 
 DIRECTORIES = ["home", "mail", "work", "home/x", "mail/x"]
 NEW_DIRECTORIES = ["old", "work/y"]
@@ -15,13 +16,15 @@ NAMES = ["1.txt", "2.txt", "3.zip", "4.zip", "5.tmp", "x"]  # "x" is a file or a
 SIZES = [0, 10, 10, 300, 300, 5000, 70000, 200000, MIB + 1000]
 ALBUMS = ["folder/a", "folder/b", "folder/c"]
 MODES = ["700", "750", "711"]
-BACKUPS = ["ab", "aw", "abw"]  # a letter for each backup
+FREE_BLOCKS = [0, 0, 1, 3, 10, 50]
+BACKUPS = ["ab", "ab", "aw", "aw", "abw", "abw", "az", "z"]  # a letter for each backup: see installation.py
 BACKUPS_WITH_BUCKETS = ["as", "av", "sw", "sv", "avw"]
 THEMES = sorted({row.theme for row in STEPS} - {"clients", "checks"})
 SHARES = {"clients": 55, "checks": 11, "later": 12, "themes": 28}
 FIRST_WRITES = 5
+UPLOADS_MAX = 2  # each one makes every later check read 5 MiB more
 
-# One life with every step, so that a short run does not depend on luck.
+# Two lives that have every step between them, so that a short run does not depend on luck.
 TOUR = """
     begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; add_cache;
     mkdir mail/empty; chmod mail 750; chmod mail/1.txt 700; mark; pause a; remove mail; mark_at_once; check; resume a; undo 0;
@@ -30,6 +33,10 @@ TOUR = """
     add_backup c; remove_backup c; damage primary old/1.txt flip; repair; prune a; restart; replace_disk b; lose_catalog;
     promote w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; restore files settled;
     restore_whole settled; lose_in_outage a all; encrypt
+"""
+TOUR_OF_DISKS = """
+    begin az plain images s3; write mail/1.txt 300; begin_upload work/3.zip broken; overwrite; pull a; fill z 3; write mail/2.txt 70000;
+    cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; restore_whole racing; restore all racing
 """
 
 # Short lives that have failed before.
@@ -76,17 +83,19 @@ def draw_values(chance, backups, files, saved):
         "size": chance.choice(SIZES),
         "mode": chance.choice(MODES),
         "backup": chance.choice(backups),
-        "backups": "".join(chance.sample(backups, chance.randint(1, 2))),
+        "backups": "".join(chance.sample(backups, chance.randint(1, len(backups[:2])))),
         "place": chance.choice(["primary", chance.choice(backups)]),
         "rule": chance.choice(["none", *RULES]),
         "timing": chance.choice(["settled", "lagging"]),
+        "blocks": chance.choice(FREE_BLOCKS),
+        "style": chance.choice(STYLES),
         "number": chance.randrange(10),
     }
 
 
 def predict(files, name, *words):
     """Tracks the files that probably exist, so that few steps are skipped."""
-    if name in ("write", "append", "save"):
+    if name in ("write", "append", "save", "finish_upload"):
         files[words[0]] = b""
     if name in ("move", "copy", "rename") and (words[0] in files or not files.within(words[1])):
         files.copy_tree(*words)
@@ -104,6 +113,8 @@ def script_of(seed, themes=None, has_buckets=False):
     def add_from(theme):
         rows = [row for row in STEPS if row.theme == theme]
         row, = chance.choices(rows, [row.weight for row in rows])
+        if theme == "uploads" and sum(line.startswith("begin_upload") for line in script) >= UPLOADS_MAX:
+            return
         values = draw_values(chance, backups, files, saved)
         add(row.step.__name__ + " " + row.words.format(**values))
         if row.later:
@@ -112,8 +123,11 @@ def script_of(seed, themes=None, has_buckets=False):
     chance = random.Random(seed)
     themes = themes or draw_themes(chance, seed)
     backups = chance.choice(BACKUPS_WITH_BUCKETS if has_buckets else BACKUPS)
+    if "full_disks" in themes and not has_buckets and chance.random() < 0.3:
+        backups = "z"  # no other backup can hide what a full one loses
     script, later, files, saved = [], [], Files(), Files()
-    add("begin %s %s" % (backups, "encrypted" if chance.random() < 0.2 else "plain"))
+    extras = ["images"] * bool(IMAGE_THEMES.intersection(themes)) + ["s3"] * ("uploads" in themes)
+    add(" ".join(["begin", backups, "encrypted" if chance.random() < 0.2 else "plain", *extras]))
     for _ in range(FIRST_WRITES):
         add("write {path} {size}".format(**draw_values(chance, backups, files, saved)))
     for source in chance.choices(list(SHARES), SHARES.values(), k=chance.randint(20, 45)):
@@ -121,4 +135,4 @@ def script_of(seed, themes=None, has_buckets=False):
             add(later.pop(chance.randrange(len(later))))
         else:
             add_from(chance.choice(themes) if source in ("later", "themes") else source)
-    return script
+    return script + [line for line in later if line.startswith("finish_upload")]

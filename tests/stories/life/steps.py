@@ -7,6 +7,7 @@ TOUR (script.py).
 
 import dataclasses
 import datetime
+import errno
 import json
 import os
 import random
@@ -17,11 +18,13 @@ import checks
 import folder
 import past
 import recovery
-from installation import CACHE, poll
+from installation import CACHE, NO_VERSIONS, poll
 from life import Abandoned
 from model import RULES, Files, Mark, is_within
+from race import Race, Write
 from recovery import recover, recover_and_apply_plan, restart
 from support import content_of, until
+from upload import Upload
 
 import knarr
 
@@ -41,10 +44,11 @@ def require(condition):
 # ---- the first and the last step -------------------------------------------------------------
 
 
-def begin(life, names, form):
+def begin(life, names, form, *extras):
+    """The extras are "images" for real file systems instead of directories, and "s3" for the S3 API."""
     life.model.backups = set(names)
     life.model.is_encrypted = form == "encrypted"
-    life.real.create(names, life.model.is_encrypted)
+    life.real.create(names, life.model.is_encrypted, "images" in extras and life.allows_images, "s3" in extras)
     write(life, "note", "5")
     recover(life)
 
@@ -97,15 +101,17 @@ def require_source_and_target(life, source, target):
 
 
 def write(life, path, size, mode="wb"):
+    """While a backup is full, the client also asks for an acknowledgement, which is then hardest to keep."""
     def request(client):
-        with client.open(path, mode) as file:
-            file.write(content)
+        change.send(client, mode, asks_for_ack=bool(life.full))
 
     require_target(life, path)
     files = life.model.files
-    content = random.Random(len(life.done)).randbytes(int(size))
+    change = Write(path, random.Random(len(life.done)).randbytes(int(size)))
     if is_accepted(life, request):
-        files[path] = files.get(path, b"") + content if mode == "ab" else content
+        files[path] = files.get(path, b"") + change.content if mode == "ab" else change.content
+        if change.is_acknowledged:
+            life.note_acknowledged(path)
 
 
 def append(life, path, size):
@@ -154,12 +160,36 @@ def remove(life, path):
     life.model.files.remove_tree(path)
 
 
+def run_race(life, fault=None):
+    race = Race(life, fault)
+    for reason in race.refusals:
+        check_refusal(life, reason)
+    return race
+
+
+def overwrite(life):
+    run_race(life).find_winners()
+
+
+def begin_upload(life, path, style):
+    require("s3_api" in life.real.conf() and path not in life.uploads)
+    require_target(life, path)
+    life.uploads[path] = Upload(life, path, style)
+
+
+def finish_upload(life, path):
+    require(path in life.uploads)
+    require_target(life, path)
+    life.model.files[path] = life.uploads.pop(path).finish(life)
+
+
 # ---- programs in a watched folder ------------------------------------------------------------
 
 
 def watch(life):
     """The watcher's changes may need redirected content, and would then fail until the end of an outage."""
     require(not (life.has_done("redirect") and (life.has_outage() or life.remedies)))
+    require(NO_VERSIONS not in life.real.disks)  # a folder needs versions, whatever the rules are
     if not folder.is_watched(life):
         folder.add(life)
 
@@ -240,8 +270,12 @@ def add_backup(life, name):
     require(name not in life.model.backups)
     if name in real.detached:
         recovery.attach(life, name)
-    if name in real.buckets or os.path.exists(real.disk(name)):  # with files that clients have removed since
+    if name in life.full:
+        recovery.free(life, name)
+    if name in real.buckets or name in real.disks:  # with files that clients have removed since
         life.remedies.add("prune " + name)
+    else:
+        real.add_disk(name)
     if real.is_local(name):
         is_added = real.succeeds("backup", "add", "disk", name, real.disk(name))
         said = real.transcript[-1]
@@ -321,7 +355,7 @@ def mark_at_once(life, witnesses=()):
     """Notes the time and the files, for --at. The backups may never see this state."""
     modes = life.real.modes()
     now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-    life.marks.append(Mark(now, len(life.done), life.model.snapshot(), modes, set(witnesses)))
+    life.marks.append(Mark(now, len(life.done), life.model.snapshot(), modes, set(witnesses) - {NO_VERSIONS}))
 
 
 def mark(life):
@@ -349,9 +383,21 @@ def undo(life, number):
 # ---- faults ----------------------------------------------------------------------------------
 
 
-def kill_server(life):
-    life.real.kill()
+def interrupt(life, fault, timing):
+    """The fault ends the server, at rest or while clients are "racing"."""
+    race = run_race(life, fault) if timing == "racing" else fault()
     life.real.start()
+    if race:
+        race.find_winners()
+
+
+def kill_server(life, timing=None):
+    interrupt(life, life.real.kill, timing)
+
+
+def cut_power(life, timing=None):
+    require(life.real.has_images)
+    interrupt(life, life.real.cut_power, timing)
 
 
 def interrupt_plan(life, name, path):
@@ -383,6 +429,37 @@ def attach(life, name):
     recovery.attach(life, name)
 
 
+def pull(life, name):
+    require(life.real.has_images and name in (life.model.backups & life.real.disks.keys()) - life.real.detached)
+    life.real.pull(name)
+
+
+def fill(life, name, free_blocks):
+    require(life.real.has_images and name in (life.model.backups & life.real.disks.keys()) - life.full)
+    life.real.disks[name].fill(int(free_blocks))
+    life.full.add(name)
+
+
+def free(life, name):
+    require(name in life.full)
+    recovery.free(life, name)
+
+
+def fill_primary(life, free_blocks, ending):
+    """Clients race for the last blocks, and the power may be "cut". A refused write must leave no trace."""
+    real = life.real
+    require(real.has_images)
+    real.disks["primary"].fill(int(free_blocks))
+    race = Race(life, real.cut_power if ending == "cut" else None)
+    real.disks["primary"].free()
+    if ending == "cut":
+        real.start()
+    for reason in race.refusals:
+        if not reason.startswith("[Errno %d]" % errno.ENOSPC):
+            check_refusal(life, reason)
+    race.find_winners()
+
+
 def places_of(model, path):
     return model.holders(path) if model.is_redirected(path) else model.holders(path) | {"primary"}
 
@@ -393,8 +470,7 @@ def replace_disk(life, name):
     recover_and_apply_plan(life)
     real.detach(name)
     with real.frozen():  # the server still writes through its open directory
-        shutil.rmtree(real.disk(name))
-    os.mkdir(real.disk(name))
+        real.disks[name].replace()
     recovery.attach(life, name)
     write(life, "note", "6")
     poll(lambda: real.states()[name] == "down", "the server notices the empty disk")
@@ -413,6 +489,8 @@ def flip_last_bit(path):
         last = file.read()[-1]
         file.seek(-1, os.SEEK_END)
         file.write(bytes([last ^ 1]))
+        file.flush()
+        os.fsync(file.fileno())
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
@@ -432,19 +510,26 @@ def damage(life, place, path, how):
         life.endangered.append(life.model.files[path])
 
 
-def lose(life, part, timing, command):
-    """Loses a part of the workspace, runs the command, and continues with the files that come back."""
-    real = life.real
-    require(not life.model.excluded_everywhere())
+def prepare_loss(life, timing):
+    require(not life.model.excluded_everywhere() and not (timing == "racing" and life.has_done("exclude")))
     if timing == "settled" or life.has_damage or life.is_rearranged or life.has_done("exclude"):
         recover(life)
     else:  # changes may vanish without a trace
         life.marks = [earlier for earlier in life.marks if earlier.witnesses]
-    is_lagging = any(files != life.model.files for files in life.recent)
-    real.kill()
+    life.uploads.clear()  # only the primary has their parts
+
+
+def lose(life, part, timing, command, is_whole=False):
+    """Loses a part of the workspace, runs the command, and continues with the files that come back."""
+    real = life.real
+    prepare_loss(life, timing)
+    race = run_race(life, real.crash) if timing == "racing" else real.crash()
+    if race:
+        race.note_states(keeps_acknowledged=not is_whole)
+    is_lagging = bool(race) or any(files != life.model.files for files in life.recent)
     for name in sorted(real.detached):
         recovery.attach(life, name)
-    shutil.rmtree(real.site.path(LOST_DIRECTORIES[part]))
+    real.erase(LOST_DIRECTORIES[part])
     code, text = command()
     if code != 0 and not is_lagging:
         life.fail("complete restore fails", text)
@@ -455,6 +540,8 @@ def lose(life, part, timing, command):
         poll(lambda: set(real.states().values()) <= {"idle", "stalled"}, "all backups answer")
     found = real.files()
     checks.loss_is_within_the_lag(life, found)
+    if race and is_whole:
+        race.check_whole_point(found)
     life.model.files, life.is_rearranged = found, True
     folder.settle(life, may_be_held=is_lagging)
     if is_lagging:  # a backup may have files that the restore has left out
@@ -466,7 +553,9 @@ def restore(life, part, timing):
 
 
 def restore_whole(life, timing):
-    lose(life, "all", timing, lambda: life.real.run("restore", "--whole"))
+    if life.has_done("fill"):  # a full backup gives up its whole point
+        recover(life)
+    lose(life, "all", timing, lambda: life.real.run("restore", "--whole"), is_whole=True)
 
 
 def promote(life, name, timing):
@@ -496,7 +585,8 @@ def lose_in_outage(life, name, part):
     recover(life)
     real.stop()
     real.detach(name)
-    shutil.rmtree(real.site.path(LOST_DIRECTORIES[part]))
+    real.erase(LOST_DIRECTORIES[part])
+    life.uploads.clear()
     if part != "catalog":
         real.run("restore")
     real.start()
@@ -530,6 +620,12 @@ STEPS = [
     Row("clients", 1, mkdir, "{directory}/empty", later="remove {directory}/empty"),
     Row("clients", 1, chmod, "{file} {mode}"),
     Row("clients", 1, chmod, "{parent} {mode}"),
+    Row("races", 1, overwrite),
+    Row("races", 1, kill_server, "racing"),
+    Row("races", 1, restore, "all racing"),
+    Row("races", 1, restore_whole, "racing"),
+    Row("uploads", 1, begin_upload, "{path} {style}", later="finish_upload {path}"),
+    Row("uploads", 0, finish_upload),
     Row("folders", 3, save, "{watched} {size}"),
     Row("folders", 2, save, "{saved} {size}"),
     Row("folders", 1, save, "{saved} {size} killed"),
@@ -547,6 +643,15 @@ STEPS = [
     Row("pauses", 0, resume),
     Row("outages", 1, detach, "{backup}", later="attach {backup}"),
     Row("outages", 0, attach),
+    Row("power_cuts", 2, cut_power),
+    Row("power_cuts", 1, cut_power, "racing"),
+    Row("pulled_disks", 1, pull, "{backup}", later="attach {backup}"),
+    Row("full_disks", 4, fill, "{backup} {blocks}", later="free {backup}"),
+    Row("full_disks", 0, free),
+    Row("full_disks", 2, write, "{file} 0"),  # needs no block, so it fits where the manifest does not
+    Row("full_disks", 2, restore, "all lagging"),
+    Row("full_disks", 1, fill_primary, "{blocks} calm"),
+    Row("full_disks", 1, fill_primary, "{blocks} cut"),
     Row("backups", 1, remove_backup, "{backup}", later="add_backup {backup}"),
     Row("backups", 1, add_backup, "c", later="remove_backup {backup}"),
     Row("backups", 1, add_cache),
@@ -572,4 +677,6 @@ STEPS = [
     Row("disasters", 1, lose_in_outage, "{backup} files"),
     Row("disasters", 1, lose_in_outage, "{backup} catalog"),
 ]
+IMAGE_THEMES = {"power_cuts", "pulled_disks", "full_disks"}
+IMAGE_STEPS = ["cut_power", "pull", "fill", "free", "fill_primary"]
 BY_NAME = {step.__name__: step for step in [begin, end, *(row.step for row in STEPS)]}
