@@ -215,6 +215,16 @@ conf_all_backups(const struct conf *conf)
     return conf->backup_count + conf->cluster.idle_backups;
 }
 
+bool
+conf_keeps_manifests(const struct conf *conf)
+{
+    for (size_t b = 0; b < conf_all_backups(conf); b++)
+        if (conf->backups[b].receives && !conf->backups[b].is_volatile &&
+            !conf->backups[b].is_standby)
+            return true;
+    return false;
+}
+
 void
 conf_take_role(struct conf *conf, enum node_role role, unsigned own)
 {

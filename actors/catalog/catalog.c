@@ -111,8 +111,9 @@ static enum outcome
 damaged(const struct catalog *self, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s is damaged (%s). It can be set aside by giving it another name: the next start makes a "
-        "new one, and finds what each backup lacks by comparing it with the primary",
+        "%s is damaged (%s). Rebuild it from the backups: knarr restore. Without a backup, give "
+        "the "
+        "file another name, and start again",
         self->file, sqlite3_errmsg(self->db));
 }
 

@@ -112,13 +112,26 @@ restore_copy_may_exist(bool is_recorded, enum cause cause)
 /* ---- the primary and its rows -------------------------------------------------------------- */
 
 bool
-restore_keeps_other_file(const struct restore_destination *destination, uint64_t version_mtime_ns,
-    uint64_t file_mtime_ns)
+restore_has_unknown_writes(const struct restore_destination *destination)
 {
-    const bool may_have_unknown_writes = !destination->is_described && destination->place.has_seq;
-    const bool is_newer = mtime_is_before(version_mtime_ns, file_mtime_ns);
+    return destination && !destination->is_described && destination->place.has_seq;
+}
 
-    return may_have_unknown_writes && is_newer && !destination->is_whole;
+/*
+ * Other bytes with the version's time are damage. A later write may also have an earlier time, as
+ * after a rename or an upload that keeps the time. Such a file stays if knarr has written it, and
+ * if the primary is not a snapshot from before the version.
+ */
+bool
+restore_keeps_other_file(const struct restore_destination *destination,
+    const struct other_file_facts *file)
+{
+    const bool is_newer = mtime_is_before(file->version_mtime_ns, file->mtime_ns);
+    const bool is_backdated = mtime_is_before(file->mtime_ns, file->version_mtime_ns) &&
+        !file->is_unchecked && file->version_seq <= destination->place.seq;
+
+    return restore_has_unknown_writes(destination) && !destination->is_whole && !file->is_damaged &&
+        (is_newer || is_backdated);
 }
 
 bool

@@ -61,9 +61,19 @@ bool restore_copy_may_exist(bool is_recorded, enum cause);
 
 /* ---- the primary and its rows (destination.c) ---- */
 
-/* Return true if the primary's file stays, although it is not the version. Else it is set aside. */
-bool restore_keeps_other_file(const struct restore_destination *, uint64_t version_mtime_ns,
-    uint64_t file_mtime_ns);
+/* Return true if a server has written to the primary, and no catalog knows all of these writes. */
+bool restore_has_unknown_writes(const struct restore_destination *);
+
+/* The primary has a file that is not the chosen version. */
+struct other_file_facts {
+    uint64_t version_seq, version_mtime_ns;
+    uint64_t mtime_ns;
+    bool is_damaged;   /* by its own checksums, or because it cannot be decrypted */
+    bool is_unchecked; /* it has no valid checksums, so another program may have written it */
+};
+
+/* Return true if the file stays as a write that no backup has got. Else it is set aside. */
+bool restore_keeps_other_file(const struct restore_destination *, const struct other_file_facts *);
 
 /* A copy of a file that the rules redirect. */
 struct redirect_facts {

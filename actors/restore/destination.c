@@ -4,6 +4,7 @@
  *     on the primary                      what happens
  *     ---------------------------------   ---------------------------------------------------
  *     the right file                      stays, and gets mode, time and attributes
+ *     a write that no catalog knows       stays, and is named
  *     another file, or a directory        is set aside, after the right content is verified
  *     a file that a client has removed    is set aside
  *     a file that no row knows            stays, and is named; with --whole, is set aside
@@ -344,6 +345,27 @@ keep_right_file(struct attempt *attempt, const struct lookup *here)
     return is_right;
 }
 
+/* Return true if the primary's file is a later write. One byte shows whether knarr wrote it. */
+static bool
+keeps_other_file(struct attempt *attempt, const struct lookup *here)
+{
+    struct restore_run *run = attempt->run;
+    char byte;
+    struct reading first = { .path = attempt->path, .into = &byte, .length = 1 };
+    struct report report;
+    enum outcome outcome;
+
+    if (!restore_has_unknown_writes(run->destination) || is_exact(run, attempt->path))
+        return false;
+    outcome = blocking_read(primary_of(run, attempt->fiber), &first, &report);
+    return restore_keeps_other_file(run->destination,
+        &(struct other_file_facts){ .version_seq = attempt->version->seq,
+            .version_mtime_ns = attempt->version->mtime_ns,
+            .mtime_ns = here->entry.mtime_ns,
+            .is_damaged = outcome != DONE && report.cause == CAUSE_DAMAGED,
+            .is_unchecked = outcome != DONE || first.is_unchecked });
+}
+
 /* Make the primary and its row equal to a version. False: no source has the content. */
 bool
 destination_put_file(struct attempt *attempt)
@@ -361,9 +383,7 @@ destination_put_file(struct attempt *attempt)
         return true;
     if (is_occupied ? keep_right_file(attempt, &here) : verify_at_target(attempt, &content_id)) {
         note_redirect(attempt, !is_occupied, content_id);
-    } else if (is_occupied && !is_exact(attempt->run, attempt->path) &&
-        restore_keeps_other_file(attempt->run->destination, attempt->version->mtime_ns,
-            here.entry.mtime_ns)) {
+    } else if (is_occupied && keeps_other_file(attempt, &here)) {
         destination_remove_row(attempt->run, attempt->path);
         return true;
     } else {
@@ -513,7 +533,7 @@ destination_finish(struct restore_run *self, struct fiber *fiber, struct report 
                     .mode = row.mode,
                     .mtime_ns = row.mtime_ns },
                 report);
-    if (outcome == DONE)
+    if (outcome == DONE && self->summary.counts[NOTE_UNKNOWN] == 0) /* see describes_primary() */
         outcome = change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ },
             report);
     destination->is_complete = restore_is_complete(self->summary.counts);

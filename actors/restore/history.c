@@ -277,14 +277,15 @@ choose_base(struct restore_run *self)
 
 /*
  * Refuse a run without a usable backup. A restore from no manifest would only begin an empty
- * workspace.
+ * workspace, unless the primary still has its files.
  */
 static enum outcome
 check_sources(const struct restore_run *self, struct report *report)
 {
     const json_t *first = json_array_get(self->summary.names[NOTE_BACKUP], 0);
-    const bool needs_manifest =
-        !run_takes_unlisted(self) && !(self->destination && self->destination->catalog);
+    const bool has_own_files = restore_has_unknown_writes(self->destination);
+    const bool needs_manifest = !run_takes_unlisted(self) && !has_own_files &&
+        !(self->destination && self->destination->catalog);
     bool is_seen = false;
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
@@ -296,6 +297,12 @@ check_sources(const struct restore_run *self, struct report *report)
         if (source->has_rows && (has_manifest || !needs_manifest))
             return DONE;
     }
+    if (has_own_files && first)
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "nothing can be restored: %.280s. If that backup is lost, too: knarr backup remove "
+            "%.64s "
+            "--force. Once no backup is left, a start takes the primary's files as they are",
+            json_string_value(first), self->sources[SOURCE_BACKUPS].name);
     return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: %.400s%s",
         first ? json_string_value(first) : "the configuration has no lasting backup",
         is_seen && !self->is_beside_server

@@ -1,6 +1,7 @@
 #include "actors/restore/restore_internal.h"
 
 #include "actors/encryption/key_store.h"
+#include "actors/restore/decide.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -189,7 +190,8 @@ take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
         self->stride = sample_stride(self->summary.planned);
         self->summary.planned.bytes /= self->stride;
     }
-    if (!self->base && self->summary.planned.files == 0)
+    if (!self->base && self->summary.planned.files == 0 &&
+        (self->summary.counts[NOTE_FORGED] > 0 || !restore_has_unknown_writes(self->destination)))
         run_check(self, refuse_empty(self, report), report);
     if (self->destination && self->outcome == DONE)
         run_check(self, destination_begin(self, needed_bytes, report), report);

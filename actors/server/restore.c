@@ -122,6 +122,21 @@ load_workspace(struct offline_restore *self, struct report *report)
     return outcome == DONE && self->target.known.is_known ? open_catalog(self, report) : outcome;
 }
 
+/*
+ * Return true if the catalog knows every write on the primary. The catalog of a restore lacks the
+ * writes that the restore has only kept, until a start scans the primary. Such a restore leaves
+ * PLACE_SEQ in place, so that a repeated restore keeps these writes, too.
+ */
+static bool
+describes_primary(const struct restore_destination *target, struct report *report)
+{
+    if (ownership_decide_start(&target->known, target->args.place, &target->place, report) ==
+        START_UNRECORDED)
+        return false;
+    return target->known.is_known && strcmp(target->known.id, target->place.marker.id) == 0 &&
+        !(target->place.has_seq && journal_passed_seq(target->catalog) > 0);
+}
+
 static enum outcome
 open_target(struct offline_restore *self, struct report *report)
 {
@@ -143,9 +158,7 @@ open_target(struct offline_restore *self, struct report *report)
         outcome = load_workspace(self, report);
     if (outcome != DONE)
         return outcome;
-    target->is_described = ownership_decide_start(&target->known, primary->place, &target->place,
-                               report) != START_SET_ASIDE &&
-        target->known.is_known && strcmp(target->known.id, target->place.marker.id) == 0;
+    target->is_described = describes_primary(target, report);
     return target->place.marker.name[0] ? REFUSED : DONE; /* the place of a backup */
 }
 

@@ -216,18 +216,25 @@ ownership_of_backup(const struct known_places *known, unsigned backup, const cha
 
 #define REFUSE_START(...) (report_set(report, REFUSED, CAUSE_CONFIG, __VA_ARGS__), START_REFUSE)
 
-static enum start_action
-decide_for_new_workspace(const struct place *place)
-{
-    if (place->marker.id[0])
-        return START_REBUILD;
-    return place->is_empty ? START_EMPTY : START_IMPORT;
-}
-
 static bool
 is_known_run(const struct known_primary *known, const struct server_run *last)
 {
     return !last || last->id == known->run_id || last->id == known->next_run_id;
+}
+
+/*
+ * Decide for a workspace whose journal has never run. If its catalog has announced a run, it is not
+ * a lost catalog: the first start was interrupted, or the operator has accepted the primary.
+ */
+static enum start_action
+decide_for_new_workspace(const struct known_primary *known, const struct place *place)
+{
+    const bool has_marked = known->next_run_id != 0 &&
+        (known->run_id == 0 || is_known_run(known, marker_last_run(&place->marker)));
+
+    if (place->marker.id[0])
+        return has_marked ? START_CONTINUE : START_UNRECORDED;
+    return place->is_empty ? START_EMPTY : START_IMPORT;
 }
 
 /* Compare the ages of the files and of the workspace: by the run, and then by the highest seq. */
@@ -240,9 +247,9 @@ decide_by_age(const struct known_primary *known, const struct place *place)
     if (known->run_id == 0)
         return START_CONTINUE;
     if (!is_known_run(known, marker_last_run(&place->marker)))
-        return marker_find_run(&place->marker, known->run_id) ? START_SET_ASIDE : START_REFUSE;
+        return marker_find_run(&place->marker, known->run_id) ? START_UNRECORDED : START_REFUSE;
     if (are_files_newer)
-        return START_SET_ASIDE;
+        return START_UNRECORDED;
     return are_files_older ? START_REFUSE : START_CONTINUE;
 }
 
@@ -259,7 +266,7 @@ ownership_decide_start(const struct known_primary *known, const char *where,
                             "directory, and run: knarr restore",
             where, found->name);
     if (!known->is_known)
-        return decide_for_new_workspace(place);
+        return decide_for_new_workspace(known, place);
     if (!found->id[0] && place->is_empty)
         return REFUSE_START(
             "there is nothing at %.200s, where files were. Is the disk mounted? If they "
@@ -275,9 +282,27 @@ ownership_decide_start(const struct known_primary *known, const char *where,
         return by_age;
     return REFUSE_START(
         "the files at %.200s are older than the journal: was a snapshot restored? Add "
-        "what backups have since: knarr restore. Go on as it is: knarr "
-        "accept primary",
+        "what backups have since: knarr restore. Without a backup: knarr accept primary",
         where);
+}
+
+enum outcome
+ownership_refuse_unrecorded(const struct known_primary *known, const char *where, bool is_node,
+    struct report *report)
+{
+    const char *state = known->is_known ? "older than the files" : "lost";
+
+    if (is_node)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "this node's catalog is %s. To get the files from the leader again, run: mv '%.130s' "
+            "'%.130s.old' && knarr accept primary. If no other node has its catalog, rebuild it "
+            "from the backups: knarr restore",
+            state, where, where);
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "the catalog of %.200s is %s, so knarr cannot tell good files from damaged ones. Rebuild "
+        "it "
+        "from the backups, which also keeps the writes that they lack: knarr restore",
+        where, state);
 }
 
 enum outcome

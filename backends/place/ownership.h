@@ -62,16 +62,18 @@ struct known_primary {
 
 enum start_action {
     START_CONTINUE,
-    START_EMPTY,     /* a new workspace: an empty place */
-    START_IMPORT,    /* a new workspace, with existing files */
-    START_REBUILD,   /* the files are ours, but the workspace has no record of them */
-    START_SET_ASIDE, /* like START_REBUILD, but the workspace has records older than the files */
-    START_REFUSE,    /* nothing was changed; the report has the reason */
+    START_EMPTY,      /* a new workspace: an empty place */
+    START_IMPORT,     /* a new workspace, with existing files */
+    START_UNRECORDED, /* a server wrote these files, but the catalog is lost or older than they are */
+    START_REFUSE,     /* nothing was changed; the report has the reason */
 };
 
 enum start_action ownership_decide_start(const struct known_primary *, const char *where,
     const struct place *, struct report *);
 
+/* Returns REFUSED, with the way back from START_UNRECORDED. `is_node`: of a cluster. */
+enum outcome ownership_refuse_unrecorded(const struct known_primary *, const char *where,
+    bool is_node, struct report *);
 /* Returns REFUSED: the workspace is new and empty, but this backup has files. */
 enum outcome ownership_refuse_empty_start(const char *where, const char *backup,
     const struct marker *, struct report *);

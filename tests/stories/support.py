@@ -236,6 +236,23 @@ class Site:
             server.stdout.close()
             self.workers.stop(how)
 
+    def rebuild_catalog(self, code=0):
+        """Lose .knarr of a stopped server, and get it back from the backups."""
+        shutil.rmtree(self.path("data/.knarr"))
+        return self.knarr("restore", code=code)
+
+    def import_without_backups(self):
+        """Lose .knarr of a stopped server. The backups leave ov.conf for one start, so they later meet a new catalog."""
+        shutil.rmtree(self.path("data/.knarr"))
+        text = content_of(self.conf).decode()
+        conf = json.loads(text)
+        for key in "backups", "redirects":
+            conf["storage"]["agfs"].pop(key, None)
+        self.write_conf(json.dumps(conf))
+        self.start()
+        same(self.stop(), 0)
+        self.write_conf(text)
+
     def frozen(self):
         """Suspend the servers and the workers, so that no file appears or vanishes while a story copies a directory."""
         return suspended([*self.servers, *self.workers.running.values()])

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #define LEASE "/" INTERNAL_PREFIX "-lease"
+#define TAKE_OVER ". To take over, make sure that the other server has ended, and run: "
 
 enum {
     RENEW_MS = 5000,
@@ -159,7 +160,8 @@ check_last_user(struct bucket_lease *self, const struct conf *conf, struct works
     if (last->until == 0 && (last->id == known.run_id || last->id == known.next_run_id))
         return DONE;
     return report_other_server(self, marker.used_by, REFUSED,
-        ". To take over, make sure that the other server has ended, and run: knarr accept primary",
+        conf && conf_keeps_manifests(conf) ? TAKE_OVER "knarr restore"
+                                           : TAKE_OVER "knarr accept primary",
         report);
 }
 

@@ -340,25 +340,28 @@ primary_has_older_backup(struct catalog *catalog, const char *backup)
 }
 
 /*
- * After the loss of the catalog, record that the configured backups may be older than the catalog.
- * Then an empty place may be a mount point, and an extra file of a backup may be a lost file, as
- * after a restore.
+ * Record that the configured backups may be older than this new catalog. Then an empty place may be
+ * a mount point, and an extra file of a backup may be a lost file, as after a restore.
  */
 static enum outcome
-record_older_backups(const struct startup *self, struct catalog *catalog, struct report *report)
+record_older_backups(const struct conf *conf, struct catalog *catalog, struct report *report)
 {
-    const bool is_lost = !self->known.is_known && self->known.next_run_id == 0 &&
-        self->place.marker.id[0] && !self->place.is_empty;
     char name[OLDER_NAME_BYTES];
     enum outcome outcome = DONE;
 
-    if (is_lost && !journal_passed_seq(catalog))
+    if (!journal_passed_seq(catalog))
         journal_note_restore(catalog);
-    for (size_t b = 0; is_lost && b < self->conf->backup_count && outcome == DONE; b++) {
-        older_name(self->conf->backups[b].name, name);
+    for (size_t b = 0; b < conf->backup_count && outcome == DONE; b++) {
+        older_name(conf->backups[b].name, name);
         outcome = catalog_set_number(catalog, name, 1, report);
     }
     return outcome;
+}
+
+static bool
+is_new_catalog(const struct known_primary *known)
+{
+    return !known->is_known && known->next_run_id == 0;
 }
 
 /*
@@ -388,28 +391,28 @@ inherit_runs(struct startup *self, struct catalog *catalog)
     *own = leader;
 }
 
+/* Record a new run. `has_past`: the backups may have served another catalog. */
 static enum outcome
-begin_run(struct startup *self, struct marker *marker, struct report *report)
+begin_run(struct startup *self, bool has_past, struct marker *marker, struct report *report)
 {
     struct catalog *catalog;
-    struct backend_args args;
     enum outcome outcome = catalog_open(&catalog, self->workspace->directory, report);
 
-    if (outcome == DONE) {
+    if (outcome == DONE)
         inherit_runs(self, catalog);
-        outcome = record_older_backups(self, catalog, report);
-    }
+    if (outcome == DONE && has_past && is_new_catalog(&self->known) && !self->place.is_empty)
+        outcome = record_older_backups(self->conf, catalog, report);
     if (outcome == DONE)
         outcome = new_marker(self, marker, report);
     if (outcome == DONE)
         outcome = write_run(self, catalog, marker, report);
     catalog_close(&catalog);
-    backend_args_of(self->conf, &self->conf->primary, &args);
-    return outcome == DONE ? place_check_shape(&self->place, &args, report) : outcome;
+    return outcome;
 }
 
 /* ---- the whole start --------------------------------------------------------------------- */
 
+/* Give up a catalog that does not describe the files. Seqs stay above those of its journal. */
 static enum outcome
 set_aside(struct startup *self, struct report *report)
 {
@@ -417,9 +420,10 @@ set_aside(struct startup *self, struct report *report)
     const enum outcome outcome =
         workspace_set_aside(self->workspace, self->conf, name, sizeof name, report);
 
+    self->least_since = self->known.last_seq;
     if (outcome == DONE)
         LOG(WARN, "set_aside", "reason=%s as=%s",
-            log_quote(".knarr is older than the files and was set aside"), name);
+            log_quote(".knarr does not describe the files and was set aside"), name);
     return outcome == DONE ? load_known(self, report) : outcome;
 }
 
@@ -429,13 +433,12 @@ apply_action(struct startup *self, enum start_action action, struct report *repo
     switch (action) {
     case START_REFUSE: return REFUSED;
     case START_CONTINUE: break;
-    case START_SET_ASIDE: return set_aside(self, report);
     case START_EMPTY: LOG(INFO, "new_workspace", "at=%s", log_quote(self->conf->workspace)); break;
     case START_IMPORT: LOG(INFO, "took_over", "at=%s", log_quote(self->conf->primary.place)); break;
-    case START_REBUILD:
+    case START_UNRECORDED:
         LOG(WARN, "catalog_lost", "reason=%s",
-            log_quote("the catalog was lost; backups are being compared"));
-        break;
+            log_quote("no backup keeps a manifest, so the files are imported as they are"));
+        return self->known.is_known ? set_aside(self, report) : DONE;
     }
     return DONE;
 }
@@ -456,11 +459,14 @@ decide_start(struct startup *self, enum start_action *action, struct report *rep
     *action = ownership_decide_start(&self->known, conf->primary.place, &self->place, report);
     if (*action == START_EMPTY)
         return check_backups_are_empty(conf, report);
+    if (*action == START_UNRECORDED && conf_keeps_manifests(conf))
+        return ownership_refuse_unrecorded(&self->known, conf->primary.place,
+            conf->cluster.name != NULL, report);
     return *action == START_REFUSE ? REFUSED : DONE;
 }
 
 /*
- * Compare the encryption of the files with the configuration. A start does that in begin_run().
+ * Compare the encryption of the files with the configuration. A start does that when it has marked the primary.
  */
 static enum outcome
 check_encryption(struct startup *self, struct report *report)
@@ -515,13 +521,17 @@ primary_begin(const struct conf *conf, struct workspace *workspace, struct marke
     *primary = (struct marker){ .id = "" };
     if (place_is_persistent(&conf->primary)) {
         enum start_action action;
+        struct backend_args args;
 
+        backend_args_of(conf, &conf->primary, &args);
         outcome = decide_start(&self, &action, report);
         if (outcome != DONE)
             return outcome;
         outcome = apply_action(&self, action, report);
         if (outcome == DONE)
-            outcome = begin_run(&self, primary, report);
+            outcome = begin_run(&self, action == START_UNRECORDED, primary, report);
+        if (outcome == DONE)
+            outcome = place_check_shape(&self.place, &args, report);
         if (outcome == DONE)
             outcome = primary_lock(conf, workspace, report); /* a new directory exists only now */
     }
@@ -530,30 +540,50 @@ primary_begin(const struct conf *conf, struct workspace *workspace, struct marke
     return outcome == DONE ? DONE : REFUSED;
 }
 
+/*
+ * Refuse to accept the files of a backup, and files that belong to this workspace: a new catalog
+ * would take their damage for the truth, and would lack the redirected files.
+ */
+static enum outcome
+check_acceptable(const struct startup *self, struct report *report)
+{
+    const struct conf *conf = self->conf;
+    const struct marker *found = &self->place.marker;
+    const bool is_ours =
+        found->id[0] && (!self->known.id[0] || strcmp(self->known.id, found->id) == 0);
+
+    if (found->name[0]) {
+        ownership_decide_start(&self->known, conf->primary.place, &self->place, report);
+        return REFUSED;
+    }
+    if (!is_ours || self->place.is_empty || !conf_keeps_manifests(conf))
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+        "%.200s has this server's own files, and only the backups can tell whether they are right. "
+        "If the server does not start, %srun: knarr restore",
+        conf->primary.place,
+        conf->cluster.name ? "move them away and repeat this command, or " : "");
+}
+
 enum outcome
 primary_accept(const struct conf *conf, struct workspace *workspace, struct report *report)
 {
     struct startup self = { .conf = conf, .workspace = workspace };
-    struct marker wanted;
-    char name[32];
+    struct marker marker;
     enum outcome outcome = primary_lock(conf, workspace, report);
 
     if (outcome == DONE)
         outcome =
             place_inspect_timed(conf, &conf->primary, PRIMARY_TIMEOUT_MS, &self.place, report);
-    if (outcome == DONE && self.place.marker.name[0])
-        return ownership_decide_start(&self.known, conf->primary.place, &self.place, report) ==
-                START_REFUSE
-            ? REFUSED
-            : DONE;
     if (outcome == DONE)
         outcome = load_known(&self, report);
+    if (outcome == DONE)
+        outcome = check_acceptable(&self, report);
     if (outcome == DONE && self.known.is_known)
-        outcome = workspace_set_aside(workspace, conf, name, sizeof name, report);
+        outcome = set_aside(&self, report);
     if (outcome == DONE)
-        outcome = new_marker(&self, &wanted, report);
-    if (outcome == DONE)
-        outcome = place_mark_timed(conf, &conf->primary, &wanted, &self.place, report);
+        outcome = begin_run(&self, true, &marker, report);
+    workspace->is_new = workspace->is_new && outcome != DONE;
     return outcome;
 }
 
@@ -569,7 +599,8 @@ primary_commit_restore(const struct conf *conf, struct restore_destination *targ
         MAX(MAX(target->highest_seq, target->known.last_seq), target->place.seq);
     struct startup self = { .conf = conf, .known = target->known, .place.marker = target->marker };
     struct marker *marker = &target->marker;
-    enum outcome outcome = record_older_backups(&self, target->catalog, report);
+    enum outcome outcome =
+        is_new_catalog(&target->known) ? record_older_backups(conf, target->catalog, report) : DONE;
     char name[sizeof PRIMARY + PLACE_ID_BYTES];
     const struct server_run *last = marker_last_run(marker);
 

@@ -6,9 +6,14 @@
  *
  *     read ──▶ decide the start ─▶ the id of this run, in the marker and in the catalog
  *       ▲           │
- *       │           ├── the catalog is older than the files: it is set aside
  *       │           └── stop: nothing was changed
  *       └── every 5 s while the place does not answer
+ *
+ * A start without a catalog, or with one that is older than the files, would take whatever is on
+ * the primary for the truth, and copy a damaged file over its good copies. So it stops, and leaves
+ * the work to a restore, which has the hashes from the manifests. The configuration alone decides
+ * this, because a backup that is unmounted, slow or at a worker still has its manifest. Only if no
+ * backup keeps a manifest does the start import the files.
  *
  * The order of durable writes:
  *
@@ -50,10 +55,7 @@ bool primary_has_older_backup(struct catalog *, const char *backup);
 /* Remove the run of a failed start from a marker in memory.  No backup has that run. */
 void primary_drop_unused_run(struct catalog *, struct marker *);
 
-/*
- * The operator's command: the current files at the primary's place are the primary's files from now
- * on.
- */
+/* The operator's command: begin a new catalog with whatever is at the primary's place now. */
 enum outcome primary_accept(const struct conf *, struct workspace *, struct report *);
 
 /* Lock the primary's directory. REFUSED: the server of another workspace has the lock. */

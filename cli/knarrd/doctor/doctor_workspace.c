@@ -300,9 +300,9 @@ doctor_check_catalog(struct doctor *self)
     } else {
         self->has_catalog = false;
         remedy = memory_print("set it aside: mv '%s/catalog.db' '%s/catalog.db.damaged', the same "
-                              "with catalog.db-wal; the next start makes a new one, and compares "
-                              "every backup with the primary",
-            self->directory, self->directory);
+                              "with catalog.db-wal; then %s",
+            self->directory, self->directory,
+            conf_keeps_manifests(self->conf) ? "run: knarr restore" : "start the server");
         checks_fail(self->checks, "Catalog",
             report.cause == CAUSE_DAMAGED ? remedy : remedy_of(report.cause), "%s", report.text);
         free(remedy);

@@ -213,26 +213,37 @@ a_damaged_or_unreadable_copy_still_counts(void)
 }
 
 static void
-a_newer_file_stays_if_no_catalog_describes_the_primary(void)
+a_later_write_stays_if_no_catalog_describes_the_primary(void)
 {
     static const struct {
         const char *reason;
         bool stays;
-        uint64_t mtime_ns;
+        struct other_file_facts file;
         struct restore_destination destination;
     } rows[] = {
-        { "only the primary may have the last write", true, LATER_NS, { .place.has_seq = true } },
-        { "other bytes with the same time are damage", false, NOON_NS, { .place.has_seq = true } },
-        { "the catalog knows every write", false, LATER_NS,
+        { "only the primary may have the last write", true, { 5, NOON_NS, .mtime_ns = LATER_NS },
+            { .place.has_seq = true } },
+        { "other bytes with the same time are damage", false, { 5, NOON_NS, .mtime_ns = NOON_NS },
+            { .place = { .has_seq = true, .seq = 6 } } },
+        { "a damaged file is no write", false,
+            { 5, NOON_NS, .mtime_ns = LATER_NS, .is_damaged = true }, { .place.has_seq = true } },
+        { "a write may bring an earlier time", true, { 5, LATER_NS, .mtime_ns = NOON_NS },
+            { .place = { .has_seq = true, .seq = 6 } } },
+        { "another program has put an old file there", false,
+            { 5, LATER_NS, .mtime_ns = NOON_NS, .is_unchecked = true },
+            { .place = { .has_seq = true, .seq = 6 } } },
+        { "the primary is an older snapshot", false, { 5, LATER_NS, .mtime_ns = NOON_NS },
+            { .place = { .has_seq = true, .seq = 4 } } },
+        { "the catalog knows every write", false, { 5, NOON_NS, .mtime_ns = LATER_NS },
             { .place.has_seq = true, .is_described = true } },
-        { "--whole takes no later write", false, LATER_NS,
+        { "--whole takes no later write", false, { 5, NOON_NS, .mtime_ns = LATER_NS },
             { .place.has_seq = true, .is_whole = true } },
-        { "no server has written the file", false, LATER_NS, { .place.has_seq = false } },
+        { "no server has written the file", false, { 5, NOON_NS, .mtime_ns = LATER_NS },
+            { .place.has_seq = false } },
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_keeps_other_file(&rows[i].destination, NOON_NS, rows[i].mtime_ns) ==
-                rows[i].stays,
+        check_row(restore_keeps_other_file(&rows[i].destination, &rows[i].file) == rows[i].stays,
             rows[i].reason);
 }
 
@@ -393,8 +404,8 @@ static const struct test tests[] = {
     { "a copy without a hash must have the size and the time",
         a_copy_without_a_hash_must_have_the_size_and_the_time },
     { "a damaged or unreadable copy still counts", a_damaged_or_unreadable_copy_still_counts },
-    { "a newer file stays if no catalog describes the primary",
-        a_newer_file_stays_if_no_catalog_describes_the_primary },
+    { "a later write stays if no catalog describes the primary",
+        a_later_write_stays_if_no_catalog_describes_the_primary },
     { "redirected content stays only on a future holder",
         redirected_content_stays_only_on_a_future_holder },
     { "a missing file keeps its row while a copy may exist",

@@ -216,6 +216,23 @@ def empty_mount_point(rig):
 
 
 @in_cluster(with_worker)
+def lost_catalog(rig):
+    rig.await_complete()
+    rig.write("file", b"good")
+    rig.stop("c", how=signal.SIGTERM)
+    shutil.rmtree(rig.path("c/data/.knarr"))
+    replace(rig.file("c", "file"), "junk")
+    files = rig.path("c/data/viking")
+    has(rig.knarr("--node", "c", name="knarrd", at="c", code=1), "catalog is lost",
+        "mv '%s' '%s.old' && knarr accept primary" % (files, files), "knarr restore")
+    os.rename(files, files + ".old")
+    rig.knarr("accept", "primary", at="c")
+    rig.start_node("c")
+    rig.await_complete()
+    same(content_of(rig.file("c", "file")), b"good")
+
+
+@in_cluster(with_worker)
 def false_node(rig):
     """Without keys, ZMTP lets a peer choose the properties of its connection."""
     def frame(flags, data):
@@ -309,6 +326,7 @@ if __name__ == "__main__":
         ("each node encrypts its own disk", encrypted),
         ("a node with another key gets nothing", wrong_key),
         ("a node with an empty mount point refuses to start", empty_mount_point),
+    ("a node that has lost its catalog refuses to start, and then takes the leader's files", lost_catalog),
         ("a peer at an endpoint without keys cannot pose as a node", false_node),
         ("settings that a cluster cannot have are refused", refused_settings),
     ])

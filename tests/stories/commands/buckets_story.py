@@ -131,14 +131,10 @@ def with_a_moved_parent(site):
 
 
 def with_an_unread_map(site):
-    """Only .redirect.json knows the file while the catalog is lost and the backup is down."""
-    store = started(site, items=[flaky("b1", site.path("b1"), site.steer("control", ""))], agfs=ZIP)
-    put(store, "s3://pics/d/a.zip", wait=True)
-    until(lambda: not os.path.exists(site.path(PRIMARY, "pics/d/a.zip")), "the content has left the primary")
-    same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
-    site.steer("control", "all down")
-    site.start()
+    """Only OpenViking's .redirect.json knows the file, because its target is down during the import."""
+    os.makedirs(site.path(PRIMARY, "pics/d"))
+    site.steer(site.path(PRIMARY, "pics/d/.redirect.json"), '{"version":1,"entries":{"a.zip":{"targets":["b1"]}}}')
+    started(site, items=[flaky("b1", site.path("b1"), site.steer("control", "all down"))], agfs=ZIP)
     same((client(site).ls("s3://pics/d"), cause_of(client(site).rmdir, "s3://pics/d")), ([], "directory_not_empty"))
 
 
@@ -173,7 +169,7 @@ def uploads_stay(site):
                   ("sync", "status", "--check"), ("restore", "b1", "--missing")):
         site.knarr(*words)
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))  # the next start compares the backup
+    site.rebuild_catalog()  # the next start compares the backup
     site.start()
     site.in_sync()
     site.knarr("verify")

@@ -115,7 +115,7 @@ def pending_changes_survive_without_a_catalog(site):
         site.start()
         site.write(ROOT + "%d/a.txt" % how, "a")
         site.stop(how)
-        shutil.rmtree(site.path("data/.knarr"))
+        site.rebuild_catalog()
     site.steer("control", "")
     site.start()
     site.in_sync()

@@ -315,15 +315,14 @@ def not_configured(site):
 
 
 def half_lost(site):
-    """The server starts without a restore."""
     two(site)
     site.start()
     for name in "stays", "lost":
         site.write(ROOT + name, name)
     site.in_sync()
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
     os.remove(site.path(PRIMARY, "lost"))
+    site.import_without_backups()
     site.start()
     has(site.knarr("verify", code=1), "1 file that the primary has lost")
     for name in "bc":

@@ -469,7 +469,7 @@ def edits_are_set_aside(site):
     has(site.knarr("verify", "--repair"), "1 repaired")
     site.knarr("verify", "--content")
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
+    site.rebuild_catalog()
     site.start()
     site.in_sync()
     has(site.knarr("sync", "status"), "primary: 1 file set aside", "b1: 1 file set aside by a repair", "knarr prune b1")

@@ -284,13 +284,13 @@ def wrong_source(site):
 
 
 def cut_and_compared(site):
-    """Without its catalog, the server compares the backup."""
+    """The catalog is lost, too, so only the backup knows the right size."""
     site.configure()
     site.start()
     put(site, "a", SMALL)
     same(site.stop(), 0)
     shorten(at(site, PRIMARY, "a"), 10)
-    shutil.rmtree(site.path("data/.knarr"))
+    site.rebuild_catalog()
     site.start()
     site.in_sync()
     same(site.run("read", ROOT + "a", "--offset", "1").stdout, SMALL[1:])

@@ -220,7 +220,7 @@ def unlisted(site):
     begin(site)
     put(site, "a", b"x")
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
+    site.rebuild_catalog()
     os.mkdir(at(site, PRIMARY, "closed"), 0o700)
     site.steer(at(site, PRIMARY, "closed/a"), "x")
     site.start()
@@ -231,18 +231,18 @@ def unlisted(site):
 
 
 def redirects(site):
-    begin(site, disk(site, "b1"), disk(site, "b2"), agfs=ZIP_TO_B1, knarr=QUICK_MAPS)
-    put(site, "a.zip", b"x")
-    await_holders(site, "a.zip", ["b1"])
-    ends_ok(site)
-    same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
-    os.rename(site.path("b1"), site.path("unmounted"))
+    """OpenViking has redirected a file to a backup that is down during the import."""
+    for place in PRIMARY, "b1":
+        os.makedirs(at(site, place, ""))
+    site.steer(at(site, PRIMARY, ".redirect.json"), '{"version":1,"entries":{"a.zip":{"targets":["b1"]}}}')
+    site.steer(at(site, "b1", "a.zip"), "x")
+    site.configure([flaky("b1", site.path("b1"), site.steer("control", "all down"))], agfs=ZIP_TO_B1, knarr=QUICK_MAPS)
     site.start()
     remedy = expect(site, "redirects_unknown", "primary")
-    os.rename(site.path("unmounted"), site.path("b1"))
+    site.steer("control", "")
     restart(site, remedy)
     ends_ok(site)
+    same(site.knarr("read", "a.zip"), "x\n")
 
 
 def lost_target(site):

@@ -574,6 +574,9 @@ def lose_catalog(life):
     recover(life)
     life.real.stop()
     shutil.rmtree(life.real.site.path(LOST_DIRECTORIES["catalog"]))
+    code, text = life.real.run("restore")
+    if code != 0:
+        life.fail("complete restore fails", text)
     life.real.start()
     recover(life)
 
@@ -587,8 +590,7 @@ def lose_in_outage(life, name, part):
     real.detach(name)
     real.erase(LOST_DIRECTORIES[part])
     life.uploads.clear()
-    if part != "catalog":
-        real.run("restore")
+    real.run("restore")
     real.start()
     write(life, "note", "7")
     life.remedies.update(["start", "restore", "restore --unlisted", "verify --repair"])

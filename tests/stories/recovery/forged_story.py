@@ -223,17 +223,16 @@ def forged_marker(site):
 
 
 def lost_catalog(site):
-    """A start without a catalog takes the rows of redirected files from the manifests."""
+    """Without a catalog, a restore takes the rows of redirected files from the manifests."""
     begin(site, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["c"]}]})
     site.write("real.zip", "real")
     site.in_sync()
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
     add_segment(site, [later(last_items(site)[TOP + "real.zip"], path=TOP + "added.zip")])
+    has(site.rebuild_catalog(code=1), "forged (1)", "added.zip")
     site.start()
     site.in_sync()
     same(sorted(site.knarr("ls", ROOT).split()), sorted([*FILES, "real.zip"]))
-    has(site.logged(), "row_forged")
 
 
 def swapped_content(site):
@@ -244,11 +243,10 @@ def swapped_content(site):
     until(lambda: not any(name.endswith(".zip") for name in os.listdir(site.path("data/viking") + TOP)), "c alone has the content")
     site.in_sync()
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
     ann, bob = (site.path("c" + last_items(site)[TOP + name][CONTENT_PATH]) for name in ("ann.zip", "bob.zip"))
     shutil.copy2(bob, ann)
+    has(site.rebuild_catalog(code=1), "missing (1)", "ann.zip")
     site.start()
-    until(lambda: "row_forged" in site.logged(), "the server has compared the content")
     has(site.refused("cat", "ann.zip"), "NOT_FOUND")
     same(site.knarr("cat", "bob.zip"), "bob")
 
@@ -288,8 +286,8 @@ def ended_plain_row(site):
         site.write(name, name)
     site.in_sync()
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
     os.remove(site.path("data/viking") + TOP + "lost")
+    site.import_without_backups()
     site.start()
     site.knarr("sync", "wait")
     site.knarr("accept", "a")
@@ -347,7 +345,7 @@ if __name__ == "__main__":
         ("nor does a whole point without a MAC", lambda site: omitted_row(site, True)),
         ("a removed file does not return with its old row", replayed_row),
         ("a forged marker does not make an honest backup a fork", forged_marker),
-        ("a start without a catalog takes no forged row", lost_catalog),
+        ("the restore of a catalog takes no forged row of a redirected file", lost_catalog),
         ("nor does it keep a row whose content was swapped", swapped_content),
         ("--unverified takes the rows of a removed key", removed_key),
         ("a restore of an earlier time takes no forged version", forged_version),

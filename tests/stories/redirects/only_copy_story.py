@@ -2,16 +2,14 @@
 """Two mishaps together do not cost a redirected file its only copy."""
 
 import glob
-import os
-import shutil
 
 import paths  # noqa: F401
 from encryption_story import configure
 from redirect_once_story import KEPT, begin, in_bucket, kept, redirect_as_openviking, write
-from redirect_story import MIB, ROOT, clients_see, content_count, extensions, files, has_only, over_size, put, rule
+from redirect_story import MIB, ROOT, clients_see, content_count, extensions, has_only, over_size, put, rule
 from s3_story import objects, store
 from start_story import fails
-from support import backup, content_of, main, same, until
+from support import backup, content_of, flaky, main, same, until
 
 
 def refuse_copies(bucket, directory, code):
@@ -29,14 +27,10 @@ def refuse_copies(bucket, directory, code):
 
 
 def lose_catalog(site):
-    """The target "late" answers first."""
     until(lambda: site.status("disk")["state"] == "idle", "the disk has all")
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
-    os.rename(site.path("disk"), site.path("away"))
+    site.rebuild_catalog()
     site.start()
-    until(lambda: files(site) and site.status("late")["state"] == "idle", "the late target has answered")
-    os.rename(site.path("away"), site.path("disk"))
     site.in_sync()
 
 
@@ -61,24 +55,21 @@ def missed_rename(site):
     put(site, "a.zip", 2 * MIB)
     has_only(site, "primary")
     lose_catalog(site)
-    until(lambda: content_count(site, "late") == 0, "the content has moved")
-    assert b"only" in map(content_of, glob.glob(site.path("late/.knarr-aside/*/default/resources/a.zip")))
+    same(site.knarr("read", ROOT + "b.zip"), "only")
 
 
 def unseen_files(site):
-    """The target is away, so the clients cannot know that these names have files."""
-    begin(site, backup("store", site.path("store")))
+    """The target was given up with the catalog, so the clients cannot know that these names have files."""
+    begin(site, flaky("store", site.path("store"), site.steer("control", "")))
     write(site, {"a.zip": "replaced", "b.zip": "removed"})
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
-    for redirect_map in glob.glob(site.path("data/viking/default/resources/.redirect*")):
-        os.remove(redirect_map)
-    os.rename(site.path("store"), site.path("away"))
+    site.import_without_backups()
+    site.steer("control", "all down")
     site.start()
     for name in "a.zip", "b.zip":
         site.write(ROOT + name, "new")
     site.knarr("rm", ROOT + "b.zip")
-    os.rename(site.path("away"), site.path("store"))
+    site.steer("control", "")
     until(lambda: site.status("store")["state"] == "idle" and content_count(site, "store") == 1, "the old content has moved")
     same(set(map(content_of, glob.glob(site.path("store/.knarr-aside/*/default/resources/*")))), {b"replaced", b"removed"})
 
@@ -91,7 +82,7 @@ def refused_set_aside(site, bucket, _):
     site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
     site.write(ROOT + "a.zip", "next")
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
+    site.rebuild_catalog()
     content, = kept(bucket)
     refused, end_fault = refuse_copies(bucket, ".knarr-aside/", b"InvalidObjectState")
     site.start()

@@ -64,11 +64,10 @@ def without_the_workspace(site, bucket, is_encrypted):
     begin(site, store(bucket), backup("rest", site.path("rest")), is_encrypted=is_encrypted)
     write(site, contents)
     before = kept(bucket)
-    for lost, command in ("data/.knarr", ()), ("data", ("restore",)), ("data/viking", ("restore",)), ("data", ("restore", "--whole")):
+    for lost, options in ("data/.knarr", ()), ("data", ()), ("data/viking", ()), ("data", ("--whole",)):
         same(site.stop(), 0)
         shutil.rmtree(site.path(lost))
-        if command:
-            site.knarr(*command)
+        site.knarr("restore", *options)
         same(site.on_primary(), [])
         site.start()
         site.in_sync()
@@ -212,7 +211,7 @@ def refused_upload(site, bucket, _):
 
 
 def lagging_targets(site):
-    """No checkpoint has written a map. The worker has missed a rename and an overwrite, and answers first."""
+    """No checkpoint has written a map. The worker has missed a rename and an overwrite."""
     begin(site, FAR, backup("disk", site.path("disk")), targets=("far", "disk"))
     worker = Worker(site)
     write(site, {"a.zip": "renamed", "b.zip": "old"})
@@ -221,12 +220,9 @@ def lagging_targets(site):
     site.write(ROOT + "b.zip", "new")
     until(lambda: not site.on_primary() and site.status("disk")["state"] == "idle", "the disk has all")
     site.stop(signal.SIGKILL)
-    shutil.rmtree(site.path("data/.knarr"))
-    os.rename(site.path("disk"), site.path("away"))
-    site.start()
     worker.start()
-    until(lambda: "a.zip" in files(site), "the worker has answered")
-    os.rename(site.path("away"), site.path("disk"))
+    site.rebuild_catalog()
+    site.start()
     site.in_sync()
     clients_see(site, **{"b.zip": "new", "c.zip": "renamed"})
     is_well(site)

@@ -123,10 +123,9 @@ def existing_files_are_imported(site):
 def catalog_is_lost(site):
     """New changes get seqs that were never used."""
     with_one_write(site, backup("b", site.path("b")))
-    shutil.rmtree(site.path("data/.knarr"))
+    site.rebuild_catalog()
     site.start()
-    has(site.logged(), "catalog_lost")
-    site.write(ROOT + "b", "two", "--wait")
+    same(write_seq(site, "b", "two") >> 32, 1)
     same(tree(site.path("b/default/resources")), {b"a": b"one", b"b": b"two"})
 
 
@@ -147,8 +146,9 @@ def old_journal(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/.knarr"))
     os.rename(site.path("older"), site.path("data/.knarr"))
+    start_is_refused(site, "older than the files", "knarr restore")
+    site.knarr("restore")
     site.start()
-    has(site.logged(), "older than the files", ".knarr.old-1")
     same(site.knarr("read", ROOT + "a"), "newer")
     site.in_sync()
     same(tree(site.path("b/default/resources")), {b"a": b"newer"})
@@ -174,7 +174,8 @@ def old_files(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/viking"))
     os.rename(site.path("older"), site.path("data/viking"))
-    start_is_refused(site, "are older than the journal", "knarr restore.", "knarr accept primary")
+    start_is_refused(site, "are older than the journal", "knarr restore.")
+    has(site.refused("accept", "primary"), "knarr restore")
     same(tree(site.path("b/default/resources")), {b"a": b"newer"})
 
 
@@ -204,8 +205,9 @@ def old_journal_of_the_same_run(site):
     last_seq = with_a_copy_of_the_same_run(site, "data/.knarr")
     same(site.stop(), 0)
     put_back(site, "copy", "data/.knarr")
+    start_is_refused(site, "older than the files")
+    site.knarr("restore")
     site.start()
-    has(site.logged(), "older than the files")
     assert write_seq(site, "a", "newer") > last_seq
     site.in_sync()
     same(tree(site.path("data/viking/default/resources")), NEWER)
@@ -638,25 +640,18 @@ def marker_changes_while_it_runs(site):
 
 
 def backup_is_away_without_a_catalog(site):
-    """An empty mount point is no new backup, and says nothing about redirected files."""
-    redirects = [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b"]}]
-    site.configure([backup("b", site.path("b"))], knarr=QUICK, agfs={"redirects": redirects})
-    site.start()
-    site.write(ROOT + "a.pdf", "the only copy", "--wait")
-    until(lambda: "a.pdf" not in site.on_primary(), "the file leaves the primary")
-    same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
+    """An empty mount point is no new backup."""
+    with_one_write(site, backup("b", site.path("b")), backup("c", site.path("c")))
     os.rename(site.path("b"), site.path("away"))
     os.mkdir(site.path("b"))
+    has(site.rebuild_catalog(code=1), "backup 'b' was not seen")
     site.start()
     await_down(site, "b", "backup 'b' is not found at")
-    has(site.logged(), "redirects_unknown")
     same(site.stop(), 0)
     same(os.listdir(site.path("b")), [])
     put_back(site, "away", "b")
     site.start()
     site.in_sync()
-    same(site.knarr("read", ROOT + "a.pdf"), "the only copy")
 
 
 def another_workspace(site):
@@ -698,7 +693,7 @@ def earlier_build(site):
     has(" ".join(site.knarr("doctor", code=1).split()), "FAIL " + advice)
     has(site.refused("accept", "primary"), advice)
     same(bytes_below(site.path("data")), before)
-    shutil.rmtree(site.path("data/.knarr"))
+    site.rebuild_catalog()
     site.start()
     same((site.knarr("read", ROOT + "d/far.pdf"), site.knarr("read", ROOT + "late")), ("redirected", "pending"))
     site.in_sync()
@@ -740,12 +735,12 @@ stories = [
     ("after accept, a new workspace starts beside old backups", begins_anew),
     ("a primary that is not there stops the start", primary_is_away),
     ("existing files on the primary are imported", existing_files_are_imported),
-    ("a workspace without its .knarr starts", catalog_is_lost),
+    ("a workspace without its .knarr goes on after a restore", catalog_is_lost),
     ("the files of a backup are no primary", primary_is_a_backup),
-    ("a .knarr that is older than the files is set aside", old_journal),
+    ("a .knarr that is older than the files stops the start", old_journal),
     ("a .knarr with a read error counts neither as old nor as lost", unreadable_state),
     ("files that are older than the journal stop the start", old_files),
-    ("a .knarr from earlier in the same run is set aside", old_journal_of_the_same_run),
+    ("a .knarr from earlier in the same run stops the start", old_journal_of_the_same_run),
     ("files from earlier in the same run stop the start", old_files_of_the_same_run),
     ("a disk error while the start writes the marker keeps no backup down", marker_fails),
     ("starts that are killed at the marker lose nothing", starts_are_killed),

@@ -3,7 +3,6 @@
 
 import json
 import os
-import shutil
 import signal
 import time
 
@@ -52,8 +51,8 @@ def without_the_catalog(site):
     for name in ("a.zip", "d/e.zip"):
         await_read_order(site, name, "one, two")
     same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
     site.steer("two.control", "all down")
+    site.rebuild_catalog(code=1)
     site.start()
     until(lambda: site.run("read", ROOT + "a.zip").stdout == b"xxx", "the file can be read again")
     site.steer("two.control", "")
@@ -65,47 +64,38 @@ def without_the_catalog(site):
     clients_see(site, **{"a.zip": "xxxyy", "b.txt": "xxx", "d/e.zip": "xxx"})
 
 
+def redirect_as_openviking(site, *names):
+    """Leave files on the backup "one", and their map on the primary."""
+    for directory in "one/default/resources", os.path.dirname(MAP):
+        os.makedirs(site.path(directory))
+    for name in names:
+        replace(site.path("one/default/resources", name), "xxx")
+    replace(site.path(MAP), json.dumps({"version": 1, "entries": {name: {"targets": ["one"]} for name in names}}))
+
+
+def begin_with_one(site, fault):
+    """The target serves reads, and has the only copies."""
+    one = reading(flaky("one", site.path("one"), site.steer("one.control", fault)))
+    site.configure([one], agfs={"redirects": [rule(extensions("zip"), "one")]})
+
+
 def target_is_down(site):
-    redirecting(site, rule(extensions("zip"), "one"))
-    put(site, "a.zip", 3)
-    put(site, "b.zip", 3)
-    await_released(site, "a.zip", "b.zip")
-    same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
-    site.steer("one.control", "all down")
+    """A comparison with the incomplete catalog must not remove the only copies."""
+    redirect_as_openviking(site, "a.zip", "b.zip")
+    begin_with_one(site, "all down")
     site.start()
     same(files(site), {})
     put(site, "c.zip", 1)
+    site.steer("one.control", "")
+    site.knarr("reload")
+    await_released(site, "c.zip")
     same(site.stop(), 0)
     same(sorted(entries_of(site)["entries"]), ["a.zip", "b.zip"])
     site.start()
-    site.steer("one.control", "")
     await_released(site, "a.zip", "b.zip", "c.zip")
     clients_see(site, **{"a.zip": "xxx", "b.zip": "xxx", "c.zip": "x"})
     same(site.stop(), 0)
     same(sorted(entries_of(site)["entries"]), ["a.zip", "b.zip", "c.zip"])
-
-
-def target_returns(site):
-    """The target serves reads and has the only copy. A comparison with the new, incomplete catalog must not remove that
-    copy."""
-    one = reading(flaky("one", site.path("one"), site.steer("one.control", "")))
-    site.configure([one], agfs={"redirects": [rule(extensions("zip"), "one")]})
-    site.start()
-    put(site, "a.zip", 3)
-    await_released(site, "a.zip")
-    same(site.stop(), 0)
-    shutil.rmtree(site.path("data/.knarr"))
-    site.steer("one.control", "all down")
-    site.start()
-    site.steer("one.control", "")
-    site.write(ROOT + "b.txt", "xxx", "--wait")
-    site.knarr("reload")
-    site.in_sync()
-    same(site.stop(), 0)
-    site.start()
-    site.in_sync()
-    clients_see(site, **{"a.zip": "xxx", "b.txt": "xxx"})
 
 
 def from_openviking(site):
@@ -220,7 +210,6 @@ stories = [
     ("the maps list the redirected files for OpenViking", maps_are_written),
     ("redirected files survive the loss of .knarr", without_the_catalog),
     ("a map stays while its target is down, and the files return with the target", target_is_down),
-    ("after the loss of .knarr, a returning target keeps its only copy", target_returns),
     ("files that OpenViking redirected can be read", from_openviking),
     ("no file is lost with a map that could not be written", unwritten_map),
     ("no file is lost with an unwritten map and a kill", unwritten_map_and_crash),

@@ -164,7 +164,7 @@ def forecast(site):
 
 
 def only_in_a_bucket(site):
-    """The next start has only the redirect map."""
+    """After the loss of the catalog, only the bucket's manifest knows the file."""
     with Ceph() as service:
         site.configure([store(service, "one")], agfs={"redirects": [redirect.rule(redirect.extensions("zip"), "one")]})
         site.start()
@@ -172,7 +172,7 @@ def only_in_a_bucket(site):
         site.write(ROOT + "b.txt", "xxx")
         redirect.has_only(site, "primary", "b.txt")
         same(site.stop(), 0)
-        shutil.rmtree(site.path("data/.knarr"))
+        site.rebuild_catalog()
         site.start()
         until(lambda: site.run("read", ROOT + "a.zip").stdout == b"xxx", "the file can be read again")
 

@@ -184,8 +184,7 @@ def renamed_while_down(site):
 
 
 def catalog_moved_away(site):
-    """Doctor and the server give this advice for a damaged catalog. A comparison finds the changes that backups
-    lack."""
+    """Doctor gives this advice for a damaged catalog. A comparison finds the changes that backups lack."""
     control = site.steer("control", "")
     site.configure([flaky("b1", site.path("b1"), control)])
     site.start()
@@ -198,6 +197,7 @@ def catalog_moved_away(site):
     for name in ("catalog.db", "catalog.db-wal"):
         if os.path.exists(site.path("data/.knarr", name)):
             os.rename(site.path("data/.knarr", name), site.path(name + ".damaged"))
+    site.knarr("restore")
     site.start()
     same(site.knarr("read", "viking://resources/a"), "two")
     until(lambda: tree(site.path("b1/default/resources")) == {b"a": b"two", b"b": b"new"},
