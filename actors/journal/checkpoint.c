@@ -161,6 +161,7 @@ on_flushed(struct journal *self, struct step *flush)
     offload_soon(self);
     migrate_committed(self);
     maps_committed(self);
+    feeds_committed(self);
     limits_committed(self);
     reload_committed(self);
     recalls_resume(self);

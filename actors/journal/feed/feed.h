@@ -63,6 +63,7 @@ void feeds_save(struct journal *); /* before the catalog commits */
 /* Record the id of the place that follows. True: the backup has another disk now. */
 bool feed_note_place(struct journal *, unsigned backup, struct view place);
 void feed_begin_session(struct journal *, unsigned backup, const struct message_follow *);
+void feeds_committed(struct journal *);
 
 /* offers.c */
 /* Have the backup read and verify its copy. */

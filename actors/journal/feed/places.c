@@ -565,6 +565,8 @@ feed_note_place(struct journal *self, unsigned b, struct view place)
     if (!id[0] || !catalog_backup_find(self->catalog, self->backups[b].name, &row) ||
         strcmp(row.place_id, id) == 0)
         return false;
+    self->feeds->at[b].is_place_unsaved = true;
+    journal_commit_soon(self);
     if (catalog_backup_by_place(self->catalog, id, &other) && other.retired) {
         change_disk(self, b, &row, &other);
         return true;
@@ -572,8 +574,6 @@ feed_note_place(struct journal *self, unsigned b, struct view place)
     memcpy(row.place_id, id, sizeof id);
     if (catalog_backup_note(self->catalog, &row, &report) != DONE)
         journal_break(self, &report);
-    if (!self->is_finishing) /* without the id, a start takes an empty mount point for a new disk */
-        journal_commit_soon(self);
     return false;
 }
 
@@ -605,6 +605,30 @@ take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
         record->cursor = m->cursor;
 }
 
+static void
+send_feed(struct journal *self, unsigned b)
+{
+    const struct feed *feed = &self->feeds->at[b];
+
+    feed_post(self, b,
+        (struct message){ .tag = FEED,
+            .feed = { .session = feed->session.number,
+                .series = feed->record.series,
+                .since = feed->record.since,
+                .cursor = feed->record.saved,
+                .whole_seq = feed->record.whole_seq,
+                .whole_ns = feed_whole_until_ns(self, b),
+                .lists_redirected = journal_awaits_manifest(self, b) } },
+        NULL);
+}
+
+/*
+ * Answer a FOLLOW. A new place waits until the catalog has committed its id. Otherwise:
+ *
+ *     1. A new disk gets its files, and acknowledges writes.
+ *     2. The server crashes before the checkpoint, and the disk is not mounted at the next start.
+ *     3. The backup still counts as new, so its files go into the empty mount point.
+ */
 void
 feed_begin_session(struct journal *self, unsigned b, const struct message_follow *m)
 {
@@ -617,14 +641,18 @@ feed_begin_session(struct journal *self, unsigned b, const struct message_follow
         journal_touch(self);
     self->feeds->at[b].session =
         (struct feed_session){ .number = m->session, .offered = record->saved, .has_batch = true };
-    feed_post(self, b,
-        (struct message){ .tag = FEED,
-            .feed = { .session = m->session,
-                .series = record->series,
-                .since = record->since,
-                .cursor = record->saved,
-                .whole_seq = record->whole_seq,
-                .whole_ns = feed_whole_until_ns(self, b),
-                .lists_redirected = journal_awaits_manifest(self, b) } },
-        NULL);
+    if (!self->feeds->at[b].is_place_unsaved)
+        send_feed(self, b);
+}
+
+void
+feeds_committed(struct journal *self)
+{
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        struct feed *feed = &self->feeds->at[b];
+
+        if (feed->is_place_unsaved && feed->session.number > 0)
+            send_feed(self, b);
+        feed->is_place_unsaved = false;
+    }
 }

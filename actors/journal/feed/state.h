@@ -83,7 +83,8 @@ struct feed {
     uint64_t assignment; /* the first session of the last ASSIGN */
     struct feed_session session;
     struct place_record record;
-    uint64_t failed; /* paths in the catalog */
+    bool is_place_unsaved; /* the catalog has not committed the id of this place yet */
+    uint64_t failed;       /* paths in the catalog */
     struct suspect *suspects;
     uint64_t behind_ms; /* the backup had all rows until this clock_ms(); 0: unknown */
     uint64_t received_ms, probe_ms;

@@ -6,7 +6,6 @@ A check uses exit statuses and files, never the time that something takes.
 import re
 
 from installation import poll
-from life import Abandoned
 
 BUSY_STATES = {"filling", "syncing", "behind"}
 FAILING_NOTES = {"backups", "forged", "key", "key_copy", "no_kit", "missing", "older", "uncertain"}  # of a restore
@@ -68,7 +67,6 @@ def mount_points_are_unused(life):
     for name, disk in life.real.disks.items():
         if disk.is_mount_point_used():
             life.fail("mount point is used", "knarr has written to the mount point of " + name, backup=name)
-            raise Abandoned
 
 
 def ok_means_protected(life):

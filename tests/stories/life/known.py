@@ -29,12 +29,7 @@ def lost_only_newer_versions(life, failure):
     return has_new_catalog(life) and lost and all(".aside-" in path for path in lost)
 
 
-def had_crash(life, _):
-    return life.has_done("kill_server")
-
-
 KNOWN = [
-    ("a crash during the checkpoint that saves the id of a new backup forgets the id", "mount point is used", had_crash),
     ("after an outage and a new exclude, a renamed file's old copy may count as unknown", "own copy is held", had_outage_and_new_rule),
     ("after a new key and a lost catalog, --at doubts files that have not changed", "past is refused", lost_catalog_after_new_key),
     ("a removed backup returns to a new catalog, which knows no earlier removals", "files are reported as lost", returned_to_new_catalog),

@@ -719,9 +719,10 @@ def unmounted_during_the_open(site, has_mount_point):
 
 
 def crash_after_the_first_open(site):
+    """The server dies as soon as it has stored anything on a new backup. By then it must know the disk."""
     needs_no_worker("the story kills the server at a fault point")
     site.configure(knarr={**QUICK, "checkpoint_interval_ms": 3600000})
-    site.server_environment = {"KNARR_FAULT": "call=point:checkpointed when=2 do=kill"}  # the start has the first
+    site.server_environment = {"KNARR_FAULT": "call=mkdir path=/b1/.knarr-manifest when=1 do=kill"}
     same(site.spawn().wait(TIMEOUT_SECONDS), -signal.SIGKILL)
     site.server_environment = {}
     os.rename(site.path("b1"), site.path("unmounted"))
