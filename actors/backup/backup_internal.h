@@ -445,8 +445,7 @@ void whole_note_change(struct backup *, const struct message_item *); /* when a 
 void whole_note_row(struct backup *, const struct item *old, const struct item *new);
 bool whole_may_skip(const struct backup *, const struct item *old, const struct item *new);
 void whole_note_skipped(struct backup *, const struct item *old, const struct item *new);
-void whole_advance(struct backup *);             /* in the head, for the next segment */
-void whole_find_lone_overwrite(struct backup *); /* the same, after the announcements */
+void whole_advance(struct backup *); /* in the head, for the next segment */
 /* The head after all jobs, if the place is whole then. */
 bool whole_after_jobs(struct backup *, struct message_segment *);
 bool whole_has_news(const struct backup *);

@@ -308,25 +308,12 @@ may_be_renamed_after_whole_point(const struct row_facts *f, const struct whole_f
 }
 
 bool
-decide_is_plain_overwrite(const struct row_facts *f)
-{
-    const bool is_overwrite =
-        f->row->kind == PUT && !f->row->excluded && !f->row->holds && !f->offer->moved;
-    const bool has_whole_file = row_has_applied_predecessor(f) &&
-        item_is_in_whole(f->old, f->head) && copy_has(&f->old->copy, f->old->row.hash);
-
-    return is_overwrite && has_whole_file && !row_is_comparison(f);
-}
-
-bool
 decide_needs_prior(const struct row_facts *f, const struct whole_facts *whole)
 {
     const bool is_overwrite = f->row->kind == PUT && !f->row->excluded;
     const bool content_stays = is_overwrite && copy_has(&f->old->copy, f->row->hash);
-    const bool is_lone = is_overwrite && whole->is_of_session && whole->lone_seq > 0 &&
-        f->row->seq == whole->lone_seq;
 
-    if (f->is_volatile || content_stays || is_lone)
+    if (f->is_volatile || content_stays)
         return false;
     return is_change_after_whole_point(f, whole) || may_be_renamed_after_whole_point(f, whole);
 }

@@ -130,14 +130,7 @@ struct whole_facts {
     bool exists;
     bool is_of_session; /* an earlier session's point may belong to another history */
     uint64_t seq;
-    uint64_t lone_seq; /* the upload of this change completes the next whole point; or 0 */
 };
-
-/*
- * True if the row replaces a file of the whole point, and no other name can need that file. As the
- * only pending change, such a row needs no prior.
- */
-bool decide_is_plain_overwrite(const struct row_facts *);
 
 /* True if the old copy must become a prior before the row replaces or removes that copy. */
 bool decide_needs_prior(const struct row_facts *, const struct whole_facts *);

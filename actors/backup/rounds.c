@@ -234,7 +234,6 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
         announce_again(self);
     whole_advance(self);
     jobs_announce(self);
-    whole_find_lone_overwrite(self);
     record_point(self);
     outcome = manifest_write(&self->manifest, backup_place(self, fiber),
         has_logged_changes(self) ? self->intake : NULL, ++self->number, report);

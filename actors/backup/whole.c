@@ -14,10 +14,6 @@
  * Under constant overwrites, every moment could lose a version. The journal then pins a moment
  * (actors/journal/feed/pins.c), and the backup skips no version of that moment.
  *
- * In a bucket, a prior costs requests, and an upload is atomic. So a lone overwrite gets no prior:
- * its upload leads from one whole point to the next. The head names both points, and a reader takes
- * the second point if the old file is gone (history_settle_whole).
- *
  * A place gives its whole point up in three cases: the place is full, the place refuses a prior, or
  * the rows show another past, as after a restore. The next whole point needs no earlier point.
  */
@@ -178,7 +174,6 @@ set_point(struct message_segment *head, struct moment moment)
     head->whole_series = head->series;
     head->whole_mac = moment.mac;
     head->folder_ns = moment.folder_ns;
-    head->lone_seq = head->lone_ns = head->lone_mac = 0;
 }
 
 /*
@@ -214,45 +209,6 @@ whole_advance(struct backup *self)
     drop_moments(&self->whole, 0, head->whole_seq);
     self->whole.is_reached = true;
     self->whole.lacks_room = self->rounds.is_full;
-}
-
-/* Return the only unfinished row up to this change; or NULL. */
-static const struct job *
-only_job(const struct backup *self, uint64_t seq)
-{
-    const struct job *found = NULL;
-
-    for (const struct job *job = self->jobs.all; job; job = job->newer) {
-        if (job->run != apply_row || job->item.row.seq > seq)
-            continue;
-        if (found)
-            return NULL;
-        found = job;
-    }
-    return found;
-}
-
-void
-whole_find_lone_overwrite(struct backup *self)
-{
-    struct message_segment *head = &self->manifest.head;
-    size_t count, next = 0;
-    const struct moment *moments = moments_of(&self->whole, &count);
-    const struct job *job;
-
-    if (!backup_is_bucket(self) || backup_keeps_versions(self) || !self->whole.is_reached ||
-        head->lone_seq > 0)
-        return;
-    while (next < count && moments[next].seq <= head->whole_seq)
-        next++;
-    job = next < count ? only_job(self, moments[next].seq) : NULL;
-    if (!job || job->state != JOB_ANNOUNCED || job->item.row.seq != moments[next].seq)
-        return;
-    if (decide_is_plain_overwrite(&job->facts) && first_failed_seq(self) == UINT64_MAX) {
-        head->lone_seq = moments[next].seq;
-        head->lone_ns = moments[next].wall_ns;
-        head->lone_mac = moments[next].mac;
-    }
 }
 
 bool

@@ -4,7 +4,6 @@
  * A manifest may have thousands of small segments, which manifest_open() reads one by one. Each
  * read would cost a round trip to a bucket, or a flush of a busy disk.
  */
-#include "actors/backup/history/history.h"
 #include "actors/restore/restore_internal.h"
 
 #include <inttypes.h>
@@ -100,8 +99,6 @@ segments_read(const struct restore_source *source, struct fiber *fiber, const ch
     self->source = source;
     outcome =
         manifest_open(manifest, (struct blocking){ &kind, (void *) self, fiber }, index, report);
-    if (outcome == DONE)
-        history_settle_whole(manifest, source_place(source, fiber));
     free(self);
     return outcome;
 }

@@ -129,13 +129,13 @@ add_object_version(struct snapshot *snapshot, const struct row *row)
 }
 
 static void
-add_rows(struct snapshot *snapshot, const char *root, const struct whole_place *place,
+add_rows(struct snapshot *snapshot, const struct whole_place *place,
     const struct message_segment *head, struct row *rows)
 {
     struct row *row, *next;
 
     snapshot_add(snapshot,
-        &(struct snapshot_entry){ .path = memory_print("%s", root),
+        &(struct snapshot_entry){ .path = memory_print(WHOLE),
             .size = head->whole_seq,
             .hash = "-" });
     HASH_ITER(hh, rows, row, next)
@@ -145,7 +145,7 @@ add_rows(struct snapshot *snapshot, const char *root, const struct whole_place *
 
         if (is_whole_file(item, head))
             snapshot_add(snapshot,
-                &(struct snapshot_entry){ .path = memory_print("%s%.*s", root, VIEW(path)),
+                &(struct snapshot_entry){ .path = memory_print(WHOLE "%.*s", VIEW(path)),
                     .size = item->size,
                     .hash = "-",
                     .mode = !item->excluded && !place->is_ahead });
@@ -179,11 +179,7 @@ whole_add(struct snapshot *snapshot, const struct whole_place *place)
     const bool is_valid = read_manifest(place, &head, &items);
 
     if (is_valid && head.segment.whole_ns > 0)
-        add_rows(snapshot, WHOLE, place, &head.segment, replay_items(bytes_view(&items)));
-    head.segment.whole_seq = head.segment.lone_seq;
-    if (is_valid && head.segment.whole_ns > 0 && head.segment.lone_seq > 0)
-        add_rows(snapshot, WHOLE_AFTER_LONE, place, &head.segment,
-            replay_items(bytes_view(&items)));
+        add_rows(snapshot, place, &head.segment, replay_items(bytes_view(&items)));
     bytes_free(&items);
 }
 

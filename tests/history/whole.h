@@ -5,8 +5,6 @@
  *
  *     /.knarr-prior/whole        the size is the seq of the whole point
  *     /.knarr-prior/whole/PATH   a file of that point, with its size; mode 0: the content may lack
- *
- * With a lone overwrite, /.knarr-prior/whole-lone has the second point in the same form.
  */
 #ifndef KNARR_TESTS_HISTORY_WHOLE_H
 #define KNARR_TESTS_HISTORY_WHOLE_H
@@ -16,7 +14,6 @@
 #include "transport/message.h"
 
 #define WHOLE "/.knarr-prior/whole"
-#define WHOLE_AFTER_LONE WHOLE "-lone"
 #define BUCKET_VERSIONS "/.knarr-prior/versions/" /* the caller reads the size and the hash */
 #define SEGMENTS "/.knarr-manifest"
 

@@ -1,5 +1,4 @@
 #include "actors/backup/history/history.h"
-#include "backends/place/verification.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -159,64 +158,4 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
     add_object_versions(found, begin);
     item_fini(&present);
     free(path);
-}
-
-/* ---- a lone overwrite ---------------------------------------------------------------------- */
-
-/* Return false if the place shows that the item's file is gone, or has other bytes. */
-static bool
-may_have_copy(struct blocking place, const struct item *item)
-{
-    struct lookup found = { .path = item->path, .only_files = true };
-    struct verification verification = { .path = item->path };
-    struct report report;
-    enum outcome outcome = blocking_lookup(place, &found, &report);
-
-    if (outcome == DONE && !copy_matches_object(&item->copy, &found.entry))
-        outcome = verify_copy(place, &verification, &item->copy.stored, &report);
-    verification_fini(&verification);
-    return !is_absent(outcome, &report) && !is_wrong_copy(outcome, &report);
-}
-
-static bool
-may_have_content(struct manifest *manifest, struct blocking place, const struct message_item *row)
-{
-    enum { CANDIDATES_MAX = 4 };
-    struct bytes found = { NULL, 0, 0 };
-    struct item item = { .path = NULL };
-    uint8_t hash[CONTENT_HASH_BYTES];
-    char prior[PRIOR_PATH_BYTES];
-    struct report ignored;
-    bool may_have;
-
-    content_hash_from(hash, row->hash);
-    may_have = blocking_lookup(place,
-                   &(struct lookup){ .path = prior_path(hash, prior), .only_files = true },
-                   &ignored) == DONE;
-    history_find_content(manifest, row, CANDIDATES_MAX, &found);
-    for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
-        may_have = may_have || (copy_has(&item.copy, row->hash) && may_have_copy(place, &item));
-    bytes_free(&found);
-    return may_have;
-}
-
-void
-history_settle_whole(struct manifest *manifest, struct blocking place)
-{
-    struct message_segment *head = &manifest->head;
-    struct item_pages old = { ITEMS_BELOW, .directory = OLD_ROWS };
-    const struct message_item *row = &old.item.row;
-    bool is_replaced = false;
-
-    while (head->lone_seq > head->whole_seq && manifest_next_page(manifest, &old))
-        while (item_pages_next(&old))
-            if (row->until == head->lone_seq && row->kind == PUT && !row->excluded &&
-                item_is_in_whole(&old.item, head))
-                is_replaced |= !may_have_content(manifest, place, row);
-    item_pages_fini(&old);
-    if (is_replaced) {
-        head->whole_seq = head->lone_seq;
-        head->whole_ns = head->lone_ns;
-        head->whole_mac = head->lone_mac;
-    }
 }

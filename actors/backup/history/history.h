@@ -70,10 +70,4 @@ bool history_row_of_chain(struct manifest *, uint64_t chain, struct item *);
 void history_find_content(struct manifest *, const struct message_item *row, size_t limit,
     struct bytes *found);
 
-/*
- * For a reader of the whole point: move the point in the head past a lone overwrite, if that upload
- * has replaced the last copy of the old content.
- */
-void history_settle_whole(struct manifest *, struct blocking);
-
 #endif

@@ -459,8 +459,7 @@ keep_for_whole_point(struct job *job, struct report *report)
     struct backup *self = job->backup;
     const struct whole_facts facts = { .exists = self->whole.saved.whole_ns > 0,
         .is_of_session = self->whole.is_saved,
-        .seq = self->whole.saved.whole_seq,
-        .lone_seq = self->whole.saved.lone_seq };
+        .seq = self->whole.saved.whole_seq };
     enum outcome outcome;
 
     if (!decide_needs_prior(&job->facts, &facts))

@@ -335,12 +335,9 @@ an_archived_object_goes_only_if_nothing_is_lost(void)
 static void
 content_that_the_whole_point_may_need_becomes_a_prior(void)
 {
-    static const struct whole_facts none,
-        before_copy = { true, true, 9, 0 }, at_copy = { true, true, 10, 0 },
-        at_row = { true, true, 20, 0 }, of_old_session = { true, false, 20, 0 };
-    static const struct whole_facts lone = { true, true, 10, 20 },
-                                    other_lone = { true, true, 10, 15 },
-                                    old_lone = { true, false, 10, 20 };
+    static const struct whole_facts none, before_copy = { true, true, 9 },
+                                          at_copy = { true, true, 10 }, at_row = { true, true, 20 },
+                                          of_old_session = { true, false, 20 };
     static const struct {
         const struct whole_facts *whole;
         unsigned flags;
@@ -349,10 +346,6 @@ content_that_the_whole_point_may_need_becomes_a_prior(void)
     } rows[] = {
         { &at_copy, 0, true, "an overwrite" },
         { &at_copy, IN_MEMORY, false, "a cache has no whole point" },
-        { &lone, 0, false, "a lone overwrite" },
-        { &lone, EXCLUDED, true, "a new rule excludes that change" },
-        { &other_lone, 0, true, "another change is pending" },
-        { &old_lone, 0, true, "a lone overwrite of an earlier session" },
         { &at_copy, TOMBSTONE, true, "a removal" },
         { &at_copy, SAME_CONTENT, false, "the content stays at the path" },
         { &at_copy, SAME_CONTENT | EXCLUDED, true, "the same content, now excluded" },
@@ -366,28 +359,6 @@ content_that_the_whole_point_may_need_becomes_a_prior(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         expect(decide_needs_prior(facts_of(rows[i].flags), rows[i].whole), rows[i].wanted,
             rows[i].reason);
-}
-
-static void
-only_a_file_of_the_whole_point_is_plainly_overwritten(void)
-{
-    static const struct {
-        unsigned flags;
-        bool wanted;
-        const char *reason;
-    } rows[] = {
-        { 0, true, "an overwrite" },
-        { TOMBSTONE, false, "a removal" },
-        { EXCLUDED, false, "no upload follows" },
-        { RENAMED, false, "another name needs the content" },
-        { POINT_BEHIND, false, "the point may have the content under an earlier name" },
-        { NO_COPY, false, "a reader could not see the upload" },
-        { ANNOUNCED, false, "the path may have any version" },
-        { FOR_REPAIR, false, "the old object may be damaged" },
-    };
-
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-        expect(decide_is_plain_overwrite(facts_of(rows[i].flags)), rows[i].wanted, rows[i].reason);
 }
 
 static void
@@ -457,8 +428,6 @@ static const struct test tests[] = {
         renamed_content_stays_until_the_new_name_has_the_content },
     { "content that the whole point may need becomes a prior",
         content_that_the_whole_point_may_need_becomes_a_prior },
-    { "only a file of the whole point is plainly overwritten",
-        only_a_file_of_the_whole_point_is_plainly_overwritten },
     { "versioning replaces a copy only for the whole term",
         versioning_replaces_a_copy_only_for_the_whole_term },
     { "a prior goes after the whole point or in a full place",

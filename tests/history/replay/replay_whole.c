@@ -64,15 +64,13 @@ flaw_of(const struct node *node, uint64_t seq, const struct snapshot_entry *row,
     return flaw;
 }
 
-/* Return true if the point below `root` is whole.  With a backup's name, report each flaw. */
-static bool
-check_point(struct replay *self, const char *root, const char *backup, const struct snapshot *copy)
+void
+replay_check_whole(struct replay *self, const char *backup, const struct snapshot *copy)
 {
-    const struct snapshot_entry *point = snapshot_find(copy, root);
-    bool is_whole = true;
+    const struct snapshot_entry *point = snapshot_find(copy, WHOLE);
 
     for (const struct node *node = self->tree.first; node && point; node = node->next_in_tree) {
-        char *path = memory_print("%s%s", root, node->path);
+        char *path = memory_print(WHOLE "%s", node->path);
         const struct snapshot_entry *row = snapshot_find(copy, path);
         const char *flaw = *node->path ? flaw_of(node, point->size, row, copy) : NULL;
         const bool equals_previous = row && row > copy->at && strcmp(row[-1].path, path) == 0;
@@ -81,20 +79,9 @@ check_point(struct replay *self, const char *root, const char *backup, const str
 
         if (equals_previous || equals_next)
             flaw = "two rows claim the path";
-        is_whole &= !flaw;
-        if (flaw && backup)
+        if (flaw)
             violations_add(self->violations, RULE_NOT_WHOLE, "%s on %s at seq %" PRIu64 ": %s",
                 node->path, backup, point->size, flaw);
         free(path);
     }
-    return is_whole;
-}
-
-void
-replay_check_whole(struct replay *self, const char *backup, const struct snapshot *copy)
-{
-    const bool is_replaced =
-        snapshot_find(copy, WHOLE_AFTER_LONE) && !check_point(self, WHOLE, NULL, copy);
-
-    check_point(self, is_replaced ? WHOLE_AFTER_LONE : WHOLE, backup, copy);
 }

@@ -46,11 +46,6 @@ check_place(struct keys *keys, unsigned place)
         check_point(keys, place, &manifest, &head);
     else if (head.whole_ns > 0 && needs_macs)
         world_fail("forged", "the whole point of b%u has no MAC at rest", place);
-    head.whole_seq = head.lone_seq;
-    head.whole_ns = head.lone_ns;
-    head.whole_mac = head.lone_mac;
-    if (manifest.head.whole_ns > 0 && head.whole_mac != 0)
-        check_point(keys, place, &manifest, &head);
     manifest_close(&manifest);
 }
 

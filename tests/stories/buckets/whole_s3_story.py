@@ -50,15 +50,14 @@ def expect_whole(knarr, content):
     knarr.stop()
 
 
-def lone_overwrite(knarr, meter):
+def interrupted_overwrite(knarr, meter):
     for lands in False, True:
         begin(knarr)
         crash_in_write(knarr, "new", lands)
-        same(meter.requests.of("COPY"), [])
-        expect_whole(knarr, "new" if lands else "old")
+        expect_whole(knarr, "old")
 
 
-def lone_overwrite_and_more(knarr, meter):
+def interrupted_overwrite_and_more(knarr, meter):
     """After the restart, the next change comes before the backup knows that the upload has landed."""
     begin(knarr)
     crash_in_write(knarr, "new", True)
@@ -71,7 +70,7 @@ def lone_overwrite_and_more(knarr, meter):
     knarr.site.start()
     knarr.site.write("pointer", "4th", "--wait")
     knarr.stop()
-    expect_whole(knarr, "new")
+    expect_whole(knarr, "old")
 
 
 def behind_pending_data(knarr, meter, copies=True):
@@ -96,8 +95,8 @@ def versioned(knarr, meter):
 
 
 stories = [
-    ("a lone overwrite needs no copy, with or without its last segment", metered(lone_overwrite)),
-    ("a lone overwrite stays the whole point behind later changes", metered(lone_overwrite_and_more, is_encrypted=True)),
+    ("an interrupted overwrite keeps the whole point, whether or not its upload has landed", metered(interrupted_overwrite)),
+    ("that point also outlives later changes", metered(interrupted_overwrite_and_more, is_encrypted=True)),
     ("an overwrite behind a pending file keeps the old object", metered(behind_pending_data)),
     ("a versioned bucket keeps the old object without a copy", metered(versioned, is_encrypted=True)),
     ("a versioned bucket does the same with keep_days", metered(versioned, item={"keep_days": 7})),

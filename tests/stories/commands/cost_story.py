@@ -17,9 +17,10 @@ def at_most(bill, limit, what):
     assert len(bill) <= limit, "%s: more than %d requests: %s" % (what, limit, bill)
 
 
-def lone_changes(knarr, meter):
+def lone_changes(knarr, meter, overwrite=4):
+    """An overwrite also copies the old object, unless the bucket has versioning."""
     meter.bill(lambda: (knarr.start(), knarr.put_large()))
-    for act, writes in ((knarr.write, 3), (knarr.write, 3), (knarr.chmod, 3), (knarr.remove, 2), (knarr.put_large, 3),
+    for act, writes in ((knarr.write, 3), (knarr.write, overwrite), (knarr.chmod, 3), (knarr.remove, 2), (knarr.put_large, overwrite),
                         (knarr.rename, 3)):
         bill = meter.bill(act).about("file", "segment")
         assert bill.about("file"), act.__name__
@@ -29,13 +30,13 @@ def lone_changes(knarr, meter):
 
 def versioned(knarr, meter):
     set_up(meter.target, meter.bucket, "versioning", VERSIONING)
-    lone_changes(knarr, meter)
+    lone_changes(knarr, meter, overwrite=3)
 
 
 def steady_writes(knarr, meter):
     """The writes are enough for a sweep of the manifest."""
     meter.bill(lambda: (knarr.start(), knarr.write()))
-    at_most(meter.bill(lambda: each_second(knarr.write, 70)).of(*WRITES), 2.2 * 70, "70 writes")
+    at_most(meter.bill(lambda: each_second(knarr.write, 70)).of(*WRITES), 3.2 * 70, "70 writes")
     last = knarr.site.knarr("read", "note")
     knarr.site.stop(signal.SIGKILL)
     knarr.restore("--whole")
@@ -89,9 +90,9 @@ def without_service(site):
             knarr.start()
             knarr.put_large()
             site.in_sync()
-            for act in knarr.put_large, knarr.rename:
+            for act, writes in (knarr.put_large, 2), (knarr.rename, 1):
                 bill = meter.bill(lambda act=act: (act(), site.in_sync()), 0.5)
-                at_most(bill.about("file").of(*WRITES), 1, act.__name__)
+                at_most(bill.about("file").of(*WRITES), writes, act.__name__)
                 same(bill.about("file", "segment").downloaded(), 0, act.__name__)
                 if act == knarr.put_large:  # the two rows of a rename may end far apart on a busy machine
                     at_most(bill.about("segment"), 2, "an overwrite")
@@ -100,7 +101,7 @@ def without_service(site):
 
 
 stories = [
-    ("an overwrite costs three writes, and a rename no download", without_service),
+    ("an overwrite costs four writes, and a rename no download", without_service),
     ("a lone change costs two segments, and no download", metered(lone_changes)),
     ("a lone change costs the same in sync mode", metered(lone_changes, sync_type="sync", write_ack_count=1)),
     ("a lone change costs the same with encryption", metered(lone_changes, is_encrypted=True)),

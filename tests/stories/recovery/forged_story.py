@@ -20,7 +20,7 @@ from versions_story import moment
 
 TOP, ROOT = "/default/resources/", "viking://resources"
 PATH, POSITION, SEQ, KIND, MTIME, HASH, STATE, COPY, CONTENT_PATH, MAC = 1, 2, 3, 5, 8, 9, 13, 15, 42, 43  # in an ITEM
-WHOLE_SEQ, POINT_NS, WHOLE_MAC = 9, 18, 26  # in a SEGMENT
+WHOLE_SEQ, POINT_NS, WHOLE_MAC = 9, 18, 24  # in a SEGMENT
 FILES = {"one": "one", "two": "two", "six": "six"}
 
 
