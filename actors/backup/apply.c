@@ -278,7 +278,7 @@ hides_old_version(const struct job *job, const struct occupant *here)
     const struct message_item *row = &job->item.row;
     const struct copy *copy = &job->old.copy;
 
-    if (!backup_keeps_versions(job->backup) || !copy->exists)
+    if (!copy->exists)
         return false;
     if (!copy_has(copy, row->hash))
         return copy_has_same_bytes(copy, &here->copy);
@@ -560,15 +560,8 @@ apply_row(struct job *job, struct report *report)
     return job->backup->rounds.is_full ? apply_unannounced(job, report) : change_path(job, report);
 }
 
-/* Return true if apply_simply() would replace or remove a file that gets no prior. */
-static bool
-destroys_file(const struct job *job, const struct occupant *here)
-{
-    return job->old.copy.exists ? !backup_keeps_versions(job->backup) : here->kind == A_FILE;
-}
-
 bool
-apply_is_simple(struct job *job, bool is_last)
+apply_is_simple(struct job *job)
 {
     const struct message_item *row = &job->item.row;
     const bool is_ordinary = !row->excluded && row->kind != NO_ROW && !path_is_internal(row->path);
@@ -584,8 +577,6 @@ apply_is_simple(struct job *job, bool is_last)
         return false;
     if (row->kind != MKDIR &&
         (inspect_look_up(job, &here, &ignored) != DONE || here.occupant.kind == A_DIRECTORY))
-        return false;
-    if (!is_last && destroys_file(job, &here.occupant))
         return false;
     return row->kind == REMOVE || check_parents(job, &ignored) == DONE;
 }

@@ -15,7 +15,7 @@
  *     transfer/      content from the server. A standby uses this part, too
  *     moved.c        content that a renamed file still needs
  *     whole.c        whole points
- *     history/       earlier rows and content: until the next whole point, or for keep_days
+ *     history/       earlier rows and content, until a whole point has passed them and their term is over
  *     retries.c      failed paths
  *     redirect/      the content of redirected files
  *     tasks.c        prunes
@@ -298,6 +298,7 @@ backup_is_volatile(const struct backup *self)
     return !backup_has(self, IS_PERSISTENT);
 }
 
+/* False for a term of zero: a version then ends as soon as a whole point has passed it. */
 static inline bool
 backup_keeps_versions(const struct backup *self)
 {
@@ -397,8 +398,8 @@ bool job_may_have_directory(const struct job *); /* the index knows one, or cann
 
 /* apply.c */
 enum outcome apply_row(struct job *, struct report *);
-/* True if one change applies the row, and destroys no needed bytes. `is_last`: of a logged group. */
-bool apply_is_simple(struct job *, bool is_last);
+/* True if one change applies the row, so that the intake log can take it. */
+bool apply_is_simple(struct job *);
 enum outcome apply_simply(struct job *, struct report *);
 
 /* content.c */
@@ -464,7 +465,8 @@ uint64_t record_since_ns(const struct backup *, uint64_t claimed_ns);
 void record_offer(struct job *); /* date a row when the row arrives */
 /* Before the announcement: keep the path's old row, and complete the new row. */
 void record_succession(struct job *, const struct item *old);
-void record_left_behind(struct backup *, const struct item *); /* end a row of an earlier series */
+/* End a row of an earlier series, and with it the row's claim on redirected content. */
+void record_left_behind(struct backup *, const struct item *);
 /* After a successful job: let the new encryption of a file stand for the old form, too. */
 void record_new_form(struct job *);
 /* True if the file has the time of an earlier change of the job's path. */

@@ -136,7 +136,7 @@ expect_nothing(struct backup *self, const struct item *item, struct expected *ex
     const struct message_item *row = item->row.kind == NO_ROW ? &old.row : &item->row;
 
     expected->kind = EXPECT_NOTHING;
-    if (!backup_keeps_versions(self) || !item->copy.exists)
+    if (!item->copy.exists)
         return;
     history_row_before(&self->manifest, item->path, ARRIVAL_MAX, &old);
     if (row->kind == PUT && !row->excluded && row->until == 0 && copy_has(&item->copy, row->hash) &&
@@ -147,7 +147,10 @@ expect_nothing(struct backup *self, const struct item *item, struct expected *ex
     item_fini(&old);
 }
 
-/* Describe an internal path. The manifest has its own check, and repairs itself. */
+/*
+ * Describe an internal path. The manifest has its own check, and repairs itself. With a term of zero,
+ * priors come and go faster than a scan could read them.
+ */
 static void
 expect_internal(struct backup *self, struct fiber *fiber, struct view path, const struct item *item,
     struct expected *expected)

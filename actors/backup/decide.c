@@ -65,7 +65,7 @@ row_is_done(const struct row_facts *f)
     const bool must_report_held_file =
         f->row->kind == NO_ROW || (f->row->kind == REMOVE && f->old->copy.exists);
     /* A history finds content only by the hash, so the file must follow a new key. */
-    const bool has_new_form = f->head->keep_days > 0 && !view_equal(f->old->row.hash, f->row->hash);
+    const bool has_new_form = !view_equal(f->old->row.hash, f->row->hash);
     const bool needs_work = is_repair(f) || has_new_form || is_redirected || must_report_held_file;
 
     return row_has_applied_predecessor(f) && is_same_row && !needs_work;
@@ -289,35 +289,6 @@ decide_explains_old_content(const struct row_facts *f, bool is_applied)
 
 /* ---- priors -------------------------------------------------------------------------------- */
 
-static bool
-is_change_after_whole_point(const struct row_facts *f, const struct whole_facts *whole)
-{
-    const bool is_passed = whole->is_of_session && f->row->seq <= whole->seq;
-
-    return f->row->seq > f->old->copy.seq && !is_passed;
-}
-
-/*
- * Return true if a new rule or key affects a file that is newer than the whole point. The file's
- * last change may have been a rename, and the whole point then has the content under the old name.
- */
-static bool
-may_be_renamed_after_whole_point(const struct row_facts *f, const struct whole_facts *whole)
-{
-    return f->row->seq == f->old->copy.seq && whole->exists && whole->seq < f->row->seq;
-}
-
-bool
-decide_needs_prior(const struct row_facts *f, const struct whole_facts *whole)
-{
-    const bool is_overwrite = f->row->kind == PUT && !f->row->excluded;
-    const bool content_stays = is_overwrite && copy_has(&f->old->copy, f->row->hash);
-
-    if (f->is_volatile || content_stays)
-        return false;
-    return is_change_after_whole_point(f, whole) || may_be_renamed_after_whole_point(f, whole);
-}
-
 bool
 decide_keeps_version(const struct old_copy_facts *f)
 {
@@ -336,11 +307,10 @@ decide_trusts_versioning(const struct lifecycle *rules, uint64_t keep_days)
 enum disposal
 decide_prior_disposal(const struct prior_facts *f)
 {
-    const bool is_worth_freeing = f->has_content || !f->has_whole_point; /* rows are small */
-    const bool must_free_space = f->is_place_full && is_worth_freeing && !f->is_moved;
+    const bool must_free_space = f->is_place_full && !f->is_moved;
     const bool catalog_may_lack_row = f->is_moved && f->is_of_old_series; /* after a restore */
 
     if (f->is_wanted || !(f->is_passed || must_free_space))
         return DISPOSAL_NONE;
-    return f->has_content && catalog_may_lack_row ? DISPOSAL_SET_ASIDE : DISPOSAL_DESTROY;
+    return catalog_may_lack_row ? DISPOSAL_SET_ASIDE : DISPOSAL_DESTROY;
 }

@@ -18,7 +18,7 @@
  *                        file is verified
  *
  * Before a file is replaced or removed, two more questions follow. A pending row may need the
- * content under a new name (moved.c), and the last whole point may need the content (prior.c).
+ * content under a new name (moved.c), and the history may need it (prior.c).
  */
 #include "actors/backup/item.h"
 #include "backends/backend.h"
@@ -83,13 +83,13 @@ struct moved_facts {
     bool may_be_wanted;     /* by an unfinished row, or by a row that is not offered yet */
     bool can_wait;          /* the row is a tombstone, and the file blocks no other file */
     bool is_recent_rename;  /* no whole point has passed the rename */
-    bool may_have_extended; /* the copy's head may be a version of the whole point */
+    bool may_have_extended; /* the copy's head may be an earlier version */
 };
 
 enum moved_action {
     MOVED_DEFER,    /* the file stays, and its row is tried again later */
     MOVED_KEEP,     /* as a prior that even a bucket and a full place keep */
-    MOVED_ORDINARY, /* decide_needs_prior() decides */
+    MOVED_ORDINARY, /* decide_keeps_version() decides */
     MOVED_DESTROY,
 };
 
@@ -125,20 +125,9 @@ bool decide_explains_old_content(const struct row_facts *, bool is_applied);
 
 /* ---- priors (prior.c) ---- */
 
-/* The last durable whole point. */
-struct whole_facts {
-    bool exists;
-    bool is_of_session; /* an earlier session's point may belong to another history */
-    uint64_t seq;
-};
-
-/* True if the old copy must become a prior before the row replaces or removes that copy. */
-bool decide_needs_prior(const struct row_facts *, const struct whole_facts *);
-
-/* With keep_days, these facts replace the whole point. */
 struct old_copy_facts {
-    bool
-        has_old_row; /* with the copy's hash; for a repair, apart from rows that only a new key ends */
+    /* An old row has the copy's hash. For a repair, rows that only a new key ends do not count. */
+    bool has_old_row;
     bool has_heads;     /* earlier versions may be heads of the copy */
     bool is_unrecorded; /* a crash has lost the item, so the copy's row is uncertain */
     bool is_rewritten;  /* the new file has the same hash, and old rows will find that file */
@@ -153,15 +142,14 @@ bool decide_keeps_version(const struct old_copy_facts *);
 bool decide_trusts_versioning(const struct lifecycle *, uint64_t keep_days);
 
 struct prior_facts {
-    bool has_content; /* a file; else only a row */
-    bool is_wanted;   /* an unfinished row has the hash */
-    bool is_passed;   /* a whole point has the successor */
-    bool is_moved;    /* kept by MOVED_KEEP */
+    bool is_wanted; /* an unfinished row has the hash */
+    bool is_passed; /* a whole point has the successor */
+    bool is_moved;  /* kept by MOVED_KEEP */
     bool is_of_old_series;
-    bool is_place_full, has_whole_point;
+    bool is_place_full;
 };
 
-/* Returns DISPOSAL_NONE, DISPOSAL_DESTROY or DISPOSAL_SET_ASIDE. */
+/* For content that no old row needs: DISPOSAL_NONE, DISPOSAL_DESTROY or DISPOSAL_SET_ASIDE. */
 enum disposal decide_prior_disposal(const struct prior_facts *);
 
 #endif

@@ -143,13 +143,10 @@ is_unrecorded(const struct job *job, const struct occupant *occupant)
     const struct copy *copy = &job->old.copy;
     const bool is_replaced_by_client =
         occupant->kind == A_FILE && !occupant->is_right && !row_is_comparison(&job->facts);
-    const bool may_be_renamed = job->offer.moved || job->old.row.state == ITEM_ANNOUNCED;
-    const bool may_be_late_upload =
-        backup_is_bucket(job->backup) && job->old.row.state == ITEM_FAILED;
-    const bool may_be_version = /* an attempt may have failed before this look */
-        backup_keeps_versions(job->backup) && job->old.row.state == ITEM_FAILED;
+    /* A crash or a failed attempt may have left another version, and no item of it. */
+    const bool was_unfinished = job->old.row.state != ITEM_APPLIED;
 
-    return is_replaced_by_client && (may_be_renamed || may_be_late_upload || may_be_version) &&
+    return is_replaced_by_client && (job->offer.moved || was_unfinished) &&
         !occupant_looks_like(occupant, copy);
 }
 
@@ -162,8 +159,8 @@ is_unrecorded_version(const struct job *job, const struct occupant *here)
 {
     const bool lacks_item = job->old.row.state != ITEM_APPLIED && !job->old.copy.exists;
 
-    return backup_keeps_versions(job->backup) && here->kind == A_FILE && !here->is_right &&
-        lacks_item && record_resembles_old_row(job, &here->entry);
+    return here->kind == A_FILE && !here->is_right && lacks_item &&
+        record_resembles_old_row(job, &here->entry);
 }
 
 /* Return true if an interrupted row may have given the copy a new key. Size and time then stay. */
@@ -173,8 +170,7 @@ may_have_new_key(const struct job *job)
     const struct backup *self = job->backup;
 
     return job->old.row.state == ITEM_ANNOUNCED && job->old.copy.exists &&
-        !backup_is_bucket(self) && backup_keeps_versions(self) &&
-        is_encrypting(&self->args.backend.encrypted);
+        !backup_is_bucket(self) && is_encrypting(&self->args.backend.encrypted);
 }
 
 /* Hash the copy again. With the old hash, a scan would report its prior as damaged. */

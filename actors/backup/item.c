@@ -180,7 +180,7 @@ row_holds_in_place(const struct message_item *row)
 bool
 item_is_prior(const struct item *self)
 {
-    return self->row.end_use_ns > 0 || self->row.until > 0;
+    return self->row.end_use_ns > 0;
 }
 
 struct view

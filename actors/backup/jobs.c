@@ -319,7 +319,7 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
         whole_note_skipped(self, &job->old, item);
     if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
         whole_note_full(self);
-    if (outcome == DONE && backup_keeps_versions(self))
+    if (outcome == DONE)
         record_new_form(job);
     target_note_result(job, outcome);
     item->row.series = self->manifest.head.series;

@@ -64,7 +64,7 @@ index_omits(const struct manifest *self, const struct item *item)
     const bool is_whole_version = item->copy.exists && item->copy.chain == 0 && !item->row.moved;
     char path[PRIOR_PATH_BYTES];
 
-    if (!self->omits_past || self->newest.keep_days == 0)
+    if (!self->omits_past)
         return false;
     return item_is_past(item, &self->newest) ||
         (is_whole_version && strcmp(item->path, prior_path(item->copy.hash, path)) == 0);

@@ -29,8 +29,7 @@ enum { SOURCES_MAX = 4 };
 enum outcome
 moved_identify(struct job *job, const struct entry *entry, struct report *report)
 {
-    struct verification verification = { .path = job->item.path,
-        .shows_damage = backup_keeps_versions(job->backup) };
+    struct verification verification = { .path = job->item.path, .shows_damage = true };
     const enum outcome outcome = verify_copy(job_place(job), &verification,
         &(struct fingerprint){ .size = entry->size }, report);
 
@@ -75,10 +74,7 @@ is_safe_twin(const struct job *job, const struct item *other)
 static bool
 may_be_extending(const struct job *job, const struct item *other)
 {
-    const struct backup *self = job->backup;
-
-    return backup_keeps_versions(self) && backup_has(self, EXTENDS) &&
-        job_of_path(self, other->path);
+    return backup_has(job->backup, EXTENDS) && job_of_path(job->backup, other->path);
 }
 
 /* Return true if the content has its new name. Both rows of a rename have the same seq. */
@@ -87,7 +83,7 @@ has_arrived(const struct job *job)
 {
     struct bytes found = { NULL, 0, 0 };
     struct item other = { .path = NULL };
-    const bool trusts_rows = !job->backup->args.relay || !backup_keeps_versions(job->backup);
+    const bool trusts_rows = !job->backup->args.relay;
     bool is_there = false;
 
     manifest_find(&job->backup->manifest, &job->old.copy, job->item.row.seq, 1, &found);
@@ -127,9 +123,7 @@ collect_facts(const struct job *job)
     facts.may_be_wanted = !facts.has_arrived && may_be_needed(job, &job->old.copy);
     facts.can_wait = facts.may_be_wanted && job->item.row.kind == REMOVE && !is_in_the_way(job);
     facts.is_recent_rename = job->offer.moved && !whole_has_passed(self, job->item.row.seq);
-    facts.may_have_extended = backup_keeps_versions(self)
-        ? job->old.copy.chain > 0
-        : backup_has(self, EXTENDS) && job->old.copy.seq > self->whole.saved.whole_seq;
+    facts.may_have_extended = job->old.copy.chain > 0;
     return facts;
 }
 
@@ -198,7 +192,7 @@ moved_is_possible(const struct job *job)
         (job->old.copy.exists && job->old.row.series != job->backup->manifest.head.series);
 }
 
-/* Keep the old copy if a renamed file or the whole point needs the content. */
+/* Keep the old copy if a renamed file or the history needs the content. */
 enum outcome
 moved_protect(struct job *job, struct report *report)
 {

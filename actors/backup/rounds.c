@@ -13,9 +13,9 @@
  * Small rows take a shorter way on a disk that has no other work, if they are few or a client waits
  * for them. Instead of their round, the rows go into the log with their content (intake.h), and are
  * applied and reported without a flush. The next round empties the log. Every other row needs a
- * round first, so the rules of the log hold. A logged group leads from one whole point to the next,
- * and needs no priors. A row may fail, and the old whole point must then stay. So only the last row
- * of a group may destroy a file. With keep_days, the log also has the old rows and the old content.
+ * round first, so the rules of the log hold. A logged group leads from one whole point to the next.
+ * Any of its rows may fail, so the log also has the old rows and the old content, and a group changes
+ * each file only once.
  *
  * If the place has no space for a segment, the round goes on without it, so that removals can free
  * space; apply.c lets no row succeed meanwhile. Logged rows are acknowledged already, which is why
@@ -459,10 +459,9 @@ may_log(struct backup *self)
     if (unawaited == rows && !intake_is_affordable(self->intake))
         return false;
     for (struct job *job = self->jobs.unannounced; job; job = job->next)
-        if (!apply_is_simple(job, !job->next))
+        if (!apply_is_simple(job))
             return false;
-    return !self->jobs.running && !self->jobs.ended &&
-        (!backup_keeps_versions(self) || may_log_versions(self));
+    return !self->jobs.running && !self->jobs.ended && may_log_versions(self);
 }
 
 /*
@@ -479,7 +478,7 @@ log_and_apply(struct backup *self)
     struct bytes results;
 
     assert(!self->jobs.running && !self->jobs.ended); /* no unlogged change awaits a flush */
-    if (outcome == DONE && backup_keeps_versions(self))
+    if (outcome == DONE)
         outcome = log_versions(self, &report);
     head.arrival = self->manifest.head.arrival;
     for (struct job *job = self->jobs.unannounced; job && outcome == DONE; job = job->next)
@@ -490,8 +489,6 @@ log_and_apply(struct backup *self)
     self->rounds.flush_ms = clock_ms() - began_ms;
     while (self->jobs.unannounced && apply_simply(self->jobs.unannounced, &report) == DONE)
         job_record(self->jobs.unannounced, DONE, NULL);
-    if (self->jobs.unannounced && self->jobs.ended)
-        whole_drop_moments(self); /* a row may have replaced the file of an earlier row */
     manifest_logged(&self->manifest);
     results = seal_jobs(self);
     end_sealed(self);

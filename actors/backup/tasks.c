@@ -31,7 +31,6 @@ remove_file(struct job *job, const char *path, struct report *report)
         manifest_get(&job->backup->manifest, path, &job->old) &&
         !has_row(&job->old, &job->backup->manifest.head)) {
         record_left_behind(job->backup, &job->old);
-        target_note_id(job->backup, item_content_id(&job->old));
         manifest_put_copy(&job->backup->manifest, path, NULL);
     }
     return outcome;
@@ -98,7 +97,7 @@ task_run(struct job *job, struct report *report)
         (blocking_lookup(job_place(job), &here, report) != DONE || !here.entry.is_directory))
         return DONE;
     manifest_get(&job->backup->manifest, job->item.path, &job->old);
-    if (backup_keeps_versions(job->backup) && is_in_use(job))
+    if (is_in_use(job))
         return DONE;
     outcome = prior_keep_extra_file(job, &job->old, report);
     if (outcome == DONE)

@@ -9,7 +9,7 @@
  *                                           └─ a version of that moment is skipped: dropped
  *
  * Only files delay a whole point. For a directory or a tombstone, the row in the manifest is enough.
- * So a backup without a lag passes a removal before the file goes, and needs no prior.
+ * So a backup without a lag passes a removal before the file goes.
  *
  * Under constant overwrites, every moment could lose a version. The journal then pins a moment
  * (actors/journal/feed/pins.c), and the backup skips no version of that moment.

@@ -17,7 +17,7 @@ restore_decide_fork(const struct fork_facts *facts)
 }
 
 /*
- * A file that was removed after the whole point returns, as without keep_days. Without a whole
+ * A file that was removed after the whole point returns. Without a whole
  * point, the removal may be weeks old. A damaged manifest has no series, but its last point has one.
  */
 enum row_role

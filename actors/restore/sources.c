@@ -257,8 +257,7 @@ source_add_earlier(struct restore_run *self, struct restore_source *source,
 static bool
 is_only_history(const struct item *item, const struct message_segment *head)
 {
-    return head->keep_days > 0 && item_is_prior(item) && !item->row.moved &&
-        restore_role(item, head) == ROLE_NONE;
+    return item_is_prior(item) && !item->row.moved && restore_role(item, head) == ROLE_NONE;
 }
 
 static enum presence
@@ -446,7 +445,7 @@ read_manifest(struct restore_run *self, struct restore_source *source, struct fi
         source->folder_ns = head->folder_ns;
         add_items(self, source, fiber, manifest);
     }
-    if (outcome != DONE || (head->keep_days == 0 && !run_time(self)))
+    if (outcome != DONE)
         manifest_close(manifest);
     if (outcome != DONE && report->cause == CAUSE_ARCHIVED)
         return report_set(report, REFUSED, CAUSE_ARCHIVED,

@@ -7,8 +7,9 @@
  *
  * Only a change, a start and a scan begin the reviews, so an idle disk can sleep.
  *
- * A full place without keep_days frees its priors, and gives its whole point up. Content that a
- * renamed or failed file may need stays even then.
+ * A full place thins its busy files at once, and may have to give its whole point up for that. It
+ * frees no other version within its term. Content that a renamed or failed file may need stays even
+ * with a term of zero.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -26,7 +27,8 @@ enum { PAUSE_MS = 1000, TURN_ITEMS = 64 };
 void
 expiry_note_vanished(struct backup *self)
 {
-    self->expiry.may_have_unlisted |= backup_keeps_versions(self) && !self->expiry.has_adopted;
+    if (!self->expiry.has_adopted)
+        self->expiry.may_have_unlisted = self->expiry.is_due = true;
 }
 
 void
@@ -51,7 +53,10 @@ horizon_ns(const struct retention *r)
     return r->now_ns + (r->is_full || r->term_ns == 0 ? HOUR_NS : 0);
 }
 
-/* Return true if a durable point has the successor. The arrival of content is later than that point. */
+/*
+ * Return true once a saved whole point includes the change that has replaced this version. For
+ * content, only the seq counts: its item is made later than that change arrives.
+ */
 static bool
 is_passed(const struct backup *self, const struct item *prior)
 {
@@ -59,21 +64,18 @@ is_passed(const struct backup *self, const struct item *prior)
 
     return whole_has_passed(self,
                prior->row.series == self->manifest.head.series ? prior->row.until : 0) &&
-        (!backup_keeps_versions(self) || prior->copy.exists ||
-            prior->row.end_arrival <= saved->point_arrival);
+        (prior->copy.exists || prior->row.end_arrival <= saved->point_arrival);
 }
 
 static enum disposal
 disposal_of(struct backup *self, const struct item *prior)
 {
-    return decide_prior_disposal(&(struct prior_facts){ .has_content = prior->copy.exists,
-        .is_wanted = prior->copy.exists &&
-            manifest_wants(&self->manifest, content_hash_view(prior->copy.hash), ""),
+    return decide_prior_disposal(&(struct prior_facts){
+        .is_wanted = manifest_wants(&self->manifest, content_hash_view(prior->copy.hash), ""),
         .is_passed = is_passed(self, prior),
         .is_moved = prior->row.moved,
         .is_of_old_series = prior->row.series != self->manifest.head.series,
-        .is_place_full = self->whole.lacks_room,
-        .has_whole_point = self->manifest.head.whole_ns > 0 });
+        .is_place_full = self->whole.lacks_room });
 }
 
 /* ---- points --------------------------------------------------------------------------------- */
@@ -157,14 +159,17 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
     uint64_t until_ns;
 
     if (is_version(manifest, &old->row)) {
-        facts.is_first = is_outermost(manifest, path, &old->row, history_row_before);
-        facts.is_last =
-            !facts.is_first && is_outermost(manifest, path, &old->row, history_row_after);
+        const bool is_within_term = r->now_ns < thinning_term_end_ns(r, facts.end_ns);
+
+        facts.is_first =
+            is_within_term && is_outermost(manifest, path, &old->row, history_row_before);
+        facts.is_last = is_within_term && !facts.is_first &&
+            is_outermost(manifest, path, &old->row, history_row_after);
     } else if (!facts.is_passed && job_of_path(self, path)) {
         return r->now_ns + 1; /* the content may still arrive */
     } else if (!self->expiry.has_adopted) {
         /* An earlier session may have ended before its adoption, so the file may lack its item. */
-        self->expiry.may_have_unlisted = self->expiry.is_due = true;
+        expiry_note_vanished(self);
         return r->now_ns + 1;
     }
     until_ns = thinning_of_version(r, &facts);
@@ -210,14 +215,9 @@ static uint64_t
 review_row(struct backup *self, const struct retention *r, const struct item *old)
 {
     char *path = view_dup(old->row.origin);
-    uint64_t until_ns;
+    const uint64_t until_ns = old->row.kind == REMOVE ? tombstone_until_ns(self, r, path, old)
+                                                      : version_until_ns(self, r, path, old);
 
-    if (!backup_keeps_versions(self))
-        until_ns = disposal_of(self, old) == DISPOSAL_NONE ? r->now_ns + 1 : 0;
-    else if (old->row.kind == REMOVE)
-        until_ns = tombstone_until_ns(self, r, path, old);
-    else
-        until_ns = version_until_ns(self, r, path, old);
     free(path);
     if (until_ns > r->now_ns)
         return until_ns;
@@ -278,8 +278,7 @@ expiry_free_content(struct job *job, const struct item *prior)
 
     if (disposal == DISPOSAL_NONE)
         return false;
-    if (!is_passed(self, prior) &&
-        (!backup_keeps_versions(self) || expiry_is_needed_by_row(&self->manifest, prior)))
+    if (!is_passed(self, prior) && expiry_is_needed_by_row(&self->manifest, prior))
         whole_give_up(self);
     self->expiry.had_secrets |=
         is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
@@ -301,9 +300,9 @@ review_content(struct job *job, const struct retention *r, const struct item *pr
     const bool may_have_lost_row = prior->row.end_ns <= self->manifest.head.complete_ns;
     const uint64_t term_end_ns = thinning_term_end_ns(r, prior->row.end_use_ns);
 
-    if (backup_keeps_versions(self) && expiry_is_needed_by_row(&self->manifest, prior))
+    if (expiry_is_needed_by_row(&self->manifest, prior))
         return NEVER_NS;
-    if (r->term_ns > 0 && may_have_lost_row && r->now_ns < term_end_ns)
+    if (may_have_lost_row && r->now_ns < term_end_ns)
         return term_end_ns;
     if (disposal_of(self, prior) == DISPOSAL_NONE)
         return r->now_ns + HOUR_NS;
@@ -341,8 +340,9 @@ review(struct job *job, const struct retention *r, const char *path)
             item->row.kind == NO_ROW ? review_point(self, r, item) : review_row(self, r, item);
     if (until_ns > 0)
         catalog_item_postpone(self->manifest.index, path, MAX(until_ns, horizon_ns(r) + 1));
-    else if (r->term_ns > 0 && (item->copy.exists || item->row.kind != NO_ROW))
-        manifest_want_segment(&self->manifest); /* or readers would take a point without content */
+    else if (backup_keeps_versions(self) && (item->copy.exists || item->row.kind != NO_ROW))
+        manifest_want_segment(
+            &self->manifest); /* or readers would take a kept point without content */
 }
 
 static bool
@@ -386,7 +386,6 @@ end_old_series(struct job *job)
             if (!is_present || item->row.series == manifest->head.series)
                 continue;
             record_left_behind(job->backup, item);
-            target_note_id(job->backup, item_content_id(item));
             item->row.kind = NO_ROW;
             manifest_put(manifest, item, 0);
         }
@@ -450,9 +449,7 @@ expiry_begin(struct backup *self)
     const bool was_interrupted =
         manifest->has_gap || manifest_has_below(manifest, ITEMS_FAILED, "/");
 
-    self->expiry = (struct expiry){ .may_have_unlisted = backup_keeps_versions(self)
-            ? was_interrupted
-            : manifest_has_below(manifest, ITEMS_BELOW, PRIOR_DIRECTORY) };
+    self->expiry = (struct expiry){ .may_have_unlisted = was_interrupted };
 }
 
 uint64_t

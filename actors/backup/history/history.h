@@ -3,8 +3,9 @@
 /*
  * history - the past of a backup, as items of its manifest (docs/reference/manifest.md).
  *
- * Every backup keeps a replaced row and its content as a prior, until a whole point has passed the
- * successor. With keep_days, the priors stay, and so do the tombstones and some whole points.
+ * Every durable backup keeps a replaced row and its content as a prior, at least until a whole point
+ * has passed the successor. Priors, tombstones and some whole points then stay for the term,
+ * keep_days, which may be zero.
  *
  *     history.c     this interface: finds these items, and needs only a manifest
  *     query.c       answers readers: see query.h

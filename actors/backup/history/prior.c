@@ -1,8 +1,8 @@
 /*
  * prior - keeps the content of a replaced or removed version, durably before its path changes.
  *
- * The content stays until a whole point has passed its successor (I14), and with keep_days while an
- * old row needs the content. Its name is /.knarr-prior/HASH, with the hash of the row. So a reader
+ * The content stays until a whole point has passed its successor (I14), and for as long as an old
+ * row needs it. Its name is /.knarr-prior/HASH, with the hash of the row. So a reader
  * finds the content even if a crash has lost its item. The first file with a name stays. Other bytes
  * get a suffix from the backup's own hash, so a hostile server can displace no content.
  *
@@ -95,8 +95,7 @@ choose_name(struct backup *self, const struct copy *copy,
 {
     struct item kept = { .path = NULL };
 
-    if (backup_keeps_versions(self) && manifest_get(&self->manifest, path, &kept) &&
-        !serves_for(self, &kept.copy, copy))
+    if (manifest_get(&self->manifest, path, &kept) && !serves_for(self, &kept.copy, copy))
         add_suffix(copy, path);
     item_fini(&kept);
 }
@@ -145,8 +144,7 @@ find_prior(struct job *job, struct keeping *keeping, struct report *report)
         &(struct lookup){ .path = keeping->name, .only_files = true }, report);
     keeping->is_new = is_absent(outcome, report) ||
         (outcome == DONE && !is_bucket && !is_listed && is_at_path(job, keeping->old));
-    if (outcome == DONE && keeping->is_new && backup_keeps_versions(job->backup) &&
-        !can_verify_rows(job->backup))
+    if (outcome == DONE && keeping->is_new && !can_verify_rows(job->backup))
         add_suffix(&keeping->old->copy, keeping->name);
     return keeping->is_new ? DONE : outcome;
 }
@@ -245,8 +243,7 @@ keep_as_file(struct job *job, const struct item *old, bool is_moved, struct repo
 {
     struct backup *self = job->backup;
     const bool is_removal = job->run == apply_row && job->item.row.kind == REMOVE && !is_moved;
-    const bool moves =
-        is_removal && backup_keeps_versions(self) && backup_has(self, RENAMES_ATOMICALLY);
+    const bool moves = is_removal && backup_has(self, RENAMES_ATOMICALLY);
     struct keeping keeping = { old, is_moved, .way = moves ? RENAME : LINK };
     const enum outcome outcome = make_prior(job, &keeping, report);
 
@@ -303,11 +300,8 @@ prior_recover_version(struct job *job, struct report *report)
 {
     const struct backup *self = job->backup;
     const bool may_be_replaced = job->old.copy.exists && job->old.row.state != ITEM_APPLIED;
-    const bool may_be_needed =
-        backup_keeps_versions(self) || !whole_has_passed(self, job->item.row.seq);
 
-    if (!may_be_replaced || !may_be_needed ||
-        self->claim->lifecycle.rules.versioning == VERSIONING_OFF)
+    if (!may_be_replaced || self->claim->lifecycle.rules.versioning == VERSIONING_OFF)
         return DONE;
     return refer_to_version(job, &job->old, report) == RETRY ? RETRY : DONE;
 }
@@ -333,7 +327,7 @@ prior_fetch(struct job *job, struct report *report)
     return outcome;
 }
 
-/* ---- with keep_days ------------------------------------------------------------------------ */
+/* ---- versions ------------------------------------------------------------------------------ */
 
 /* Return true if an old row has the copy's hash. `except_forms`: apart from rows of a new key. */
 static bool
@@ -356,8 +350,6 @@ prior_allows_extension(struct job *job)
     struct item old = { .path = NULL };
     bool is_allowed = chain > 0 && (job->old.copy.chain == 0 || job->old.copy.chain == chain);
 
-    if (!backup_keeps_versions(job->backup))
-        return true;
     while (is_allowed &&
         history_row_with(&job->backup->manifest, job->old.copy.hash, old.row.arrival, &old))
         is_allowed = old.row.chain == chain;
@@ -365,13 +357,42 @@ prior_allows_extension(struct job *job)
     return is_allowed;
 }
 
-/* Keep a version. A full disk gives up no version. An object that cannot be copied stalls nothing. */
+/*
+ * Return true if the row goes on although its prior has failed. An object that cannot be copied
+ * stalls nothing. A disk gives up no version within its term.
+ */
+static bool
+may_go_without_prior(const struct job *job, enum outcome outcome, const struct report *report)
+{
+    if (backup_keeps_versions(job->backup))
+        return outcome == REFUSED && backup_is_bucket(job->backup);
+    return outcome == REFUSED || is_refused_copy(job, outcome, report) ||
+        report->cause == CAUSE_NO_SPACE;
+}
+
+/*
+ * Keep a version, unless the expiry would free it at once. With a term of zero, that is so after the
+ * whole point, which saves a bucket the COPY of a removed file. It is also so in a full place, where
+ * a removal must free its space before the next segment can fit.
+ */
 static enum outcome
 keep_version(struct job *job, const struct item *old, struct report *report)
 {
-    const enum outcome outcome = keep_content(job, old, report);
+    struct backup *self = job->backup;
+    const bool is_passed = whole_has_passed(self, job->item.row.seq);
+    const bool is_due = !backup_keeps_versions(self) && (is_passed || self->whole.lacks_room);
 
-    return outcome == REFUSED && backup_is_bucket(job->backup) ? DONE : outcome;
+    if (!is_due) {
+        const enum outcome outcome = keep_content(job, old, report);
+
+        if (outcome == DONE || !may_go_without_prior(job, outcome, report))
+            return outcome;
+        if (report->cause == CAUSE_NO_SPACE)
+            whole_note_full(self);
+    }
+    if (!is_passed)
+        whole_give_up(self);
+    return DONE;
 }
 
 /*
@@ -410,6 +431,8 @@ is_version(struct job *job)
     const struct message_item *row = &job->item.row;
     const struct copy *copy = &job->old.copy;
 
+    if (!job->item.copy.exists || backup_is_volatile(self))
+        return false;
     return decide_keeps_version(
         &(struct old_copy_facts){ .has_old_row = has_old_row(&self->manifest, copy, job->is_repair),
             .has_heads = copy->chain > 0,
@@ -427,7 +450,7 @@ prior_keep_for_log(struct job *job, struct report *report)
     struct reading reading = { .path = keeping.name,
         .length = (size_t) job->old.copy.stored.size + 1 };
 
-    if (!job->item.copy.exists || !is_version(job))
+    if (!is_version(job))
         return DONE;
     if (make_prior(job, &keeping, report) != DONE ||
         catalog_items(job->backup->manifest.index,
@@ -444,35 +467,9 @@ prior_keep_for_log(struct job *job, struct report *report)
 enum outcome
 prior_keep_extra_file(struct job *job, const struct item *extra, struct report *report)
 {
-    struct backup *self = job->backup;
-
-    if (!backup_keeps_versions(self) || !extra->path || path_is_internal(extra->row.path))
+    if (backup_is_volatile(job->backup) || !extra->path || path_is_internal(extra->row.path))
         return DONE;
     return extra->copy.exists ? keep_version(job, extra, report) : DONE;
-}
-
-/* ---- for the whole point ------------------------------------------------------------------- */
-
-static enum outcome
-keep_for_whole_point(struct job *job, struct report *report)
-{
-    struct backup *self = job->backup;
-    const struct whole_facts facts = { .exists = self->whole.saved.whole_ns > 0,
-        .is_of_session = self->whole.is_saved,
-        .seq = self->whole.saved.whole_seq };
-    enum outcome outcome;
-
-    if (!decide_needs_prior(&job->facts, &facts))
-        return DONE;
-    if (!self->whole.lacks_room) {
-        outcome = keep_content(job, &job->old, report);
-        if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
-            whole_note_full(self);
-        else if (outcome != REFUSED && !is_refused_copy(job, outcome, report))
-            return outcome;
-    }
-    whole_give_up(self);
-    return DONE;
 }
 
 enum outcome
@@ -480,10 +477,6 @@ prior_keep_content(struct job *job, bool is_moved, struct report *report)
 {
     if (is_moved)
         return keep_as_file(job, &job->old, true, report);
-    if (!job->item.copy.exists)
-        return DONE;
-    if (!backup_keeps_versions(job->backup))
-        return keep_for_whole_point(job, report);
     return is_version(job) ? keep_version(job, &job->old, report) : DONE;
 }
 
@@ -519,7 +512,7 @@ chain_of_copies(struct manifest *manifest, const struct copy *copy)
     return chain;
 }
 
-/* Give a prior its item again. Its time is unknown, so with keep_days the file stays for the term. */
+/* Give a prior its item again. Its time is unknown, so the file stays for the term. */
 static enum outcome
 adopt(struct job *job, char *path, const struct name *file, struct report *report)
 {

@@ -147,8 +147,6 @@ shorten_history(struct job *job, const struct prune_scope *scope, uint64_t keep_
     if (!job_await_index(job))
         return;
     head->keep_days = keep_days;
-    if (keep_days == 0)
-        head->point_arrival = 0;
     catalog_priors_make_all_due(manifest->index);
 }
 

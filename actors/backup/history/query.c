@@ -79,8 +79,6 @@ span_at(struct manifest *manifest, const struct history_query *query)
                 head->point_end_ns },
             at_ns);
     span.reached_ns = MAX(span.next_point.since_ns, MAX(span.point.since_ns, span.point.end_ns));
-    if (head->keep_days == 0)
-        span.reached_ns = head->whole_ns;
     if (at_ns < head->complete_ns || head->series == 0)
         span.point = (struct history_point){ .arrival = 0 };
     return span;
@@ -131,21 +129,18 @@ present_row(const struct history *self, const char *path, struct item *item)
         item->row.end_arrival = head->series_arrival;
         item->row.end_ns = head->series_ns;
     }
-    if (item->row.kind == NO_ROW || (head->keep_days == 0 && !item_is_valid_row(item, head)))
+    if (item->row.kind == NO_ROW)
         item_fini(item);
     normalize(&item->row);
     return item->path;
 }
 
-/* Find the nearest old row. A prior from a time without keep_days has no dates, and does not count. */
+/* Find the nearest old row on one side of the arrival. */
 static bool
 old_row(const struct history *self, enum item_query side, const char *path, uint64_t arrival,
     struct item *item)
 {
-    while (manifest_first(self->manifest, (struct item_search){ side, path, .arrival = arrival },
-               item) &&
-        item->row.end_arrival == 0)
-        arrival = MAX(item->row.arrival, 1);
+    manifest_first(self->manifest, (struct item_search){ side, path, .arrival = arrival }, item);
     item->row.arrival = MAX(item->row.arrival, 1); /* as in the index */
     normalize(&item->row);
     return item->path;

@@ -89,8 +89,6 @@ record_offer(struct job *job)
     row->end_arrival = row->end_ns = row->end_use_ns = 0;
     job->offer.appended &= row->kind == PUT && !row->excluded && !row->holds && !job->offer.inlined;
     row->previous_seq = job->offer.previous_seq;
-    if (!backup_keeps_versions(job->backup))
-        return;
     row->arrival = record_arrival(job->backup);
     row->since_ns = record_since_ns(job->backup, row->changed_ns);
     whole_note_change(job->backup, row);
@@ -165,8 +163,6 @@ put_old_row(struct backup *self, struct message_item row, const struct message_i
     row.series = row.state == ITEM_ANNOUNCED ? self->manifest.head.series : row.series;
     row.state = ITEM_APPLIED;
     row.reason = view_of("");
-    if (row.arrival == 0) /* from before keep_days: a low and unique number */
-        row.arrival = 1 + MIN(row.position, UINT32_MAX);
     row.until = successor->seq;
     row.end_arrival = successor->arrival;
     row.end_ns = successor->since_ns;
@@ -180,21 +176,10 @@ record_left_behind(struct backup *self, const struct item *item)
 {
     const struct message_segment *head = &self->manifest.head;
 
-    if (backup_keeps_versions(self) && item->row.kind < REMOVE)
+    target_note_id(self, item_content_id(item));
+    if (!backup_is_volatile(self) && item->row.kind < REMOVE)
         put_old_row(self, item->row,
             &(struct message_item){ .arrival = head->series_arrival, .since_ns = head->series_ns });
-}
-
-/* Without keep_days: keep the old row only if the last whole point may need that row. */
-static void
-keep_for_whole_point(struct backup *self, const struct item *old, const struct message_item *new)
-{
-    const struct message_segment *head = &self->manifest.head;
-    const bool existed = old->row.kind != REMOVE && item_is_valid_row(old, head);
-    const bool is_passed = self->whole.is_reached && new->seq <= head->whole_seq;
-
-    if (!backup_is_volatile(self) && existed && new->seq > old->row.seq && !is_passed)
-        put_old_row(self, old->row, new);
 }
 
 /* Let the job's row follow a file or a directory. */
@@ -218,24 +203,28 @@ follow_present(struct job *job, struct message_item old)
         put_old_row(job->backup, *new, new);
 }
 
-/* Let the job's row follow an absence. The catalog may have forgotten the tombstone. */
+/*
+ * Let the job's row follow an absence. The catalog may have forgotten the tombstone. So may the
+ * history, while the removal keeps failing: the path's own item then has the tombstone.
+ */
 static void
-follow_absence(struct job *job)
+follow_absence(struct job *job, const struct message_item *old)
 {
     struct message_item *new = &job->item.row;
-    struct item last = { .path = NULL };
+    struct item kept = { .path = NULL };
+    const struct message_item *last = old->kind == REMOVE ? old : &kept.row;
 
-    history_row_before(&job->backup->manifest, job->item.path, ARRIVAL_MAX, &last);
-    if (new->kind == REMOVE && last.row.kind == REMOVE &&last.row.seq == new->seq) {
-        inherit(new, &last.row);
+    history_row_before(&job->backup->manifest, job->item.path, ARRIVAL_MAX, &kept);
+    if (new->kind == REMOVE && last->kind == REMOVE && last->seq == new->seq) {
+        inherit(new, last);
     } else {
-        new->previous_seq = previous_seq_of(job, &last.row);
+        new->previous_seq = previous_seq_of(job, last);
         if (new->kind == REMOVE)
             put_old_row(job->backup, *new, new);
         else if (view_is(new->path, SNAPSHOT_LIST))
             job->backup->whole.snapshot_arrival = new->arrival;
     }
-    item_fini(&last);
+    item_fini(&kept);
 }
 
 void
@@ -243,16 +232,16 @@ record_succession(struct job *job, const struct item *old)
 {
     struct backup *self = job->backup;
 
+    if (backup_is_volatile(self))
+        return;
     if (job->has_succession) /* from a failed attempt with the intake log */
         return;
     job->has_succession = true;
-    if (!backup_keeps_versions(self)) {
-        keep_for_whole_point(self, old, &job->item.row);
-    } else if (old->row.kind < REMOVE && !history_is_left_behind(&old->row, &self->manifest.head)) {
+    if (old->row.kind < REMOVE && !history_is_left_behind(&old->row, &self->manifest.head)) {
         follow_present(job, old->row);
     } else {
         record_left_behind(self, old);
-        follow_absence(job);
+        follow_absence(job, &old->row);
     }
 }
 
@@ -313,8 +302,7 @@ void
 record_recognize(struct job *job, const struct entry *entry, struct copy *found)
 {
     const bool is_encrypted = is_encrypting(&job->backup->args.backend.encrypted);
-    struct item old = { .row.arrival = backup_keeps_versions(job->backup) ? job->item.row.arrival
-                                                                          : ARRIVAL_MAX };
+    struct item old = { .row.arrival = job->item.row.arrival };
 
     for (int i = 0; i < RECENT_ROWS &&
          history_row_before(&job->backup->manifest, job->item.path, old.row.arrival, &old);
@@ -333,7 +321,7 @@ record_recognize(struct job *job, const struct entry *entry, struct copy *found)
 /* ---- points --------------------------------------------------------------------------------- */
 
 /*
- * Keep the point that was in force so far, unless its time was too short. The last point before
+ * Keep the point that was in force so far, unless its time or the term was too short. The last point before
  * an outage dates that outage, and so gets its first hour in any case.
  */
 static void
@@ -353,13 +341,14 @@ end_point(struct backup *self)
             .end_use_ns = now_ns,
             .period_ns = thinning_period_ns(head->point_use_ns, now_ns) } };
 
-    if (point.row.period_ns > 0 || !self->whole.is_saved)
+    if (backup_keeps_versions(self) && (point.row.period_ns > 0 || !self->whole.is_saved))
         manifest_put_now(&self->manifest, &point);
 }
 
 /*
  * The first point counts as the end of a day, because the first versions need a base. The same holds
- * for the first point with OpenViking's snapshot.
+ * for the first point with OpenViking's snapshot, and for each point with a term of zero, because
+ * the operator may set a term at any time.
  */
 static void
 begin_point(struct backup *self, const struct moment *reached)
@@ -367,10 +356,10 @@ begin_point(struct backup *self, const struct moment *reached)
     struct message_segment *head = &self->manifest.head;
     const bool has_first_snapshot = head->point_arrival < self->whole.snapshot_arrival &&
         self->whole.snapshot_arrival <= reached->arrival;
-    const bool is_first =
-        head->point_arrival == 0 || head->point_ns < head->complete_ns || has_first_snapshot;
+    const bool is_first = !backup_keeps_versions(self) || head->point_arrival == 0 ||
+        head->point_ns < head->complete_ns || has_first_snapshot;
 
-    if (!backup_keeps_versions(self) || reached->arrival <= head->point_arrival)
+    if (reached->arrival <= head->point_arrival)
         return;
     if (head->point_arrival > 0)
         end_point(self);

@@ -88,7 +88,7 @@ thinning_of_tombstone(const struct retention *r, const struct tombstone_facts *f
     if (f->is_of_snapshot) /* no point has a tombstone */
         return f->is_passed ? 0 : r->now_ns + 1;
     if (f->ends_kept_row || !f->is_passed)
-        return r->now_ns + DAY_NS;
+        return r->now_ns + 1 + MIN(DAY_NS, r->term_ns);
     /* At either end of a path's rows, a tombstone is the only trace of the missing versions. */
     return f->is_oldest || f->is_newest ? term_end_ns : first_hour(r, f->end_ns);
 }

@@ -11,7 +11,10 @@
  *     an hour, if there    the point in force at each second's end; every version
  *       is space
  *
- * So an attack costs a busy path at most an hour's work; noticed after two days, a day's work.
+ * Nothing stays longer than keep_days, the term, except for the last whole point. So with a term of
+ * zero, a version ends as soon as a whole point has passed it.
+ *
+ * An attack costs a busy path at most an hour's work; noticed after two days, a day's work.
  *
  * The files of OpenViking's snapshot (base/names/object.h) stay only with the hourly and daily points.
  *

@@ -27,8 +27,8 @@
  *   - An unlogged change begins only when the log is empty or ends with "flushed".
  *   - No change is logged while an unlogged change is not flushed. The logged change might depend
  *     on data that a power cut loses.
- *   - Only rows that one PUT, MKDIR or REMOVE applies are logged. With keep_days, so are the
- *     priors that these rows make.
+ *   - Only rows that one PUT, MKDIR or REMOVE applies are logged, together with the priors
+ *     that they make.
  *
  * The manifest gets the logged rows only in the round that empties the log. The place may be full
  * by then. So the directory also has the file "reserve", whose space serves for that segment. A

@@ -78,7 +78,7 @@ note_backup(void *context, const struct earlier_backup *backup)
     self->has_versions |= backup->keep_days > 0;
     self->point_ns = backup->point_ns > self->point_ns ? backup->point_ns : self->point_ns;
     note_failure(NULL, backup);
-    if (!*backup->failure && !backup->covers)
+    if (!*backup->failure && (!backup->covers || backup->keep_days == 0))
         bytes_add(&past.warnings, (struct view){ warning, strlen(warning) + 1 });
     free(warning);
 }

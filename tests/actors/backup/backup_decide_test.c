@@ -35,18 +35,17 @@ enum {
     PASS_RUNS = 1 << 18,    /* the first pass ends before the row */
     PASS_HAS_ROW = 1 << 19, /* the first pass includes the row */
     IN_MEMORY = 1 << 20,
-    POINT_BEHIND = 1 << 21, /* the whole point is before the change 10 */
     /* the occupant */
-    FOREIGN = 1 << 22,
-    RIGHT = 1 << 23,
-    LATER_TIME = 1 << 24,
-    NO_LOOKUP = 1 << 25,
-    IS_DIRECTORY = 1 << 26,
-    SAME_ETAG = 1 << 27,
-    OTHER_ETAG = 1 << 28,
-    OTHER_SIZE = 1 << 29,
-    RENAMED = 1 << 30,
+    FOREIGN = 1 << 21,
+    RIGHT = 1 << 22,
+    LATER_TIME = 1 << 23,
+    NO_LOOKUP = 1 << 24,
+    IS_DIRECTORY = 1 << 25,
+    SAME_ETAG = 1 << 26,
+    OTHER_ETAG = 1 << 27,
+    OTHER_SIZE = 1 << 28,
 
+    REPEATED = SAME_POSITION | SAME_CONTENT,
     FIRST_PASS = HAD_FILES | PASS_HAS_ROW | OLD_SERIES,
 };
 
@@ -107,11 +106,8 @@ facts_of(unsigned flags)
     old = item_of(flags);
     offer = (struct message_offer){ .checks = flags & FOR_REPAIR,
         .evicts = flags & FOR_MIGRATION,
-        .moved = flags & RENAMED,
         .inlined = flags & INLINED };
     head = (struct message_segment){ .series = 2,
-        .whole_seq = flags & POINT_BEHIND ? 9 : 10,
-        .whole_ns = TIME_NS,
         .compares = flags & HAD_FILES,
         .since = flags & PASS_HAS_ROW ? 200 : 50,
         .cursor = flags & PASS_RUNS ? 49 : 50 };
@@ -182,12 +178,13 @@ only_a_repeated_row_is_done_at_once(void)
 {
     static const struct example rows[] = {
         { 0, false, "a new row" },
-        { SAME_POSITION, true, "a repeated row" },
-        { SAME_POSITION | ANNOUNCED, false, "an unfinished row" },
-        { SAME_POSITION | OLD_SERIES, false, "a position of another catalog" },
-        { SAME_POSITION | FOR_REPAIR, false, "a repair" },
-        { SAME_POSITION | EXCLUDED, false, "a new rule" },
-        { SAME_POSITION | DIRECTORY, false, "a hostile server repeats a position" },
+        { REPEATED, true, "a repeated row" },
+        { SAME_POSITION, false, "a new key has changed the hash" },
+        { REPEATED | ANNOUNCED, false, "an unfinished row" },
+        { REPEATED | OLD_SERIES, false, "a position of another catalog" },
+        { REPEATED | FOR_REPAIR, false, "a repair" },
+        { REPEATED | EXCLUDED, false, "a new rule" },
+        { REPEATED | DIRECTORY, false, "a hostile server repeats a position" },
         { SAME_POSITION | TOMBSTONE, false, "a held file is reported again" },
         { SAME_POSITION | WITHOUT_ROW | NO_COPY, false, "an unknown file may be there" },
     };
@@ -333,35 +330,6 @@ an_archived_object_goes_only_if_nothing_is_lost(void)
 }
 
 static void
-content_that_the_whole_point_may_need_becomes_a_prior(void)
-{
-    static const struct whole_facts none, before_copy = { true, true, 9 },
-                                          at_copy = { true, true, 10 }, at_row = { true, true, 20 },
-                                          of_old_session = { true, false, 20 };
-    static const struct {
-        const struct whole_facts *whole;
-        unsigned flags;
-        bool wanted;
-        const char *reason;
-    } rows[] = {
-        { &at_copy, 0, true, "an overwrite" },
-        { &at_copy, IN_MEMORY, false, "a cache has no whole point" },
-        { &at_copy, TOMBSTONE, true, "a removal" },
-        { &at_copy, SAME_CONTENT, false, "the content stays at the path" },
-        { &at_copy, SAME_CONTENT | EXCLUDED, true, "the same content, now excluded" },
-        { &at_row, TOMBSTONE, false, "the whole point has passed the removal" },
-        { &of_old_session, TOMBSTONE, true, "that point may belong to another history" },
-        { &before_copy, SAME_SEQ, true, "a new key after a rename" },
-        { &at_copy, SAME_SEQ, false, "a new key for a file of the whole point" },
-        { &none, SAME_SEQ, false, "a new key without a whole point" },
-    };
-
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-        expect(decide_needs_prior(facts_of(rows[i].flags), rows[i].whole), rows[i].wanted,
-            rows[i].reason);
-}
-
-static void
 versioning_replaces_a_copy_only_for_the_whole_term(void)
 {
     static const struct {
@@ -394,21 +362,17 @@ a_prior_goes_after_the_whole_point_or_in_a_full_place(void)
         enum disposal wanted;
         const char *reason;
     } rows[] = {
-        { { .has_content = true }, DISPOSAL_NONE, "the whole point needs the file" },
-        { { .has_content = true, .is_passed = true }, DISPOSAL_DESTROY, "a later point exists" },
+        { { .is_passed = false }, DISPOSAL_NONE, "the whole point needs the file" },
+        { { .is_passed = true }, DISPOSAL_DESTROY, "a later point exists" },
         { { .is_passed = true, .is_wanted = true }, DISPOSAL_NONE, "a failed row needs the file" },
-        { { .has_content = true, .is_place_full = true, .has_whole_point = true }, DISPOSAL_DESTROY,
-            "present files come first" },
-        { { .has_content = true, .is_place_full = true, .is_moved = true }, DISPOSAL_NONE,
+        { { .is_place_full = true }, DISPOSAL_DESTROY, "present files come first" },
+        { { .is_place_full = true, .is_moved = true }, DISPOSAL_NONE,
             "perhaps the last copy of a present file" },
-        { { .is_place_full = true, .has_whole_point = true }, DISPOSAL_NONE, "rows are small" },
-        { { .is_place_full = true }, DISPOSAL_DESTROY, "a row without a whole point" },
-        { { .has_content = true, .is_passed = true, .is_moved = true }, DISPOSAL_DESTROY,
-            "the rename is complete" },
-        { { .has_content = true, .is_passed = true, .is_of_old_series = true }, DISPOSAL_DESTROY,
+        { { .is_passed = true, .is_moved = true }, DISPOSAL_DESTROY, "the rename is complete" },
+        { { .is_passed = true, .is_of_old_series = true }, DISPOSAL_DESTROY,
             "a replaced version from before a restore" },
-        { { .has_content = true, .is_passed = true, .is_moved = true, .is_of_old_series = true },
-            DISPOSAL_SET_ASIDE, "a restore may have lost the new name" },
+        { { .is_passed = true, .is_moved = true, .is_of_old_series = true }, DISPOSAL_SET_ASIDE,
+            "a restore may have lost the new name" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
@@ -426,8 +390,6 @@ static const struct test tests[] = {
         a_comparison_destroys_only_files_that_the_backup_can_explain },
     { "renamed content stays until the new name has the content",
         renamed_content_stays_until_the_new_name_has_the_content },
-    { "content that the whole point may need becomes a prior",
-        content_that_the_whole_point_may_need_becomes_a_prior },
     { "versioning replaces a copy only for the whole term",
         versioning_replaces_a_copy_only_for_the_whole_term },
     { "a prior goes after the whole point or in a full place",

@@ -26,18 +26,24 @@ wall_ns(void)
     return now_ns;
 }
 
-/* The term is four days, and /a has the content "old". */
+/* /a has the content "old". */
 static void
-begin(void)
+begin_with_term(uint64_t days)
 {
     static const struct clock_source source = { monotonic_ns, wall_ns };
 
     real_clock = real_clock ? real_clock : clock_source;
     clock_source = &source;
     now_ns = NOON;
-    backup_keep_days = 4;
+    backup_keep_days = days;
     position = 1;
     begin_backup();
+}
+
+static void
+begin(void)
+{
+    begin_with_term(4);
 }
 
 static void
@@ -109,13 +115,13 @@ keeps(const char *contents)
     return is_equal;
 }
 
-/* Read the oldest old row of a path from the segments. The caller frees the item. */
+/* Read the first item of a search from the segments. The caller frees the item. */
 static struct item
-oldest_row(const char *path)
+first_saved(struct item_search search)
 {
     struct blocking reader = { .kind = backend_kind_find("local") };
     struct manifest manifest = { .index = NULL };
-    struct item row = { .path = NULL };
+    struct item item = { .path = NULL };
     struct report report;
 
     stop_backup();
@@ -123,11 +129,27 @@ oldest_row(const char *path)
               &(struct backend_args){ .name = "b1", .place = backup_directory, .is_reader = true },
               &report) == DONE);
     check(manifest_open(&manifest, reader, NULL, &report) == DONE);
-    history_row_after(&manifest, path, 0, &row);
+    manifest_first(&manifest, search, &item);
     manifest_close(&manifest);
     reader.kind->close(&reader.backend);
     start_backup();
-    return row;
+    return item;
+}
+
+static struct item
+oldest_row(const char *path)
+{
+    return first_saved((struct item_search){ ITEMS_LATER, .path = path });
+}
+
+static uint64_t
+first_point_ns(void)
+{
+    struct item point = first_saved((struct item_search){ ITEMS_BELOW, .path = KEPT_POINTS });
+    const uint64_t since_ns = point.row.since_ns;
+
+    item_fini(&point);
+    return since_ns;
 }
 
 static void
@@ -159,6 +181,60 @@ a_jump_of_the_clock_and_a_lower_setting_end_no_version(void)
     start_backup();
     pass(400 * DAY_NS);
     check(keeps("old"));
+    end_backup();
+}
+
+static void
+with_a_term_of_zero_a_version_ends_at_the_next_whole_point(void)
+{
+    struct item old;
+
+    begin_with_term(0);
+    has_later_rows = true;
+    change("/a", "new");
+    pass_days(1);
+    old = oldest_row("/a");
+    check(keeps("old") && old.row.size == 3 && old.row.end_ns == NOON);
+    item_fini(&old);
+    has_later_rows = false;
+    pass(SECOND_NS);
+    check(keeps("") && in_place("grep -qx new a") && !oldest_row("/a").path);
+    end_backup();
+}
+
+/* The files from before the term need a point that lasts, or --at would find no base for them. */
+static void
+the_last_point_before_a_term_is_set_stays_for_that_term(void)
+{
+    begin_with_term(0);
+    pass(SECOND_NS);
+    stop_backup();
+    backup_keep_days = 4;
+    start_backup();
+    pass(SECOND_NS);
+    pass_days(3);
+    check(first_point_ns() == NOON + SECOND_NS);
+    end_backup();
+}
+
+/* The shell does what the backup has done before a crash: it writes the file, but no segment. */
+static void
+a_comparison_keeps_a_version_whose_item_a_crash_has_lost(void)
+{
+    const uint64_t series = offered_series;
+
+    begin_with_term(0);
+    check(offer_pulls(++position, "/b", "first"));
+    stop_backup();
+    check(in_place("printf first >b && touch -d @1 b"));
+    offered_series++;
+    has_later_rows = true;
+    start_backup();
+    offer_file(++position, "/b", "new", (struct message_offer){ .inlined = true, .checks = true });
+    check(result_of(position) == DONE);
+    check(keeps("first") && !in_place("test -e .knarr-aside"));
+    offered_series = series;
+    has_later_rows = false;
     end_backup();
 }
 
@@ -417,6 +493,12 @@ static const struct test tests[] = {
     { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },
     { "redirected content stays for the term, whatever its row says",
         redirected_content_stays_for_the_term },
+    { "with a term of zero, a version ends at the next whole point",
+        with_a_term_of_zero_a_version_ends_at_the_next_whole_point },
+    { "the last point before a term is set stays for that term",
+        the_last_point_before_a_term_is_set_stays_for_that_term },
+    { "a comparison keeps a version whose item a crash has lost",
+        a_comparison_keeps_a_version_whose_item_a_crash_has_lost },
     { "a lone row costs one sync", a_lone_row_costs_one_sync },
     { "the intake log keeps the versions of awaited changes",
         the_intake_log_keeps_the_versions_of_awaited_changes },

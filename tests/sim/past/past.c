@@ -208,14 +208,17 @@ claim_instants(unsigned count)
 
 /* ---- after a run ---------------------------------------------------------------------------- */
 
-/* Check that only the points of the runs without clients remain. */
+/*
+ * Check that only the points of the runs without clients remain. With a term of zero, the item of a
+ * freed prior waits for the next segment.
+ */
 static void
 check_emptied(unsigned backup)
 {
     struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
     struct snapshot seen = { 0 };
 
-    while (manifest_next_page(&manifests[backup], &pages))
+    while (manifests[backup].head.keep_days > 0 && manifest_next_page(&manifests[backup], &pages))
         while (item_pages_next(&pages))
             if (item_is_prior(&pages.item) && !view_begins(pages.item.row.path, KEPT_POINTS))
                 world_fail("history garbage", "b%u still has the item %s", backup, pages.item.path);
@@ -239,8 +242,9 @@ read_backup(unsigned backup, bool is_at_rest)
     if (head->point_arrival == 0)
         world_fail("history point", "b%u is idle, but has no point", backup);
     claim_kept_points(backup);
-    ledger_check_kept(backup, &manifests[backup], claim_version);
-    if (self->age_hours > 0)
+    if (head->keep_days > 0)
+        ledger_check_kept(backup, &manifests[backup], claim_version);
+    if (head->keep_days > 0 && self->age_hours > 0)
         ledger_check_thinned(backup, &manifests[backup]);
     if (is_term_over())
         check_emptied(backup);
@@ -257,7 +261,7 @@ read_all(void)
     for (unsigned b = 1; b <= settings->known_backups; b++) {
         if (!settings_is_in_memory(settings, b))
             inspect_manifest(b, &manifests[b]);
-        if (settings_keep_days(settings, b) > 0)
+        if (!settings_is_in_memory(settings, b))
             read_backup(b, is_at_rest && settings_has(settings, b));
     }
     claim_instants(is_at_rest ? INSTANTS_ASKED : 1);

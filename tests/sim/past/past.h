@@ -2,7 +2,7 @@
 #define TESTS_SIM_PAST_PAST_H
 
 /*
- * past - checks the histories of backups with keep_days.
+ * past - checks the histories of the backups, in worlds where some have keep_days.
  *
  *     segments, acknowledgements ──▶ ledger.c: what must stay, and what must go? ──┐
  *     after each run: manifests ───▶ past.c: kept points and --at ──▶ claims ◀─────┘
