@@ -19,7 +19,7 @@
 #include <stdlib.h>
 
 enum {
-    FORMAT = 2,
+    FORMAT = 1,
     NAME_BYTES = sizeof MANIFEST_DIRECTORY + 17,
     SEGMENT_BYTES_MAX = 256 << 20,
     UNWRITTEN_BYTES_MAX = 8 << 20,   /* of items that wait for space in the place */

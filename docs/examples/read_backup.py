@@ -29,8 +29,8 @@ def read_segment(file):
 def segments(directory):
     """Yield the series and the items of each segment. A crash may have torn the highest file."""
     valid = list(filter(None, map(read_segment, sorted(directory.glob("[0-9a-f]" * 16))[-2:])))
-    if not valid or valid[-1][0].format != 2:
-        sys.exit("%s has no manifest of format 2" % directory)
+    if not valid or valid[-1][0].format != 1:
+        sys.exit("%s has no manifest of format 1" % directory)
     head, checksum = valid[-1][0], None
     for number in range(head.first, head.number + 1):
         segment, items, own = read_segment(directory / ("%016x" % number)) or (None, None, None)
