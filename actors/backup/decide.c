@@ -105,13 +105,26 @@ trusts_manifest(const struct row_facts *f, const struct occupant *here)
 }
 
 static bool
-hash_may_save_transfer(const struct row_facts *f, const struct occupant *here)
+hash_may_save_transfer(const struct row_facts *f)
 {
-    const bool needs_transfer = f->row->kind == PUT && !f->offer->inlined;
-    const bool may_be_from_last_attempt = f->old->row.state != ITEM_APPLIED &&
-        occupant_resembles(here, f->row->size, f->row->mtime_ns);
+    return f->row->kind == PUT && !f->offer->inlined && copy_has(&f->old->copy, f->row->hash);
+}
 
-    return needs_transfer && (copy_has(&f->old->copy, f->row->hash) || may_be_from_last_attempt);
+/*
+ * Return true if an earlier attempt may have written the row's file. Encryption makes that file
+ * longer than the row says, so only the time must fit. If we did not recognize the file:
+ *
+ *     1. We write an encrypted file, and crash before its item is in the manifest.
+ *     2. The row comes again, but a client has just overwritten the file, so the transfer fails.
+ *     3. We record the file under the hash of its stored bytes, which no row has.
+ *     4. The next row makes it a prior that no old row finds, and the expiry frees it.
+ */
+static bool
+may_be_from_last_attempt(const struct row_facts *f, const struct occupant *here)
+{
+    return f->row->kind == PUT && f->old->row.state != ITEM_APPLIED &&
+        here->entry.size >= f->row->size &&
+        occupant_resembles(here, here->entry.size, f->row->mtime_ns);
 }
 
 enum identification
@@ -123,7 +136,7 @@ decide_identification(const struct row_facts *f, const struct occupant *here)
         return IDENTIFY_BY_MANIFEST;
     if (f->row->kind == NO_ROW || (f->row->excluded && !f->offer->evicts && !f->row->holds))
         return IDENTIFY_NOT;
-    if (!row_is_comparison(f) && !hash_may_save_transfer(f, here))
+    if (!row_is_comparison(f) && !hash_may_save_transfer(f) && !may_be_from_last_attempt(f, here))
         return IDENTIFY_NOT;
     /* Before a repair, a read may have found damage that the ETag does not show. */
     return !is_repair(f) && copy_matches_object(&f->old->copy, &here->entry) ? IDENTIFY_BY_ETAG

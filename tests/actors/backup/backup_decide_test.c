@@ -210,6 +210,8 @@ a_file_is_hashed_if_the_hash_matters(void)
         { SAME_CONTENT, IDENTIFY_BY_HASH, "a new write of the same bytes" },
         { SAME_CONTENT | INLINED, IDENTIFY_NOT, "these bytes are already here" },
         { ANNOUNCED, IDENTIFY_BY_HASH, "the last attempt may have written the file" },
+        { ANNOUNCED | OTHER_SIZE, IDENTIFY_BY_HASH, "encryption makes that file longer" },
+        { ANNOUNCED | INLINED, IDENTIFY_BY_HASH, "a second write may fail" },
         { ANNOUNCED | LATER_TIME, IDENTIFY_NOT, "the time shows another file" },
         { SAME_CONTENT | SAME_ETAG, IDENTIFY_BY_ETAG, "the same bytes, in a bucket" },
         { FIRST_PASS | SAME_ETAG, IDENTIFY_BY_ETAG, "an outdated object after a restore" },
