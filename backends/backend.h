@@ -296,7 +296,6 @@ struct backend_args {
     bool must_exist;    /* open() creates no directory: the disk may be unmounted by now */
     bool is_primary;    /* backups copy this place: a failed change must not take effect later */
     bool renews_lease;  /* only a removal needs a valid lease (base/system/lease.h) */
-    bool skips_syncs;   /* "durable" covers only the end of the process, not a power cut */
     bool never_tears;   /* a power cut leaves a replaced file old or new, never torn */
     uint64_t keep_days; /* the term of a backup's history; or 0 */
 

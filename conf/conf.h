@@ -41,7 +41,6 @@ struct conf_problems {
 };
 
 enum sync_type { SYNC_ASYNC, SYNC_SYNC };
-enum durability { DURABILITY_POWER, DURABILITY_PROCESS };
 enum notify_service { NOTIFY_AUTO, NOTIFY_NTFY, NOTIFY_HEALTHCHECKS };
 enum refill { REFILL_BACKGROUND, REFILL_LAZY };
 enum { KEEP_DAYS = 30 }; /* at a worker, and for the backups that commands add */
@@ -195,7 +194,6 @@ struct conf {
     uint64_t read_stale_ms;
     char *notify_url; /* a secret; or NULL */
     enum notify_service notify_service;
-    enum durability durability;
     int log_level; /* enum log_level */
     bool log_json;
     struct conf_settings settings;

@@ -272,7 +272,6 @@ change(struct backup *self, struct access *access, const struct message_access *
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%s: only rows change the files of a worker", args.name);
     args.is_trial = true;
-    args.skips_syncs = false;
     outcome = kind->open(&backend, &args, report);
     if (outcome != DONE)
         return outcome;

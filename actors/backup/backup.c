@@ -309,7 +309,6 @@ on_assign(void *arg, struct envelope *envelope)
     self->open_ms = self->outages = 0;
     self->down.text[0] = '\0';
     self->rounds.reported_ms = clock_ms();
-    self->args.backend.skips_syncs = m->skips_syncs;
     self->args.backend.encrypted = (struct encrypted_args){ .allows_other = m->mixed };
     if (m->session > 0)
         self->claim = claim_new(self, m, body_view(envelope_body(envelope)));

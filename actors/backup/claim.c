@@ -369,14 +369,11 @@ claim_check_path(struct backup *self, struct report *report)
         args->place);
 }
 
-/*
- * Return true if the marker needs a higher seq. With skips_syncs, a power cut may shorten the
- * journal, so no number shows which side is ahead.
- */
+/* Return true if the marker needs a higher seq. */
 static bool
 has_news(const struct claim *self)
 {
-    return !self->backup->args.backend.skips_syncs && self->highest > self->marker.seq;
+    return self->highest > self->marker.seq;
 }
 
 uint64_t

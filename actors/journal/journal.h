@@ -140,7 +140,7 @@ uint64_t journal_count_pending(struct catalog *, uint32_t backup);
 /* The backup gets another disk. This disk may come back. The caller commits. */
 enum outcome journal_retire_disk(struct catalog *, struct catalog_backup *, struct report *);
 /* Have the next start scan the primary (actors/journal/recovery/rebuild.c). The caller commits. */
-enum scan { SCAN_NONE, SCAN_ADDS, SCAN_RENEWS, SCAN_REPLACES };
+enum scan { SCAN_NONE, SCAN_ADDS, SCAN_REPLACES };
 enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);
 
 /* Return true after a clean stop that left no work on the primary's files for the next start. */

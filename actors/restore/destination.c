@@ -87,7 +87,6 @@ destination_begin(struct restore_run *self, uint64_t needed_bytes, struct report
 
     assert(!primary->place.backend && (self->base || !destination->is_whole));
     args.pool = host_pool(self->host);
-    args.skips_syncs = false;
     primary->place.kind = destination->kind;
     primary->answers = true;
     self->number = clock_wall_ns() >> 2;

@@ -104,18 +104,16 @@ has_no_attributes(struct request *r)
 
 /*
  * Return true if the new bytes may be added to the file itself, without a copy. Recovery repeats
- * such an append, so the journal must lead to the head of the file. A recall has no record, and a
- * journal without syncs may lose a record. An append must also drop the attributes.
+ * such an append, so the journal must lead to the head of the file. A recall has no record. An
+ * append must also drop the attributes.
  */
 static bool
 appends_in_place(struct request *r, uint64_t head)
 {
     const struct router *self = r->router;
-    const struct backend_args *primary = &self->args->primary;
     const bool extends_large_file = head == r->old.size && !is_small(r, head);
     const bool is_plain_tail = r->size > 0 && r->size <= TAIL_BYTES_MAX && r->mode == r->old.mode;
-    const bool is_recoverable =
-        !primary->skips_syncs && !self->conf->redirects && !self->has_recalled;
+    const bool is_recoverable = !self->conf->redirects && !self->has_recalled;
 
     return extends_large_file && is_plain_tail && is_recoverable &&
         (self->primary_kind->traits & EXTENDS) && has_no_attributes(r) &&

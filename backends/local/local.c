@@ -175,9 +175,8 @@ backend_new(const struct backend_args *args)
 
     self->name = memory_copy(args->name, strlen(args->name));
     self->place = memory_copy(args->place, strlen(args->place));
-    self->skips_syncs = args->skips_syncs;
     self->is_primary = args->is_primary;
-    self->never_tears = args->never_tears && !args->skips_syncs;
+    self->never_tears = args->never_tears;
     self->makes_sums = !is_encrypting(&args->encrypted);
     self->checks_sums = self->makes_sums || args->encrypted.allows_other;
     self->top = memory_new(sizeof *self->top + 1);

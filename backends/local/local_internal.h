@@ -80,7 +80,7 @@ struct backend {
     char *place;
     int root;
     dev_t device;
-    bool skips_syncs, is_primary;
+    bool is_primary;
     bool never_tears;
     bool has_unnamed;             /* see local_temporary.c */
     bool has_attribute_files;     /* see local_attributes.c */

@@ -56,12 +56,11 @@ set_time(const struct upload *upload, const struct change *change)
  * PUT, so a power cut must leave the old or the new file.
  */
 static int
-sync_replacement(const struct backend *self, const struct temporary *temporary,
-    const struct change *change)
+sync_replacement(const struct temporary *temporary, const struct change *change)
 {
     struct stat old;
 
-    if (!change->is_durable || self->skips_syncs ||
+    if (!change->is_durable ||
         (disk->statat(temporary->parent->fd, name_of(change->path), &old) != 0 && errno == ENOENT))
         return 0;
     return disk->sync(temporary->fd);
@@ -93,8 +92,8 @@ finish_temporary(const struct backend *self, const struct upload *upload)
             &upload->draft->summing.sums) != 0)
         return -1;
     if (temporary->is_elsewhere)
-        return self->skips_syncs || !has_target(self, change) ? 0 : disk->sync(temporary->fd);
-    if (sync_replacement(self, temporary, change) != 0)
+        return has_target(self, change) ? disk->sync(temporary->fd) : 0;
+    if (sync_replacement(temporary, change) != 0)
         return -1;
     if (temporary->is_unnamed ||
         !temporary_needs_sync(self, temporary->parent->fd, name_of(change->path)))
@@ -262,7 +261,7 @@ local_write_behind(const struct backend *self, int fd, uint64_t start, uint64_t 
     const off_t full = (off_t) ((written + length) / STEP_BYTES * STEP_BYTES) - begin;
     const enum writeout last = self->is_primary ? WRITEOUT_WAIT : WRITEOUT_DROP;
 
-    if (full == 0 || self->skips_syncs)
+    if (full == 0)
         return 0;
     if (disk->writeout(fd, (off_t) start + begin, full, WRITEOUT_START) != 0)
         return -1;

@@ -239,7 +239,7 @@ local_flush(struct backend *self, struct fiber *fiber, struct report *report)
     enum outcome outcome =
         pool_lock(&self->flushes, &waiter) ? check_syncs(self, report) : report_cancelled(report);
 
-    if (outcome == DONE && (self->notes || self->lacks_notes) && !self->skips_syncs) {
+    if (outcome == DONE && (self->notes || self->lacks_notes)) {
         struct open_file *const notes = self->notes;
 
         if (self->has_lent)
@@ -272,7 +272,7 @@ enum outcome
 local_sync_file(struct backend *self, struct fiber *fiber, const char *path, struct report *report)
 {
     const uint64_t root_changes = self->root_changes;
-    bool has_all = !self->skips_syncs && !self->has_attribute_files;
+    bool has_all = !self->has_attribute_files;
     struct open_file *files = NULL;
     enum outcome outcome;
     size_t depth = 0;

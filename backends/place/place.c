@@ -378,9 +378,7 @@ place_mark(const struct backend_kind *kind, const struct backend_args *args,
     *place = (struct place){ .is_empty = true };
     if (!(kind->traits & IS_PERSISTENT))
         return DONE;
-    /* With any durability setting, a power cut must leave either the old or the new marker. */
-    synced.skips_syncs = false;
-    synced.never_tears = true;
+    synced.never_tears = true; /* a power cut must leave the old or the new marker */
     outcome = kind->open(&backend, &synced, report);
     if (outcome != DONE)
         return outcome;

@@ -8,11 +8,10 @@
  * bytes are in use:
  *
  *       0  8  "KNARRWAL"             32  8  number of the previous segment, 0: none
- *       8  2  format version, 1      40  8  the end of the previous segment
- *      10  2  flags (1: unsynced)    48  8  highest seq in all earlier segments
- *      12  4  epoch                  56  4  salt
- *      16  8  number of segment     508  4  CRC-32C of 0..507
- *      24  8  bytes of segment
+ *       8  4  format version, 1      40  8  the end of the previous segment
+ *      12  4  epoch                  48  8  highest seq in all earlier segments
+ *      16  8  number of segment      56  4  salt
+ *      24  8  bytes of segment      508  4  CRC-32C of 0..507
  *
  * Groups follow. Each commit writes a group. A group starts and ends at a block boundary of 512
  * bytes, so that a torn sector never damages the previous group. If necessary, a record of type 0
@@ -21,7 +20,7 @@
  *       0  4  CRC-32C of the rest with padding; the start value is the salt
  *       4  2  "KW"                   24  8  seq
  *       6  1  format version, 1      32  4  first block of the group
- *       7  1  type                   36  4  flags, reserved, 0
+ *       7  1  type                   36  4  padding, 0
  *       8  4  length of data         40     data, then zeros to a multiple of 8
  *      12  4  epoch
  *      16  8  number of segment
@@ -99,7 +98,6 @@ begin_segment(struct wal *wal, struct report *report)
     char bytes[WAL_PAGE_BYTES];
     const struct wal_page page = {
         .version = WAL_VERSION,
-        .flags = wal->args.skips_syncs ? WAL_IS_UNSYNCED : 0,
         .epoch = wal->args.epoch,
         .salt = new_salt(wal),
         .segment = wal->number,
@@ -134,23 +132,14 @@ mark_broken(struct wal *wal, struct report *report)
     return RETRY;
 }
 
-/*
- * Close the current segment. The next header page confirms its end, so the segment must be durable.
- * Only a log with skips_syncs still needs a sync. If the sync fails, the log is broken: the records
- * are no longer in memory, so a new segment cannot get a copy.
- */
-static enum outcome
-end_segment(struct wal *wal, struct report *report)
+/* Close the current segment. The next header page confirms its end. */
+static void
+end_segment(struct wal *wal)
 {
-    if (wal->args.skips_syncs && disk->datasync(wal->fd) < 0) {
-        wal_abandon(wal, errno, "sync", report);
-        return mark_broken(wal, report);
-    }
     disk->close(wal->fd);
     wal->fd = -1;
     wal->number++;
     wal->offset = WAL_PAGE_BYTES;
-    return DONE;
 }
 
 /*
@@ -189,10 +178,10 @@ write_pending(struct wal *wal, struct report *report)
             break;
         count = count_fitting(wal, wal->written_count);
         if (count == 0) {
-            outcome = end_segment(wal, report);
+            end_segment(wal);
             continue;
         }
-        outcome = wal_write_group(wal, wal->written_count, count, !wal->args.skips_syncs, report);
+        outcome = wal_write_group(wal, wal->written_count, count, report);
         if (outcome == DONE)
             wal->written_count += count;
     }
@@ -250,9 +239,9 @@ wal_rotate(struct wal *wal, struct report *report)
         *report = wal->broken;
         return RETRY;
     }
-    if (wal->fd < 0 || wal->offset == WAL_PAGE_BYTES)
-        return DONE;
-    return end_segment(wal, report);
+    if (wal->fd >= 0 && wal->offset > WAL_PAGE_BYTES)
+        end_segment(wal);
+    return DONE;
 }
 
 uint64_t
@@ -270,7 +259,7 @@ wal_resize(struct wal *wal, uint64_t segment_bytes, struct report *report)
         return DONE;
     outcome = wal_check_size(segment_bytes, report);
     if (outcome == DONE && wal->fd >= 0)
-        outcome = end_segment(wal, report);
+        end_segment(wal);
     while (outcome == DONE && wal->spares.count > 0)
         outcome = wal_file_remove(wal, wal->spares.at[--wal->spares.count].number, report);
     wal_prepare_stop(wal);
@@ -356,7 +345,7 @@ mark_end(struct wal *wal)
 
     if (wal->fd < 0 || wal->is_broken || wal->args.segment_bytes - wal->offset < WAL_BLOCK_BYTES)
         return;
-    if (wal_write_group(wal, 0, 0, true, &ignored) != DONE)
+    if (wal_write_group(wal, 0, 0, &ignored) != DONE)
         LOG(WARN, "wal_end_unmarked", "segment=%" PRIu64, wal->good_segment);
 }
 

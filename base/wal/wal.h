@@ -28,7 +28,6 @@ struct wal_args {
     int directory;          /* open; owned by the caller; contains only segments */
     uint64_t segment_bytes; /* of new segments, which are zeroed and synced before use */
     uint32_t epoch;         /* increases with every start; part of each record */
-    bool skips_syncs;       /* durability "process": a commit does not sync */
     bool never_recycles;    /* remove files instead of reusing them: old contents must disappear */
 };
 

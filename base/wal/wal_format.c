@@ -12,7 +12,6 @@
 enum {
     PAGE_MAGIC = 0,
     PAGE_VERSION = 8,
-    PAGE_FLAGS = 10,
     PAGE_EPOCH = 12,
     PAGE_SEGMENT = 16,
     PAGE_BYTES = 24,
@@ -34,7 +33,6 @@ enum {
     RECORD_SEGMENT = 16,
     RECORD_SEQ = 24,
     RECORD_GROUP = 32,
-    RECORD_FLAGS = 36,
     RECORD_MAGIC_VALUE = 0x574b, /* "KW" */
 };
 
@@ -119,8 +117,7 @@ wal_page_put(char into[WAL_PAGE_BYTES], const struct wal_page *page)
 {
     memset(into, 0, WAL_PAGE_BYTES);
     memcpy(into + PAGE_MAGIC, page_magic, sizeof page_magic);
-    put16(into + PAGE_VERSION, page->version);
-    put16(into + PAGE_FLAGS, page->flags);
+    put32(into + PAGE_VERSION, page->version);
     put32(into + PAGE_EPOCH, page->epoch);
     put64(into + PAGE_SEGMENT, page->segment);
     put64(into + PAGE_BYTES, page->bytes);
@@ -149,8 +146,7 @@ wal_page_get(const char from[WAL_PAGE_BYTES], uint64_t number, struct wal_page *
     if (memcmp(from + PAGE_MAGIC, page_magic, sizeof page_magic) != 0 ||
         get32(from + PAGE_CRC) != crc32c(0, from, PAGE_CRC))
         return WAL_PAGE_BAD;
-    page->version = get16(from + PAGE_VERSION);
-    page->flags = get16(from + PAGE_FLAGS);
+    page->version = get32(from + PAGE_VERSION);
     page->epoch = get32(from + PAGE_EPOCH);
     page->segment = get64(from + PAGE_SEGMENT);
     page->bytes = get64(from + PAGE_BYTES);

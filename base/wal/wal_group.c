@@ -202,7 +202,7 @@ wal_abandon(struct wal *wal, int error, const char *act, struct report *report)
 }
 
 enum outcome
-wal_write_group(struct wal *wal, size_t from, size_t count, bool is_synced, struct report *report)
+wal_write_group(struct wal *wal, size_t from, size_t count, struct report *report)
 {
     uint64_t bytes = 0;
     size_t filler;
@@ -217,7 +217,7 @@ wal_write_group(struct wal *wal, size_t from, size_t count, bool is_synced, stru
         lay_out_filler(wal, filler);
     if (disk_writev_all(wal->fd, wal->pieces, (int) wal->piece_count, (off_t) wal->offset) < 0)
         return wal_abandon(wal, errno, "write", report);
-    if (is_synced && disk->datasync(wal->fd) < 0)
+    if (disk->datasync(wal->fd) < 0)
         return wal_abandon(wal, errno, "sync", report);
     wal->offset += bytes + filler;
     wal->good_segment = wal->number;

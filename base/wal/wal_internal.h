@@ -20,13 +20,11 @@ enum {
     WAL_FILLER_BYTES_MAX = WAL_BLOCK_BYTES + WAL_RECORD_HEADER_BYTES,
     WAL_SPARES_MAX = 2,
     WAL_NAME_BYTES = 24,
-    WAL_IS_UNSYNCED = 1, /* a segment flag: commits were not synced */
 };
 
 /* The fields of a header page. */
 struct wal_page {
-    uint16_t version;
-    uint16_t flags;
+    uint32_t version;
     uint32_t epoch;
     uint32_t salt;
     uint64_t segment;
@@ -138,9 +136,8 @@ bool wal_record_get(const char from[WAL_RECORD_HEADER_BYTES], struct wal_record 
 
 uint64_t wal_group_bytes(uint64_t record_bytes); /* including the filler */
 void wal_forget_pending(struct wal *);
-/* Write the records from..from+count-1 at the current offset. Count 0 writes only a filler. */
-enum outcome wal_write_group(struct wal *, size_t from, size_t count, bool is_synced,
-    struct report *);
+/* Write and sync the records from..from+count-1. Count 0 writes only a filler. */
+enum outcome wal_write_group(struct wal *, size_t from, size_t count, struct report *);
 /* After a failed `act`, leave the file; the next file gets a new number. Returns RETRY. */
 enum outcome wal_abandon(struct wal *, int error, const char *act, struct report *);
 

@@ -150,7 +150,6 @@ skip_zeros(struct window *window, uint64_t at)
 static enum outcome
 check_tail(struct wal_scan *scan, struct window *window, struct report *report)
 {
-    const bool may_have_holes = scan->page.flags & WAL_IS_UNSYNCED;
     const uint64_t hole = scan->end;
     uint64_t torn_end = hole;
     struct found found;
@@ -161,7 +160,7 @@ check_tail(struct wal_scan *scan, struct window *window, struct report *report)
 
         if (window->error)
             break;
-        if (is_whole && found.group > hole && !may_have_holes)
+        if (is_whole && found.group > hole)
             return wal_damaged(report, scan->number, hole,
                 "what is here is not a record, and later commits are whole behind it");
         if (is_whole)

@@ -120,8 +120,6 @@ check_places(struct conf_reader *self, const struct json_path *where)
                 "each node has other directories: give folders[%zu] \"external\": true", i);
     if (conf->openviking_workspace)
         complain(self, where, "only one node can reach openviking_workspace; remove that setting");
-    if (conf->durability != DURABILITY_POWER)
-        complain(self, where, "a cluster needs the durability 'power'");
     if (conf->backup_count + conf->cluster.node_count > BACKUPS_MAX)
         complain(self, where, "backups and nodes together are at most %d", BACKUPS_MAX);
     for (const struct conf_backend *b = conf->backups; b < conf->backups + conf->backup_count; b++)

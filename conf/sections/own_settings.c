@@ -12,7 +12,6 @@
 
 #include <string.h>
 
-static const char *const durability_words[] = { "power", "process", NULL };
 static const char *const level_words[] = { "debug", "info", "warn", "error", NULL };
 static const char *const format_words[] = { "text", "json", NULL };
 static const char *const plaintext_words[] = { "refuse", "allow", NULL };
@@ -81,7 +80,6 @@ static const struct key own_keys[] = {
     { ROW_READ("folders", read_folders) },
     { ROW_READ("notify_url", read_notify_url), .may_be_null = true },
     { ROW_WORD("notify_service", conf, notify_service, service_words) },
-    { ROW_WORD("durability", conf, durability, durability_words), .needs_restart = true },
     { ROW_WORD("log_level", conf, log_level, level_words), .initial = 1 },
     { ROW_WORD("log_format", conf, log_json, format_words) },
     { ROW_WORD("legacy_plaintext", conf, allows_plain, plaintext_words), .needs_restart = true },

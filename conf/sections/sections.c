@@ -118,10 +118,6 @@ read_agfs(struct conf_reader *self, json_t *json, const struct json_path *where)
     for (size_t b = 0; b < self->conf->backup_count; b++)
         self->conf->has_excludes |= self->conf->backups[b].excludes != NULL;
     read_own_settings(self, object_in(json, "knarr"), &(struct json_path){ where, "knarr", 0 });
-    if (self->conf->redirects && self->conf->durability != DURABILITY_POWER)
-        complain(self, &(struct json_path){ where, "redirects", 0 },
-            "redirects need the durability 'power': a power cut could take the only copy of an old "
-            "file. Remove storage.agfs.knarr.durability");
 }
 
 /* ---- storage ------------------------------------------------------------------------- */

@@ -103,7 +103,7 @@ a_place_has_no_id_until_its_marker_is_written(void)
 static void
 a_marker_is_durable_even_where_files_are_not(void)
 {
-    const struct backend_args args = { .name = "b1", .place = directory, .skips_syncs = true };
+    const struct backend_args args = { .name = "b1", .place = directory };
     struct place place;
 
     set_up();

@@ -281,24 +281,6 @@ flush_syncs_only_changes(void)
 }
 
 static void
-a_place_that_skips_syncs_is_never_synced(void)
-{
-    struct scene scene;
-    const struct backend_args args = { .name = "c", .place = NULL, .skips_syncs = true };
-    struct backend_args here = args;
-
-    scene_begin(&scene, &subject);
-    here.place = scene.place;
-    scene.kind->close(&scene.backend);
-    check(scene.kind->open(&scene.backend, &here, &scene.report) == DONE);
-    fault_plan("");
-    check(put(&scene, "/f", "x") == DONE && flush(&scene) == DONE);
-    check(fault_count("syncfs") == 0);
-    fault_plan(NULL);
-    scene_end(&scene);
-}
-
-static void
 with_never_tears_only_synced_content_replaces_a_file(void)
 {
     struct scene scene;
@@ -547,7 +529,6 @@ static const struct test tests[] = {
         leftover_trash_is_deleted_when_the_place_is_opened },
     { "with never_tears, only synced content replaces a file",
         with_never_tears_only_synced_content_replaces_a_file },
-    { "a place that skips syncs is never synced", a_place_that_skips_syncs_is_never_synced },
     { "a full disk is reported, and leaves only the old content",
         a_full_disk_is_reported_and_leaves_only_the_old_content },
     { "after any failed call nothing is half there and a repeat succeeds", every_call_may_fail },

@@ -422,26 +422,6 @@ a_lost_block_before_the_last_commit_is_damage(void)
     done();
 }
 
-/* An unsynced log gives no guarantee for power cuts, so the log ends at a hole. */
-static void
-an_unsynced_log_ends_at_a_hole(void)
-{
-    log_setup((enum log_level)(LEVEL_ERROR + 1), 0);
-    log_dir_make(&dir, TINY);
-    dir.skips_syncs = true;
-    check(log_dir_open(&dir, &wal) == DONE);
-    for (uint64_t seq = 1; seq <= 9; seq++)
-        commit(seq, seq);
-    log_dir_kill(&wal);
-    take_image(1);
-    memset(image + records[4].group, 0, WAL_BLOCK_BYTES);
-    only_this(image, image_bytes);
-    check(log_dir_open(&dir, &wal) == DONE);
-    check(dir.count == 4 && dir.found.torn_bytes > 0);
-    check_prefix();
-    done();
-}
-
 /*
  * User data may look like records of this segment, but lacks the protection by the segment's salt.
  */
@@ -496,7 +476,6 @@ static const struct test tests[] = {
     { "any blocks of the last commit may be lost", any_blocks_of_the_last_commit_may_be_lost },
     { "a lost block before the last commit is damage",
         a_lost_block_before_the_last_commit_is_damage },
-    { "an unsynced log ends at a hole", an_unsynced_log_ends_at_a_hole },
     { "stored bytes that look like records are no records",
         stored_bytes_that_look_like_records_are_no_records },
     { "a newer format is refused", a_newer_format_is_refused },

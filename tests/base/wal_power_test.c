@@ -96,19 +96,6 @@ check_what_is_there(void)
     }
 }
 
-/*
- * An unsynced log may lose acknowledged records. The log must still open, and no lost record
- * returns.
- */
-static void
-cut_power(void)
-{
-    power_restart_machine();
-    for (uint64_t seq = 1; seq < next_seq && dir.skips_syncs; seq++)
-        if (states[seq] == PRESENT)
-            states[seq] = UNCERTAIN;
-}
-
 /* Repeat a start that fails because of a power cut or a failed sync. */
 static void
 start(void)
@@ -123,7 +110,7 @@ start(void)
             break;
         check(dir.report.cause == CAUSE_IO);
         if (power_is_off() && power_random(3) > 0)
-            cut_power();
+            power_restart_machine();
         else
             power_restart_process();
     }
@@ -152,7 +139,7 @@ live_through(uint64_t seed, unsigned failing_one_in)
             power_off_after(0); /* else a clean stop */
         wal_close(&wal);
         if (power_random(3) > 0)
-            cut_power();
+            power_restart_machine();
         else
             power_restart_process();
     }
@@ -191,18 +178,9 @@ power_cuts_with_failing_syncs_lose_no_committed_record(void)
     live_through_seeds(25);
 }
 
-static void
-an_unsynced_log_opens_after_any_power_cut(void)
-{
-    dir.skips_syncs = true;
-    disk = &disk_power;
-    live_through_seeds(0);
-    dir.skips_syncs = false;
-}
-
 /* Run in a child process, because the first broken guarantee ends the process. */
 static bool
-is_missed(const char *site, bool skips_syncs)
+is_missed(const char *site)
 {
     const pid_t child = fork();
     char rule[64];
@@ -212,7 +190,6 @@ is_missed(const char *site, bool skips_syncs)
     if (child == 0) {
         check(freopen("/dev/null", "w", stdout) && freopen("/dev/null", "w", stderr));
         snprintf(rule, sizeof rule, "site=%s do=skip", site);
-        dir.skips_syncs = skips_syncs;
         disk = &disk_power;
         fault_plan(rule);
         live_through_seeds(0);
@@ -225,24 +202,22 @@ is_missed(const char *site, bool skips_syncs)
 /* The sync in wal_prepare_more is not listed: it only spreads the wait of prepare_finish. */
 static const struct {
     const char *function;
-    bool skips_syncs;
     const char *why;
 } sites[] = {
-    { "wal_write_group", false, "a group is acknowledged" },
-    { "begin_segment", false, "a group must not be there without the header page in front of it" },
-    { "prepare_finish", false, "a torn header page differs from damage by the size of the file" },
-    { "rename_durably", false, "a group is acknowledged in a file that has no name yet" },
-    { "wal_file_remove", false, "a later segment must not go before an earlier one" },
-    { "list_files", false, "what is reported lies in a file whose name may still be lost" },
-    { "rewrite_last_commit", false, "what is reported may be in the page cache only" },
-    { "end_segment", true, "the next header page confirms the whole segment" },
+    { "wal_write_group", "a group is acknowledged" },
+    { "begin_segment", "a group must not be there without the header page in front of it" },
+    { "prepare_finish", "a torn header page differs from damage by the size of the file" },
+    { "rename_durably", "a group is acknowledged in a file that has no name yet" },
+    { "wal_file_remove", "a later segment must not go before an earlier one" },
+    { "list_files", "what is reported lies in a file whose name may still be lost" },
+    { "rewrite_last_commit", "what is reported may be in the page cache only" },
 };
 
 static void
 each_sync_is_necessary(void)
 {
     for (size_t i = 0; i < sizeof sites / sizeof *sites; i++)
-        if (!is_missed(sites[i].function, sites[i].skips_syncs)) {
+        if (!is_missed(sites[i].function)) {
             fprintf(stderr, "not missed: %s, %s\n", sites[i].function, sites[i].why);
             check(false);
         }
@@ -252,7 +227,6 @@ static const struct test tests[] = {
     { "power cuts lose no committed record", power_cuts_lose_no_committed_record },
     { "power cuts with failing syncs lose no committed record",
         power_cuts_with_failing_syncs_lose_no_committed_record },
-    { "an unsynced log opens after any power cut", an_unsynced_log_opens_after_any_power_cut },
     { "each sync is necessary", each_sync_is_necessary },
 };
 

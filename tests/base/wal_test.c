@@ -406,24 +406,6 @@ a_full_disk_fails_the_group_and_nothing_more(void)
 }
 
 static void
-a_log_with_skips_syncs_does_not_sync_its_commits(void)
-{
-    log_dir_make(&dir, SMALL);
-    dir.skips_syncs = true;
-    check(log_dir_open(&dir, &wal) == DONE);
-    put(1, length_of(1));
-    fault_plan("");
-    put(2, length_of(2));
-    put(3, length_of(3));
-    check(fault_count("write") == 2 && fault_count("datasync") == 0);
-    fault_plan(NULL);
-    log_dir_kill(&wal);
-    check(log_dir_open(&dir, &wal) == DONE);
-    check_history(1, 3);
-    end();
-}
-
-static void
 one_commit_is_one_write_and_one_sync(void)
 {
     begin(LARGE);
@@ -496,8 +478,6 @@ static const struct test tests[] = {
         a_failure_anywhere_loses_nothing_acknowledged },
     { "a full disk fails the group and nothing more",
         a_full_disk_fails_the_group_and_nothing_more },
-    { "a log with skips_syncs does not sync its commits",
-        a_log_with_skips_syncs_does_not_sync_its_commits },
     { "one commit is one write and one sync", one_commit_is_one_write_and_one_sync },
     { "both ways to a checksum agree", both_ways_to_a_checksum_agree },
 };

@@ -341,9 +341,9 @@ the_section_knarr_is_checked(void)
             "1073741824 bytes" },
         { "too much", "\"quarantine_ms\": 604800001",
             "2: storage.agfs.knarr.quarantine_ms: 604800001 is not between 10 and 604800000 ms" },
-        { "durability", "\"durability\": \"proces\"",
-            "2: storage.agfs.knarr.durability: 'proces' is not 'power' or 'process'; did you mean "
-            "'process'?" },
+        { "misspelt word", "\"log_format\": \"jsno\"",
+            "2: storage.agfs.knarr.log_format: 'jsno' is not 'text' or 'json'; did you mean "
+            "'json'?" },
         { "level", "\"log_level\": \"trace\"",
             "2: storage.agfs.knarr.log_level: 'trace' is not 'debug', 'info', 'warn' or 'error'" },
         { "not an endpoint", "\"endpoint\": \"/run/x\"",

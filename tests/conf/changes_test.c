@@ -65,11 +65,11 @@ static const struct row rows[] = {
             ""),
         ITEMS "['a'].operations: write -> read (priority 3); " ITEMS
               "['a'].excludes:  -> excludes[0]: FileOverSizePolicy 5 MiB; " },
-    { FILE_OF("", "", "", ""), FILE_OF("-2", "", "", "\"durability\":\"process\""),
+    { FILE_OF("", "", "", ""), FILE_OF("-2", "", "", "\"envelope\":\"v1\""),
         "!storage.workspace: /tmp/knarr-changes -> /tmp/knarr-changes-2; "
         "!storage.agfs.knarr.endpoint: ipc:///tmp/knarr-changes/.knarr/knarr.sock -> "
         "ipc:///tmp/knarr-changes-2/.knarr/knarr.sock; "
-        "!storage.agfs.knarr.durability: power -> process; " },
+        "!storage.agfs.knarr.envelope: auto -> v1; " },
 };
 
 static void

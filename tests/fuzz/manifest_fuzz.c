@@ -128,8 +128,7 @@ put_record(struct writer *self, uint8_t type, struct view data)
         check(wal_open(&self->log,
                   &(struct wal_args){ .directory = self->log_directory,
                       .segment_bytes = LOG_BYTES,
-                      .epoch = 1,
-                      .skips_syncs = true },
+                      .epoch = 1 },
                   NULL, NULL, &found, &report) == DONE);
     }
     check(wal_append(self->log, type, 1, view_of(""), data, &report) == DONE);
@@ -205,7 +204,7 @@ read_items(struct manifest *manifest)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const struct backend_args args = { .name = "b", .place = top, .skips_syncs = true };
+    const struct backend_args args = { .name = "b", .place = top };
     struct blocking place = { backend_kind_find("local"), NULL, NULL };
     struct manifest manifest = { .index = NULL };
     struct report report;

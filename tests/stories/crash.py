@@ -42,7 +42,7 @@ PART_MIB, LARGEST_MIB = 5, 12  # so that some uploads have several parts
 READ_AND_WRITE = [{"operation": "read", "priority": 1}, {"operation": "write", "priority": 1}]
 
 
-def configuration(directory, backups, acks, durability="power", ack_timeout_ms=5000, reads=0,
+def configuration(directory, backups, acks, ack_timeout_ms=5000, reads=0,
                   redirect_mib=None, key_file=None, store=None, keep_days=0, **knarr):
     backup_conf = {
         "sync_type": "sync" if acks else "async",
@@ -74,7 +74,6 @@ def configuration(directory, backups, acks, durability="power", ack_timeout_ms=5
                 "knarr": {
                     "endpoint": "ipc://" + os.path.join(directory, "socket"),
                     "http": False,
-                    "durability": durability,
                     "journal_segment_bytes": 1 << 20,
                     "breaker_max_ms": 50,
                     "quarantine_ms": 100,
@@ -134,7 +133,6 @@ class Lane:
         self.primary = os.path.join(self.records, "seen") if self.is_redirected else \
             os.path.join(directory, "data", "viking")
         self.endpoint = "ipc://" + os.path.join(directory, "socket")
-        self.is_durable = settings.get("durability", "power") == "power"
         self.environment = dict(os.environ)
         if settings.pop("encrypts", False):
             settings["key_file"] = self.environment["KNARR_SNAPSHOT_KEY"] = \
@@ -325,7 +323,7 @@ class Lane:
         key_file = not self.is_redirected and self.environment.get("KNARR_SNAPSHOT_KEY")
         deadline = time.monotonic() + ROWS_SECONDS
         key = key_file and bytes.fromhex(pathlib.Path(key_file).read_text())
-        while self.is_durable:
+        while True:
             try:
                 wrong = rows.differences(rows.recorded(self.endpoint, self.is_running), rows.on_disk(self.primary, key))
             except ConnectionError:

@@ -44,7 +44,7 @@ intake_new(const struct backend_kind *kind, struct backend *backend,
     const int root = kind->directory ? kind->directory(backend) : -1;
     struct intake *intake;
 
-    if (root < 0 || args->skips_syncs || !(kind->traits & HAS_NO_NETWORK))
+    if (root < 0 || !(kind->traits & HAS_NO_NETWORK))
         return NULL;
     intake = memory_new(sizeof *intake);
     intake->name = memory_copy(args->name, strlen(args->name));

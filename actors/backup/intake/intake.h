@@ -59,7 +59,7 @@ enum outcome intake_redo(const struct backend_kind *, struct backend *, const st
 /* True if the directory's log has no changes to redo. Only reads, so no server may use the log. */
 bool intake_is_flushed(const char *place);
 
-/* NULL if this kind of place has no directory for a log, or needs no durability. */
+/* NULL if this kind of place has no directory for a log. */
 struct intake *intake_new(const struct backend_kind *, struct backend *,
     const struct backend_args *);
 /* The files stay, unless the log is empty. */

@@ -144,16 +144,6 @@ decide_standby_sets_aside(struct standby_file_facts f)
     return !f.is_intact || !(content_stays || is_superseded);
 }
 
-enum scan
-decide_scan_at_start(struct start_facts f)
-{
-    const bool log_may_be_short = f.has_crashed && f.skips_syncs;
-
-    if (f.is_all_in_memory || (log_may_be_short && f.has_rebooted))
-        return SCAN_REPLACES;
-    return log_may_be_short ? SCAN_RENEWS : SCAN_NONE;
-}
-
 enum import_action
 decide_import(struct import_facts f)
 {

@@ -188,15 +188,7 @@ struct standby_file_facts {
 
 bool decide_standby_sets_aside(struct standby_file_facts f);
 
-/* ---- a start: recovery/start.c and import_maps.c ------------------------------------- */
-
-struct start_facts {
-    bool is_all_in_memory; /* the primary and all backups */
-    bool has_crashed, skips_syncs, has_rebooted;
-};
-
-/* Choose how far the primary's files overrule the rows. */
-enum scan decide_scan_at_start(struct start_facts f);
+/* ---- an import: recovery/import_maps.c ----------------------------------------------- */
 
 /* One entry of a map. The former place is OpenViking's own directory for a backup. */
 struct import_facts {

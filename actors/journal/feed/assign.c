@@ -98,7 +98,6 @@ feed_assign(struct journal *self, unsigned b)
             .assign = { .session = feed->assignment,
                 .name = view_of(backup->name),
                 .receives = backup->receives,
-                .skips_syncs = self->primary_args.skips_syncs,
                 .guard = bytes_view(&guard),
                 .key = self->conf->backups[b].is_standby ? self->conf->key_id : 0,
                 .mixed = self->conf->keys && self->conf->allows_plain,

@@ -310,8 +310,7 @@ primary_open(struct journal *self, struct report *report)
         return outcome;
     self->primary = primary = memory_new(sizeof *primary);
     primary->backend = backend;
-    /* With skips_syncs, a power cut may shorten the journal. */
-    primary->rollback.is_on = self->marker && self->marker->id[0] && !args.skips_syncs;
+    primary->rollback.is_on = self->marker && self->marker->id[0];
     primary->locks = path_locks_new();
     primary->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     primary->long_jobs = (struct fibers){ .owner = self, .limit = LONG_JOBS_MAX };

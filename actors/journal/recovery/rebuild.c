@@ -7,8 +7,8 @@
  *
  *     after                                         a file with another size or time than its row
  *     ------------------------------------------    ---------------------------------------------
- *     an import (import.c)                        keeps the row
- *     a restore; a crash with durability "process"  gets a new row
+ *     an import (import.c)                          keeps the row
+ *     a restore                                     gets a new row
  */
 
 #include "actors/journal/recovery/recovery_internal.h"

@@ -21,11 +21,8 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <xxhash.h>
 
 #define ENCRYPTED "sealed" /* catalog number: starts since encryption was turned on */
-
-#define BOOT "boot" /* of the machine, at the last start */
 
 enum outcome
 journal_expect_restored(struct catalog *catalog, uint64_t passed_seq, struct report *report)
@@ -129,7 +126,6 @@ read_journal(struct journal *self, uint64_t epoch, struct report *report)
             .directory = self->directory_fd,
             .segment_bytes = journal_choose_segment_bytes(self, self->conf),
             .epoch = (uint32_t) epoch,
-            .skips_syncs = self->conf->durability == DURABILITY_PROCESS,
             .never_recycles = must_not_recycle(self),
         },
         recovery_read, self, &found, report);
@@ -169,22 +165,6 @@ open_backups(struct journal *self, const struct journal_args *args, struct repor
     return outcome;
 }
 
-static bool
-has_rebooted(struct catalog *catalog)
-{
-    const int fd =
-        disk->openat(AT_FDCWD, "/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC, 0);
-    const uint64_t last = catalog_number(catalog, BOOT);
-    char id[64];
-    const ssize_t length = fd < 0 ? -1 : disk->pread(fd, id, sizeof id, 0);
-    const uint64_t boot = length > 0 ? XXH3_64bits(id, (size_t) length) : 0;
-
-    if (fd >= 0)
-        disk->close(fd);
-    catalog_note_number(catalog, BOOT, boot);
-    return boot == 0 || boot != last;
-}
-
 /* Return true if no row has a file any more: the primary and all backups are in memory. */
 static bool
 has_lost_all(const struct journal *self)
@@ -195,21 +175,12 @@ has_lost_all(const struct journal *self)
     return !(self->primary_kind->traits & IS_PERSISTENT);
 }
 
-/*
- * Give the catalog its keys, and request a scan if the rows may differ from the primary. With
- * durability "process", a power cut may leave changes on the primary that the log has lost.
- */
+/* Give the catalog its keys, and request a scan if no file has survived the stop. */
 static enum outcome
 open_rows(struct journal *self, struct report *report)
 {
     const struct encrypted_args *encrypted = &self->primary_args.encrypted;
-    const enum scan scan = decide_scan_at_start((struct start_facts){
-        .is_all_in_memory = has_lost_all(self),
-        .has_crashed =
-            catalog_number(self->catalog, STOPPED) != catalog_number(self->catalog, EPOCH),
-        .skips_syncs = self->primary_args.skips_syncs,
-        .has_rebooted = self->primary_args.skips_syncs && has_rebooted(self->catalog),
-    });
+    const enum scan scan = has_lost_all(self) ? SCAN_REPLACES : SCAN_NONE;
     const enum outcome outcome =
         catalog_use_keys(self->catalog, encrypted->keys, is_encrypting(encrypted), report);
 
@@ -229,17 +200,6 @@ give_up_row(void *catalog, const struct catalog_row *row)
     catalog_row_put(catalog, &(struct catalog_row){ .path = row->path, .kind = REMOVE });
 }
 
-/* Refuse to move only copies without syncs. Redirected files can outlast their rules. */
-static enum outcome
-check_durability(struct journal *self, struct report *report)
-{
-    if (self->conf->durability == DURABILITY_POWER || !catalog_has_redirected(self->catalog))
-        return DONE;
-    return report_set(report, REFUSED, CAUSE_CONFIG,
-        "redirected files need the durability 'power'. Remove storage.agfs.knarr.durability until "
-        "knarr plan --apply has brought these files back");
-}
-
 enum outcome
 recovery_open(struct journal *self, const struct journal_args *args, struct report *report)
 {
@@ -249,8 +209,6 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     self->directory_fd = -1;
     self->recovery = memory_new(sizeof *self->recovery);
     outcome = open_directory(self, args->directory, report);
-    if (outcome == DONE)
-        outcome = check_durability(self, report);
     if (outcome == DONE)
         outcome = open_rows(self, report);
     if (outcome == DONE)

@@ -92,7 +92,6 @@ backend_args_of(const struct conf *conf, const struct conf_backend *backend,
         .max_bytes = backend->max_bytes,
         .generation = conf_generation(backend),
         .bucket = backend->bucket,
-        .skips_syncs = conf->durability == DURABILITY_PROCESS,
         .is_primary = backend == &conf->primary,
         .never_tears = backend != &conf->primary, /* the journal has the primary's new data */
         .encrypted = encrypted_args_of(conf, backend),

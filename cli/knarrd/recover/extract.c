@@ -107,7 +107,7 @@ static enum outcome
 redo_copy(const char *name, const char *copy, struct report *report)
 {
     const struct backend_kind *kind = backend_kind_find("local");
-    const struct backend_args args = { .name = name, .place = copy, .skips_syncs = true };
+    const struct backend_args args = { .name = name, .place = copy };
     struct backend *backend;
     enum outcome outcome = kind->open(&backend, &args, report);
 

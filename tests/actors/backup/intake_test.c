@@ -361,10 +361,7 @@ a_full_log_asks_for_a_flush(void)
 static void
 places_without_a_directory_have_none(void)
 {
-    const struct backend_args careless = { .name = "c", .place = place, .skips_syncs = true };
-
     set_up();
-    check(!intake_new(kind, backend, &careless));
     check(!intake_new(backend_kind_find("null"), NULL, &args));
     check(intake_redo(backend_kind_find("memory"), NULL, &args, &report) == DONE);
     tear_down();

@@ -41,8 +41,7 @@ begin(void)
     snprintf(root, sizeof root, "%s/place", directory);
     snprintf(index_directory, sizeof index_directory, "%s/index", directory);
     place.kind = backend_kind_find("local");
-    check(place.kind->open(&place.backend,
-              &(struct backend_args){ .name = "b1", .place = root, .skips_syncs = true },
+    check(place.kind->open(&place.backend, &(struct backend_args){ .name = "b1", .place = root },
               &report) == DONE);
     reopen_after("mkdir index");
     check(manifest.head.series == 0);

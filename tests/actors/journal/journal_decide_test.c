@@ -272,27 +272,6 @@ a_standby_sets_aside_each_file_that_no_later_change_explains(void)
 }
 
 static void
-a_start_trusts_the_rows_unless_the_log_may_lack_changes(void)
-{
-    static const struct {
-        const char *why;
-        struct start_facts facts;
-        enum scan expected;
-    } cases[] = {
-        { "the log was synced", { .has_crashed = true, .has_rebooted = true }, SCAN_NONE },
-        { "the stop was clean", { .skips_syncs = true, .has_rebooted = true }, SCAN_NONE },
-        { "only the process has crashed", { .has_crashed = true, .skips_syncs = true },
-            SCAN_RENEWS },
-        { "a power cut may have taken files",
-            { .has_crashed = true, .skips_syncs = true, .has_rebooted = true }, SCAN_REPLACES },
-        { "no file has survived", { .is_all_in_memory = true }, SCAN_REPLACES },
-    };
-
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        check_row(decide_scan_at_start(cases[i].facts) == cases[i].expected, cases[i].why);
-}
-
-static void
 an_import_takes_the_newest_file_and_never_guesses(void)
 {
     static const struct {
@@ -340,8 +319,6 @@ static const struct test tests[] = {
     { "each finding gets its remedy", each_finding_gets_its_remedy },
     { "a standby sets aside each file that no later change explains",
         a_standby_sets_aside_each_file_that_no_later_change_explains },
-    { "a start trusts the rows unless the log may lack changes",
-        a_start_trusts_the_rows_unless_the_log_may_lack_changes },
     { "an import takes the newest file and never guesses",
         an_import_takes_the_newest_file_and_never_guesses },
 };

@@ -67,7 +67,6 @@ log_dir_open(struct log_dir *dir, struct wal **wal)
         .directory = dir->fd,
         .segment_bytes = dir->segment_bytes,
         .epoch = ++dir->epoch,
-        .skips_syncs = dir->skips_syncs,
     };
 
     dir->count = 0;

@@ -32,7 +32,6 @@ struct log_dir {
     struct report report;
     uint32_t epoch; /* of the last open; increases automatically */
     uint64_t segment_bytes;
-    bool skips_syncs;
 };
 
 /* In memory (/dev/shm) if available. */

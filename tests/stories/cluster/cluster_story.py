@@ -258,7 +258,6 @@ def refused_settings(site):
     remote = [{"name": "far", "backend": "remote"}]
     for items, own, agfs, reason in (
             ([backup("b1", site.path("b1"))], {}, {}, "only one node can reach"),
-            ([], {"durability": "process"}, {}, "durability 'power'"),
             ([], {}, {"backend": "memory"}, "its own disk"),
             (remote, {}, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["a"], "target": ["far"]}]}, "must be a bucket"),
             (remote, {"cluster": {**cluster, "nodes": ["a", "far"]}}, {}, "'far' is taken"),

@@ -131,7 +131,7 @@ def edit_to_excluded_name(site):
 
 
 def vanished_before_a_kill(site):
-    begin(site, {"a": b"a"}, knarr={"durability": "process"})
+    begin(site, {"a": b"a"})
     same(site.stop(), 0)
     site.start()
     os.remove(at(site, PRIMARY, "a"))
@@ -173,7 +173,7 @@ stories = [
     ("no change removes an unknown file or directory in its way", in_the_way),
     ("a file at the path of a redirected file is set aside", at_a_released_path),
     ("an edited file does not move to a name without backups", edit_to_excluded_name),
-    ("a vanished file is still served after a kill, with durability process", vanished_before_a_kill),
+    ("a vanished file is still served after a kill", vanished_before_a_kill),
     ("after a restart, a primary in memory shows only the files of its backups", in_memory),
     ("a download notices a new version with the same size and time", same_size_and_time),
 ]

@@ -132,7 +132,7 @@ def expected_listing(keys, prefix, delimiter, start):
 def a_bucket_is_a_dictionary(site):
     parts = ["a", "a", "b", "a-b", "a.b", "a0", "", ".", "..", "%", "%=a", "%%25", "%23", "!", " ", ".path.ovlock",
              ".KNARR", "é", "\\", "C:", "{calendar:ym}", "\x01"]
-    s3, chance, model = with_bucket(site, knarr={"durability": "process"}), random.Random(1), {}
+    s3, chance, model = with_bucket(site), random.Random(1), {}
 
     def some_key():
         return "/".join(chance.choice(parts) for _ in range(chance.randint(1, 3))) or "a"
@@ -165,7 +165,7 @@ def a_bucket_is_a_dictionary(site):
 
 def pages_end_anywhere_in_a_tree(site):
     """With this much metadata, the server's pages also end at their limit of bytes."""
-    s3 = with_bucket(site, knarr={"durability": "process"})
+    s3 = with_bucket(site)
     names = ["!", "a", "a-b", "a0", "b", "c", "d"]
     keys = sorted("%s/%s/%s" % (a, b, c) for a in names for b in names for c in names)
     for key in keys:
@@ -443,7 +443,7 @@ def changes_wait_as_long_as_configured(site):
 
 
 def a_batch_waits_once(site):
-    s3 = with_bucket(site, items=[flaky("b1", site.path("b1"), site.steer("control", ""))], knarr={"durability": "process"})
+    s3 = with_bucket(site, items=[flaky("b1", site.path("b1"), site.steer("control", ""))])
     keys = range(1000)
     timeout_ms = 17 * TIMEOUT_SECONDS  # a wait for each key would take too long, even in 16 threads
     for key in keys:
@@ -467,7 +467,7 @@ def batches_answer_for_each_key(site):
         same(reply.texts("Error/Key"), [key for key in keys if key in kept])
         return reply
 
-    s3 = with_bucket(site, knarr={"durability": "process"})
+    s3 = with_bucket(site)
     keys = ["%d/%d/%d" % (n % 3, n % 7, n) if n % 41 else str(n) for n in range(3, 640)]
     kept = [key for key in keys if "/" not in key]
     for key in keys:

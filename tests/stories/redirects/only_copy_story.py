@@ -8,7 +8,6 @@ from encryption_story import configure
 from redirect_once_story import KEPT, begin, in_bucket, kept, redirect_as_openviking, write
 from redirect_story import MIB, ROOT, clients_see, content_count, extensions, has_only, over_size, put, rule
 from s3_story import objects, store
-from start_story import fails
 from support import backup, content_of, flaky, main, same, until
 
 
@@ -128,16 +127,6 @@ def other_hash(site, bucket, _):
     clients_see(site, **{"a.zip": "a.zip"})
 
 
-def without_syncs(site):
-    target = backup("store", site.path("store"))
-    begin(site, target)
-    write(site, {"a.zip": "only"})
-    same(site.stop(), 0)
-    for rules, code, subject in ([rule(extensions("zip"), "store")], 2, "redirects"), ([], 1, "redirected files"):
-        site.configure([target], knarr={"durability": "process"}, agfs={"redirects": rules})
-        fails(site, code, subject + " need the durability 'power'")
-
-
 stories = [
     ("the catalog is lost, and the first target has missed a swap", missed_swap),
     ("the catalog is lost, and the only target has missed a rename", missed_rename),
@@ -145,7 +134,6 @@ stories = [
     ("content that cannot be set aside stays, also after a restart", in_bucket(refused_set_aside)),
     ("a former target keeps a renamed object from OpenViking after a failed copy", in_bucket(failed_move)),
     ("a former target keeps an object from OpenViking whose row has a new hash", in_bucket(other_hash)),
-    ("redirects refuse the durability process", without_syncs),
 ]
 
 if __name__ == "__main__":

@@ -99,7 +99,7 @@ def all_problems(site):
   "workspace": "./data",
   "agfs": {
    "backnd": "local",
-   "knarr": { "durability": "powr", "journal_segment_bytes": 7 },
+   "knarr": { "log_level": "debg", "journal_segment_bytes": 7 },
    "backups": {
     "sync_type": "asynch",
     "write_ack_count": 3,
@@ -114,8 +114,8 @@ def all_problems(site):
  "encrypton": {}
 }
 """)
-    fails(site, 2, ":5: storage.agfs.backnd", "'backend'", ":6: storage.agfs.knarr.durability",
-          "'power'", "journal_segment_bytes", ":8: storage.agfs.backups.sync_type", "'async'",
+    fails(site, 2, ":5: storage.agfs.backnd", "'backend'", ":6: storage.agfs.knarr.log_level",
+          "'debug'", "journal_segment_bytes", ":8: storage.agfs.backups.sync_type", "'async'",
           ":12: storage.agfs.backups.items[1]", ":13: storage.agfs.backups.items[2]",
           "encrypton", "'encryption'")
     assert not os.path.exists(site.path("data"))

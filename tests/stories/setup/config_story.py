@@ -106,7 +106,7 @@ def at_once(site):
     site.configure([])
     site.start()
     commands = [site.start_client("config", "set", "storage.agfs.backups.items[]", json.dumps(backup(name, site.path(name)))) for name in "abcdef"]
-    refused = site.start_client("config", "set", "knarr.durability", "process")
+    refused = site.start_client("config", "set", "knarr.envelope", "v1")
     same([command.wait() for command in (*commands, refused)], [0] * 6 + [1])
     same(sorted(item["name"] for item in json.loads(content_of(site.conf))["storage"]["agfs"]["backups"]["items"]), list("abcdef"))
     has(site.knarr("reload"), "nothing is different")

@@ -94,8 +94,8 @@ def stopped(site):
 def no_failing_restart(site):
     site.configure()
     fill(site)
-    site.configure(knarr={"durability": "process"})
-    has(site.refused("encrypt"), "durability", "First restart the server", "is as before")
+    site.configure(knarr={"envelope": "v1"})
+    has(site.refused("encrypt"), "envelope", "First restart the server", "is as before")
     same(settings(site), (False, None))
     site.configure()
     replace(site.path("data/viking/default/resources/foreign"), "plain")
