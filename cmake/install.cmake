@@ -72,7 +72,6 @@ install(FILES README.md LICENSE SECURITY.md CHANGELOG.md docs/examples/minimal.c
 # The pages keep their paths, which links and messages use.
 install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN generators EXCLUDE PATTERN man EXCLUDE)
 install(DIRECTORY docs/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(DIRECTORY docker/kubernetes DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 
 if(KNARR_STATIC)
   install(FILES packaging/ov.conf DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples) # for packaging/install

@@ -59,7 +59,7 @@ dpkg-deb --ctrl-tarfile "$package" | tar -t | grep -q postinst
 dpkg-deb --extract "$package" "$prefix/root"
 for file in bin/knarr bin/knarrd bin/knarr-worker bin/knarr-gateway lib/systemd/system/knarr-worker@.service lib/systemd/system/knarr-folder@.service bin/openviking bin/openviking-server lib/systemd/system/knarr.service \
     lib/sysusers.d/knarr.conf lib/pkgconfig/knarr.pc share/man/man8/knarrd.8.gz \
-    share/doc/knarr/examples/python_client.py share/doc/knarr/examples/kubernetes/server.yaml; do
+    share/doc/knarr/examples/python_client.py; do
     [ -s "$prefix/root/usr/$file" ]
 done
 [ -s "$prefix/root/usr/share/zsh/vendor-completions/_knarr" ]
