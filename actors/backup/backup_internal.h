@@ -206,7 +206,6 @@ struct claim {
     struct report refusal; /* of the last read of the marker; or an empty text */
     struct lifecycle_watch lifecycle;
     struct stored_kit kit;
-    bool has_legacy_versions;
     bool is_renewing; /* claim_renew() is reading or writing the marker */
 };
 

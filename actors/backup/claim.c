@@ -279,17 +279,6 @@ watch_marker(struct backup *self)
     file_watch_start(&self->marker_watch, directory_of(self, self->backend), PLACE_MARKER);
 }
 
-/* Look for the directory in which earlier builds kept versions. No code changes that directory. */
-static void
-find_legacy_versions(struct backup *self)
-{
-    struct report ignored;
-
-    self->claim->has_legacy_versions =
-        blocking_lookup(backup_place(self, NULL),
-            &(struct lookup){ .path = "/" INTERNAL_PREFIX "-versions" }, &ignored) == DONE;
-}
-
 enum outcome
 claim_check_writer(struct backup *self, struct report *report)
 {
@@ -299,7 +288,6 @@ claim_check_writer(struct backup *self, struct report *report)
     if (!self->args.kind->directory || !self->claim->marker.id[0])
         return DONE;
     watch_marker(self);
-    find_legacy_versions(self);
     outcome = marker_read(self->args.kind, self->backend, &found, report);
     if (outcome == DONE && strcmp(found.id, self->claim->marker.id) != 0)
         return place_report_replaced(&self->args.backend, report);
@@ -475,8 +463,6 @@ renew_marker(struct backup *self, struct blocking place, struct report *report)
     watch_marker(self);
     if (check_marker(self, place, report) != DONE)
         return RETRY;
-    if (self->claim->has_legacy_versions)
-        find_legacy_versions(self);
     if (has_news(self->claim))
         write_numbers(self, place);
     return DONE;

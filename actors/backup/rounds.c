@@ -88,7 +88,6 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .expiry = view_of(self->claim->lifecycle.rules.expiry),
                 .archiving = view_of(self->claim->lifecycle.rules.archiving),
                 .refusal = view_of(self->phase == FOLLOWING ? claim_refusal(self) : ""),
-                .has_legacy = self->claim->has_legacy_versions,
                 .cursor = cursor->position,
                 .saved = self->rounds.saved,
                 .complete = cursor->complete.position,

@@ -442,8 +442,6 @@ open_all(struct catalog *self, struct report *report)
         outcome = identify(self, report);
     if (outcome == DONE)
         sqlite3_file_control(self->db, "main", SQLITE_FCNTL_PERSIST_WAL, &(int){ 1 });
-    if (outcome == DONE) /* of earlier builds, which cannot open the catalog without this table */
-        outcome = execute(self, "DROP TABLE IF EXISTS garbage", report);
     if (outcome == DONE)
         outcome = prepare(self, report);
     if (outcome == DONE)

@@ -143,7 +143,7 @@ void catalog_close(struct catalog **); /* rolls back to the last commit */
 enum outcome catalog_check(const char *directory, bool *exists,
     void (*each)(void *context, const struct catalog_backup *), void *context, struct report *);
 /*
- * Refuse a catalog of another build or program, with the cause CONFIG. Changes nothing. A file that
+ * Refuse a file in another format or of another program, with the cause CONFIG. Changes nothing. A file that
  * cannot be read passes: catalog_open() reports the reason.
  */
 enum outcome catalog_check_format(const char *directory, struct report *);

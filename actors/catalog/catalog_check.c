@@ -97,23 +97,16 @@ catalog_stamp_read(sqlite3 *db, struct catalog_stamp *stamp)
 enum outcome
 catalog_stamp_check(const struct catalog_stamp *stamp, const char *file, struct report *report)
 {
-    const int directory_length = (int) (strrchr(file, '/') - file);
-
     if (stamp->is_empty)
         return DONE;
     if (stamp->application != CATALOG_APPLICATION_ID)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s is some other program's database, not a catalog", file);
-    if (stamp->format > CATALOG_FORMAT)
+    if (stamp->format != CATALOG_FORMAT)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%s has format %d, and this program knows format %d: start the newer version that "
+            "%s has format %d, and this program knows format %d: use the version of knarr that "
             "wrote the file",
             file, stamp->format, CATALOG_FORMAT);
-    if (stamp->format < CATALOG_FORMAT)
-        return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%.*s is from an earlier build of knarr: remove this directory after a clean stop of "
-            "that build, and the next start takes the files over",
-            directory_length, file);
     return DONE;
 }
 

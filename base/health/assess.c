@@ -387,11 +387,6 @@ assess_place(const struct place_facts *place, struct health *health)
         add(health, HEALTH_BUCKET_EXPIRES, name, NULL, "%s: %s", name, place->expiry);
     if (place->archiving && *place->archiving)
         add(health, HEALTH_BUCKET_ARCHIVES, name, NULL, "%s: %s", name, place->archiving);
-    if (place->has_legacy_versions)
-        add(health, HEALTH_LEGACY_VERSIONS, name, NULL,
-            "%s: .knarr-versions holds versions of an earlier build as plain files, and may be "
-            "removed",
-            name);
     if (place->manifest_refusal && *place->manifest_refusal)
         add(health, HEALTH_MANIFEST_UNREADABLE, name, NULL,
             "a restore cannot use the manifest of %s", place->manifest_refusal);

@@ -70,7 +70,6 @@ struct place_facts {
     bool is_scan_overdue;
     const char *expiry, *archiving; /* as in struct lifecycle */
     const char *manifest_refusal;   /* or "" */
-    bool has_legacy_versions;
 };
 
 struct folder_facts {

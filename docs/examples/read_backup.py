@@ -70,7 +70,7 @@ def candidates(place, row, copies):
     paths = [path for path, copy in copies.items() if copy and (copy[0] == row.hash or 0 < row.chain == copy[1])]
     paths += [row.content_path, row.origin or row.path, b"/.knarr-prior/" + row.hash.hex().encode()]
     files = [place / os.fsdecode(path).lstrip("/") for path in paths if path and b".." not in path.split(b"/")]
-    return [file for file in files + list(place.glob(".knarr-kept/%016x*" % row.content_id)) if file.is_file()]
+    return [file for file in files + list(place.glob(".knarr-kept/%016x-*" % row.content_id)) if file.is_file()]
 
 
 def pass_head(file, size, write):

@@ -18,7 +18,7 @@
 #define LOST "lost"                 /* the last position before the last scan that replaces rows */
 #define IMPORTED "adopted"          /* 1: the last import was complete */
 #define CATALOG_LOST "catalog_lost" /* the first seq after the loss; or 0 */
-#define PLAIN_UNTIL "plain_until"   /* the time since which the server requires MACs */
+#define PLAIN_UNTIL "plain_until"   /* the time since which rows need MACs; 0: always */
 #define NEXT_PAUSES "pause:"        /* and the name of a backup that the next start pauses */
 #define FOLDER_LOSSES \
     "folder:lost:" /* and a folder's path: the files of a loss that is not accepted */

@@ -57,23 +57,14 @@ macs_of_state(struct journal *self, uint64_t wall_ns)
         catalog_digest(self->catalog) ^ difference_after(self->feeds, seq));
 }
 
-/*
- * Record since when rows need a MAC. A catalog without that number is new, or is from a build
- * without MACs. In the second case the backups need all rows again.
- */
+/* Record since when rows need a MAC. */
 void
 macs_follow_settings(struct journal *self)
 {
-    const uint64_t until_ns = catalog_number(self->catalog, PLAIN_UNTIL);
-
     if (self->conf->cluster.name && self->conf->cluster.role == AS_STANDBY)
         return;
-    if (!mac_is_required(self->conf)) {
+    if (!mac_is_required(self->conf))
         catalog_note_number(self->catalog, PLAIN_UNTIL, STILL_PLAIN);
-    } else if (until_ns == STILL_PLAIN) {
+    else if (catalog_number(self->catalog, PLAIN_UNTIL) == STILL_PLAIN)
         catalog_note_number(self->catalog, PLAIN_UNTIL, clock_wall_ns());
-    } else if (until_ns == 0) {
-        catalog_note_number(self->catalog, PLAIN_UNTIL, 1);
-        feeds_compare_all(self->catalog);
-    }
 }

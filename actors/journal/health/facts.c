@@ -84,7 +84,6 @@ collect_place(struct journal *self, unsigned place)
 
     facts.expiry = rules->expiry;
     facts.archiving = rules->archiving;
-    facts.has_legacy_versions = feed && feed->has_legacy_versions;
     facts.manifest_refusal = feed ? feed->refusal.text : "";
     return facts;
 }

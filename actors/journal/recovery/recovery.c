@@ -370,7 +370,6 @@ end_replay(struct journal *self, struct step *step)
     if (self->is_broken)
         return;
     outcome = rebuild_rows(self, &report);
-    redirects_upgrade(self);
     macs_follow_settings(self);
     node_recovered(self);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)

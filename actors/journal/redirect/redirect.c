@@ -4,9 +4,6 @@
 
 #include <stdlib.h>
 
-/* A number in the catalog. 0: an earlier build has offered the rows without their content ids. */
-#define IDS_OFFERED "content_ids_offered"
-
 void
 redirects_open(struct journal *self)
 {
@@ -32,18 +29,6 @@ redirects_configure(struct journal *self)
     self->redirects->are_used |= self->conf->redirects || catalog_has_redirected(self->catalog);
     self->redirects->due_ms = self->redirects->are_used ? 0 : UINT64_MAX;
     self->redirects->reachable = 0;
-}
-
-void
-redirects_upgrade(struct journal *self)
-{
-    struct redirected_copy copy = { .file.content_id = 0 };
-
-    if (catalog_number(self->catalog, IDS_OFFERED) > 0)
-        return;
-    while (redirected_next(self, false, copy.file.content_id, &copy))
-        redirected_renew_row(self, copy.path);
-    catalog_note_number(self->catalog, IDS_OFFERED, 1);
 }
 
 bool

@@ -29,7 +29,6 @@
 void redirects_open(struct journal *);
 void redirects_close(struct journal *);
 void redirects_configure(struct journal *);      /* at a start, and after a reload */
-void redirects_upgrade(struct journal *);        /* at the end of a recovery */
 bool redirects_are_used(const struct journal *); /* now or in the past */
 void redirects_mark_used(struct journal *);
 

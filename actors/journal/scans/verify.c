@@ -132,7 +132,7 @@ plain_until_ns(struct journal *self)
 {
     const uint64_t until_ns = catalog_number(self->catalog, PLAIN_UNTIL);
 
-    return until_ns > 1 ? MIN(until_ns, clock_wall_ns()) : clock_wall_ns();
+    return until_ns > 0 ? MIN(until_ns, clock_wall_ns()) : clock_wall_ns();
 }
 
 /*
@@ -168,7 +168,7 @@ describe_removed_backups(struct journal *self, struct report *advice)
 
     if (self->scans->verifying.depth != SCAN_KEYS || !self->conf->encrypts)
         return;
-    if (catalog_number(self->catalog, PLAIN_UNTIL) > 1)
+    if (catalog_number(self->catalog, PLAIN_UNTIL) > 0)
         feeds_name_plain_removed(self, plain_until_ns(self), &names);
     if (self->conf->allows_plain && catalog_number(self->catalog, NODE_TOKEN) != 0)
         bytes_add_text(&names, names.length > 0 ? ", the former standbys" : "the former standbys");

@@ -25,7 +25,7 @@ struct workspace {
 
 /*
  * Create and lock the directory. The cause CONFLICT: another process uses the workspace. The cause
- * CONFIG: the directory is from another build of knarr.
+ * CONFIG: the catalog has a format that we do not know.
  */
 enum outcome workspace_open(struct workspace *, const struct conf *, struct report *);
 void workspace_close(struct workspace *);

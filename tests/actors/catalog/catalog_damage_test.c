@@ -134,10 +134,7 @@ another_format_is_refused(void)
     execute("PRAGMA user_version = 1000");
     check(catalog_open(&catalog, catalog_directory, &catalog_report) == REFUSED);
     check(catalog_report.cause == CAUSE_CONFIG && strstr(catalog_report.text, "format 1000"));
-    check(strstr(catalog_report.text, "newer version"));
-    execute("PRAGMA user_version = 4");
-    check(catalog_open(&catalog, catalog_directory, &catalog_report) == REFUSED);
-    check(catalog_report.cause == CAUSE_CONFIG && strstr(catalog_report.text, "earlier build"));
+    check(strstr(catalog_report.text, "use the version of knarr that wrote"));
     end_catalog();
 }
 

@@ -118,7 +118,7 @@ a_worker_of_another_version_gets_no_session(void)
 {
     begin();
     hello_as("somewhere",
-        (struct message_hello){ .protocol = LINK_PROTOCOL - 1, .backup = view_of("copy") });
+        (struct message_hello){ .protocol = LINK_PROTOCOL + 1, .backup = view_of("copy") });
     check(!hub.sessions);
     end();
 }

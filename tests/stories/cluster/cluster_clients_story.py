@@ -62,7 +62,7 @@ def start_balancer(rig):
 
 
 @in_cluster(with_gateways)
-def upgrade(rig):
+def rolling_restart(rig):
     def copy(name, command, remote):
         for turn in itertools.count():
             there, back = "%s%s-%d" % (remote, name, turn), rig.path("back-" + name)
@@ -209,7 +209,7 @@ def newcomer(site):
 
 if __name__ == "__main__":
     main([
-        ("an upgrade node by node gives no error from aws, rclone or knarr", upgrade),
+        ("a restart node by node gives no error from aws, rclone or knarr", rolling_restart),
         ("HAProxy leaves a dead or frozen leader, and a signed link stays valid", balancer),
         ("a large put and get go on at the next leader", in_cluster()(large_files)),
         ("a large put and get go on with encryption, too", in_cluster(with_encryption)(large_files)),

@@ -59,7 +59,7 @@ def from_a_single_server(rig):
 
 @in_cluster(with_worker)
 def switch(rig):
-    """An upgrade, node by node. Each append happens exactly once."""
+    """A restart, node by node. Each append happens exactly once."""
     def append():
         while not ends:
             codes.append(rig.run("write", "log", "--append", "--content", "x"))

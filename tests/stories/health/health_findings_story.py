@@ -44,22 +44,6 @@ def wrong_copies(site):
     ends_ok(site)
 
 
-def legacy_versions(site):
-    with_file(site)
-    same(site.stop(), 0)
-    old = site.path("b1/.knarr-versions/2020-01-01.1/default/resources/a/until.file")
-    os.makedirs(os.path.dirname(old))
-    replace(old, "old")
-    site.start()
-    site.knarr("verify", "--content")
-    site.knarr("prune", "b1", "--yes")
-    remedy = expect(site, "legacy_versions", "b1")
-    same(content_of(old), b"old")
-    shutil.rmtree(site.path("b1/.knarr-versions"))
-    follow(site, remedy, "knarr verify")
-    ends_ok(site)
-
-
 def foreign_files(site):
     with_file(site)
     edit(at(site, PRIMARY, "a"), b"mine")
@@ -172,7 +156,6 @@ def overdue(site):
 
 main([
     ("a repair ends the problems of missing, different and damaged copies", wrong_copies),
-    ("the versions of an earlier build stay, with a note", legacy_versions),
     ("adopt and prune end the problems of foreign files", foreign_files),
     ("a directory in the way of a file is a problem", blocked),
     ("a file that the server cannot read is a problem", unreadable),

@@ -198,7 +198,7 @@ def swept_without_redirects(site):
     site.write(ROOT + "a", "1", "--wait")
     same(site.stop(), 0)
     os.makedirs(site.path("b1/.knarr-kept"), exist_ok=True)
-    os.link(on(site, "b1", "a"), site.path("b1/.knarr-kept/%016x" % 1))
+    os.link(on(site, "b1", "a"), site.path("b1/.knarr-kept/%016x-%016x" % (1, 1)))
     site.configure()
     site.start()
     until(lambda: not os.listdir(site.path("b1/.knarr-kept")), "the unused content goes")

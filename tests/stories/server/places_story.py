@@ -671,35 +671,6 @@ def bytes_below(directory):
     return {path: content_of(path) for path in paths if os.path.isfile(path)}
 
 
-def earlier_build(site):
-    """The advice works with encrypted and redirected files, and with a backup that is behind."""
-    def configure(*items):
-        encrypt(site, *items, knarr=QUICK,
-                agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.pdf$"], "target": ["b"]}]})
-
-    configure(backup("b", site.path("b")), flaky("c", site.path("c"), site.steer("control", "")))
-    site.start()
-    site.write(ROOT + "d/far.pdf", "redirected", "--wait")
-    until(lambda: not os.path.exists(site.path("data/viking/default/resources/d/far.pdf")), "the content leaves")
-    site.steer("control", "change down")
-    site.write(ROOT + "late", "pending")
-    same(site.stop(), 0)
-    site.steer("control", "")
-    with contextlib.closing(sqlite3.connect(site.path("data/.knarr/catalog.db"))) as catalog:
-        catalog.execute("PRAGMA user_version = 4")
-    before = bytes_below(site.path("data"))
-    advice = site.path("data/.knarr") + " is from an earlier build of knarr: remove this directory"
-    start_is_refused(site, advice)
-    has(" ".join(site.knarr("doctor", code=1).split()), "FAIL " + advice)
-    has(site.refused("accept", "primary"), advice)
-    same(bytes_below(site.path("data")), before)
-    site.rebuild_catalog()
-    site.start()
-    same((site.knarr("read", ROOT + "d/far.pdf"), site.knarr("read", ROOT + "late")), ("redirected", "pending"))
-    site.in_sync()
-    site.knarr("verify", "--content")
-
-
 def unmounted_during_the_open(site, has_mount_point):
     """The disk goes after the check of its marker, and before the backup opens the disk for changes."""
     needs_no_worker("the story freezes the server")
@@ -769,7 +740,6 @@ stories = [
     ("a backup that another server took while open is down", marker_changes_while_it_runs),
     ("without a catalog, an empty mount point is no new backup", backup_is_away_without_a_catalog),
     ("a backup of another workspace is left alone", another_workspace),
-    ("the state of an earlier build is refused, and the advice loses nothing", earlier_build),
     ("a crash soon after the first open does not make a backup new again", crash_after_the_first_open),
     ("a disk that goes during the open gets no new directory", lambda site: unmounted_during_the_open(site, False)),
     ("a disk that goes during the open leaves no copies on its mount point", lambda site: unmounted_during_the_open(site, True)),

@@ -378,7 +378,7 @@ def of_another_version(site):
     """Both the worker and the server's log get the reason, whatever fields the other version adds."""
     site.configure([FAR])
     site.start()
-    for version, more in ((3, [1, 0, 0, 0, 1, 1]), (LINK_PROTOCOL + 1, ["a field of the future"])):
+    for version, more in ((LINK_PROTOCOL + 1, []), (LINK_PROTOCOL + 2, ["a field of the future"])):
         with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
             socket.linger, socket.rcvtimeo = 0, TIMEOUT_SECONDS * 1000
             socket.connect("ipc://" + site.path("data/.knarr/workers.sock"))
