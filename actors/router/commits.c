@@ -65,7 +65,7 @@ change_commit(struct request *r, enum change_kind kind)
             .is_directory = (kind == RENAME || kind == CHMOD) && r->old.is_directory,
             .only_if_empty = r->tag == DELETE_EMPTY,
             .content_id = content_id_of(r, kind),
-            .old_mtime_ns = r->old_mtime_ns,
+            .sets_attributes = r->sets_attributes,
             .lacks_base = needs_base && r->old.version == 0,
             .creates = r->how == CREATE,
             .is_verified = r->is_base_verified,

@@ -209,7 +209,7 @@ replace_attributes(struct request *r)
     } else if (r->was_recalled || r->file.is_redirected) {
         upload_begin(r, r->path, r->old.size, 0, false);
     } else {
-        r->old_mtime_ns = copy_mtime_ns(r->old.mtime_ns);
+        r->sets_attributes = true;
         r->result_size = r->old.size;
         change_commit(r, CHMOD);
     }

@@ -97,7 +97,7 @@ struct request {
     bool keeps_mode;               /* the client gave no mode: keep the mode of the existing file */
     struct body body;              /* a small file's bytes */
     struct attributes *attributes; /* of the file after the change; or NULL */
-    uint64_t old_mtime_ns;         /* as in COMMIT */
+    bool sets_attributes;          /* as in COMMIT */
     bool has_content;              /* as in COMMIT */
 
     /* uploads.c */

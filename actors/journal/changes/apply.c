@@ -93,7 +93,7 @@ apply_to_stored(struct journal *self, struct step *step, const struct op *op)
     const bool is_path_known = !publishes && is_new_in_known_directory(self, op);
     struct attributes plain;
 
-    if (op->old_mtime_ns)
+    if (op->sets_attributes)
         op_decrypt_attributes(self, op, &plain);
     return step_change(step,
         (struct change){ .kind = publishes ? LINK : op->kind,
@@ -107,8 +107,8 @@ apply_to_stored(struct journal *self, struct step *step, const struct op *op)
             .as_of = op->seq,
             .has_parents = is_path_known,
             .is_path_clear = is_path_known,
-            .attributes = op->old_mtime_ns ? attributes_view(&plain) : op_attributes(op),
-            .sets_attributes = op->kind == CHMOD && op->old_mtime_ns != 0 },
+            .attributes = op->sets_attributes ? attributes_view(&plain) : op_attributes(op),
+            .sets_attributes = op->kind == CHMOD && op->sets_attributes },
         body_view(&op->body).at);
 }
 

@@ -75,7 +75,7 @@ static bool
 must_defer(struct journal *self, const struct op *op)
 {
     /* A standby that catches up may lower a position. See rows_have(). */
-    const bool catches_up = op->stamp.position > 0 && !op->stamp.is_awaited;
+    const bool catches_up = op->stamp.is_from_leader && !op->stamp.is_awaited;
     const bool awaits_checkpoint =
         checkpoint_is_overdue(self) || (self->is_checkpointing && catches_up);
 

@@ -247,9 +247,8 @@ op_new(const struct mirror *self)
         .size = row->size,
         .mode = (uint32_t) row->mode,
         .mtime_ns = row->mtime_ns,
-        .stamp = { row->excluded || row->position == 0 ? UINT64_MAX : row->position,
-            row->excluded ? 0 : row->seq, row->changed_ns, kind,
-            .is_awaited = self->offer.awaited } };
+        .stamp = { true, row->excluded ? 0 : row->position, row->excluded ? 0 : row->seq,
+            row->changed_ns, kind, .is_awaited = self->offer.awaited } };
     body_init(&op->body);
     content_hash_from(op->hash, row->hash);
     form_attributes(&form, op->path, row->attributes, &attributes);
@@ -339,8 +338,7 @@ prepare_file(struct mirror *self, struct op *op, const struct own_file *own, str
 
     if (!self->offer.inlined && own->is_intact && own->has_content && !own->is_outdated) {
         op->kind = CHMOD;
-        op->old_mtime_ns =
-            own->has_attributes && !self->offer.checks ? 0 : copy_mtime_ns(own->row.mtime_ns);
+        op->sets_attributes = !own->has_attributes || self->offer.checks;
         return DONE;
     }
     if (!self->offer.inlined && op->size > self->journal->conf->settings.journal_body_bytes)
@@ -379,7 +377,7 @@ has_row(const struct own_file *own, const struct op *op)
         ? own->row.kind == REMOVE
         : own->has_attributes && own->row.mode == op->mode;
 
-    if (op->stamp.position == UINT64_MAX)
+    if (op->stamp.position == 0)
         return own->row.position == 0;
     return has_stamp && has_state && own->is_intact;
 }

@@ -69,8 +69,8 @@ op_renames_directory(const struct op *op)
 uint64_t
 op_changed_ns(const struct op *op)
 {
-    return op->stamp.changed_ns > 0 || op->stamp.position > 0 ? op->stamp.changed_ns
-                                                              : clock_wall_ns();
+    return op->stamp.changed_ns > 0 || op->stamp.is_from_leader ? op->stamp.changed_ns
+                                                                : clock_wall_ns();
 }
 
 struct op *
@@ -95,7 +95,7 @@ op_of_commit(const struct message_commit *m, struct body *take_body)
     op->waits = m->waits;
     op->timeout_ms = m->timeout_ms;
     op->content_id = m->content_id;
-    op->old_mtime_ns = m->old_mtime_ns;
+    op->sets_attributes = m->sets_attributes;
     op->lacks_base = m->lacks_base;
     op->creates = m->creates;
     op->has_base = m->base.length > 0 || m->is_verified; /* a verification passes over an edit */
@@ -110,36 +110,29 @@ op_of_commit(const struct message_commit *m, struct body *take_body)
 
 enum { RECORD_HEADER_BYTES = 16384 }; /* of a packed PROMISE: two paths, a stage, attributes */
 
-/* Return `directory_version` for the PROMISE. Recovery derives both flags from that field. */
-static uint64_t
-recorded_directory_version(const struct op *op)
-{
-    enum { NOT_READ = 1 };
-
-    if (!op->is_directory && !op->only_if_empty)
-        return 0;
-    return op->directory_version != 0 ? op->directory_version : NOT_READ;
-}
-
 enum outcome
 op_append_promise(struct journal *self, const struct op *op, struct report *report)
 {
-    const uint64_t flags = (op->is_encrypted ? BODY_IS_ENCRYPTED : 0) | (op->is_tail ? IS_TAIL : 0);
     char header[RECORD_HEADER_BYTES];
     struct message message = {
         .tag = PROMISE,
         .promise = {
-            .kind = op->kind | flags,
+            .kind = op->kind,
             .path = view_of(op->path),
             .to = view_of(op->to ? op->to : ""),
             .stage = view_of(op->stage ? op->stage : ""),
             .size = op->size,
             .mode = op->mode,
             .mtime_ns = op->mtime_ns,
-            .directory_version = recorded_directory_version(op),
+            .is_encrypted = op->is_encrypted,
+            .is_tail = op->is_tail,
+            .only_if_empty = op->only_if_empty,
+            .is_directory = op->is_directory,
+            .directory_version = op->directory_version,
             .content_id = op->content_id,
             .attributes = op_attributes(op),
-            .old_mtime_ns = op->old_mtime_ns,
+            .sets_attributes = op->sets_attributes,
+            .is_from_leader = op->stamp.is_from_leader,
             .position = op->stamp.position,
             .row_seq = op->stamp.seq,
             .changed_ns = op_changed_ns(op),
@@ -166,9 +159,9 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
     struct attributes hash;
 
     op->seq = seq;
-    op->kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
-    op->is_tail = m->kind & IS_TAIL;
-    op->is_encrypted = m->kind & BODY_IS_ENCRYPTED;
+    op->kind = (enum change_kind) m->kind;
+    op->is_tail = m->is_tail;
+    op->is_encrypted = m->is_encrypted;
     op->path = view_dup(m->path);
     op->to = m->to.length > 0 ? view_dup(m->to) : NULL;
     op->stage = m->stage.length > 0 ? view_dup(m->stage) : NULL;
@@ -176,13 +169,13 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
     op->mode = (uint32_t) m->mode;
     op->mtime_ns = m->mtime_ns;
     op->directory_version = m->directory_version;
-    op->is_directory = m->directory_version != 0 && op->kind != REMOVE_TREE;
-    op->only_if_empty = m->directory_version != 0 && op->kind == REMOVE_TREE;
+    op->is_directory = m->is_directory;
+    op->only_if_empty = m->only_if_empty;
     op->content_id = m->content_id;
     catalog_decrypt(self->catalog, m->hash, &hash);
     content_hash_from(op->hash, attributes_view(&hash));
-    op->old_mtime_ns = m->old_mtime_ns;
-    op->stamp = (struct stamp){ m->position, m->row_seq, m->changed_ns,
+    op->sets_attributes = m->sets_attributes;
+    op->stamp = (struct stamp){ m->is_from_leader, m->position, m->row_seq, m->changed_ns,
         (enum change_kind) m->row_kind, .is_awaited = m->awaited };
     bytes_add(&op->stamp.redirect, m->redirect);
     op_set_attributes(op, m->attributes);

@@ -22,7 +22,8 @@ enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2, RECORD_ACKNOWLEDGED = 3
 
 /* The leader's numbers for the row of a change at a standby. */
 struct stamp {
-    uint64_t position; /* 0: no row; UINT64_MAX: the leader has no row, so the row goes */
+    bool is_from_leader; /* else only `changed_ns` counts */
+    uint64_t position;   /* 0: the leader has no row, so ours goes */
     uint64_t seq, changed_ns;
     enum change_kind kind; /* of the row; the change may have another kind */
     bool is_awaited;       /* a client's change, in its order for the path */
@@ -49,8 +50,7 @@ struct op {
     struct body body;  /* of a RELEASE: the holders */
     char *attributes;  /* as in COMMIT; or NULL */
     size_t attribute_bytes;
-    uint64_t old_mtime_ns; /* as in COMMIT, like the next four */
-    bool lacks_base, creates, has_base;
+    bool sets_attributes, lacks_base, creates, has_base; /* as in COMMIT */
     struct fingerprint base;
     struct stamp stamp;   /* at a standby; else only the time of a replayed change */
     struct report report; /* the reason for an abort */

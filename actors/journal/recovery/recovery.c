@@ -92,7 +92,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     struct recovery *recovery = self->recovery;
     struct logged_change *logged;
 
-    if ((m->promise.kind & ~KIND_FLAGS) > RELEASE || path_flaw(m->promise.path) ||
+    if (m->promise.kind > RELEASE || path_flaw(m->promise.path) ||
         (m->promise.to.length > 0 && path_flaw(m->promise.to)))
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "journal: record %" PRIu64 " in segment %" PRIx64 " makes no sense", record->seq,
@@ -178,7 +178,7 @@ note_all_again(struct journal *self)
 
         if (logged->is_aborted) {
             rows_note_refused(self, op);
-            has_refusals |= op->stamp.position == 0; /* a standby's rows have the leader's seqs */
+            has_refusals |= !op->stamp.is_from_leader; /* a standby's rows have the leader's seqs */
         } else if (!rows_have(self, op)) {
             rows_note(self, op);
             redirected_note(self, op);

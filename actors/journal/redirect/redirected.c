@@ -111,7 +111,7 @@ note_mode(struct journal *self, const struct op *op)
     if (!catalog_redirected_get(self->catalog, op->path, &redirected))
         return;
     redirected.mode = op->mode;
-    if (op->old_mtime_ns)
+    if (op->sets_attributes)
         redirected.mtime_ns = op->mtime_ns;
     redirected_put(self, &redirected);
 }
@@ -185,7 +185,7 @@ redirected_note(struct journal *self, const struct op *op)
     self->redirects->are_used |= op->content_id != 0 || op->stamp.redirect.length > 0;
     if (!self->redirects->are_used)
         return;
-    if (op->stamp.position > 0 && !op_renames_directory(op)) {
+    if (op->stamp.is_from_leader && !op_renames_directory(op)) {
         note_stamped(self, op);
         return;
     }

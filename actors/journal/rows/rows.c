@@ -70,8 +70,8 @@ rows_have(struct journal *self, const struct op *op)
     struct catalog_row row;
 
     catalog_row_get(self->catalog, op->path, &row);
-    if (op->stamp.position > 0) /* no checkpoint has a later change that is not awaited */
-        return op->stamp.is_awaited && row.position >= op->stamp.position;
+    if (op->stamp.is_from_leader) /* no checkpoint has a later change that is not awaited */
+        return op->stamp.is_awaited && op->stamp.position > 0 && row.position >= op->stamp.position;
     return row.seq >= op->seq;
 }
 
@@ -159,7 +159,7 @@ changed_row(struct journal *self, const struct op *op, struct view attributes)
         row.mode = op->mode;
     if (is_directory)
         row.mtime_ns = op->mtime_ns ? op->mtime_ns : clock_wall_ns();
-    if (op->old_mtime_ns) {
+    if (op->sets_attributes) {
         row.mtime_ns = op->mtime_ns;
         row.attributes = attributes;
     }
@@ -212,9 +212,10 @@ rows_note(struct journal *self, const struct op *op)
 
     findings_follow(self, op);
     censuses_follow(self, op);
-    if (op->kind != RELEASE || op->stamp.position > 0)
-        self->newest_seq = MAX(self->newest_seq, op->stamp.position > 0 ? op->stamp.seq : op->seq);
-    if (op->stamp.position > 0) {
+    if (op->kind != RELEASE || op->stamp.is_from_leader)
+        self->newest_seq =
+            MAX(self->newest_seq, op->stamp.is_from_leader ? op->stamp.seq : op->seq);
+    if (op->stamp.is_from_leader) {
         rows_note_stamped(self, op);
         return;
     }

@@ -42,7 +42,7 @@ rows_note_stamped(struct journal *self, const struct op *op)
         .is_append = op->is_tail };
     struct attributes attributes;
 
-    if (stamp->position == UINT64_MAX) {
+    if (stamp->position == 0) {
         catalog_row_delete(self->catalog, op->path);
         return;
     }
