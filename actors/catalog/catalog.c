@@ -78,16 +78,17 @@ static const char index_schema[] =
     "CREATE INDEX item_wanted ON item (wanted) WHERE due > 0;";
 
 static const char schema[] =
+    "CREATE TABLE bytes (name TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;"
     "CREATE TABLE backup (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL,"
     " place_id TEXT NOT NULL, retired INTEGER NOT NULL);"
     "CREATE UNIQUE INDEX backup_name ON backup (name) WHERE NOT retired;"
     "CREATE TABLE file (path BLOB PRIMARY KEY, seq INTEGER NOT NULL, changed_ns INTEGER NOT NULL,"
     " kind INTEGER NOT NULL, size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL,"
-    " mode INTEGER NOT NULL, is_doubted INTEGER NOT NULL, hash BLOB, attributes BLOB,"
+    " mode INTEGER NOT NULL, is_uncertain INTEGER NOT NULL, hash BLOB, attributes BLOB,"
     " position INTEGER NOT NULL, is_append INTEGER NOT NULL, previous_seq INTEGER) WITHOUT ROWID;"
     "CREATE INDEX file_positions ON file (position, seq, kind, size, mtime_ns);"
     "CREATE INDEX file_tombstones ON file (position) WHERE " IS_TOMBSTONE ";"
-    "CREATE INDEX file_unsettled ON file (path) WHERE " IS_INCOMPLETE ";"
+    "CREATE INDEX file_incomplete ON file (path) WHERE " IS_INCOMPLETE ";"
     "CREATE TABLE renamed (seq INTEGER PRIMARY KEY, source BLOB NOT NULL, target BLOB NOT NULL,"
     " position INTEGER NOT NULL);"
     "CREATE INDEX renamed_by_source ON renamed (source);"
@@ -98,12 +99,12 @@ static const char schema[] =
     "CREATE TABLE finding (place INTEGER NOT NULL, path BLOB NOT NULL, kind, size, since_ns, scan,"
     "    PRIMARY KEY (place, path)) WITHOUT ROWID;"
     "CREATE TABLE scan (place INTEGER PRIMARY KEY, path BLOB NOT NULL, since_s, has_ended);"
-    "CREATE TABLE redirected (path BLOB PRIMARY KEY, kept INTEGER NOT NULL, keepers BLOB NOT NULL,"
-    " size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL, mode INTEGER NOT NULL,"
-    " is_released INTEGER NOT NULL, is_open INTEGER NOT NULL, is_moved INTEGER NOT NULL)"
-    " WITHOUT ROWID;"
-    "CREATE INDEX redirected_by_kept ON redirected (kept);"
-    "CREATE INDEX redirected_open ON redirected (kept) WHERE is_open;";
+    "CREATE TABLE redirected (path BLOB PRIMARY KEY, content_id INTEGER NOT NULL,"
+    " holders BLOB NOT NULL, size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL,"
+    " mode INTEGER NOT NULL, is_released INTEGER NOT NULL, is_open INTEGER NOT NULL,"
+    " is_moved INTEGER NOT NULL) WITHOUT ROWID;"
+    "CREATE INDEX redirected_by_content ON redirected (content_id);"
+    "CREATE INDEX redirected_open ON redirected (content_id) WHERE is_open;";
 
 /* ---- failures ----------------------------------------------------------------- */
 
@@ -620,7 +621,7 @@ catalog_note_number(struct catalog *self, const char *name, uint64_t number)
 char *
 catalog_text(struct catalog *self, const char *name)
 {
-    sqlite3_stmt *statement = catalog_begin(self, NUMBER_GET);
+    sqlite3_stmt *statement = catalog_begin(self, BYTES_GET);
     char *text;
 
     catalog_bind_text(statement, 1, name);
@@ -632,7 +633,7 @@ catalog_text(struct catalog *self, const char *name)
 void
 catalog_note_bytes(struct catalog *self, const char *name, struct view bytes)
 {
-    sqlite3_stmt *statement = catalog_begin(self, NUMBER_PUT);
+    sqlite3_stmt *statement = catalog_begin(self, BYTES_PUT);
 
     catalog_bind_text(statement, 1, name);
     sqlite3_bind_blob(statement, 2, bytes.at, (int) bytes.length, SQLITE_STATIC);

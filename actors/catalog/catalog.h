@@ -13,6 +13,8 @@
  *     scan        place -> path, time             the progress of the scheduled scan
  *     failed      (path, backup id) -> reason     the failed paths that each backup has reported
  *     redirected  path -> content id, holders     holders: the backups with the content
+ *     number      name -> a number                counters, cursors, and work for the next start
+ *     bytes       name -> bytes                   texts, and secrets under the root key
  *     item        path -> a packed ITEM           only in a backup's index of its manifest
  *
  * All changes go into one open transaction. catalog_checkpoint() commits the transaction, with the

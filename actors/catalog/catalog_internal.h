@@ -7,9 +7,6 @@
  *
  * A path is bound as a BLOB, which SQLite orders like memcmp. Unsigned 64-bit numbers are stored as
  * signed integers and come back unchanged.
- *
- * Some stored names differ from the code: `kept` is a content id, `is_doubted` means uncertain, and
- * the index `file_unsettled` has the incomplete rows.
  */
 
 #include "actors/catalog/catalog.h"
@@ -28,11 +25,12 @@
 /* SQL for the table `file`. A partial index serves only a query that repeats its condition. */
 static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tombstone");
 #define IS_TOMBSTONE "kind = 2"
-#define IS_INCOMPLETE "(is_doubted OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
-#define MAY_EXIST "(kind <> 2 OR is_doubted)"
-#define MAY_BE_SHOWN "((kind <> 2 AND position > ?7) OR is_doubted)"
-#define SHOWN \
-    "SELECT path, kind, position, size, mtime_ns, changed_ns, mode, is_doubted, hash, attributes"
+#define IS_INCOMPLETE "(is_uncertain OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
+#define MAY_EXIST "(kind <> 2 OR is_uncertain)"
+#define MAY_BE_SHOWN "((kind <> 2 AND position > ?7) OR is_uncertain)"
+#define SHOWN                                                                             \
+    "SELECT path, kind, position, size, mtime_ns, changed_ns, mode, is_uncertain, hash, " \
+    "attributes"
 #define OUTLINE "SELECT path, position, seq, kind, size, mtime_ns FROM file"
 #define IS_RELEASED "EXISTS (SELECT 1 FROM redirected r WHERE r.path = file.path AND is_released)"
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
@@ -50,6 +48,8 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(NUMBER_PUT, "INSERT OR REPLACE INTO number VALUES (?1, ?2)")                         \
     STATEMENT(NUMBER_ALL,                                                                          \
         "SELECT name FROM number WHERE substr(name, 1, length(?1)) = ?1 AND value <> 0")           \
+    STATEMENT(BYTES_GET, "SELECT value FROM bytes WHERE name = ?1")                                \
+    STATEMENT(BYTES_PUT, "INSERT OR REPLACE INTO bytes VALUES (?1, ?2)")                           \
     STATEMENT(BACKUP_ADD, "INSERT INTO backup (name, place_id, retired) VALUES (?1, ?2, ?3)")      \
     STATEMENT(BACKUP_PUT, "INSERT OR REPLACE INTO backup VALUES (?4, ?1, ?2, ?3)")                 \
     STATEMENT(BACKUP_SET,                                                                          \
@@ -71,7 +71,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(FILE_RANGE,                                                                          \
         "SELECT * FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE " ORDER BY path") \
     STATEMENT(FILE_INCOMPLETE,                                                                     \
-        "SELECT * FROM file INDEXED BY file_unsettled"                                             \
+        "SELECT * FROM file INDEXED BY file_incomplete"                                            \
         " WHERE path > ?1 AND " IS_INCOMPLETE " ORDER BY path")                                    \
     STATEMENT(FILE_CLEAR, "DELETE FROM file WHERE NOT " IS_RELEASED)                               \
     STATEMENT(FILE_UNHASH,                                                                         \
@@ -79,34 +79,33 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         " WHERE position <= ?1 AND path NOT IN (SELECT path FROM failed)")                         \
     STATEMENT(FILE_CERTAIN,                                                                        \
         "SELECT 1 FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE                   \
-        " AND (NOT is_doubted OR " IS_RELEASED ")")                                                \
+        " AND (NOT is_uncertain OR " IS_RELEASED ")")                                              \
     STATEMENT(SHOWN_GET,                                                                           \
-        SHOWN                                                                                      \
-        ", (SELECT kept * is_released FROM redirected WHERE path = ?1) FROM file WHERE path = ?1") \
+        SHOWN ", (SELECT content_id * is_released FROM redirected WHERE path = ?1)"                \
+              " FROM file WHERE path = ?1")                                                        \
     STATEMENT(SHOWN_RANGE, SHOWN " FROM file WHERE path >= ?1 AND path < ?2 ORDER BY path")        \
     STATEMENT(BATCH_END,                                                                           \
         "SELECT max(path) FROM"                                                                    \
         " (SELECT path FROM file WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT 256)")          \
     STATEMENT(BATCH_COPY,                                                                          \
         "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size, mtime_ns, mode,"   \
-        " is_doubted, hash, attributes, step(1), 0,"                                               \
+        " is_uncertain, hash, attributes, step(1), 0,"                                             \
         " (SELECT iif(seq = ?3, previous_seq, seq) FROM file AS target"                            \
         " WHERE target.path = " MOVED_PATH ") FROM file" IN_BATCH " AND " MAY_BE_SHOWN)            \
     STATEMENT(BATCH_REMOVE,                                                                        \
         "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
-        " mode = 0, is_doubted = 0, hash = NULL, attributes = NULL,"                               \
+        " mode = 0, is_uncertain = 0, hash = NULL, attributes = NULL,"                             \
         " previous_seq = seq, position = step(-1)" IN_BATCH " AND " MAY_BE_SHOWN)                  \
-    STATEMENT(BATCH_UNCERTAIN, "UPDATE file SET is_doubted = 1" IN_BATCH)                          \
+    STATEMENT(BATCH_UNCERTAIN, "UPDATE file SET is_uncertain = 1" IN_BATCH)                        \
     STATEMENT(BATCH_UNCERTAIN_MOVED,                                                               \
         "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL, step(1), 0, 0"   \
-        " FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_doubted = 1")                         \
+        " FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_uncertain = 1")                       \
     STATEMENT(BATCH_REKEY,                                                                         \
         "UPDATE file SET hash = rekey(hash), attributes = rekey(attributes)" IN_BATCH)             \
-    STATEMENT(SECRETS_REKEY,                                                                       \
-        "UPDATE number SET value = ifnull(rekey(value), x'') WHERE name GLOB 'secret:*'")          \
+    STATEMENT(SECRETS_REKEY, "UPDATE bytes SET value = rekey(value) WHERE name GLOB 'secret:*'")   \
     STATEMENT(TOMBSTONES_DROP,                                                                     \
         "DELETE FROM file WHERE path IN (SELECT path FROM file INDEXED BY file_tombstones"         \
-        " WHERE " IS_TOMBSTONE " AND position <= ?1 AND NOT is_doubted"                            \
+        " WHERE " IS_TOMBSTONE " AND position <= ?1 AND NOT is_uncertain"                          \
         " AND path NOT IN (SELECT path FROM failed) LIMIT 256) RETURNING position")                \
     STATEMENT(RENAME_PUT, "INSERT OR REPLACE INTO renamed VALUES (?1, ?2, ?3, ?4)")                \
     STATEMENT(RENAME_FIND,                                                                         \
@@ -118,7 +117,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(RENAME_LAST, "SELECT max(seq) FROM renamed")                                         \
     STATEMENT(FILE_AFTER, "SELECT * FROM file WHERE position > ?1 ORDER BY position")              \
     STATEMENT(FILE_UNCERTAIN,                                                                      \
-        "SELECT 1 FROM file INDEXED BY file_unsettled WHERE " IS_INCOMPLETE " AND is_doubted")     \
+        "SELECT 1 FROM file INDEXED BY file_incomplete WHERE " IS_INCOMPLETE " AND is_uncertain")  \
     STATEMENT(FILE_SIZE,                                                                           \
         "SELECT count(*), max(length(path)) FROM file"                                             \
         " WHERE path > ?1 AND path < ?2 AND " MAY_EXIST)                                           \
@@ -197,10 +196,11 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(REDIRECTED_PUT,                                                                      \
         "INSERT OR REPLACE INTO redirected VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)")           \
     STATEMENT(REDIRECTED_GET, "SELECT * FROM redirected WHERE path = ?1")                          \
-    STATEMENT(REDIRECTED_FIND, "SELECT * FROM redirected WHERE kept = ?1")                         \
-    STATEMENT(REDIRECTED_ALL, "SELECT * FROM redirected WHERE kept > ?1 ORDER BY kept LIMIT ?2")   \
+    STATEMENT(REDIRECTED_FIND, "SELECT * FROM redirected WHERE content_id = ?1")                   \
+    STATEMENT(REDIRECTED_ALL,                                                                      \
+        "SELECT * FROM redirected WHERE content_id > ?1 ORDER BY content_id LIMIT ?2")             \
     STATEMENT(REDIRECTED_OPEN,                                                                     \
-        "SELECT * FROM redirected WHERE is_open AND kept > ?1 ORDER BY kept LIMIT ?2")             \
+        "SELECT * FROM redirected WHERE is_open AND content_id > ?1 ORDER BY content_id LIMIT ?2") \
     STATEMENT(REDIRECTED_IN,                                                                       \
         "SELECT * FROM redirected WHERE path > ?1 AND path < ?2 AND is_released"                   \
         " AND instr(substr(path, ?3), x'2f') = 0 ORDER BY path")                                   \

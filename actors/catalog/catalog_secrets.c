@@ -23,7 +23,7 @@ static bool
 read_part(struct catalog *self, const char *name, size_t index, struct attributes *plain)
 {
     char *part = memory_print(PART, index, name);
-    sqlite3_stmt *statement = catalog_begin(self, NUMBER_GET);
+    sqlite3_stmt *statement = catalog_begin(self, BYTES_GET);
 
     catalog_bind_text(statement, 1, part);
     catalog_decrypt(self,
