@@ -22,7 +22,6 @@
 #include <sys/types.h>
 #include <time.h>
 
-/* A server without invitations takes such a file for the key of a backup ".invitation". */
 #define ROSTER_INVITATION ".invitation.."
 
 /* Below the workspace of a node; see actors/encryption/worker_keys.h. */

@@ -20,7 +20,7 @@
 
 #include "transport/message.h"
 
-enum { LINK_PROTOCOL = 17 };
+enum { LINK_PROTOCOL = 1 };
 
 /*
  * The size of a part of a body. From 0.5 Mbit/s on, a part arrives at least every two seconds and

@@ -179,10 +179,12 @@ backup_redo_intake(struct backup *self)
 {
     struct backend *backend = NULL;
     struct report ignored;
+    struct marker marker;
     struct entry log;
 
     if (self->args.kind->directory && !self->args.is_read_only &&
-        backend_lookup(self->args.kind, self->backend, "/" INTAKE_NAME, &log, &ignored) == DONE)
+        backend_lookup(self->args.kind, self->backend, "/" INTAKE_NAME, &log, &ignored) == DONE &&
+        marker_read(self->args.kind, self->backend, &marker, &ignored) == DONE)
         open_writer(self, &backend, &ignored);
     self->args.kind->close(&backend);
 }

@@ -6,9 +6,12 @@
 #include "actors/cluster/etcd.h"
 #include "base/memory.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #define ROOT "/knarr/"
+
+enum { FORMAT = 1 }; /* of all keys of a cluster; the record has the number */
 
 static json_t *
 key_of(const struct conf_cluster *conf, const char *key, const char *node)
@@ -72,15 +75,22 @@ node_in(const struct conf_cluster *conf, const char *key, const char *beginning)
         : NO_NODE;
 }
 
-static void
-read_pair(const struct conf_cluster *conf, const json_t *pair, struct cluster *self)
+static enum outcome
+read_pair(const struct conf_cluster *conf, const json_t *pair, struct cluster *self,
+    struct report *report)
 {
     char *path = etcd_text(pair, "key"), *text = etcd_text(pair, "value");
     const char *key = path + strnlen(path, sizeof ROOT + strlen(conf->name));
     const unsigned node = node_in(conf, key, "nodes/"), disk = node_in(conf, key, "disks/");
     json_t *value = json_loads(text, 0, NULL);
+    enum outcome outcome = DONE;
 
-    if (strcmp(key, "record") == 0) {
+    if (strcmp(key, "record") == 0 && etcd_number(value, "format") != FORMAT) {
+        outcome = report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+            "%.200s in etcd has format %" PRIu64 ", and this program knows format %d: use the "
+            "version of knarr that wrote it",
+            path, etcd_number(value, "format"), FORMAT);
+    } else if (strcmp(key, "record") == 0) {
         read_record(conf, value, &self->record);
         self->record_revision = etcd_number(pair, "mod_revision");
     } else if (strcmp(key, "leader") == 0) {
@@ -95,6 +105,7 @@ read_pair(const struct conf_cluster *conf, const json_t *pair, struct cluster *s
     json_decref(value);
     free(text);
     free(path);
+    return outcome;
 }
 
 /* Return the range of all keys of the cluster. '0' follows '/'. */
@@ -117,15 +128,16 @@ cluster_read(struct etcd *etcd, const struct conf_cluster *conf, struct cluster 
 {
     json_t *answer = etcd_call(etcd, "kv/range", pack_range(conf), report);
     const json_t *pairs = json_object_get(answer, "kvs");
+    enum outcome outcome = DONE;
 
     if (!answer)
         return RETRY;
     *self = (struct cluster){ conf->node_count, .record.successor = NO_NODE, .leader = NO_NODE,
         .revision = etcd_revision(answer) };
-    for (size_t i = 0; i < json_array_size(pairs); i++)
-        read_pair(conf, json_array_get(pairs, i), self);
+    for (size_t i = 0; i < json_array_size(pairs) && outcome == DONE; i++)
+        outcome = read_pair(conf, json_array_get(pairs, i), self, report);
     json_decref(answer);
-    return DONE;
+    return outcome;
 }
 
 /* ---- writing ------------------------------------------------------------------------------- */
@@ -175,9 +187,10 @@ pack_record(const struct conf_cluster *conf, const struct record *record)
         if (record->members[node] != 0)
             json_object_set_new(members, conf->nodes[node].name,
                 etcd_pack_number(record->members[node]));
-    return json_pack("{so so so so so ss sb sb so}", "id", etcd_pack_number(record->id), "version",
-        etcd_pack_number(record->version), "term", etcd_pack_number(record->term), "since",
-        etcd_pack_number(record->since_s), "members", members, "successor",
+    return json_pack("{so so so so so so ss sb sb so}", "format", etcd_pack_number(FORMAT), "id",
+        etcd_pack_number(record->id), "version", etcd_pack_number(record->version), "term",
+        etcd_pack_number(record->term), "since", etcd_pack_number(record->since_s), "members",
+        members, "successor",
         record->successor == NO_NODE ? "" : conf->nodes[record->successor].name, "forced",
         record->is_forced, "first", record->is_first, "promotion",
         etcd_pack_number(record->promotion));

@@ -381,6 +381,8 @@ read_marker(struct restore_run *self, struct restore_source *source, struct fibe
     struct marker *marker = &source->marker;
 
     marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
+    if (marker_check_format(marker, report) != DONE)
+        return REFUSED;
     if (marker->seq > SEQ_MAX ||
         (marker->run_count > 0 && marker_last_run(marker)->since > SEQ_MAX))
         marker_parse(marker, view_of(""));

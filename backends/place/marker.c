@@ -47,7 +47,9 @@ take_line(struct marker *marker, const char *line)
 {
     static const char role[] = "role backup ";
 
-    if (strncmp(line, "workspace ", 10) == 0)
+    if (strncmp(line, "format ", 7) == 0)
+        marker->format = strtoull(line + 7, NULL, 10);
+    else if (strncmp(line, "workspace ", 10) == 0)
         take_text(marker->workspace, sizeof marker->workspace, line + 10);
     else if (strncmp(line, role, sizeof role - 1) == 0)
         take_text(marker->name, sizeof marker->name, line + sizeof role - 1);
@@ -81,6 +83,19 @@ marker_parse(struct marker *marker, struct view text)
         is_first = false;
         at = newline ? newline + 1 : end;
     }
+    if (marker->format > MARKER_FORMAT)
+        *marker = (struct marker){ .format = marker->format };
+}
+
+enum outcome
+marker_check_format(const struct marker *marker, struct report *report)
+{
+    if (marker->format <= MARKER_FORMAT)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+        "the marker %s has format %" PRIu64 ", and this program knows format %d: use the version "
+        "of knarr that wrote it",
+        &PLACE_MARKER[1], marker->format, MARKER_FORMAT);
 }
 
 /* Print the marker. The longest marker has 512 runs of at most 64 bytes each. */
@@ -88,9 +103,9 @@ size_t
 marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
 {
     int length = snprintf(text, MARKER_TEXT_BYTES,
-        "%s\nworkspace %s\nrole %s%s\nseq %" PRIu64 "\nused %" PRIu64 " %s\n", marker->id,
-        marker->workspace, marker->name[0] ? "backup " : "primary", marker->name, marker->seq,
-        marker->used_s, marker->used_by);
+        "%s\nformat %d\nworkspace %s\nrole %s%s\nseq %" PRIu64 "\nused %" PRIu64 " %s\n",
+        marker->id, MARKER_FORMAT, marker->workspace, marker->name[0] ? "backup " : "primary",
+        marker->name, marker->seq, marker->used_s, marker->used_by);
 
     if (marker->promoted_s > 0)
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
@@ -116,7 +131,9 @@ marker_read(const struct backend_kind *kind, struct backend *backend, struct mar
     enum outcome outcome = backend_read(kind, backend, &reading, report);
 
     marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
-    return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+    if (outcome == DONE)
+        return marker_check_format(marker, report);
+    return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 
 enum outcome

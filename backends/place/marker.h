@@ -5,6 +5,7 @@
  * marker - the text file /.knarr-place, which names the owner of a place.
  *
  *     6d0d3c1e-8f5a-4c1e-9a55-0d6a1f6a2b10          the place's own id
+ *     format 1                                      of the marker, and of knarr's other files here
  *     workspace 2b7e1516-28ae-4d2a-abf7-158809cf4f3c
  *     role backup cold                              or: role primary
  *     seq 4711                                      the highest change that the place has
@@ -19,7 +20,8 @@
  * markers shows which place is ahead. A restore cuts each run off at the first change that did not
  * come back. So a backup that the restore could not read is ahead if it has later changes.
  *
- * A place in memory has only the id. A reader ignores unknown lines.
+ * A place in memory has only the id. A reader ignores unknown lines, but never touches a place in
+ * a format that it does not know.
  */
 
 #include "backends/backend.h"
@@ -27,6 +29,7 @@
 #define PLACE_MARKER "/" INTERNAL_PREFIX "-place"
 
 enum {
+    MARKER_FORMAT = 1,
     PLACE_ID_BYTES = 37, /* a uuid and the NUL */
     MARKER_NAME_BYTES = 129,
     MARKER_USER_BYTES = 256,
@@ -41,6 +44,7 @@ struct server_run {
 };
 
 struct marker {
+    uint64_t format;                /* as parsed; marker_print() always writes MARKER_FORMAT */
     char id[PLACE_ID_BYTES];        /* "": the place has no marker */
     char workspace[PLACE_ID_BYTES]; /* "": the place or its primary is in memory */
     char name[MARKER_NAME_BYTES];   /* of the backup; "": the primary */
@@ -52,8 +56,9 @@ struct marker {
     struct server_run runs[MARKER_RUNS_MAX];
 };
 
-/* Parse any bytes, and ignore invalid parts. */
+/* Parse any bytes, and ignore invalid parts. An unknown format leaves the other fields empty. */
 void marker_parse(struct marker *, struct view text);
+enum outcome marker_check_format(const struct marker *, struct report *);
 /* Returns the length of the text. */
 size_t marker_print(const struct marker *, char text[MARKER_TEXT_BYTES]);
 

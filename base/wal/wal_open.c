@@ -160,8 +160,8 @@ check_version(const struct seen *seen, struct report *report)
     if (seen->page.version == WAL_VERSION)
         return DONE;
     return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-        "journal segment %016" PRIx64 ".wal has format version %u, this program knows %d: "
-        "start the newer version that wrote it",
+        "journal segment %016" PRIx64 ".wal has format version %u, and this program knows "
+        "version %d: use the version of knarr that wrote it",
         seen->file.number, (unsigned) seen->page.version, WAL_VERSION);
 }
 

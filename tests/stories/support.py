@@ -30,7 +30,7 @@ import traceback
 TIMEOUT_SECONDS = int(os.environ.get("KNARR_STORY_TIMEOUT", 240))
 SEED = int(os.environ.get("KNARR_SEED", 1))  # ./check --long sets a fresh seed
 SAMPLE_STEP = int(os.environ.get("KNARR_TEST_SAMPLE", 1))  # a sweep tries one of so many cases: cmake/stories.cmake
-LINK_PROTOCOL = 17  # as in transport/link.h
+LINK_PROTOCOL = 1  # as in transport/link.h
 AT_WORKERS = bool(os.environ.get("KNARR_STORY_WORKERS"))
 END_SECONDS = 20
 CLONE_NEWNS = 0x20000

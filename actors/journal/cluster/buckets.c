@@ -62,7 +62,9 @@ read_marker(struct journal *self, struct fiber *fiber, const struct conf_backend
         outcome = blocking_read(place, &reading, report);
     place.kind->close(&place.backend);
     marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
-    return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+    if (outcome == DONE)
+        return marker_check_format(marker, report);
+    return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 
 /* A wrong endpoint may answer, too. So compare the marker with the one that the leader knows. */
