@@ -6,6 +6,7 @@
 #include "base/view.h"
 
 #include <czmq.h>
+#include <errno.h>
 #include <fcntl.h>
 
 /* Return true for a name that ends with "_secret".  czmq never accepts the keys of such files. */
@@ -113,15 +114,18 @@ static void
 read_again(struct roster *self, const char *directory, chosen *is_chosen, const char *wanted)
 {
     const int there = disk->openat(AT_FDCWD, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    int more = -1;
     struct roster before = *self;
     void *stream = NULL;
     unsigned char type;
     const char *name;
 
     *self = (struct roster){ 0 };
-    while (there >= 0 && disk->list(there, &stream, &name, &type) == 1)
+    while (there >= 0 && (more = disk->list(there, &stream, &name, &type)) > 0)
         if (!is_secret(view_of(name)) && is_chosen(backup_of(name), wanted))
             add(self, &before, memory_print("%s/%s", directory, name), backup_of(name));
+    self->error = more < 0 && errno != ENOENT ? errno : 0;
+    disk->list_end(&stream);
     if (there >= 0)
         disk->close(there);
     if (self->count > 0)
@@ -154,6 +158,14 @@ roster_read(struct roster *self, const char *directory, const char *backup)
 {
     *self = (struct roster){ 0 };
     read_again(self, directory, is_of, backup);
+}
+
+enum outcome
+roster_check(const struct roster *self, const char *directory, struct report *report)
+{
+    if (self->error == 0)
+        return DONE;
+    return report_errno(report, self->error, "cannot list the keys in %.200s", directory);
 }
 
 const struct roster_key *

@@ -16,6 +16,8 @@
  * files may have the same key.
  */
 
+#include "base/outcome.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -44,6 +46,7 @@ struct roster_key {
 struct roster {
     struct roster_key *keys; /* sorted by file */
     size_t count;
+    int error; /* not 0: the listing has failed with this errno, so keys may be missing */
 };
 
 /*
@@ -54,8 +57,10 @@ void roster_refresh(struct roster *, const char *directory);
 /* Return an earlier file with the same key, or NULL. */
 const struct roster_key *roster_find_duplicate(const struct roster *, size_t key);
 
-/* Read the keys for a backup; NULL: for all backups. Empty if the directory is unreadable. */
+/* Read the keys for a backup; NULL: for all backups. Empty if there is no such directory. */
 void roster_read(struct roster *, const char *directory, const char *backup);
+/* Fail unless the roster is complete. Call before you act on the absence of a key. */
+enum outcome roster_check(const struct roster *, const char *directory, struct report *);
 bool roster_has(const struct roster *, const char *text);
 void roster_clear(struct roster *);
 

@@ -77,7 +77,10 @@ add_file(struct collection *self, const char *name, int directory, const char *p
     disk->close(fd);
 }
 
-/* Add the files of a directory. An invitation is hidden, and must not come back after its use. */
+/*
+ * Add all files of a directory, or none: a recovery only notices a directory that is missing as a
+ * whole. An invitation is hidden, and must not come back after its use.
+ */
 static void
 add_directory(struct collection *self, const struct named_file *named)
 {
@@ -86,16 +89,24 @@ add_directory(struct collection *self, const struct named_file *named)
     void *stream = NULL;
     unsigned char type;
     const char *entry;
+    struct collection added;
+    int more;
 
     if (directory < 0)
         return;
-    while (disk->list(directory, &stream, &entry, &type) > 0) {
+    added = (struct collection){ json_object(), self->bytes };
+    while ((more = disk->list(directory, &stream, &entry, &type)) > 0) {
         char *name = memory_print("%s/%s", named->name, entry);
 
         if (entry[0] != '.')
-            add_file(self, name, directory, entry);
+            add_file(&added, name, directory, entry);
         free(name);
     }
+    if (more == 0) {
+        json_object_update(self->files, added.files);
+        self->bytes = added.bytes;
+    }
+    json_decref(added.files);
     disk->list_end(&stream);
     disk->close(directory);
 }

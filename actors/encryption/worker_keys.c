@@ -49,6 +49,7 @@ worker_keys_collect(const struct conf *conf, struct bytes *set, struct report *r
     const char *directory = worker_keys_directory(conf);
     zcert_t *pair = curve_load(directory, report);
     struct roster roster;
+    enum outcome outcome;
 
     if (!pair)
         return REFUSED;
@@ -59,10 +60,12 @@ worker_keys_collect(const struct conf *conf, struct bytes *set, struct report *r
     for (size_t i = 0; i < roster.count; i++)
         message_append(
             &(struct message){ .tag = SHARED_KEY, .shared_key = describe(&roster.keys[i]) }, set);
+    outcome = roster_check(&roster, directory, report); /* the standbys would delete the others */
     roster_clear(&roster);
-    return set->length <= SET_BYTES_MAX ? DONE
-                                        : report_set(report, REFUSED, CAUSE_CONFIG,
-                                              "%.200s has too many keys for a cluster", directory);
+    if (outcome == DONE && set->length > SET_BYTES_MAX)
+        return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s has too many keys for a cluster",
+            directory);
+    return outcome;
 }
 
 static bool
@@ -81,10 +84,11 @@ set_has(struct view set, struct message_shared_key wanted)
 static enum outcome
 remove_others(const char *directory, struct view set, struct bytes *kept, struct report *report)
 {
-    enum outcome outcome = DONE;
+    enum outcome outcome;
     struct roster roster;
 
     roster_read(&roster, directory, NULL);
+    outcome = roster_check(&roster, directory, report);
     for (const struct roster_key *key = roster.keys; key < roster.keys + roster.count; key++)
         if (set_has(set, describe(key)))
             message_append(&(struct message){ .tag = SHARED_KEY, .shared_key = describe(key) },

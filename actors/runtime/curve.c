@@ -266,7 +266,7 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
 {
     zcert_t *own = curve_load(directory, report);
     char domain[DOMAIN_BYTES_MAX + 1];
-    struct roster keys = { NULL, 0 };
+    struct roster keys = { 0 };
 
     if (!own)
         return REFUSED;

@@ -83,7 +83,7 @@ node_invitation_receive(struct hub *self, struct parcel *parcel, const char *key
     static struct log_budget budget;
     struct envelope *envelope = parcel_open(parcel);
     const struct roster_key *invitation = NULL;
-    struct roster keys = { NULL, 0 };
+    struct roster keys = { 0 };
 
     if (envelope && envelope_message(envelope)->tag == JOIN) {
         roster_read(&keys, self->invitations, NULL);

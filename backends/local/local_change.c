@@ -234,13 +234,15 @@ static enum outcome
 check_names(struct backend *self, const struct change *change, bool *is_noop, struct report *report)
 {
     const bool is_removal = change->kind == REMOVE || change->kind == REMOVE_TREE;
+    int error;
 
     *is_noop = false;
     if (change->kind == PUT || change->kind == MKDIR)
         return names_allow(self, change->path, NULL, report);
-    *is_noop = names_differ(self, change->path, NULL);
-    if (*is_noop && !is_removal)
-        return local_failed(self, ENOENT, change_name(change->kind), change->path, report);
+    error = names_check(self, change->path, NULL);
+    *is_noop = error == ENOENT && is_removal;
+    if (error != 0 && !*is_noop)
+        return local_failed(self, error, change_name(change->kind), change->path, report);
     if (!change->to)
         return DONE;
     return names_allow(self, change->to, change->kind == RENAME ? change->path : NULL, report);

@@ -126,8 +126,11 @@ enum outcome local_explain(struct backend *, const char *path, struct report *);
 /* Mark the handle as lost, so that no later flush succeeds. Returns RETRY. */
 enum outcome local_mark_lost(struct backend *, const struct report *);
 
-/* Does the path lead to a file with another name? `other`, unless NULL, receives that path. */
-bool names_differ(struct backend *, const char *path, char *other);
+/*
+ * Return ENOENT if the path leads to a file with another name; `other`, unless NULL, receives that
+ * path. Otherwise return 0, or the error that kept us from finding out.
+ */
+int names_check(struct backend *, const char *path, char *other);
 /* Check that a file may get this path. `from` is the file's current path, or NULL. */
 enum outcome names_allow(struct backend *, const char *path, const char *from, struct report *);
 bool names_are_possible(const struct backend *, const char *path);

@@ -135,13 +135,14 @@ local_list(struct backend *self, struct fiber *fiber, const struct listing *list
     struct names *names, struct report *report)
 {
     enum outcome outcome = DONE;
-    int dir;
+    int dir, error;
 
     (void) fiber;
     if (path_check(self->name, listing->path, report) != DONE)
         return REFUSED;
-    if (names_differ(self, listing->path, NULL))
-        return local_failed(self, ENOENT, "list", listing->path, report);
+    error = names_check(self, listing->path, NULL);
+    if (error != 0)
+        return local_failed(self, error, "list", listing->path, report);
     dir = disk->openat(self->root, listing->path[1] ? listing->path + 1 : ".",
         O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
     if (dir < 0)

@@ -69,59 +69,64 @@ names_of(struct backend *self)
     return self->names;
 }
 
-/* True if the directory has exactly this name. Else `other` is the colliding name, or "". */
-static bool
-is_listed(struct known_names *names, int dir, struct view directory, const char *wanted,
+/*
+ * Return 0 if the directory has exactly this name, and ENOENT if not; `other` is then the colliding
+ * name, or "". Any other number is the error of the listing.
+ */
+static int
+find_listed(struct known_names *names, int dir, struct view directory, const char *wanted,
     char other[NAME_BYTES_MAX + 1])
 {
     void *stream = NULL;
     const char *name;
     unsigned char type;
-    bool is_found = false;
+    int more;
 
     other[0] = '\0';
-    while (!is_found && disk->list(dir, &stream, &name, &type) > 0) {
+    while ((more = disk->list(dir, &stream, &name, &type)) > 0) {
         remember(names, hash_of(directory, view_of(name)));
-        is_found = strcmp(name, wanted) == 0;
+        if (strcmp(name, wanted) == 0)
+            break;
         if (strcasecmp(name, wanted) == 0)
             snprintf(other, NAME_BYTES_MAX + 1, "%s", name);
     }
     disk->list_end(&stream);
-    return is_found;
+    return more > 0 ? 0 : more == 0 ? ENOENT : errno;
 }
 
-/* Does the name lead to a file with another name in this open directory? */
-static bool
-is_taken(struct backend *self, int dir, struct view directory, const char *name,
+/* Check one name of a path, like names_check(). */
+static int
+check_name(struct backend *self, int dir, struct view directory, const char *name,
     char other[NAME_BYTES_MAX + 1])
 {
     struct known_names *names = names_of(self);
     const uint64_t hash = hash_of(directory, view_of(name));
     struct stat found;
 
-    return names->known[hash % KNOWN_MAX] != hash && disk->statat(dir, name, &found) == 0 &&
-        !is_listed(names, dir, directory, name, other);
+    if (names->known[hash % KNOWN_MAX] == hash || disk->statat(dir, name, &found) != 0)
+        return 0;
+    return find_listed(names, dir, directory, name, other);
 }
 
-bool
-names_differ(struct backend *self, const char *path, char *other)
+int
+names_check(struct backend *self, const char *path, char *other)
 {
     int dir = self->root;
     const char *at = path;
-    bool is_other = false;
+    int error = 0;
 
-    while (self->limits.folds_names && dir >= 0 && at[1] && !is_other) {
+    while (self->limits.folds_names && dir >= 0 && at[1] && error == 0) {
         const size_t length = strcspn(at + 1, "/");
         const struct view directory = { path, (size_t) (at - path) };
         char name[NAME_BYTES_MAX + 1], found[NAME_BYTES_MAX + 1];
         int below = -1;
 
         snprintf(name, sizeof name, "%.*s", (int) length, at + 1);
-        is_other = is_taken(self, dir, directory, name, found);
-        if (is_other && other)
+        error = check_name(self, dir, directory, name, found);
+        if (error == ENOENT && other)
             snprintf(other, PATH_BYTES_MAX + 1, "%.*s/%s", VIEW(directory), found);
         at += 1 + length;
-        if (*at && !is_other)
+        if (*at && error == 0)
             below = disk->openat(dir, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
         if (dir != self->root)
             disk->close(dir);
@@ -129,7 +134,7 @@ names_differ(struct backend *self, const char *path, char *other)
     }
     if (dir >= 0 && dir != self->root)
         disk->close(dir);
-    return is_other;
+    return error;
 }
 
 static enum outcome
@@ -159,13 +164,17 @@ enum outcome
 names_allow(struct backend *self, const char *path, const char *from, struct report *report)
 {
     char other[PATH_BYTES_MAX + 1];
+    int error;
 
     if (self->limits.drops_dots && has_trailing_dot_or_space(path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
             "%s: cannot keep %s: %.150s has no names that end with a dot or a space", self->name,
             path_excerpt(path).text, self->place);
+    error = names_check(self, path, other);
+    if (error != 0 && error != ENOENT)
+        return local_failed(self, error, "check the name of", path, report);
     /* A file may be renamed to another spelling of its own name. */
-    if (!names_differ(self, path, other) || (from && strcmp(other, from) == 0))
+    if (error == 0 || (from && strcmp(other, from) == 0))
         return DONE;
     return refuse(self, path, other, report);
 }

@@ -64,10 +64,13 @@ static enum outcome
 open_path(struct backend *self, const char *act, const char *path, int flags, int *fd,
     struct report *report)
 {
+    int error;
+
     if (path_check(self->name, path, report) != DONE)
         return REFUSED;
-    if (names_differ(self, path, NULL))
-        return local_failed(self, ENOENT, act, path, report);
+    error = names_check(self, path, NULL);
+    if (error != 0)
+        return local_failed(self, error, act, path, report);
     *fd = disk->openat(self->root, below_root(path), flags, 0);
     if (*fd < 0 && errno == ENXIO) /* a socket */
         return no_file(self, path, report);

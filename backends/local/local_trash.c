@@ -127,11 +127,14 @@ trash_sweep(struct backend *self)
     void *stream = NULL;
     const char *name;
     unsigned char type;
+    int more;
 
     self->has_leftovers = false;
-    while (disk->list(self->root, &stream, &name, &type) > 0)
+    while ((more = disk->list(self->root, &stream, &name, &type)) > 0)
         if (trash_is_older(name, self->swept_ns) && disk->unlinkat(self->root, name, 0) != 0 &&
             local_remove_tree(self, self->root, name, name, until_ns, &report) != DONE)
             log_leftover(self, name, report.text);
+    if (more < 0)
+        log_leftover(self, ".", strerror(errno));
     disk->list_end(&stream);
 }

@@ -255,33 +255,34 @@ is_leftover(const char *name)
     return name_is_temporary(name) || name_is_attribute_file(name);
 }
 
-/* If the directory contains only leftovers, remove the leftovers and return true. */
-static bool
+/* Empty a directory that contains only leftovers. Returns 0, ENOTEMPTY, or a listing's error. */
+static int
 sweep(struct backend *self, int dir)
 {
     struct report report;
     void *stream = NULL;
     const char *name;
     unsigned char type;
-    bool is_swept = true;
+    int more;
 
-    while (is_swept && disk->list(dir, &stream, &name, &type) > 0)
-        is_swept = is_leftover(name);
+    do
+        more = disk->list(dir, &stream, &name, &type);
+    while (more > 0 && is_leftover(name));
     disk->list_end(&stream);
-    if (is_swept)
-        grant_owner_access(dir);
-    while (is_swept && disk->list(dir, &stream, &name, &type) > 0)
+    if (more != 0)
+        return more > 0 ? ENOTEMPTY : errno;
+    grant_owner_access(dir);
+    while ((more = disk->list(dir, &stream, &name, &type)) > 0)
         if (is_leftover(name))
             local_remove_at(self, dir, name, name, &report);
     disk->list_end(&stream);
-    return is_swept;
+    return more < 0 ? errno : 0;
 }
 
 int
 local_remove_empty(struct backend *self, int dir, const char *name)
 {
-    int below;
-    bool is_swept;
+    int below, error;
 
     parents_forget(self);
     if (disk->unlinkat(dir, name, AT_REMOVEDIR) == 0)
@@ -291,8 +292,8 @@ local_remove_empty(struct backend *self, int dir, const char *name)
     below = open_directory(dir, name);
     if (below < 0)
         return -1;
-    is_swept = sweep(self, below);
+    error = sweep(self, below);
     disk->close(below);
-    errno = ENOTEMPTY;
-    return is_swept ? disk->unlinkat(dir, name, AT_REMOVEDIR) : -1;
+    errno = error;
+    return error == 0 ? disk->unlinkat(dir, name, AT_REMOVEDIR) : -1;
 }

@@ -375,12 +375,16 @@ run_recovery(struct job *job)
     const char *name;
     unsigned char type;
     void *stream = NULL;
+    int more = 0;
 
     if (self->gateway->conf->cluster.name)
         recover_shared(self);
-    while (directory >= 0 && disk->list(directory, &stream, &name, &type) == 1)
+    while (directory >= 0 && (more = disk->list(directory, &stream, &name, &type)) > 0)
         if (strncmp(name, INTENT_PREFIX, strlen(INTENT_PREFIX)) == 0)
             recover_intent(self, name, NULL);
+    if (more < 0) /* the other intents wait for the next start */
+        LOG(WARN, "http_not_recovered", "reason=%s", log_quote(strerror(errno)));
+    disk->list_end(&stream);
     if (directory >= 0)
         disk->close(directory);
     free(self);

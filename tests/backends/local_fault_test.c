@@ -1,3 +1,4 @@
+#include "backends/local/local_internal.h"
 #include "base/disk.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"
@@ -280,6 +281,25 @@ flush_syncs_only_changes(void)
     scene_end(&scene);
 }
 
+/* On a disk that ignores case, a listing tells whether a name belongs to another file. */
+static void
+a_failed_listing_makes_no_file_absent(void)
+{
+    struct scene scene;
+
+    scene_begin(&scene, &subject);
+    check(put(&scene, "/f", "x") == DONE && make(&scene, "/d") == DONE);
+    check(put(&scene, "/d/g", "y") == DONE);
+    fault_plan("call=list do=EIO");
+    check(drop(&scene, "/d") == RETRY && scene.report.cause == CAUSE_IO);
+    scene.backend->limits.folds_names = true;
+    check(drop(&scene, "/f") == RETRY && scene.report.cause == CAUSE_IO);
+    check(put(&scene, "/f", "z") == RETRY && !is_nothing(&scene, "/f"));
+    fault_plan(NULL);
+    check(is_file(&scene, "/f", "x"));
+    scene_end(&scene);
+}
+
 static void
 with_never_tears_only_synced_content_replaces_a_file(void)
 {
@@ -510,6 +530,7 @@ a_rename_that_took_effect_counts_despite_an_error(void)
 }
 
 static const struct test tests[] = {
+    { "a failed listing makes no file absent", a_failed_listing_makes_no_file_absent },
     { "a rename or a removal that took effect counts despite an error",
         a_rename_that_took_effect_counts_despite_an_error },
     { "a large file goes to the disk as it comes", a_large_file_goes_to_the_disk_as_it_comes },

@@ -3,6 +3,7 @@
  */
 #include "conf/roster.h"
 
+#include "base/fault/fault.h"
 #include "tests/check.h"
 #include "tests/conf/support/parsed.h"
 
@@ -69,7 +70,7 @@ files_without_a_key_are_skipped(void)
 static void
 a_duplicate_is_found_by_its_key(void)
 {
-    struct roster roster = { NULL, 0 };
+    struct roster roster = { 0 };
     char first[41], second[41];
 
     enter_new_directory();
@@ -89,7 +90,7 @@ a_duplicate_is_found_by_its_key(void)
 static void
 a_refresh_marks_new_keys(void)
 {
-    struct roster roster = { NULL, 0 };
+    struct roster roster = { 0 };
     char key[41];
 
     enter_new_directory();
@@ -109,12 +110,33 @@ a_refresh_marks_new_keys(void)
     leave_directory();
 }
 
+static void
+a_listing_that_breaks_off_is_an_error(void)
+{
+    struct roster roster;
+    struct report report;
+    char key[41];
+
+    enter_new_directory();
+    put("far", key);
+    put("near", key);
+    roster_read(&roster, "missing", NULL);
+    check(roster.count == 0 && roster_check(&roster, "missing", &report) == DONE);
+    fault_plan("call=list when=2 do=EIO");
+    roster_read(&roster, ".", NULL);
+    fault_plan(NULL);
+    check(roster.count == 1 && roster_check(&roster, ".", &report) == RETRY);
+    roster_clear(&roster);
+    leave_directory();
+}
+
 static const struct test tests[] = {
     { "a backup has the keys in its files, and no others",
         a_backup_has_the_keys_in_its_files_and_no_others },
     { "a duplicate is found by its key", a_duplicate_is_found_by_its_key },
     { "a refresh marks new keys", a_refresh_marks_new_keys },
     { "files without a key are skipped", files_without_a_key_are_skipped },
+    { "a listing that breaks off is an error", a_listing_that_breaks_off_is_an_error },
 };
 
 TEST_MAIN(tests)

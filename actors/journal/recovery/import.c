@@ -7,7 +7,7 @@
  *     with a new catalog
  *     after `knarr export`
  *     if OpenViking has run, which shows in its state files (backends/openviking/state.h)
- *     until the content of every redirected file is found
+ *     until every directory is listed, and the content of every redirected file is found
  *
  * knarr never reads OpenViking's record of pending changes. The first change of knarr makes that
  * record wrong, and OpenViking would still trust it. So the import removes the record.
@@ -51,6 +51,7 @@ struct import {
     unsigned found_maps;   /* in this directory: HAS_MAP, HAS_LOST */
     struct map_import *maps;
     uint64_t directories, files;
+    bool has_gaps; /* we may not list some directory */
 };
 
 /* ---- one directory ------------------------------------------------------------------------- */
@@ -105,14 +106,17 @@ list_on_disk(struct import *self, struct report *report)
     void *stream = NULL;
     unsigned char type;
     const char *name;
+    int more = directory < 0 ? -1 : disk->list(directory, &stream, &name, &type);
+    enum outcome outcome = DONE;
 
-    if (directory < 0)
-        return report_errno(report, errno, "cannot open it");
-    while (disk->list(directory, &stream, &name, &type) > 0)
+    for (; more > 0; more = disk->list(directory, &stream, &name, &type))
         note(self, name, is_directory(directory, name, type));
+    if (more < 0)
+        outcome = report_errno(report, errno, "cannot list %.300s on the primary", self->directory);
     disk->list_end(&stream);
-    disk->close(directory);
-    return DONE;
+    if (directory >= 0)
+        disk->close(directory);
+    return outcome;
 }
 
 static bool
@@ -122,7 +126,10 @@ on_listed(void *context, const char *name, const struct entry *entry)
     return true;
 }
 
-/* Import one directory. RETRY: the bucket does not answer, and the next start tries again. */
+/*
+ * Import one directory. If we cannot list it, we may miss a map, and with it redirected files. So
+ * an error ends the start, and a directory that we may not list leaves the import incomplete.
+ */
 static enum outcome
 import_directory(struct import *self, const char *path, struct report *report)
 {
@@ -134,12 +141,14 @@ import_directory(struct import *self, const char *path, struct report *report)
     outcome = primary->root >= 0
         ? list_on_disk(self, report)
         : backend_each(primary->kind, primary->backend, path, on_listed, self, report);
-    if (outcome == RETRY && primary->root < 0)
+    if (outcome != DONE && report->cause != CAUSE_PERMISSION_DENIED &&
+        !cause_is_absent(report->cause))
         return RETRY;
     if (outcome == DONE) {
         self->directories++;
         map_import_directory(self->maps, path, self->found_maps);
     } else {
+        self->has_gaps |= report->cause == CAUSE_PERMISSION_DENIED;
         LOG(WARN, "not_adopted", "directory=%s reason=%s", log_quote(path),
             log_quote(report->text));
     }
@@ -192,7 +201,7 @@ run(struct import *self, bool is_foreign, struct report *report)
         primary_remove(journal, *path);
     self->maps = map_import_begin(journal, self->primary, is_foreign);
     outcome = import_tree(self, report);
-    is_complete = map_import_end(&self->maps);
+    is_complete = map_import_end(&self->maps) && !self->has_gaps;
     feeds_compare_all(journal->catalog);
     if (outcome != DONE)
         return outcome;

@@ -49,6 +49,8 @@ public_key(const char *given)
 static enum exit_code
 key_command_init(struct key_command *self, const struct call *call)
 {
+    struct report report;
+
     *self = (struct key_command){ .backup = call->arguments[0] };
     if (!is_backup_name(self->backup))
         return call_usage(call, "'%s' is not a name of a backup", self->backup);
@@ -64,6 +66,8 @@ key_command_init(struct key_command *self, const struct call *call)
     if (call->count > 1 && !self->key)
         return EXIT_FAILED;
     roster_read(&self->roster, self->directory, self->backup);
+    if (roster_check(&self->roster, self->directory, &report) != DONE)
+        return call_failed("%s", report.text);
     return EXIT_DONE;
 }
 

@@ -77,6 +77,7 @@ struct leftovers {
     uint64_t lost;   /* directories with redirected files whose content a start has not found */
     uint64_t until_ms;
     bool is_cut_short;
+    int error; /* of a listing */
 };
 
 static void
@@ -85,8 +86,9 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
     void *stream = NULL;
     const char *name;
     unsigned char type;
+    int more = 0;
 
-    while (!self->is_cut_short && disk->list(directory, &stream, &name, &type) > 0) {
+    while (!self->is_cut_short && (more = disk->list(directory, &stream, &name, &type)) > 0) {
         int below;
 
         if (++self->names % 1024 == 0 && clock_ms() > self->until_ms)
@@ -105,6 +107,8 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
         count_below(self, below, depth == 0 && strcmp(name, &STAGE_DIRECTORY[1]) == 0, depth + 1);
         disk->close(below);
     }
+    if (more < 0 && errno != ENOENT && errno != EACCES)
+        self->error = errno;
     disk->list_end(&stream);
 }
 
@@ -147,6 +151,11 @@ check_leftovers(struct doctor *doctor, const struct conf_backend *backend, const
         return; /* the probe has reported the error */
     count_below(&found, directory, false, 0);
     disk->close(directory);
+    if (found.error != 0) {
+        checks_fail(doctor->checks, label, "check the disk", "cannot list a directory in %s: %s",
+            backend->place, strerror(found.error));
+        return;
+    }
     if (found.unread > 0)
         report_unread(doctor, backend->place, label, found.unread);
     if (found.lost > 0)

@@ -51,7 +51,7 @@ list_duplicates(const struct roster *keys)
 static void
 check_directory(struct doctor *self, const char *label, const char *directory, const char *whose)
 {
-    struct roster keys = { NULL, 0 };
+    struct roster keys = { 0 };
     struct report report;
     zcert_t *own;
     char *duplicates;
@@ -61,7 +61,7 @@ check_directory(struct doctor *self, const char *label, const char *directory, c
     own = curve_load(directory, &report);
     roster_refresh(&keys, directory);
     duplicates = list_duplicates(&keys);
-    if (!own)
+    if (!own || roster_check(&keys, directory, &report) != DONE)
         checks_fail(self->checks, label, remedy_of(report.cause), "%s", report.text);
     else if (duplicates)
         checks_warn(self->checks, label, "remove the copies", "%s", duplicates);

@@ -131,16 +131,19 @@ check_empty(const char *path, struct report *report)
     void *stream = NULL;
     unsigned char type;
     const char *name;
+    int more = 0;
 
     if (directory < 0)
         return errno == ENOENT ? DONE
                                : report_errno_at(report, errno, path, "cannot open %s", path);
-    while (outcome == DONE && disk->list(directory, &stream, &name, &type) > 0)
+    while (outcome == DONE && (more = disk->list(directory, &stream, &name, &type)) > 0)
         if (name_shows_use(name))
             outcome = report_set(report, REFUSED, CAUSE_CONFIG,
                 "%.150s has files, such as '%.60s', and init imports no files. Choose a new or "
                 "empty directory, such as %.150s/knarr" RESTORE_HINT,
                 path, name, path);
+    if (more < 0)
+        outcome = report_errno_at(report, errno, path, "cannot list %s", path);
     disk->list_end(&stream);
     disk->close(directory);
     return outcome;

@@ -222,7 +222,7 @@ scan(struct snapshot *self, char *top, enum pass pass, json_t *into)
 
     if (!walk)
         return fail(self->report, "list", top);
-    for (FTSENT *at = fts_read(walk); at && is_ok; at = fts_read(walk)) {
+    for (FTSENT *at = state_walk_next(walk); at && is_ok; at = state_walk_next(walk)) {
         errno = at->fts_errno;
         if (errno != 0)
             is_ok = errno == ENOENT || fail(self->report, "list", at->fts_path);

@@ -5,9 +5,9 @@
 #include "cli/knarrd/openviking/move.h"
 #include "conf/named_files.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <fts.h>
 #include <limits.h>
 #include <openssl/crypto.h>
 #include <unistd.h>
@@ -157,6 +157,28 @@ state_scope_excludes(const struct state_scope *self, const char *path, const str
         (self->keys && S_ISREG(about->st_mode) && is_copy_of_key(self->keys, path, about->st_size));
 }
 
+/* glibc takes an error of readdir() for the end of the directory, but leaves errno set. */
+FTSENT *
+state_walk_next(FTS *walk)
+{
+    FTSENT *next;
+
+    errno = 0;
+    next = fts_read(walk);
+    if (next && next->fts_errno == 0 && errno != ENOENT && errno != EACCES)
+        next->fts_errno = errno;
+    return next;
+}
+
+/* A directory that we cannot read to its end may hold anything. */
+static bool
+may_exclude(const struct state_scope *self, const FTSENT *at)
+{
+    if (at->fts_errno != 0 && at->fts_errno != ENOENT && at->fts_errno != EACCES)
+        return true;
+    return at->fts_info != FTS_NS && state_scope_excludes(self, at->fts_path, at->fts_statp);
+}
+
 bool
 state_scope_excludes_part(const struct state_scope *self, const char *path)
 {
@@ -166,9 +188,8 @@ state_scope_excludes_part(const struct state_scope *self, const char *path)
 
     if (!walk)
         memory_exhausted();
-    for (FTSENT *at = fts_read(walk); at && !is_found; at = fts_read(walk))
-        is_found =
-            at->fts_info != FTS_NS && state_scope_excludes(self, at->fts_path, at->fts_statp);
+    for (FTSENT *at = state_walk_next(walk); at && !is_found; at = state_walk_next(walk))
+        is_found = may_exclude(self, at);
     fts_close(walk);
     return is_found;
 }

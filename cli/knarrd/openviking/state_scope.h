@@ -16,6 +16,7 @@
 
 #include "conf/conf.h"
 
+#include <fts.h>
 #include <sys/stat.h>
 
 struct state_scope {
@@ -31,6 +32,9 @@ void state_scope_fini(struct state_scope *);
 bool state_scope_excludes(const struct state_scope *, const char *path, const struct stat *);
 /* Return true if the path is excluded, or is a directory with something excluded in it. */
 bool state_scope_excludes_part(const struct state_scope *, const char *path);
+
+/* Like fts_read(), but a listing that breaks off gives the next entry an `fts_errno`. */
+FTSENT *state_walk_next(FTS *);
 
 /*
  * Return true if a name at the top is a link to a directory elsewhere, such as an index on a faster

@@ -58,21 +58,22 @@ static bool
 for_each_entry(const char *from, const char *to,
     bool (*each)(const char *name, const char *from, const char *to))
 {
-    DIR *stream = opendir(from);
-    bool is_ok = stream != NULL;
+    struct dirent **entries = NULL;
+    const int count = scandir(from, &entries, NULL, NULL);
+    bool is_ok = count >= 0;
 
-    for (const struct dirent *entry = stream ? readdir(stream) : NULL; entry && is_ok;
-         entry = readdir(stream)) {
-        char *source = memory_print("%s/%s", from, entry->d_name);
-        char *target = memory_print("%s/%s", to, entry->d_name);
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        char *source = memory_print("%s/%s", from, name);
+        char *target = memory_print("%s/%s", to, name);
 
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            is_ok = each(entry->d_name, source, target);
+        if (is_ok && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
+            is_ok = each(name, source, target);
         free(source);
         free(target);
+        free(entries[i]);
     }
-    if (stream)
-        closedir(stream);
+    free(entries);
     return is_ok;
 }
 

@@ -74,17 +74,19 @@ remove_server(struct recovery *self)
 static bool
 may_be_workspace(const char *directory)
 {
-    DIR *stream = opendir(directory);
-    bool has_others = false, has_own = false;
+    struct dirent **entries = NULL;
+    const int count = scandir(directory, &entries, NULL, NULL);
+    bool has_own = false,
+         has_others = count < 0 && errno != ENOENT && errno != EACCES && errno != ENOTDIR;
 
-    for (const struct dirent *entry = stream ? readdir(stream) : NULL; entry;
-         entry = readdir(stream)) {
-        has_own |=
-            strcmp(entry->d_name, INTERNAL_PREFIX) == 0 || strcmp(entry->d_name, "viking") == 0;
-        has_others |= entry->d_name[0] != '.' && name_shows_use(entry->d_name);
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+
+        has_own |= strcmp(name, INTERNAL_PREFIX) == 0 || strcmp(name, "viking") == 0;
+        has_others |= name[0] != '.' && name_shows_use(name);
+        free(entries[i]);
     }
-    if (stream)
-        closedir(stream);
+    free(entries);
     return has_own || !has_others;
 }
 

@@ -11,7 +11,7 @@ import subprocess
 
 import paths  # noqa: F401
 from envelope import encrypt_v1
-from support import backup, content_of, flaky, has, main, same, tree, until
+from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, same, tree, until
 
 QUICK = {"checkpoint_interval_ms": 100}
 ROOT = "viking://resources/"
@@ -220,6 +220,21 @@ def a_redirect_without_content_is_reported(site):
     site.knarr("doctor", name="knarrd")
 
 
+def a_listing_breaks_off(site):
+    """The rest of the directory may have a map. Taking the error for the end would lose its files."""
+    put(site.path("b1/default/resources/far.zip"), "far")
+    put(in_primary(site, "backend_meta.json"), "")
+    put_map(site, "far.zip")
+    openviking_ran(site)
+    site.configure(agfs=ZIP, knarr=QUICK)
+    site.server_environment = {"KNARR_FAULT": "call=list path=viking/default/resources when=1 do=EIO"}
+    same(site.spawn().wait(TIMEOUT_SECONDS), 1, site.log_tail())
+    has(site.log_tail(), "cannot list /default/resources on the primary")
+    site.server_environment = {}
+    site.start()
+    same(site.knarr("read", ROOT + "far.zip"), "far")
+
+
 def a_target_that_is_not_configured_is_reported(site):
     put(site.path("b2/default/resources/a.zip"), "the only copy")
     put_map(site, "a.zip", target="b2")
@@ -352,6 +367,7 @@ main([
     ("a client's file with an old time stays", an_old_time_does_not_bring_the_former_file_back),
     ("redirected files are found although OpenViking ignored params", params_were_ignored),
     ("a redirect without content is reported", a_redirect_without_content_is_reported),
+    ("an error in a listing does not complete the import", a_listing_breaks_off),
     ("a target that is not configured is reported", a_target_that_is_not_configured_is_reported),
     ("hostile logs stop nothing", hostile_logs_stop_nothing),
     ("hostile redirect maps stop nothing", hostile_maps_stop_nothing),
