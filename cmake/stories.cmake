@@ -64,6 +64,7 @@ endif()
 
 story(start quick)
 story(places quick)
+story(formats quick)
 story(replica quick)
 story(cursor quick)
 story(whole quick)

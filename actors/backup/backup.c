@@ -184,7 +184,8 @@ backup_redo_intake(struct backup *self)
 
     if (self->args.kind->directory && !self->args.is_read_only &&
         backend_lookup(self->args.kind, self->backend, "/" INTAKE_NAME, &log, &ignored) == DONE &&
-        marker_read(self->args.kind, self->backend, &marker, &ignored) == DONE)
+        marker_read(self->args.kind, self->backend, self->args.backend.place, &marker, &ignored) ==
+            DONE)
         open_writer(self, &backend, &ignored);
     self->args.kind->close(&backend);
 }

@@ -288,7 +288,7 @@ claim_check_writer(struct backup *self, struct report *report)
     if (!self->args.kind->directory || !self->claim->marker.id[0])
         return DONE;
     watch_marker(self);
-    outcome = marker_read(self->args.kind, self->backend, &found, report);
+    outcome = marker_read(self->args.kind, self->backend, self->args.backend.place, &found, report);
     if (outcome == DONE && strcmp(found.id, self->claim->marker.id) != 0)
         return place_report_replaced(&self->args.backend, report);
     return outcome;

@@ -381,7 +381,7 @@ read_marker(struct restore_run *self, struct restore_source *source, struct fibe
     struct marker *marker = &source->marker;
 
     marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
-    if (marker_check_format(marker, report) != DONE)
+    if (marker_check_format(marker, source->name, report) != DONE)
         return REFUSED;
     if (marker->seq > SEQ_MAX ||
         (marker->run_count > 0 && marker_last_run(marker)->since > SEQ_MAX))
@@ -464,18 +464,19 @@ read_manifest(struct restore_run *self, struct restore_source *source, struct fi
 static void
 warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fiber *fiber)
 {
-    struct report ignored;
+    struct report ignored, unread = { CAUSE_NONE, "" };
 
     if (source->has_gap && !run_takes_unlisted(self))
         summary_warn(self, "the manifest of '%s' is missing or damaged", source->name);
-    if (!self->is_beside_server && !source->backup->is_read_only &&
+    if (self->is_beside_server || source->backup->is_read_only ||
         blocking_lookup(source_place(source, fiber), &(struct lookup){ .path = "/" INTAKE_NAME },
-            &ignored) == DONE &&
-        (backup_has_worker(source->backup) || !intake_is_flushed(source->backup->place)))
-        summary_warn(self,
-            "the last changes of '%s' may be only in its log " INTAKE_NAME
-            ". Make the place writable, and repeat the command",
-            source->name);
+            &ignored) != DONE ||
+        (!backup_has_worker(source->backup) && intake_is_flushed(source->backup->place, &unread)))
+        return;
+    summary_warn(self, "the last changes of '%s' may be only in its log " INTAKE_NAME ": %s",
+        source->name,
+        unread.cause == CAUSE_UNSUPPORTED ? unread.text
+                                          : "make the place writable, and repeat the command");
 }
 
 /* Check the guard: with a wrong key, every file would look damaged. earlier.c has its own check. */

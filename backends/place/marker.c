@@ -88,14 +88,15 @@ marker_parse(struct marker *marker, struct view text)
 }
 
 enum outcome
-marker_check_format(const struct marker *marker, struct report *report)
+marker_check_format(const struct marker *marker, const char *place, struct report *report)
 {
     if (marker->format <= MARKER_FORMAT)
         return DONE;
     return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-        "the marker %s has format %" PRIu64 ", and this program knows format %d: use the version "
+        "the marker at %.200s has format %" PRIu64
+        ", and this program knows format %d: use the version "
         "of knarr that wrote it",
-        &PLACE_MARKER[1], marker->format, MARKER_FORMAT);
+        place, marker->format, MARKER_FORMAT);
 }
 
 /* Print the marker. The longest marker has 512 runs of at most 64 bytes each. */
@@ -123,8 +124,8 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
 }
 
 enum outcome
-marker_read(const struct backend_kind *kind, struct backend *backend, struct marker *marker,
-    struct report *report)
+marker_read(const struct backend_kind *kind, struct backend *backend, const char *place,
+    struct marker *marker, struct report *report)
 {
     char text[MARKER_TEXT_BYTES];
     struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
@@ -132,7 +133,7 @@ marker_read(const struct backend_kind *kind, struct backend *backend, struct mar
 
     marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
     if (outcome == DONE)
-        return marker_check_format(marker, report);
+        return marker_check_format(marker, place, report);
     return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 

@@ -58,13 +58,13 @@ struct marker {
 
 /* Parse any bytes, and ignore invalid parts. An unknown format leaves the other fields empty. */
 void marker_parse(struct marker *, struct view text);
-enum outcome marker_check_format(const struct marker *, struct report *);
+enum outcome marker_check_format(const struct marker *, const char *place, struct report *);
 /* Returns the length of the text. */
 size_t marker_print(const struct marker *, char text[MARKER_TEXT_BYTES]);
 
 /* Read the marker, without a fiber. If the place has no marker: DONE, and the id is empty. */
-enum outcome marker_read(const struct backend_kind *, struct backend *, struct marker *,
-    struct report *);
+enum outcome marker_read(const struct backend_kind *, struct backend *, const char *place,
+    struct marker *, struct report *);
 /* Write the marker. The marker is durable after the next flush. */
 enum outcome marker_write(const struct backend_kind *, struct backend *, const struct marker *,
     struct report *);

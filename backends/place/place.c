@@ -159,7 +159,7 @@ inspect(const struct backend_kind *kind, struct backend *backend, const struct b
     enum outcome outcome;
 
     *place = (struct place){ .is_empty = true };
-    outcome = marker_read(kind, backend, &place->marker, report);
+    outcome = marker_read(kind, backend, args->place, &place->marker, report);
     if (outcome == DONE && args->is_primary)
         outcome = read_seq(kind, backend, place, report);
     if (outcome != DONE)
@@ -220,7 +220,7 @@ place_read_marker(const struct backend_kind *kind, const struct backend_args *ar
     outcome = open_reader(kind, &backend, args, report);
     if (outcome != DONE)
         return outcome;
-    outcome = marker_read(kind, backend, marker, report);
+    outcome = marker_read(kind, backend, args->place, marker, report);
     kind->close(&backend);
     return outcome;
 }

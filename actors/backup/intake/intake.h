@@ -56,8 +56,11 @@ struct intake;
 enum outcome intake_redo(const struct backend_kind *, struct backend *, const struct backend_args *,
     struct report *);
 
-/* True if the directory's log has no changes to redo. Only reads, so no server may use the log. */
-bool intake_is_flushed(const char *place);
+/*
+ * True if the directory's log has no changes to redo. Only reads, so no server may use the log.
+ * If the log cannot be read, the report may say why.
+ */
+bool intake_is_flushed(const char *place, struct report *);
 
 /* NULL if this kind of place has no directory for a log. */
 struct intake *intake_new(const struct backend_kind *, struct backend *,

@@ -65,7 +65,7 @@ static enum outcome
 is_unknown(struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-        "it has records that this program does not know: start the newer one that wrote it");
+        "it has records that this program does not know: use the version of knarr that wrote them");
 }
 
 static bool
@@ -156,15 +156,14 @@ note_last_type(void *type, const struct wal_record *record, struct report *repor
 }
 
 bool
-intake_is_flushed(const char *place)
+intake_is_flushed(const char *place, struct report *report)
 {
     const int root = disk->openat(AT_FDCWD, place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     const int directory = root < 0 ? -1 : intake_directory(root);
     uint8_t type = INTAKE_FLUSHED;
     struct wal_found found;
-    struct report ignored;
     const bool is_read =
-        directory >= 0 && wal_read(directory, note_last_type, &type, &found, &ignored) == DONE;
+        directory >= 0 && wal_read(directory, note_last_type, &type, &found, report) == DONE;
 
     if (directory >= 0)
         disk->close(directory);

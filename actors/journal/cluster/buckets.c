@@ -63,7 +63,7 @@ read_marker(struct journal *self, struct fiber *fiber, const struct conf_backend
     place.kind->close(&place.backend);
     marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
     if (outcome == DONE)
-        return marker_check_format(marker, report);
+        return marker_check_format(marker, backup->place, report);
     return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 

@@ -150,7 +150,8 @@ check_last_user(struct bucket_lease *self, const struct conf *conf, struct works
 {
     struct known_primary known = { .run_id = 0 };
     struct marker marker;
-    const enum outcome outcome = marker_read(self->kind, self->backend, &marker, report);
+    const enum outcome outcome =
+        marker_read(self->kind, self->backend, self->place, &marker, report);
     const struct server_run *last = marker_last_run(&marker);
 
     if (outcome != DONE || !last || strcmp(marker.used_by, self->user) == 0)

@@ -146,10 +146,10 @@ a_reader_sees_whether_the_log_has_changes(void)
 {
     set_up();
     log_put("/f", "text");
-    check(!intake_is_flushed(place));
-    check(intake_flushed(intake, &report) == DONE && intake_is_flushed(place));
+    check(!intake_is_flushed(place, &report));
+    check(intake_flushed(intake, &report) == DONE && intake_is_flushed(place, &report));
     log_put("/g", "text");
-    check(!intake_is_flushed(place));
+    check(!intake_is_flushed(place, &report));
     tear_down();
 }
 

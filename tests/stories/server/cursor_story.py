@@ -239,21 +239,6 @@ def written_again(site):
     assert {INSIDE + "old", INSIDE + "new"} <= set(manifest.rows_of(site.path("b1")))
 
 
-def of_a_later_format(site):
-    site.configure()
-    site.start()
-    site.write(ROOT + "a", "1", "--wait")
-    pause(site)
-    last = manifest.segment_files(site.path("b1"))[-1]
-    content = msgpack.packb(["SEGMENT", 3, *manifest.records_of(last)[0][2:], "a new field"])
-    with open(last, "wb") as file:
-        file.write(content + hashlib.sha256(content).digest())
-    site.write(ROOT + "a", "2")
-    site.knarr("sync", "resume", "b1")
-    until(lambda: "the manifest has format 3" in site.status().get("reason", ""), "the backup is refused")
-    same((content_of(on(site, "b1", "a")), content_of(last)[:-32]), (b"1", content))
-
-
 def start_lists_nothing(site):
     """A listing, or a lookup of an old file, would never end. Only partial and redirected content may be listed."""
     site.configure([steered(site)])

@@ -4,12 +4,10 @@
 Each sentence is a row of the tables in docs/users/disks.md.
 """
 
-import contextlib
 import json
 import os
 import shutil
 import signal
-import sqlite3
 import subprocess
 
 import paths  # noqa: F401
@@ -663,12 +661,6 @@ def another_workspace(site):
     site.start()
     await_down(site, "b", "belongs to the workspace at", "knarr accept b")
     same(tree(site.path("b/default/resources")), {b"a": b"one"})
-
-
-def bytes_below(directory):
-    """Every file, also the internal files."""
-    paths = [os.path.join(parent, name) for parent, _, names in os.walk(directory) for name in names]
-    return {path: content_of(path) for path in paths if os.path.isfile(path)}
 
 
 def unmounted_during_the_open(site, has_mount_point):
