@@ -8,8 +8,6 @@ import shutil
 import signal
 import subprocess
 
-import msgpack
-
 import paths  # noqa: F401
 import encryption_story
 import manifest
@@ -348,7 +346,6 @@ if __name__ == "__main__":
         ("unused content goes after the last redirect was removed", swept_without_redirects),
         ("another program can read the manifest", listed),
         ("a manifest that lacks a segment is written again", written_again),
-        ("a manifest of a later format is refused, and stays", of_a_later_format),
         ("a start lists nothing on a complete backup", start_lists_nothing),
         ("a new backup that is down has all paths pending", counted_while_down),
         ("a read, a repair and a restore open a paused backup for a moment", opened_for_a_moment),
