@@ -245,6 +245,9 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     if (outcome == DONE)
         outcome = open_manifest(self, fiber, report);
     if (outcome == DONE)
+        outcome =
+            manifest_renew_head(&self->manifest, backup_place(self, fiber), ++self->number, report);
+    if (outcome == DONE)
         outcome = target_open(self, fiber, report);
     if (outcome == DONE)
         outcome = kit_store(fiber, self, NULL, report);

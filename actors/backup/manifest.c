@@ -244,6 +244,19 @@ drop_ready(struct manifest *self, size_t length)
     self->ready = rest;
 }
 
+static enum outcome
+put_segment(struct blocking place, const char *path, const struct bytes *file, uint64_t seq,
+    struct report *report)
+{
+    const struct change put = { .kind = PUT,
+        .path = path,
+        .seq = seq,
+        .size = file->length,
+        .mode = 0600 };
+
+    return blocking_change(place, &put, file->at, report);
+}
+
 enum outcome
 manifest_write(struct manifest *self, struct blocking place, struct intake *log, uint64_t seq,
     struct report *report)
@@ -269,13 +282,7 @@ manifest_write(struct manifest *self, struct blocking place, struct intake *log,
     bytes_add(&file, bytes_view(&self->ready));
     content_hash_of(bytes_view(&file), checksum);
     bytes_add(&file, (struct view){ (const char *) checksum, sizeof checksum });
-    outcome = blocking_change(place,
-        &(struct change){ .kind = PUT,
-            .path = segment_path(head.segment.number, path),
-            .seq = seq,
-            .size = file.length,
-            .mode = 0600 },
-        file.at, report);
+    outcome = put_segment(place, segment_path(head.segment.number, path), &file, seq, report);
     if (outcome != DONE && report->cause == CAUSE_NO_SPACE && log &&
         !fiber_is_cancelled(place.fiber))
         outcome = intake_save_segment(log, path, bytes_view(&file), report);
@@ -422,68 +429,11 @@ read_segment(struct blocking place, uint64_t number, struct segment *segment, st
     return DONE;
 }
 
-/*
- * Return true if the announced row `old` is newer than `next`. Positions are comparable only within
- * a series: a restore or a snapshot may lower them.
- */
-static bool
-is_announced_later(const struct manifest *self, const struct message_item *old,
-    const struct message_item *next)
-{
-    const bool series_differ = old->series != next->series && old->series != 0 && next->series != 0;
-
-    if (old->state != ITEM_ANNOUNCED || next->kind == NO_ROW)
-        return false;
-    if (series_differ && (old->series == self->head.series || next->series == self->head.series))
-        return old->series == self->head.series;
-    return old->position > next->position;
-}
-
-/*
- * Put items into the index. An announcement says nothing about the copy. A result may follow the
- * next row's announcement. Returns the bytes of valid items.
- */
-static size_t
-replay_items(struct manifest *self, struct view items)
-{
-    struct item item = { .path = NULL }, old = { .path = NULL };
-    struct bytes packed = { NULL, 0, 0 };
-    struct view rest = items;
-    size_t length = 0;
-
-    for (; item_next(&rest, &item); length = items.length - rest.length) {
-        struct item merged = item;
-
-        if (index_omits(self, &item))
-            continue;
-        manifest_get(self, item.path, &old);
-        if (item.row.state == ITEM_ANNOUNCED && item.row.series == 0)
-            merged.row.series = self->head.series;
-        if (item.row.state == ITEM_ANNOUNCED && !item.copy.exists)
-            merged.copy = old.copy;
-        if (old.row.state == ITEM_FAILED && item.row.state == ITEM_ANNOUNCED &&
-            old.row.position == item.row.position)
-            merged.row = old.row;
-        if (is_announced_later(self, &old.row, &merged.row))
-            merged.row = old.row;
-        /* A saved index may still say that this removed row needs its content. */
-        if (item_is_prior(&old) && old.row.kind == PUT && item.row.kind == NO_ROW)
-            catalog_priors_make_due(self->index, manifest_key(old.row.hash), old.row.chain);
-        self->had_plain |= copy_is_plain(&old.copy) && !copy_is_plain(&merged.copy);
-        packed.length = 0;
-        item_pack(&merged, &packed);
-        index_put(self, &merged, bytes_view(&packed), 1);
-    }
-    item_fini(&old);
-    bytes_free(&packed);
-    return length;
-}
-
 static void
 replay(struct manifest *self, const struct segment *segment)
 {
     self->head = segment->head;
-    replay_items(self, segment->items);
+    index_replay(self, segment->items);
     note_written(self, &segment->head, bytes_view(&segment->file));
 }
 
@@ -649,7 +599,7 @@ replay_redone(struct manifest *self, struct view items)
     if (!self->has_redone || !message_next(&items, &logged) || logged.tag != SEGMENT ||
         self->head.number > logged.segment.number + 1)
         return;
-    items.length = replay_items(self, items);
+    items.length = index_replay(self, items);
     bytes_add(&self->ready, items);
     if (logged.segment.arrival > self->head.arrival)
         self->head.arrival = logged.segment.arrival;
@@ -689,6 +639,23 @@ manifest_open(struct manifest *self, struct blocking place, const char *director
     }
     bytes_free(&segment.file);
     return outcome;
+}
+
+enum outcome
+manifest_renew_head(struct manifest *self, struct blocking place, uint64_t seq,
+    struct report *report)
+{
+    struct segment segment = { .is_valid = false };
+    char path[NAME_BYTES];
+    enum outcome outcome = DONE;
+
+    if (place.kind->directory && self->head.number > self->saved)
+        outcome = read_segment(place, self->head.number, &segment, report);
+    if (segment.is_valid)
+        outcome =
+            put_segment(place, segment_path(self->head.number, path), &segment.file, seq, report);
+    bytes_free(&segment.file);
+    return outcome == DONE || report->cause == CAUSE_NO_SPACE ? DONE : outcome;
 }
 
 uint64_t

@@ -76,6 +76,15 @@ struct manifest {
  */
 enum outcome manifest_open(struct manifest *, struct blocking, const char *directory,
     struct report *);
+/*
+ * Write the newest segment on a disk again, unless it is known to be durable. Call this before you
+ * add a segment. Otherwise:
+ *
+ *     1. The sync of segment 24 fails. The kernel drops the write, but still shows the bytes.
+ *     2. The next session reads segment 24, and adds segment 25.
+ *     3. After a power cut, the manifest has a gap, and no whole point.
+ */
+enum outcome manifest_renew_head(struct manifest *, struct blocking, uint64_t seq, struct report *);
 /* Return the keep_days in the last segments, without an index; 0 also after a failure. */
 uint64_t manifest_read_keep_days(struct blocking);
 void manifest_close(struct manifest *); /* the index returns to its last save */
@@ -160,7 +169,7 @@ enum outcome manifest_save(struct manifest *, struct report *);
 void manifest_remove_obsolete(struct manifest *, struct blocking, uint64_t seq);
 
 /* manifest_index.c, only for manifest.c */
-bool index_omits(const struct manifest *, const struct item *);
+size_t index_replay(struct manifest *, struct view items);
 void index_put(struct manifest *, const struct item *, struct view packed, uint64_t due_ms);
 
 bool segment_has_right_checksum(struct view file);

@@ -58,7 +58,7 @@ describe_prior(const struct item *item, struct catalog_item *entry)
  * Return true if a reader of the present state can do without the item: a row of the past, or kept
  * content that its hash alone finds. Most items of a long history are of these kinds.
  */
-bool
+static bool
 index_omits(const struct manifest *self, const struct item *item)
 {
     const bool is_whole_version = item->copy.exists && item->copy.chain == 0 && !item->row.moved;
@@ -111,6 +111,63 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
         catalog_item_delete(self->index, item->path);
     else
         catalog_item_put(self->index, &entry);
+}
+
+/*
+ * Return true if the announced row `old` is newer than `next`. Positions are comparable only within
+ * a series: a restore or a snapshot may lower them.
+ */
+static bool
+is_announced_later(const struct manifest *self, const struct message_item *old,
+    const struct message_item *next)
+{
+    const bool series_differ = old->series != next->series && old->series != 0 && next->series != 0;
+
+    if (old->state != ITEM_ANNOUNCED || next->kind == NO_ROW)
+        return false;
+    if (series_differ && (old->series == self->head.series || next->series == self->head.series))
+        return old->series == self->head.series;
+    return old->position > next->position;
+}
+
+/*
+ * Put items into the index. An announcement says nothing about the copy. A result may follow the
+ * next row's announcement. Returns the bytes of valid items.
+ */
+size_t
+index_replay(struct manifest *self, struct view items)
+{
+    struct item item = { .path = NULL }, old = { .path = NULL };
+    struct bytes packed = { NULL, 0, 0 };
+    struct view rest = items;
+    size_t length = 0;
+
+    for (; item_next(&rest, &item); length = items.length - rest.length) {
+        struct item merged = item;
+
+        if (index_omits(self, &item))
+            continue;
+        manifest_get(self, item.path, &old);
+        if (item.row.state == ITEM_ANNOUNCED && item.row.series == 0)
+            merged.row.series = self->head.series;
+        if (item.row.state == ITEM_ANNOUNCED && !item.copy.exists)
+            merged.copy = old.copy;
+        if (old.row.state == ITEM_FAILED && item.row.state == ITEM_ANNOUNCED &&
+            old.row.position == item.row.position)
+            merged.row = old.row;
+        if (is_announced_later(self, &old.row, &merged.row))
+            merged.row = old.row;
+        /* A saved index may still say that this removed row needs its content. */
+        if (item_is_prior(&old) && old.row.kind == PUT && item.row.kind == NO_ROW)
+            catalog_priors_make_due(self->index, manifest_key(old.row.hash), old.row.chain);
+        self->had_plain |= copy_is_plain(&old.copy) && !copy_is_plain(&merged.copy);
+        packed.length = 0;
+        item_pack(&merged, &packed);
+        index_put(self, &merged, bytes_view(&packed), 1);
+    }
+    item_fini(&old);
+    bytes_free(&packed);
+    return length;
 }
 
 bool
