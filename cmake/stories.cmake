@@ -135,6 +135,7 @@ story(foreign quick)
 story(limits quick)
 story(restore quick)
 story(restore_others quick)
+story(explained quick)
 story(promote quick)
 story(new_machine quick)
 story(forged quick)
@@ -228,7 +229,7 @@ function(worker_stories part)
 endfunction()
 worker_stories(workers append attributes catalog clock cursor damage disk encryption file_system idle limits migrate
                outage pause places policy read redirect redirect_map reload findings repair replica restore
-               restore_others snapshot times versions whole neighbours)
+               restore_others explained snapshot times versions whole neighbours)
 
 # The quick stories again, with random delays in knarr's programs, to find races in the stories.
 add_library(delays MODULE EXCLUDE_FROM_ALL tests/services/delays.c)

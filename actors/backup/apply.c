@@ -458,11 +458,16 @@ apply_tombstone(struct job *job, struct inspection *here, struct report *report)
         job->result.orphaned = true;
         job->result.size = here->occupant.entry.size;
     }
-    if (disposal != DISPOSAL_DESTROY)
+    if (disposal == DISPOSAL_HOLD || disposal == DISPOSAL_NONE)
         return DONE;
-    outcome = moved_protect(job, report);
-    return outcome == DONE ? remove_path(job, is_no_directory(job, &here->occupant), report)
-                           : outcome;
+    here->verification.entry = here->occupant.entry;
+    outcome = give_up_file(job, here, report);
+    if (outcome == DONE)
+        outcome = remove_path(job, is_no_directory(job, &here->occupant), report);
+    /* During the first pass, the row of a directory may still come. The scan after it tidies up. */
+    if (outcome == DONE && job->item.row.kind == NO_ROW && job->backup->whole.is_reached)
+        task_remove_empty_parents(job);
+    return outcome;
 }
 
 /* ---- one row ------------------------------------------------------------------------------- */

@@ -262,7 +262,8 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
                 .place = view_of(self->claim->marker.id),
                 .series = head->series,
                 .since = head->since,
-                .cursor = head->cursor } },
+                .cursor = head->cursor,
+                .whole_seq = head->whole_seq } },
         NULL);
     return DONE;
 }

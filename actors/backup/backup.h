@@ -72,7 +72,6 @@ enum outcome report_wrong_content(struct report *, const char *place, const char
 /* ---- values in the messages ---- */
 
 enum { REPORT_MS = 5000 };  /* the longest time between two PROGRESSes */
-enum { PASS_BITS = 20 };    /* the low bits of a series count a place's passes over a catalog */
 enum { LARGEST_PATHS = 3 }; /* VERSION_SUMs in a PROGRESS */
 enum { SESSION_BITS = 32 }; /* the higher bits of a session come from the ASSIGN */
 enum { NO_ROW = 3 };        /* the kind of an ITEM, besides PUT, MKDIR and REMOVE */
@@ -92,6 +91,7 @@ enum result_kind {
     RESULT_FAILED,     /* a failed path of an earlier session */
     RESULT_TASK,
     RESULT_EXTRA_FILE, /* a file that is set aside */
+    RESULT_NEWER_FILE, /* the same, just now, for a newer version that nothing explains */
     RESULT_REDIRECTED, /* a row of the manifest whose content is here */
     RESULT_STAGE,      /* of a COPY_STAGE */
 };

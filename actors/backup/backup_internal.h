@@ -538,6 +538,7 @@ void on_retry_now(void *, struct envelope *);
 
 /* tasks.c */
 enum outcome task_run(struct job *, struct report *);
+void task_remove_empty_parents(struct job *); /* unless they have a row */
 
 /* backup_scan.c */
 void on_scan(void *, struct envelope *);

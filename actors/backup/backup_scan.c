@@ -12,19 +12,24 @@
 #include "base/system/pool.h"
 #include <stdio.h>
 
-enum { PAGE_ITEMS = 256, WIDTH = 16, REWRITE_MS = 5000, POLL_MS = 20 };
+enum { PAGE_ITEMS = 256, WIDTH = 16, WAIT_MS = 5000, POLL_MS = 20 };
 
-/* Wait until a damaged manifest is written again. */
+/* Wait a moment, as long as the backup is busy with something. Return true if that has ended. */
 static bool
-await_rewrite(struct backup *self, struct fiber *fiber)
+await_end(struct backup *self, struct fiber *fiber, bool (*is_busy)(struct backup *))
 {
     struct waiter waiter = { .pool = host_pool(self->host), .fiber = fiber };
-    const uint64_t until_ms = clock_ms() + REWRITE_MS;
+    const uint64_t until_ms = clock_ms() + WAIT_MS;
 
-    while (
-        self->manifest.has_gap && clock_ms() < until_ms && pool_wait(&waiter, clock_ms() + POLL_MS))
+    while (is_busy(self) && clock_ms() < until_ms && pool_wait(&waiter, clock_ms() + POLL_MS))
         ;
-    return !self->manifest.has_gap;
+    return !is_busy(self);
+}
+
+static bool
+is_rewriting_manifest(struct backup *self)
+{
+    return self->manifest.has_gap;
 }
 
 /* Check the manifest, and wait for its repair after damage. A restore needs the manifest. */
@@ -34,7 +39,7 @@ await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
     struct manifest *manifest = &self->manifest;
 
     manifest_check_missing(manifest, backup_place(self, fiber));
-    if (!await_rewrite(self, fiber))
+    if (!await_end(self, fiber, is_rewriting_manifest))
         return report_set(report, RETRY, CAUSE_DAMAGED,
             "the manifest is damaged, and is not written again yet");
     if (manifest->refusal.text[0]) /* the new segments may be readable */
@@ -44,16 +49,22 @@ await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
     return report->text[0] ? RETRY : DONE;
 }
 
-/* Wait a moment for redirected content that is about to go, such as content with a retired key. */
-static void
-await_review(struct backup *self, struct fiber *fiber)
+/* Return true while redirected content is about to go, such as content with a retired key. */
+static bool
+is_reviewing_content(struct backup *self)
 {
-    struct waiter waiter = { .pool = host_pool(self->host), .fiber = fiber };
-    const uint64_t until_ms = clock_ms() + REWRITE_MS;
+    return target_has_review(self) || self->expiry.next_ms == UINT64_MAX;
+}
 
-    while ((target_has_review(self) || self->expiry.next_ms == UINT64_MAX) &&
-        clock_ms() < until_ms && pool_wait(&waiter, clock_ms() + POLL_MS))
-        ;
+/* Return true while the copies that a new series has left behind are about to go. */
+static bool
+is_retiring_leftovers(struct backup *self)
+{
+    const bool expects_point =
+        self->whole.is_reached || !manifest_has_below(&self->manifest, ITEMS_FAILED, "/");
+
+    return (self->manifest.head.series_arrival > 0 && expects_point) || self->retries.asked > 0 ||
+        catalog_items_due_ms(self->manifest.index) <= clock_ms();
 }
 
 static enum outcome
@@ -66,8 +77,10 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
     struct bytes found = { NULL, 0, 0 };
     struct message message;
 
+    if (!after[0] && self->manifest.head.explained_until > NOTHING_EXPLAINED)
+        await_end(self, fiber, is_retiring_leftovers);
     if (!after[0] && manifest_has_below(&self->manifest, ITEMS_BELOW, REDIRECTED_DIRECTORY))
-        await_review(self, fiber);
+        await_end(self, fiber, is_reviewing_content);
     if (strcmp(after, KEPT_POINTS) > 0 &&
         strcmp(after, next_content) < 0) /* skip items without files */
         after = next_content;
@@ -123,28 +136,6 @@ expect_prior(struct backup *self, struct view path, const struct item *item,
     expected->content = item->copy.stored;
     expected->may_be_longer = item->copy.chain > 0;
     snprintf(expected->origin, sizeof expected->origin, "%.*s", VIEW(item->row.origin));
-}
-
-/*
- * Describe a path without a row. If an earlier pass over the same catalog had a row for the copy, a
- * client has removed the file, and the catalog has dropped the tombstone.
- */
-static void
-expect_nothing(struct backup *self, const struct item *item, struct expected *expected)
-{
-    struct item old = { .path = NULL };
-    const struct message_item *row = item->row.kind == NO_ROW ? &old.row : &item->row;
-
-    expected->kind = EXPECT_NOTHING;
-    if (!item->copy.exists)
-        return;
-    history_row_before(&self->manifest, item->path, ARRIVAL_MAX, &old);
-    if (row->kind == PUT && !row->excluded && row->until == 0 && copy_has(&item->copy, row->hash) &&
-        row->series >> PASS_BITS == self->manifest.head.series >> PASS_BITS) {
-        expected->content = item->copy.stored;
-        expected->content.mtime_ns = copy_mtime_ns(row->mtime_ns);
-    }
-    item_fini(&old);
 }
 
 /*
@@ -206,6 +197,7 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     manifest_get(&self->manifest, path, &item);
     expected->position = item.row.position;
     expected->etag = item.copy.etag;
+    expected->is_explained = item_is_explained(&item, &self->manifest.head);
     if (path_is_internal(view_of(path)))
         expect_internal(self, fiber, view_of(path), &item, expected);
     else if (item.row.state != ITEM_APPLIED || job_of_path(self, path))
@@ -213,7 +205,7 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     else if (item.row.kind < REMOVE && item.row.series == self->manifest.head.series)
         expect_row(self, &item, expected);
     else if (strchr(path + 1, '/'))
-        expect_nothing(self, &item, expected);
+        expected->kind = EXPECT_NOTHING;
     else if (item.path || claim_has_account(self->claim, path + 1))
         expected->kind = EXPECT_ANYTHING;
     item_fini(&item);

@@ -95,7 +95,10 @@ content_set_aside(struct job *job, const struct verification *wrong, bool is_new
         content_hash_of(view_of(name), unknown.stored.hash); /* fits no content */
         if (strlen(listed) <= PATH_BYTES_MAX)
             manifest_put_copy(&self->manifest, listed, &unknown);
-        report_extra(self, RESULT_EXTRA_FILE, name, wrong->entry.size);
+        report_extra(self,
+            is_newer && !item_is_explained(&job->old, &self->manifest.head) ? RESULT_NEWER_FILE
+                                                                            : RESULT_EXTRA_FILE,
+            name, wrong->entry.size);
     }
     free(listed);
     free(name);

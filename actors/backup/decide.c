@@ -174,6 +174,17 @@ is_newer_than_row(const struct row_facts *f, const struct occupant *here)
     return f->row->kind == PUT && has_later_time && !may_be_torn;
 }
 
+/* Return true if the file is the recorded copy: by its hash, or by its looks if nobody has read it. */
+static bool
+is_recorded_copy(const struct row_facts *f, const struct occupant *here)
+{
+    const struct copy *recorded = &f->old->copy;
+
+    if (!here->copy.exists)
+        return f->row->kind == NO_ROW && occupant_looks_like(here, recorded);
+    return recorded->exists && copy_has(&here->copy, content_hash_view(recorded->hash));
+}
+
 /*
  * Return true if the file is the recorded copy, and a client has changed the path since. After a
  * restore, a higher seq alone does not show that.
@@ -181,12 +192,9 @@ is_newer_than_row(const struct row_facts *f, const struct occupant *here)
 static bool
 is_own_older_copy(const struct row_facts *f, const struct occupant *here)
 {
-    const struct copy *recorded = &f->old->copy;
-    const bool is_recorded =
-        recorded->exists && copy_has(&here->copy, content_hash_view(recorded->hash));
     const bool order_is_certain = row_has_applied_predecessor(f) || !is_newer_than_row(f, here);
 
-    return is_recorded && recorded->seq < f->row->seq && order_is_certain;
+    return is_recorded_copy(f, here) && f->old->copy.seq < f->row->seq && order_is_certain;
 }
 
 /* Return true if no client has asked for the loss of this file. A cache has nothing to lose. */
@@ -216,18 +224,54 @@ awaits_migration(const struct row_facts *f, const struct occupant *here)
         here->kind != A_DIRECTORY;
 }
 
+/* Return true if the history would keep the file for a term. */
+static bool
+can_become_version(const struct row_facts *f, const struct occupant *here)
+{
+    return f->head->keep_days > 0 && is_recorded_copy(f, here);
+}
+
+/* Return true if the item is explained, and the file is its copy or may be its unfinished upload. */
+static bool
+is_explained_file(const struct row_facts *f, const struct occupant *here)
+{
+    const bool may_be_upload = f->old->row.state != ITEM_APPLIED && f->old->row.kind != NO_ROW;
+
+    return item_is_explained(f->old, f->head) && (is_recorded_copy(f, here) || may_be_upload);
+}
+
+/* Return true if a restore has gone back to a version from before this file. */
+static bool
+is_rolled_back(const struct row_facts *f)
+{
+    return item_is_explained(f->old, f->head) && f->row->seq > 0 && f->row->seq < f->old->copy.seq;
+}
+
+/* The row is a tombstone, or the catalog has none. A tombstone from before a restore retires the file. */
+static enum disposal
+decide_removal(const struct row_facts *f, const struct occupant *here)
+{
+    const bool has_tombstone = f->row->kind == REMOVE;
+    const bool client_knew_file = has_tombstone && !is_unexplained(f, here);
+
+    if (here->kind != A_FILE)
+        return has_tombstone && !is_known_absent(f, here) ? DISPOSAL_DESTROY : DISPOSAL_NONE;
+    if (client_knew_file && (!f->offer->lost || f->is_volatile))
+        return DISPOSAL_DESTROY;
+    if (!client_knew_file && !is_explained_file(f, here))
+        return DISPOSAL_HOLD;
+    return can_become_version(f, here) ? DISPOSAL_DESTROY : DISPOSAL_SET_ASIDE;
+}
+
 enum disposal
 decide_disposal(const struct row_facts *f, const struct occupant *here)
 {
-    if (f->row->kind == NO_ROW)
-        return here->kind == A_FILE ? DISPOSAL_HOLD : DISPOSAL_NONE;
-    if (f->row->kind == REMOVE && is_known_absent(f, here))
-        return DISPOSAL_NONE;
-    if (f->row->kind == REMOVE)
-        return is_unexplained(f, here) ? DISPOSAL_HOLD : DISPOSAL_DESTROY;
+    if (f->row->kind == REMOVE || f->row->kind == NO_ROW)
+        return decide_removal(f, here);
     if (awaits_migration(f, here))
         return DISPOSAL_NONE;
-    if (here->is_right || !is_unexplained(f, here))
+    if (here->is_right || !is_unexplained(f, here) ||
+        (is_rolled_back(f) && can_become_version(f, here)))
         return DISPOSAL_DESTROY;
     return is_newer_than_row(f, here) ? DISPOSAL_SET_ASIDE_NEWER : DISPOSAL_SET_ASIDE;
 }

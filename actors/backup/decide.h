@@ -17,6 +17,11 @@
  *     excluded         goes when the primary's     is removed               is set aside
  *                        file is verified
  *
+ * A restore brings back few tombstones or none, and may go back to an earlier state. But the server
+ * tells a new series up to which change it can account for the past. An older copy is *explained*:
+ * if the catalog has no file for it, or an older one, the copy is retired without an alarm. It stays
+ * as a version, or is set aside if the term is zero. Any other file without a row is held.
+ *
  * Before a file is replaced or removed, two more questions follow. A pending row may need the
  * content under a new name (moved.c), and the history may need it (prior.c).
  */

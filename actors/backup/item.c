@@ -223,6 +223,21 @@ item_is_past(const struct item *self, const struct message_segment *head)
 }
 
 /*
+ * A file that an earlier comparison has held stays unexplained, whatever a later restore knows. A
+ * scan's rows have the seq 0, and count as the first change.
+ */
+bool
+item_is_explained(const struct item *self, const struct message_segment *head)
+{
+    const struct message_item *row = &self->row;
+    const bool is_unconfirmed =
+        row->state != ITEM_APPLIED || (row->kind < REMOVE && row->series != head->series);
+    const uint64_t copy_seq = self->copy.exists ? self->copy.seq : 0;
+
+    return is_unconfirmed && MAX(MAX(row->seq, copy_seq), 1) < head->explained_until;
+}
+
+/*
  * Count unfinished files, except names that the place can never take. ALREADY_EXISTS: the place
  * cannot tell the name from another name.
  */

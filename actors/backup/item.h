@@ -65,6 +65,11 @@ bool item_is_valid_row(const struct item *, const struct message_segment *head);
 bool item_is_in_whole(const struct item *, const struct message_segment *head);
 /* True for a kept row or tombstone that has ended before the last point. */
 bool item_is_past(const struct item *, const struct message_segment *head);
+/*
+ * True if the catalog's history covers the item's row and copy, although the present series has not
+ * confirmed them. If the catalog has no file for the path, or an older one, nothing is lost then.
+ */
+bool item_is_explained(const struct item *, const struct message_segment *head);
 /* The place lacks the file of the row, and could take the file. */
 bool item_is_lacking(const struct item *);
 

@@ -26,13 +26,15 @@ remove_file(struct job *job, const char *path, struct report *report)
 {
     const struct change removal = { .kind = REMOVE, .path = path };
     const enum outcome outcome = job_change(job, removal, report);
+    struct item item = { .path = NULL };
 
     if (outcome == DONE && job_await_index(job) &&
-        manifest_get(&job->backup->manifest, path, &job->old) &&
-        !has_row(&job->old, &job->backup->manifest.head)) {
-        record_left_behind(job->backup, &job->old);
+        manifest_get(&job->backup->manifest, path, &item) &&
+        !has_row(&item, &job->backup->manifest.head)) {
+        record_left_behind(job->backup, &item);
         manifest_put_copy(&job->backup->manifest, path, NULL);
     }
+    item_fini(&item);
     return outcome;
 }
 
@@ -41,9 +43,12 @@ is_wanted_directory(struct job *job, const char *path)
 {
     struct manifest *manifest = &job->backup->manifest;
     const bool is_top_level = !strchr(path + 1, '/');
+    struct item item = { .path = NULL };
+    const bool is_wanted = is_top_level || job_of_path(job->backup, path) ||
+        (manifest_get(manifest, path, &item) && has_row(&item, &manifest->head));
 
-    return is_top_level || job_of_path(job->backup, path) ||
-        (manifest_get(manifest, path, &job->old) && has_row(&job->old, &manifest->head));
+    item_fini(&item);
+    return is_wanted;
 }
 
 /* Remove a parent if that is an empty directory. A hostile server may name a path below a file. */
@@ -60,8 +65,8 @@ remove_parent(struct job *job, const char *path)
     return found.entry.is_directory && remove_file(job, path, &report) == DONE;
 }
 
-static void
-remove_empty_parents(struct job *job)
+void
+task_remove_empty_parents(struct job *job)
 {
     char *path = view_dup(path_parent(job->item.row.path));
 
@@ -105,7 +110,7 @@ task_run(struct job *job, struct report *report)
     if (outcome == DONE && job_await_index(job))
         forget_newer(job);
     if (outcome == DONE)
-        remove_empty_parents(job);
+        task_remove_empty_parents(job);
     return outcome == REFUSED &&
             (cause_is_absent(report->cause) || report->cause == CAUSE_DIRECTORY_NOT_EMPTY)
         ? DONE

@@ -120,15 +120,17 @@ enum outcome journal_expect_restored(struct catalog *, uint64_t passed_seq, stru
 uint64_t journal_passed_seq(struct catalog *);
 /*
  * After a restore of the whole primary, a backup may have files of clients that the catalog does
- * not know. So extra files count as missing on the primary, and no prune removes them, until the
+ * not know. Unless the restore explains them, they count as lost, and no prune removes them, until the
  * operator accepts the backup. The caller commits.
  */
 void journal_note_restore(struct catalog *);
 /* Let the next start pause the backup. */
 void journal_note_paused(struct catalog *, const char *backup);
-/* The restore has left out the extra files of this place on purpose: they count as set aside. */
-void journal_note_left_out(struct catalog *, const char *place_id);
-enum outcome journal_note_accepted(struct catalog *, const char *backup, struct report *);
+/* The restore has read all rows of this place, and has left out its other files on purpose. */
+void journal_note_seen(struct catalog *, const char *place_id);
+enum outcome journal_note_accepted(struct catalog *, const char *place_id, struct report *);
+/* The catalog has every change up to this one. A standby's may lack later ones. */
+uint64_t journal_complete_seq(struct catalog *);
 
 /* As of the last checkpoint: a client has changed the path, and the backup lacks that row. */
 bool journal_is_pending(struct catalog *, const char *backup, const char *path,

@@ -74,6 +74,8 @@ take_result(struct journal *self, unsigned b, const char *path, const struct mes
     else if (m->kind == RESULT_STAGE)
         stagings_take_result(self, b, m);
     else if (m->kind == RESULT_EXTRA_FILE)
+        extras_found(self, b, path, m->size, EXTRA_EXPLAINED_FILE);
+    else if (m->kind == RESULT_NEWER_FILE)
         extras_found(self, b, path, m->size, EXTRA_FILE);
     else if (m->kind == RESULT_REDIRECTED)
         manifests_take_row(self, b, m->item);

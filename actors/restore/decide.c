@@ -170,11 +170,12 @@ restore_is_complete(const uint64_t notes[NOTE_KINDS])
 }
 
 bool
-restore_explains_extras(const uint64_t notes[NOTE_KINDS], const struct restore_source *backup)
+restore_explains_extras(const uint64_t notes[NOTE_KINDS], bool has_missed_copy,
+    const struct restore_source *backup)
 {
     const bool has_skipped_files = notes[NOTE_UNLISTED] > 0 || notes[NOTE_DISPLACED] > 0;
     const bool has_all_rows =
         backup->answers && !backup->has_gap && !backup->has_forgery && !source_has_forked(backup);
 
-    return restore_is_complete(notes) && !has_skipped_files && has_all_rows;
+    return notes[NOTE_OLDER] == 0 && !has_missed_copy && !has_skipped_files && has_all_rows;
 }

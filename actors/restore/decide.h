@@ -114,7 +114,11 @@ enum leftover_rule restore_leftover_rule(const struct restore_destination *, boo
 
 /* Return true if every file has come back in its newest version. */
 bool restore_is_complete(const uint64_t notes[NOTE_KINDS]);
-/* Return true if each file of the backup that has no restored row is left out on purpose. */
-bool restore_explains_extras(const uint64_t notes[NOTE_KINDS], const struct restore_source *);
+/*
+ * Return true if each file of the backup that has no restored row is left out on purpose. A missing
+ * file does not matter if no backup has a trace of it, as when all of them exclude the file.
+ */
+bool restore_explains_extras(const uint64_t notes[NOTE_KINDS], bool has_missed_copy,
+    const struct restore_source *);
 
 #endif

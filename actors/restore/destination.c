@@ -420,6 +420,19 @@ destination_put_directory(struct attempt *attempt)
     }
 }
 
+/* Return true if a manifest has a copy of any version at the attempt's path. */
+static bool
+is_on_a_backup(const struct attempt *attempt)
+{
+    struct copy_address found[COPIES_MAX];
+    bool is_found = false;
+
+    for (size_t i = inventory_copies(attempt->run->inventory, AT_PATH, attempt, found); i-- > 0;
+         free(found[i].path))
+        is_found |= found[i].source >= SOURCE_BACKUPS;
+    return is_found;
+}
+
 /* Keep or drop the row of a file that has not come back. */
 void
 destination_put_missing(struct attempt *attempt)
@@ -436,6 +449,8 @@ destination_put_missing(struct attempt *attempt)
             .wants_whole = is_exact(run, attempt->path) });
     struct catalog_row row;
 
+    run->has_missed_copy |=
+        action == MISSING_KEEP_ROW || attempt->may_have_copy || is_on_a_backup(attempt);
     if (action == MISSING_DROP_ROW) {
         destination_remove_row(run, attempt->path);
         return;
@@ -508,8 +523,8 @@ note_backups(struct restore_run *self)
         if ((conf_durable_receivers(conf) >> b & 1) && &conf->backups[b] != self->named->backup)
             journal_note_paused(self->destination->catalog, conf->backups[b].name);
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++)
-        if (restore_explains_extras(self->summary.counts, &self->sources[i]))
-            journal_note_left_out(self->destination->catalog, self->sources[i].marker.id);
+        if (restore_explains_extras(self->summary.counts, self->has_missed_copy, &self->sources[i]))
+            journal_note_seen(self->destination->catalog, self->sources[i].marker.id);
 }
 
 /* Handle the files without a row, complete the directories, and flush the primary. */

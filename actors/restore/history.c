@@ -411,14 +411,39 @@ add_server_runs(struct marker *own, const struct restore_source *source, uint64_
 {
     for (size_t i = 0; i < source->marker.run_count; i++) {
         struct server_run server_run = source->marker.runs[i];
-        const struct server_run *known = marker_find_run(own, server_run.id);
+        const struct server_run *found = marker_find_run(own, server_run.id);
+        struct server_run *known = found ? &own->runs[found - own->runs] : NULL;
 
         server_run.until = MIN(end_of(source, &source->marker.runs[i]), restored_seq) + 1;
-        if (known)
-            own->runs[known - own->runs].until = MAX(known->until, server_run.until);
-        else
+        if (known) {
+            known->until = MAX(known->until, server_run.until);
+            run_limit_explained(known, server_run.explained_until);
+        } else {
             insert_server_run(own, server_run);
+        }
     }
+}
+
+/*
+ * Return the first change after the newest complete state that the restore has seen. An older file
+ * that has not come back was removed by a client, or left out on request. But a file that is missing
+ * may lie on any backup, under any of its former names, and then nothing is explained.
+ */
+static uint64_t
+explained_until(const struct restore_run *self)
+{
+    const struct restore_source *catalog = &self->sources[SOURCE_PRIMARY];
+    const struct restore_source *whole = find_whole(self, false);
+    const struct server_run *last = marker_last_run(&catalog->marker);
+    uint64_t until = whole ? whole->whole_seq + 1 : NOTHING_EXPLAINED;
+
+    if (self->summary.counts[NOTE_MISSING] > 0 || self->summary.counts[NOTE_OLDER] > 0)
+        return NOTHING_EXPLAINED;
+    if (catalog->has_rows && journal_passed_seq(self->destination->catalog) == 0)
+        until = MAX(until, last_seq_of(catalog) + 1);
+    else if (catalog->has_rows && last) /* a repeated restore knows what the first one knew */
+        until = MAX(until, last->explained_until);
+    return MIN(until - 1, self->fork_seq) + 1;
 }
 
 /*
@@ -452,4 +477,7 @@ history_conclude(struct restore_run *self)
             if (source->marker.workspace[0])
                 memcpy(destination->marker.workspace, source->marker.workspace, PLACE_ID_BYTES);
         }
+    if (destination->marker.run_count > 0)
+        destination->marker.runs[destination->marker.run_count - 1].explained_until =
+            explained_until(self);
 }

@@ -194,6 +194,7 @@ struct restore_run {
     uint64_t fork_seq;  /* of the merged fork; else UINT64_MAX */
     struct inventory *inventory;
     struct history_point point; /* the base of an earlier time */
+    bool has_missed_copy;       /* a backup may have a copy at the path of a missing file */
     bool has_right_key;         /* the key has opened a file, although a guard is foreign */
 
     struct fibers steps, jobs; /* the first kind starts the second */

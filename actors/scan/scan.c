@@ -355,15 +355,6 @@ confirm(struct comparison *self, enum finding_kind kind)
         : kind;
 }
 
-static bool
-is_removed_copy(const struct comparison *self)
-{
-    const struct fingerprint *copy = &self->expected.content;
-
-    return fingerprint_is_known(copy) && !self->entry.is_directory &&
-        self->entry.size == copy->size && has_time(self, copy->mtime_ns);
-}
-
 static enum outcome
 compare_job(struct fiber *fiber, void *scanner, void *take_comparison, struct report *unused)
 {
@@ -380,7 +371,7 @@ compare_job(struct fiber *fiber, void *scanner, void *take_comparison, struct re
         seen->kind == FINDING_MISSING ? comparison->expected.content.size : comparison->entry.size;
     seen->is_directory = comparison->entry.is_directory;
     seen->origin = view_of(comparison->expected.origin);
-    seen->is_removed = seen->kind == FINDING_HELD && is_removed_copy(comparison);
+    seen->is_explained = comparison->expected.is_explained;
     if (seen->kind != NO_DIFFERENCE || seen->has_header)
         message_append(&(struct message){ .tag = SEEN, .seen = *seen }, &self->seen);
     if (comparison->expected.kind == EXPECT_FILE && !path_is_internal(seen->path)) {

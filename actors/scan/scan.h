@@ -34,7 +34,7 @@ struct expected {
     enum {
         EXPECT_ANYTHING, /* a change is under way, or a copy is optional */
         EXPECT_SKIPPED,  /* like EXPECT_ANYTHING, also for all paths below */
-        EXPECT_NOTHING,  /* `content` may describe a copy whose file a client has removed */
+        EXPECT_NOTHING,
         EXPECT_DIRECTORY,
         EXPECT_FILE,
         EXPECT_VERSION, /* the content of a kept version */
@@ -46,6 +46,7 @@ struct expected {
     enum { ANY_ATTRIBUTES, SAME_LENGTH, SAME_ATTRIBUTES } compares;
     struct attributes attributes;
     bool may_be_longer;              /* after a torn append */
+    bool is_explained;               /* as in SEEN */
     char origin[PATH_BYTES_MAX + 1]; /* of a version; or "" */
 };
 

@@ -278,9 +278,9 @@ try_primary(struct server *s, struct report *report)
 {
     const enum outcome outcome = server_take_lease(s, false, report);
 
-    return outcome == DONE
-        ? primary_begin(s->conf, &s->workspace, &s->places.primary, &s->since, report)
-        : outcome;
+    return outcome == DONE ? primary_begin(s->conf, &s->workspace, s->node.role.forced,
+                                 &s->places.primary, &s->since, report)
+                           : outcome;
 }
 
 /* Open the primary. Try again until the primary answers, because a disk may be mounted late. */

@@ -37,7 +37,8 @@ take_run(struct marker *marker, const char *value)
     struct server_run run = { .id = strtoull(value, &rest, 16) };
 
     run.since = strtoull(rest, &rest, 10);
-    run.until = strtoull(rest, NULL, 10);
+    run.until = strtoull(rest, &rest, 10);
+    run.explained_until = strtoull(rest, NULL, 10);
     if (run.id > 0)
         marker_add_run(marker, run);
 }
@@ -99,7 +100,7 @@ marker_check_format(const struct marker *marker, const char *place, struct repor
         place, marker->format, MARKER_FORMAT);
 }
 
-/* Print the marker. The longest marker has 512 runs of at most 64 bytes each. */
+/* Print the marker. The longest marker has 512 runs of at most 85 bytes each. */
 size_t
 marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
 {
@@ -115,9 +116,9 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
          run++) {
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
             "life %016" PRIx64 " %" PRIu64, run->id, run->since);
-        if (run->until > 0)
-            length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length, " %" PRIu64,
-                run->until);
+        if (run->until > 0 || run->explained_until > 0)
+            length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
+                " %" PRIu64 " %" PRIu64, run->until, run->explained_until);
         text[length++] = '\n';
     }
     return (size_t) length;
@@ -200,4 +201,28 @@ marker_includes(const struct marker *marker, const struct marker *other)
     if (known->until > 0)
         return other->seq < known->until;
     return known == marker_last_run(marker) || other->seq <= known[1].since;
+}
+
+void
+run_limit_explained(struct server_run *run, uint64_t until)
+{
+    if (until > 0 && (run->explained_until == 0 || until < run->explained_until))
+        run->explained_until = until;
+}
+
+uint64_t
+marker_explained_until(const struct marker *marker, uint64_t seq, bool skips_last)
+{
+    uint64_t lowest = UINT64_MAX;
+
+    for (size_t i = marker->run_count; i-- > 0;) {
+        const uint64_t until = marker->runs[i].explained_until;
+
+        if (i + 1 < marker->run_count && marker->runs[i + 1].since <= seq)
+            break;
+        if (until > 0 && until < lowest && !skips_last)
+            lowest = until;
+        skips_last &= until == 0;
+    }
+    return lowest;
 }

@@ -12,13 +12,18 @@
  *     used 1766440000 db1:/srv/knarr                when, and by which workspace
  *     promoted 1766430000                     the last `knarr promote`; only grows
  *     life 8a1f0c2299d3b5e7 120                     oldest first
- *     life 51c07be2d4a9f301 4700 4712               the same, after a restore
+ *     life 51c07be2d4a9f301 4700 4712 4709          the same, after a restore
  *
  * A `life` line records one run of the server: a random id, and the last change before that run.
  * The run is added to the primary's marker before the first change of the run. After this marker is
  * durable, a backup's marker gets a copy of the list when the place is opened. A comparison of two
  * markers shows which place is ahead. A restore cuts each run off at the first change that did not
  * come back. So a backup that the restore could not read is ahead if it has later changes.
+ *
+ * The last number of such a line stands in for the tombstones that were lost with the catalog. A
+ * restore starts from a complete state of the primary, here the one after change 4708. If an older
+ * file is not part of that state, a client has removed it, and a backup that still has the file
+ * needs to raise no alarm. The markers carry this number from one restore to the next.
  *
  * A place in memory has only the id. A reader ignores unknown lines, but never touches a place in
  * a format that it does not know.
@@ -33,7 +38,7 @@ enum {
     PLACE_ID_BYTES = 37, /* a uuid and the NUL */
     MARKER_NAME_BYTES = 129,
     MARKER_USER_BYTES = 256,
-    MARKER_TEXT_BYTES = 34816,
+    MARKER_TEXT_BYTES = 45056,
     MARKER_RUNS_MAX = 512,
 };
 
@@ -41,6 +46,8 @@ struct server_run {
     uint64_t id;
     uint64_t since; /* the last change before this run */
     uint64_t until; /* the first change that a restore did not bring back; 0: no restore */
+    /* The catalog after this run accounts only for the changes before this one; 0: it lost none. */
+    uint64_t explained_until;
 };
 
 struct marker {
@@ -77,5 +84,15 @@ const struct server_run *marker_find_run(const struct marker *, uint64_t id);
 const struct server_run *marker_last_run(const struct marker *); /* or NULL */
 /* True if the history in the first marker has every change that the other place may have. */
 bool marker_includes(const struct marker *, const struct marker *other);
+
+enum { NOTHING_EXPLAINED = 1 }; /* the lowest `explained_until` */
+
+/* Lower the run's `explained_until` to this value, unless the value is 0. */
+void run_limit_explained(struct server_run *, uint64_t until);
+/*
+ * Return the lowest `explained_until` of the catalogs that began after the change `seq`, or
+ * UINT64_MAX. `skips_last`: apart from the newest of them.
+ */
+uint64_t marker_explained_until(const struct marker *, uint64_t seq, bool skips_last);
 
 #endif

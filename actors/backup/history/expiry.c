@@ -155,7 +155,8 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
         .is_passed = is_passed(self, old),
         .is_in_force =
             is_in_force(&manifest->head, &old->row) || item_is_in_whole(old, &self->whole.saved),
-        .is_of_snapshot = path_is_in_snapshot(old->row.origin) };
+        .is_of_snapshot = path_is_in_snapshot(old->row.origin),
+        .is_left_out = old->row.until < MAX(old->row.seq, 1) };
     uint64_t until_ns;
 
     if (is_version(manifest, &old->row)) {
@@ -370,6 +371,21 @@ review_all(struct job *job)
     item_fini(&due);
 }
 
+/* End a row of an earlier series. An explained copy waits for its path's row, and goes with that. */
+static void
+end_row(struct backup *self, struct item *item)
+{
+    const bool retires_copy = item->copy.exists && item_is_explained(item, &self->manifest.head);
+
+    record_left_behind(self, item);
+    item->row.kind = NO_ROW;
+    if (retires_copy) {
+        item->row.state = ITEM_FAILED;
+        self->retries.due_ms = 0;
+    }
+    manifest_put(&self->manifest, item, retires_copy ? clock_ms() : 0);
+}
+
 /* End the rows that the present series has not brought again. Their items only describe files. */
 static void
 end_old_series(struct job *job)
@@ -383,11 +399,8 @@ end_old_series(struct job *job)
             const bool is_present = item->row.kind != NO_ROW && !item_is_prior(item) &&
                 item->row.state == ITEM_APPLIED && !job_of_path(job->backup, item->path);
 
-            if (!is_present || item->row.series == manifest->head.series)
-                continue;
-            record_left_behind(job->backup, item);
-            item->row.kind = NO_ROW;
-            manifest_put(manifest, item, 0);
+            if (is_present && item->row.series != manifest->head.series)
+                end_row(job->backup, item);
         }
         fiber_pause(job->fiber);
     }

@@ -242,7 +242,8 @@ static enum outcome
 keep_as_file(struct job *job, const struct item *old, bool is_moved, struct report *report)
 {
     struct backup *self = job->backup;
-    const bool is_removal = job->run == apply_row && job->item.row.kind == REMOVE && !is_moved;
+    const bool is_removal = job->run == apply_row &&
+        (job->item.row.kind == REMOVE || job->item.row.kind == NO_ROW) && !is_moved;
     const bool moves = is_removal && backup_has(self, RENAMES_ATOMICALLY);
     struct keeping keeping = { old, is_moved, .way = moves ? RENAME : LINK };
     const enum outcome outcome = make_prior(job, &keeping, report);

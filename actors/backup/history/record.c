@@ -68,6 +68,10 @@ record_begin(struct backup *self, const struct message_feed *m)
     if (m->series == head->series && m->whole_seq == head->point_seq && head->point_end_ns == 0)
         head->point_end_ns = MIN(m->whole_ns, clock_wall_ns());
     if (m->series != head->series && head->number > 0) {
+        /* Rows of a still earlier series may remain, and their limit with them. */
+        head->explained_until = head->series_arrival > 0
+            ? MIN(head->explained_until, m->explained_until)
+            : m->explained_until;
         head->series_arrival = record_arrival(self);
         head->series_ns = clock_wall_ns();
     }

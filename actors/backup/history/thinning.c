@@ -73,7 +73,7 @@ thinning_of_version(const struct retention *r, const struct version_facts *f)
 
         return is_needed ? r->now_ns + 1 : 0;
     }
-    if (f->is_first || (f->is_last && is_day_over))
+    if (f->is_left_out || f->is_first || (f->is_last && is_day_over))
         until_ns = term_end_ns;
     else if (f->is_last || f->is_in_force) /* a later version or point may change that */
         until_ns = MIN(soon_ns, term_end_ns);

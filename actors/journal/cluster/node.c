@@ -425,6 +425,7 @@ node_save(struct journal *self)
     terms_note_acknowledged(self->catalog, node_acknowledged(self));
     if (!self->leader)
         return;
+    catalog_note_number(self->catalog, NODE_COMPLETE_SEQ, journal_done_seq(self));
     leader_save_stable(self);
     shared_send_to_all(self);
 }

@@ -136,6 +136,7 @@ advance_base(struct journal *journal)
         return;
     self->base = base;
     catalog_note_number(journal->catalog, NODE_BASE, base);
+    catalog_note_number(journal->catalog, NODE_COMPLETE_SEQ, self->reported.complete_seq);
     catalog_note_number(journal->catalog, NODE_GIVEN_UP_SEQ, 0);
     journal_touch(journal);
 }

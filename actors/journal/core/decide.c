@@ -99,11 +99,13 @@ decide_release(struct release_facts f)
 enum finding_kind
 decide_extra_file(struct extra_file_facts f)
 {
+    const bool is_aside =
+        f.earlier == FINDING_ASIDE || (f.is_explained && f.earlier != FINDING_LOST);
     const bool was_left_out = !f.is_accepted && f.is_first_comparison;
 
-    if (f.has_row || (!f.is_accepted && !f.is_known_to_restore))
+    if (f.has_row || (!is_aside && !f.is_accepted && !f.is_known_to_restore))
         return FINDING_LOST;
-    return f.is_aside || was_left_out ? FINDING_ASIDE : FINDING_HELD;
+    return is_aside || f.has_aside_name || was_left_out ? FINDING_ASIDE : FINDING_HELD;
 }
 
 bool

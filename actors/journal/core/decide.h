@@ -151,9 +151,11 @@ enum release_answer decide_release(struct release_facts f);
 /* ---- a file that only a backup has: scans/extra_files.c -------------------------------------- */
 
 struct extra_file_facts {
-    bool has_row;             /* of a file */
-    bool is_aside;            /* by its name, or by an earlier finding */
-    bool is_accepted;         /* the backup, since the last restore; or there was no restore */
+    enum finding_kind earlier; /* the finding of the path so far */
+    bool has_row;              /* of a file */
+    bool is_explained;         /* the backup has set the file aside, or is about to */
+    bool has_aside_name;
+    bool is_accepted;         /* the place, since the last restore; or there was no restore */
     bool is_known_to_restore; /* which has left out this place's extra files on purpose */
     bool is_first_comparison; /* of the backup's series */
 };

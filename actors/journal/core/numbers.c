@@ -6,11 +6,15 @@
 
 enum { ACCEPTED_NAME_BYTES = 160 };
 
-/* Write the name of the number that has the value of RESTORES at the backup's last accept. */
-static void
-name_accepted(const char *backup, char name[ACCEPTED_NAME_BYTES])
+/* These numbers, followed by the id of a place, have the value that RESTORES had at the time. */
+#define ACCEPTED "accepted/"
+#define SEEN_BY_RESTORE "seen/"
+
+static const char *
+name_for_place(const char *beginning, const char *place_id, char name[ACCEPTED_NAME_BYTES])
 {
-    snprintf(name, ACCEPTED_NAME_BYTES, "accepted/%s", backup);
+    snprintf(name, ACCEPTED_NAME_BYTES, "%s%s", beginning, place_id);
+    return name;
 }
 
 void
@@ -32,30 +36,50 @@ journal_has_folder_loss(struct catalog *catalog)
 }
 
 void
-journal_note_left_out(struct catalog *catalog, const char *place_id)
+journal_note_seen(struct catalog *catalog, const char *place_id)
 {
     char name[ACCEPTED_NAME_BYTES];
 
-    name_accepted(place_id, name);
-    catalog_note_number(catalog, name, catalog_number(catalog, RESTORES));
+    catalog_note_number(catalog, name_for_place(SEEN_BY_RESTORE, place_id, name),
+        catalog_number(catalog, RESTORES));
 }
 
 enum outcome
-journal_note_accepted(struct catalog *catalog, const char *backup, struct report *report)
+journal_note_accepted(struct catalog *catalog, const char *place_id, struct report *report)
 {
     char name[ACCEPTED_NAME_BYTES];
 
-    name_accepted(backup, name);
-    return catalog_set_number(catalog, name, catalog_number(catalog, RESTORES), report);
+    return catalog_set_number(catalog, name_for_place(ACCEPTED, place_id, name),
+        catalog_number(catalog, RESTORES), report);
+}
+
+static bool
+is_since_last_restore(struct journal *self, const char *beginning, unsigned backup)
+{
+    struct catalog_backup row = { .place_id = "" };
+    char name[ACCEPTED_NAME_BYTES];
+
+    catalog_backup_find(self->catalog, self->backups[backup].name, &row);
+    return catalog_number(self->catalog, name_for_place(beginning, row.place_id, name)) >=
+        catalog_number(self->catalog, RESTORES);
 }
 
 bool
-journal_is_accepted(struct journal *self, const char *backup_or_place)
+journal_is_accepted(struct journal *self, unsigned backup)
 {
-    char name[ACCEPTED_NAME_BYTES];
+    return is_since_last_restore(self, ACCEPTED, backup);
+}
 
-    name_accepted(backup_or_place, name);
-    return catalog_number(self->catalog, name) >= catalog_number(self->catalog, RESTORES);
+bool
+journal_was_seen(struct journal *self, unsigned backup)
+{
+    return is_since_last_restore(self, SEEN_BY_RESTORE, backup);
+}
+
+uint64_t
+journal_complete_seq(struct catalog *catalog)
+{
+    return catalog_number(catalog, NODE_COMPLETE_SEQ);
 }
 
 static const char *

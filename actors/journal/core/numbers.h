@@ -26,6 +26,7 @@
 /* In a cluster; see cluster/node.h, and the message NODE. */
 #define CLUSTER_ID "cluster"
 #define NODE_BASE "node/base"
+#define NODE_COMPLETE_SEQ "node/complete_seq" /* see journal_complete_seq() */
 #define NODE_ALONE "node/alone"               /* 1: the present term is that of a single server */
 #define NODE_COMMON_SEQ "node/common_seq"     /* the node's changes after this seq are given up, */
 #define NODE_GIVEN_UP_SEQ "node/given_up_seq" /* up to this seq; 0 once the node has caught up */
@@ -37,8 +38,10 @@
 uint64_t journal_count_restores(struct catalog *);
 /* Return true if a watched folder has a large loss that nobody has accepted. */
 bool journal_has_folder_loss(struct catalog *);
-/* Return true if no restore has happened since this backup, or this place id, was accepted. */
-bool journal_is_accepted(struct journal *, const char *backup_or_place);
+/* Return true if there was no restore, or none since the operator has accepted the backup's place. */
+bool journal_is_accepted(struct journal *, unsigned backup);
+/* Return true if the last restore has called journal_note_seen() for the backup's place. */
+bool journal_was_seen(struct journal *, unsigned backup);
 /* Return true if the catalog was lost, and the backup has not yet listed its redirected rows. */
 bool journal_awaits_manifest(struct journal *, unsigned backup);
 void journal_note_manifest(struct journal *, unsigned backup);

@@ -28,11 +28,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define RETIRED_INFIX " retired as " /* in the name of a disk that a backup no longer uses */
 
 enum {
     NAME_BYTES = 48,
+    PASS_BITS = 20,           /* the low bits of a series count a place's passes over a catalog */
     DISK_AWAY_S = 90 * 86400, /* another disk keeps tombstones this long */
     SINCE = offsetof(struct place_record, since) / sizeof(uint64_t),
     CURSOR = offsetof(struct place_record, cursor) / sizeof(uint64_t),
@@ -605,6 +607,27 @@ take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
         record->cursor = m->cursor;
 }
 
+/*
+ * Return the change up to which the catalog explains the place's files, if a new series begins. A
+ * copy from before that change is part of this catalog's past. So if it gets no row, a client has
+ * removed the file, or the operator has gone back to an earlier state.
+ *
+ * An accepted place may come from anywhere, and its seqs mean nothing here. For any other place,
+ * each restore since its last whole point sets a limit, unless that restore has read the place.
+ */
+static uint64_t
+explained_until(struct journal *self, unsigned b, const struct message_follow *m)
+{
+    const uint64_t next_seq = journal_done_seq(self) + 1;
+
+    if (is_valid(self, b, m->series))
+        return next_seq;
+    if (journal_is_accepted(self, b) || !self->marker || self->marker->run_count == 0)
+        return NOTHING_EXPLAINED;
+    return MIN(next_seq,
+        marker_explained_until(self->marker, m->whole_seq, journal_was_seen(self, b)));
+}
+
 static void
 send_feed(struct journal *self, unsigned b)
 {
@@ -616,6 +639,7 @@ send_feed(struct journal *self, unsigned b)
                 .series = feed->record.series,
                 .since = feed->record.since,
                 .cursor = feed->record.saved,
+                .explained_until = feed->session.explained_until,
                 .whole_seq = feed->record.whole_seq,
                 .whole_ns = feed_whole_until_ns(self, b),
                 .lists_redirected = journal_awaits_manifest(self, b) } },
@@ -639,8 +663,10 @@ feed_begin_session(struct journal *self, unsigned b, const struct message_follow
         take_cursor(self, b, m);
     if (!self->is_finishing)
         journal_touch(self);
-    self->feeds->at[b].session =
-        (struct feed_session){ .number = m->session, .offered = record->saved, .has_batch = true };
+    self->feeds->at[b].session = (struct feed_session){ .number = m->session,
+        .offered = record->saved,
+        .explained_until = explained_until(self, b, m),
+        .has_batch = true };
     if (!self->feeds->at[b].is_place_unsaved)
         send_feed(self, b);
 }

@@ -55,6 +55,7 @@ struct backlog {
 /* One opening of the place. */
 struct feed_session {
     uint64_t number;               /* 0: the place is closed */
+    uint64_t explained_until;      /* for the FEED */
     bool is_open;                  /* the first cursor has come */
     bool has_newer;                /* as in PROGRESS */
     bool knows_disk, shares_disk;  /* with the primary */

@@ -5,8 +5,9 @@
  *     recorded as written    lost: the removal from the primary bypassed the server
  *     not recorded           held: the origin of the file is unknown
  *
- * After a restore or the loss of the catalog, the records are incomplete. Then every extra file
- * counts as lost, until the operator accepts the backup.
+ * After a restore, the records are incomplete. A backup retires the files that the restore explains
+ * by itself (actors/backup/decide.h). Every other extra file then counts as lost, until the operator
+ * accepts the backup.
  *
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  * Files in the root belong to no account, and are never held.
@@ -29,23 +30,19 @@
 #include <string.h>
 
 static enum finding_kind
-classify(struct journal *self, unsigned backup, const char *path, bool has_row)
+classify(struct journal *self, unsigned backup, const char *path, bool has_row, bool is_explained)
 {
     const struct place_record *record = &feed_of(self, backup)->record;
-    struct extra_file_facts facts = {
-        .has_row = has_row,
-        .is_aside = strstr(strrchr(path, '/'), ASIDE_INFIX) ||
-            catalog_finding_at(self->catalog, self->ids[backup], path) == FINDING_ASIDE,
-        .is_accepted = journal_is_accepted(self, self->backups[backup].name),
-        .is_first_comparison = record->listed != record->series,
-    };
-    struct catalog_backup row = { .place_id = "" };
 
-    if (!facts.is_accepted) {
-        catalog_backup_find(self->catalog, self->backups[backup].name, &row);
-        facts.is_known_to_restore = journal_is_accepted(self, row.place_id);
-    }
-    return decide_extra_file(facts);
+    return decide_extra_file((struct extra_file_facts){
+        .earlier = catalog_finding_at(self->catalog, self->ids[backup], path),
+        .has_row = has_row,
+        .is_explained = is_explained,
+        .has_aside_name = strstr(strrchr(path, '/'), ASIDE_INFIX),
+        .is_accepted = journal_is_accepted(self, backup),
+        .is_known_to_restore = journal_was_seen(self, backup),
+        .is_first_comparison = record->listed != record->series,
+    });
 }
 
 static bool
@@ -54,17 +51,24 @@ is_aside(struct view path)
     return path.length > 0 && path_is_under(path, view_of(ASIDE_DIRECTORY));
 }
 
-void
-extras_hold(struct journal *self, unsigned backup, const char *path, uint64_t size)
+static void
+hold(struct journal *self, unsigned backup, const char *path, uint64_t size, bool is_explained)
 {
     struct catalog_row row;
     const bool is_recorded = catalog_row_get(self->catalog, path, &row) && row.kind != MKDIR;
 
     if (!strchr(path + 1, '/') || path_is_internal(view_of(path)))
         return;
-    finding_note(self, 1 + backup, path, classify(self, backup, path, is_recorded), size);
+    finding_note(self, 1 + backup, path, classify(self, backup, path, is_recorded, is_explained),
+        size);
     if (is_recorded && row.position > self->lost_position)
         finding_note(self, 0, path, FINDING_MISSING, size);
+}
+
+void
+extras_hold(struct journal *self, unsigned backup, const char *path, uint64_t size)
+{
+    hold(self, backup, path, size, false);
 }
 
 /*
@@ -84,11 +88,8 @@ extras_found(struct journal *self, unsigned backup, const char *path, uint64_t s
         return;
     else if (kind == EXTRA_DIRECTORY)
         offload_prune_backup(self, backup, TASK_REMOVE_EMPTY, &row);
-    else if (kind == EXTRA_REMOVED_FILE &&
-        catalog_finding_at(self->catalog, self->ids[backup], path) == FINDING_KINDS)
-        offload_prune_backup(self, backup, TASK_REMOVE, &row);
     else
-        extras_hold(self, backup, path, size);
+        hold(self, backup, path, size, kind == EXTRA_EXPLAINED_FILE);
 }
 
 /* ---- prune ---------------------------------------------------------------------------------- */

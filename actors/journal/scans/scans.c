@@ -406,9 +406,9 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
     } else if (kind == FINDING_HELD && place > 0) {
         if (!self->has_unknown_maps && (!m->is_directory || scan->ends_fill))
             extras_found(self, place - 1, path, m->size,
-                m->is_directory     ? EXTRA_DIRECTORY
-                    : m->is_removed ? EXTRA_REMOVED_FILE
-                                    : EXTRA_FILE);
+                m->is_directory       ? EXTRA_DIRECTORY
+                    : m->is_explained ? EXTRA_EXPLAINED_FILE
+                                      : EXTRA_FILE);
     } else if (row.position == m->position && !is_in_flux(self, place, &row)) {
         if (place > 0)
             finding_note(self, place, path, kind, m->size);

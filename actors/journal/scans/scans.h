@@ -23,7 +23,7 @@ uint64_t scans_work(struct journal *); /* returns the next due time */
 void scans_take_report(struct journal *, const struct message_scanned *, struct view seen);
 
 /* extra_files.c */
-enum extra_kind { EXTRA_FILE, EXTRA_DIRECTORY, EXTRA_REMOVED_FILE /* see SEEN */ };
+enum extra_kind { EXTRA_FILE, EXTRA_DIRECTORY, EXTRA_EXPLAINED_FILE /* is or will be set aside */ };
 void extras_found(struct journal *, unsigned backup, const char *path, uint64_t size,
     enum extra_kind);
 /* Record that the backup keeps a file which the primary lacks. */

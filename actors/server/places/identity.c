@@ -458,7 +458,7 @@ acceptance_commit(const struct acceptance *self, struct catalog *catalog, struct
 {
     struct catalog_backup row = { 0 }, accepted = { .retired = true };
     const bool is_known = catalog_backup_find(catalog, self->name, &row);
-    enum outcome outcome = journal_note_accepted(catalog, self->name, report);
+    enum outcome outcome = journal_note_accepted(catalog, self->place_id, report);
 
     if (outcome != DONE)
         return outcome;

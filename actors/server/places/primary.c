@@ -34,6 +34,7 @@ struct startup {
     struct known_primary known;
     struct place place;
     uint64_t least_since; /* of the next run */
+    bool is_promoted;     /* the node leads by an operator's order */
 };
 
 /* ---- the state in the workspace ------------------------------------------------------------- */
@@ -391,6 +392,22 @@ inherit_runs(struct startup *self, struct catalog *catalog)
     *own = leader;
 }
 
+/*
+ * Record in the last run that this catalog may lack changes that the backups have: it is new, or
+ * belongs to a node that no election has chosen. A restore has left its own record.
+ */
+static void
+note_lacking_changes(struct startup *self, struct catalog *catalog)
+{
+    struct marker *marker = &self->place.marker;
+    const bool leaves_cluster =
+        self->conf->cluster.role == AS_SINGLE && journal_has_served_cluster(catalog);
+
+    if (marker->run_count > 0 && (!self->known.is_known || self->is_promoted || leaves_cluster))
+        run_limit_explained(&marker->runs[marker->run_count - 1],
+            journal_complete_seq(catalog) + 1);
+}
+
 /* Record a new run. `has_past`: the backups may have served another catalog. */
 static enum outcome
 begin_run(struct startup *self, bool has_past, struct marker *marker, struct report *report)
@@ -398,8 +415,10 @@ begin_run(struct startup *self, bool has_past, struct marker *marker, struct rep
     struct catalog *catalog;
     enum outcome outcome = catalog_open(&catalog, self->workspace->directory, report);
 
-    if (outcome == DONE)
+    if (outcome == DONE) {
         inherit_runs(self, catalog);
+        note_lacking_changes(self, catalog);
+    }
     if (outcome == DONE && has_past && is_new_catalog(&self->known) && !self->place.is_empty)
         outcome = record_older_backups(self->conf, catalog, report);
     if (outcome == DONE)
@@ -512,10 +531,10 @@ primary_check(const struct conf *conf, struct workspace *workspace, struct repor
 }
 
 enum outcome
-primary_begin(const struct conf *conf, struct workspace *workspace, struct marker *primary,
-    uint64_t *since, struct report *report)
+primary_begin(const struct conf *conf, struct workspace *workspace, bool is_promoted,
+    struct marker *primary, uint64_t *since, struct report *report)
 {
-    struct startup self = { .conf = conf, .workspace = workspace };
+    struct startup self = { .conf = conf, .workspace = workspace, .is_promoted = is_promoted };
     enum outcome outcome = DONE;
 
     *primary = (struct marker){ .id = "" };

@@ -32,10 +32,10 @@
 /*
  * Check the primary, and record a new run. `primary` gets the marker that includes this run.
  * Change numbers continue above `since`. RETRY: the place does not answer. REFUSED: the server must
- * not start.
+ * not start. `is_promoted`: by `knarr cluster promote`.
  */
-enum outcome primary_begin(const struct conf *, struct workspace *, struct marker *primary,
-    uint64_t *since, struct report *);
+enum outcome primary_begin(const struct conf *, struct workspace *, bool is_promoted,
+    struct marker *primary, uint64_t *since, struct report *);
 
 /* Decide like primary_begin(), but change nothing. The workspace need not exist. */
 enum outcome primary_check(const struct conf *, struct workspace *, struct report *);

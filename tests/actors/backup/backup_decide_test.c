@@ -278,6 +278,40 @@ a_comparison_destroys_only_files_that_the_backup_can_explain(void)
 }
 
 static void
+an_explained_file_becomes_a_version_or_is_set_aside(void)
+{
+    static const struct {
+        unsigned flags;
+        uint64_t seq, explained_until, keep_days;
+        enum disposal wanted;
+        const char *reason;
+    } rows[] = {
+        { WITHOUT_ROW, 0, 11, 30, DISPOSAL_DESTROY, "a client has removed the file" },
+        { WITHOUT_ROW, 0, 11, 0, DISPOSAL_SET_ASIDE, "a term of zero" },
+        { WITHOUT_ROW | FOREIGN, 0, 11, 30, DISPOSAL_HOLD, "another program has edited the copy" },
+        { WITHOUT_ROW, 0, 10, 30, DISPOSAL_HOLD, "the restore has not seen the change" },
+        { TOMBSTONE | ANNOUNCED | NO_COPY, 20, 11, 30, DISPOSAL_SET_ASIDE, "an unrecorded upload" },
+        { LATER_TIME, 5, 11, 30, DISPOSAL_DESTROY, "the operator has gone back" },
+        { LATER_TIME, 5, 11, 0, DISPOSAL_SET_ASIDE_NEWER, "the same with a term of zero" },
+        { LATER_TIME, 5, 10, 30, DISPOSAL_SET_ASIDE_NEWER, "the restore has missed the version" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct occupant occupant = occupant_of(rows[i].flags);
+        struct row_facts facts = *facts_of(rows[i].flags | FIRST_PASS);
+        struct message_segment head = *facts.head;
+        struct message_item row = *facts.row;
+
+        row.seq = rows[i].seq;
+        head.explained_until = rows[i].explained_until;
+        head.keep_days = rows[i].keep_days;
+        facts.row = &row;
+        facts.head = &head;
+        expect(decide_disposal(&facts, &occupant), rows[i].wanted, rows[i].reason);
+    }
+}
+
+static void
 renamed_content_stays_until_the_new_name_has_the_content(void)
 {
     static const struct {
@@ -390,6 +424,8 @@ static const struct test tests[] = {
     { "a file is hashed if the hash matters", a_file_is_hashed_if_the_hash_matters },
     { "a comparison destroys only files that the backup can explain",
         a_comparison_destroys_only_files_that_the_backup_can_explain },
+    { "an explained file becomes a version, or is set aside",
+        an_explained_file_becomes_a_version_or_is_set_aside },
     { "renamed content stays until the new name has the content",
         renamed_content_stays_until_the_new_name_has_the_content },
     { "versioning replaces a copy only for the whole term",

@@ -477,7 +477,7 @@ a_prune_forgets_a_held_file_that_has_got_a_row(void)
     journal_begin();
     done_on_the_primary(PUT, "/d/a", "");
     message_append(&(struct message){ .tag = RESULT,
-                       .result = { .kind = RESULT_EXTRA_FILE, .path = view_of("/d/b") } },
+                       .result = { .kind = RESULT_NEWER_FILE, .path = view_of("/d/b") } },
         &results);
     body_take(&body, &results);
     journal_send_with((struct message){ .tag = PROGRESS,

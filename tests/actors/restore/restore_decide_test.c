@@ -378,7 +378,7 @@ only_a_complete_restore_explains_the_extra_files_of_a_backup(void)
     } rows[] = {
         { "every file is back", true, { 0 }, well },
         { "another copy was right", true, { [NOTE_DAMAGED] = 1 }, well },
-        { "an extra file may be the missing file", false, { [NOTE_MISSING] = 1 }, well },
+        { "no backup has a trace of the missing file", true, { [NOTE_MISSING] = 1 }, well },
         { "an extra file may be the newest version", false, { [NOTE_OLDER] = 1 }, well },
         { "the operator may want the unlisted files", false, { [NOTE_UNLISTED] = 1 }, well },
         { "the operator may want the displaced files", false, { [NOTE_DISPLACED] = 1 }, well },
@@ -389,8 +389,10 @@ only_a_complete_restore_explains_the_extra_files_of_a_backup(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_explains_extras(rows[i].notes, &rows[i].backup) == rows[i].explains,
+        check_row(restore_explains_extras(rows[i].notes, false, &rows[i].backup) ==
+                rows[i].explains,
             rows[i].reason);
+    check(!restore_explains_extras((uint64_t[NOTE_KINDS]){ [NOTE_MISSING] = 1 }, true, &well));
 }
 
 static const struct test tests[] = {

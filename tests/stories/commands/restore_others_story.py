@@ -439,7 +439,7 @@ def forged(site):
     rows = [("/default/resources/a", seq, 7), ("/default/resources/huge", seq + 1, 1 << 62), ("/.knarr-planted", seq + 1, 7),
             ("/default/resources/last", (1 << 64) - 1, 7), ("/../escaped", seq + 1, 7)]
     with open(site.path("b/.knarr-manifest/redone"), "wb") as file:
-        file.write(msgpack.packb(["SEGMENT", 1, 1 << 40, 1, b""] + [0] * 21))
+        file.write(msgpack.packb(["SEGMENT", 1, 1 << 40, 1, b""] + [0] * 22))
         for path, number, size in rows:
             file.write(msgpack.packb(["ITEM", path, 1 << 50, number, 0, 0, size, 0o644, 1, hashlib.sha256(b"pay eve").digest(),
                                       b"", 0, 0]))

@@ -593,7 +593,6 @@ def lose_in_outage(life, name, part):
     real.run("restore")
     real.start()
     write(life, "note", "7")
-    life.remedies.update(["start", "restore", "restore --unlisted", "verify --repair"])
     recover(life)
 
 

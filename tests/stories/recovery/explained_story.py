@@ -1,0 +1,279 @@
+#!/usr/bin/python3
+"""After a restore, a backup has files that the primary lacks. Those that the restore explains raise no alarm and stay
+for a while. All others stay where they are, and count as lost."""
+
+import os
+import shutil
+
+import paths  # noqa: F401
+from encryption_story import configure as encrypt
+from redirect_story import await_released, extensions
+from restore_story import lose_primary
+from support import backup, content_of, flaky, has, main, needs_no_worker, replace, same, tree, until
+from versions_story import moment
+
+ROOT = "viking://resources/"
+
+
+def disk(site, name, days=0, **more):
+    return backup(name, site.path(name), keep_days=days, **more)
+
+
+def names_on(site, name):
+    """Return the files and directories of a backup."""
+    return sorted(path.decode() for path in tree(site.path(name, "default/resources")))
+
+
+def contents_below(site, *parts):
+    return sorted(content_of(os.path.join(at, name)).decode() for at, _, names in os.walk(site.path(*parts)) for name in names)
+
+
+def write_all(site, *names):
+    for name in names:
+        site.write(ROOT + name, name)
+
+
+def take_away(site, name):
+    site.in_sync()
+    site.knarr("sync", "pause", name)
+    os.rename(site.path(name), site.path(name + ".away"))
+
+
+def bring_back(site, name):
+    os.rename(site.path(name + ".away"), site.path(name))
+    site.knarr("sync", "resume", name)
+
+
+def restore(site, *words, catalog=True, code=0):
+    """Lose the primary, restore it, and start the server."""
+    same(site.stop(), 0)
+    lose_primary(site, catalog=catalog)
+    said = site.knarr("restore", *words, code=code)
+    site.start()
+    return said
+
+
+def is_well(site):
+    site.in_sync()
+    site.knarr("verify")
+    site.knarr("status", "--check")
+    assert "kind=lost" not in site.logged()
+
+
+def has_lost(site, name, count):
+    until(lambda: site.status(name)["missing"] == count, "the files count as lost")
+    site.run("verify")
+    site.run("prune", name, "--yes")
+    site.knarr("status", "--check", code=1)
+
+
+# ---- explained files ---------------------------------------------------------------------------
+
+def remove_while_away(site):
+    """The disk 'off' misses removals and renames. 'a' has a term of zero, and so forgets the tombstones."""
+    site.start()
+    write_all(site, "stays", "gone", "old", "d/e/inside", "tree/leaf")
+    take_away(site, "off")
+    site.knarr("rm", ROOT + "gone")
+    site.knarr("rm", "-r", ROOT + "d")
+    site.knarr("mv", ROOT + "old", ROOT + "new")
+    site.knarr("mv", ROOT + "tree", ROOT + "wood")
+    site.knarr("sync", "wait", "--on", "a")
+
+
+def returns(site, days, catalog=True, restores=1):
+    encrypt(site, disk(site, "a"), disk(site, "off", days), on=days > 0)
+    remove_while_away(site)
+    for _ in range(restores):
+        restore(site, catalog=catalog, code=1)
+        site.knarr("sync", "wait", "--on", "a")
+    bring_back(site, "off")
+    is_well(site)
+    same(names_on(site, "off"), ["new", "stays", "wood", "wood/leaf"])
+    same(contents_below(site, "off/.knarr-aside"), [] if days else ["d/e/inside", "gone", "old", "tree/leaf"])
+    if days:
+        has(site.knarr("versions", ROOT + "gone"), "off")
+    assert "unlisted" not in restore(site)
+    is_well(site)
+    site.knarr("prune", "off", "--yes")
+    until(lambda: not contents_below(site, "off/.knarr-aside"), "the prune removes the files")
+
+
+def redirected(site):
+    site.configure([disk(site, "a"), disk(site, "off")], agfs={"redirects": [{**extensions("zip"), "target": ["a", "off"]}]})
+    site.start()
+    write_all(site, "gone.zip", "old.zip")
+    await_released(site, "gone.zip", "old.zip")
+    take_away(site, "off")
+    site.knarr("rm", ROOT + "gone.zip")
+    site.knarr("mv", ROOT + "old.zip", ROOT + "new.zip")
+    site.knarr("sync", "wait", "--on", "a")
+    restore(site, code=1)
+    bring_back(site, "off")
+    is_well(site)
+    same((names_on(site, "off"), site.knarr("read", ROOT + "new.zip")), (["new.zip"], "old.zip"))
+    assert "gone.zip" in contents_below(site, "off/.knarr-aside")
+
+
+def added_again(site):
+    site.configure([disk(site, "a"), disk(site, "b")])
+    site.start()
+    write_all(site, "stays", "before", "after")
+    site.in_sync()
+    site.configure([disk(site, "a")])
+    site.knarr("reload")
+    site.knarr("rm", ROOT + "before", "--wait")
+    restore(site)
+    site.knarr("rm", ROOT + "after", "--wait")
+    site.configure([disk(site, "a"), disk(site, "b")])
+    site.knarr("reload")
+    is_well(site)
+    same(names_on(site, "b"), ["stays"])
+
+
+def rolled_back(site):
+    """The operator tries one time, and then an earlier one. A file that no backup gets changes nothing."""
+    logs = [extensions("log")]
+    site.configure([disk(site, "a", 30, excludes=logs), disk(site, "zero", excludes=logs)])
+    site.start()
+    write_all(site, "file")
+    early = moment(site)
+    write_all(site, "doubtful", "x.log")
+    late = moment(site)
+    write_all(site, "note")
+    site.write(ROOT + "file", "ransom")
+    site.in_sync()
+    has(restore(site, "--at", late, code=1), "missing (1)")
+    is_well(site)
+    restore(site, "--at", early)
+    is_well(site)
+    same((names_on(site, "a"), contents_below(site, "a/.knarr-aside")), (["file"], []))
+    assert {"doubtful", "note", "ransom"} <= set(contents_below(site, "a/.knarr-prior"))
+    same(contents_below(site, "zero/.knarr-aside"), ["doubtful", "note"])
+    same(contents_below(site, "zero/default"), ["file", "ransom"])
+
+
+def after_the_point(site):
+    """The backup refuses one file, so the later writes are in no whole point."""
+    site.configure([flaky("b", site.path("b"), site.steer("control", ""))])
+    site.start()
+    write_all(site, "first")
+    site.in_sync()
+    site.steer("control", "put fail refused permission_denied path=stuck")
+    write_all(site, "stuck")
+    site.write(ROOT + "d/later", "later", "--wait")
+    for _ in range(2):
+        restore(site, "--whole")
+        is_well(site)
+        same((names_on(site, "b"), contents_below(site, "b/.knarr-aside")), (["first"], ["later"]))
+
+
+def newer_was_set_aside(site):
+    needs_no_worker("the story accepts a backup")
+    site.configure([disk(site, "a"), disk(site, "off")])
+    site.start()
+    site.write(ROOT + "file", "first", "--wait")
+    replace(site.path("off/default/resources/file"), "edited")
+    os.utime(site.path("off/default/resources/file"), (2 ** 31, 2 ** 31))
+    site.knarr("accept", "off")
+    take_away(site, "off")
+    restore(site, code=1)
+    bring_back(site, "off")
+    is_well(site)
+    same(site.status("off")["set_aside"], 1)
+    site.knarr("prune", "off", "--yes")
+    until(lambda: names_on(site, "off") == ["file"], "the prune removes the file")
+
+
+def then_encrypted(site):
+    needs_no_worker("the story restarts the server")
+    encrypt(site, disk(site, "a"), disk(site, "off", 30), on=False)
+    site.knarr("key", "init")
+    remove_while_away(site)
+    restore(site, code=1)
+    bring_back(site, "off")
+    is_well(site)
+    has(site.knarr("encrypt"), "Done.")
+
+
+# ---- other files -------------------------------------------------------------------------------
+
+def unseen_write(site):
+    """The marker of 'off' is too old to show that the disk is ahead, as when the disk was pulled."""
+    site.configure([disk(site, "a"), disk(site, "off", 30)])
+    site.start()
+    write_all(site, "gone")
+    site.in_sync()
+    site.knarr("sync", "pause", "a")
+    marker = content_of(site.path("off/.knarr-place")).decode()
+    write_all(site, "only")
+    site.knarr("sync", "wait", "--on", "off")
+    site.knarr("sync", "pause", "off")
+    replace(site.path("off/.knarr-place"), marker)
+    os.rename(site.path("off"), site.path("off.away"))
+    restore(site, code=1)
+    site.knarr("rm", ROOT + "gone")
+    site.knarr("sync", "wait", "--on", "a")
+    restore(site, code=1)
+    bring_back(site, "off")
+    has_lost(site, "off", 1)
+    same(names_on(site, "off"), ["only"])
+    has(restore(site), "unlisted (1)")
+    has_lost(site, "off", 1)
+    same(names_on(site, "off"), ["only"])
+
+
+def reported_as_missing(site):
+    """The only backup with the file is not even configured, so the restore gives the file up."""
+    home = disk(site, "a", excludes=[extensions("zip")])
+    site.configure([home, disk(site, "b", 30)])
+    site.start()
+    write_all(site, "stays", "only.zip")
+    site.in_sync()
+    site.configure([home])
+    has(restore(site, code=1), "missing (1)")
+    site.in_sync()
+    restore(site)
+    site.configure([home, disk(site, "b", 30)])
+    site.knarr("reload")
+    has_lost(site, "b", 1)
+    same(names_on(site, "b"), ["only.zip", "stays"])
+
+
+def accepted_from_elsewhere(site):
+    """The seqs on the disk of another workspace say nothing about this one."""
+    needs_no_worker("the story accepts a backup")
+    site.configure([disk(site, "b", 30)])
+    site.start()
+    write_all(site, "foreign")
+    site.in_sync()
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data"))
+    site.configure([disk(site, "a")])
+    site.start()
+    write_all(site, "one", "two", "three")
+    site.in_sync()
+    restore(site)
+    site.configure([disk(site, "a"), disk(site, "b", 30)])
+    site.knarr("accept", "b")
+    site.in_sync()
+    same((site.status("b")["held"], names_on(site, "b")), (1, ["foreign", "one", "three", "two"]))
+
+
+stories = [
+    ("a returning disk keeps removed files as versions, also after two restores", lambda site: returns(site, 30, restores=2)),
+    ("with a term of zero, a returning disk sets removed files aside", lambda site: returns(site, 0)),
+    ("the tombstones of a surviving catalog do the same", lambda site: returns(site, 0, catalog=False)),
+    ("a returning target sets removed content aside", redirected),
+    ("a backup that is added again after a restore has lost nothing", added_again),
+    ("files after the chosen time stay as versions, or are set aside", rolled_back),
+    ("files after the whole point are set aside", after_the_point),
+    ("a newer file that was set aside is not lost with the catalog", newer_was_set_aside),
+    ("knarr encrypt finishes after a restore", then_encrypted),
+    ("no later restore explains a write that the first one did not see", unseen_write),
+    ("no later restore explains a file that was reported as missing", reported_as_missing),
+    ("a restore explains no file of an accepted disk", accepted_from_elsewhere),
+]
+
+if __name__ == "__main__":
+    main(stories)
