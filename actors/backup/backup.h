@@ -76,7 +76,7 @@ enum { LARGEST_PATHS = 3 }; /* VERSION_SUMs in a PROGRESS */
 enum { SESSION_BITS = 32 }; /* the higher bits of a session come from the ASSIGN */
 enum { NO_ROW = 3 };        /* the kind of an ITEM, besides PUT, MKDIR and REMOVE */
 
-enum known_kind { KNOWN_BACKUP, KNOWN_OLDER_BACKUP, KNOWN_DISK, KNOWN_ACCOUNT };
+enum known_kind { KNOWN_BACKUP, KNOWN_OLDER_BACKUP, KNOWN_ACCOUNT };
 
 enum place_state {
     PLACE_CLOSED,  /* paused, or down with a reason */

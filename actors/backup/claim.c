@@ -75,7 +75,6 @@ claim_new(struct backup *backup, const struct message_assign *assign, struct vie
     struct claim *self = memory_new(sizeof *self);
     struct encrypted_args *encrypted = &backup->args.backend.encrypted;
     struct message m;
-    size_t disks = 0;
 
     self->backup = backup;
     self->fence.renew = renew_fence;
@@ -88,9 +87,6 @@ claim_new(struct backup *backup, const struct message_assign *assign, struct vie
         if (m.place_fact.kind == KNOWN_ACCOUNT) {
             bytes_add(&self->accounts, m.place_fact.name);
             bytes_add(&self->accounts, (struct view){ "", 1 });
-        } else if (m.place_fact.kind == KNOWN_DISK) {
-            snprintf(self->places.other_disks[disks++ % OTHER_DISKS_MAX], PLACE_ID_BYTES, "%.*s",
-                VIEW(m.place_fact.place));
         } else if (self->places.count < BACKUPS_MAX) {
             add_backup(self, &m.place_fact, assign->name);
         }
@@ -200,18 +196,6 @@ take_place(struct backup *self, struct place *place, struct report *report)
     return outcome == DONE ? place_check_shape(place, &self->args.backend, report) : outcome;
 }
 
-/* Record the present disk. The former disk stays known, so rotating disks may come back. */
-static void
-note_disk(struct claim *self, const char *id)
-{
-    char *known = self->places.backups[self->index].id;
-
-    for (size_t i = 0; i < OTHER_DISKS_MAX; i++)
-        if (strcmp(self->places.other_disks[i], id) == 0)
-            memcpy(self->places.other_disks[i], known, PLACE_ID_BYTES);
-    memcpy(known, id, PLACE_ID_BYTES);
-}
-
 static enum outcome
 check_and_claim(struct backup *self, struct report *report)
 {
@@ -236,7 +220,7 @@ check_and_claim(struct backup *self, struct report *report)
         return outcome;
     claim->marker = place.marker;
     claim->was_empty = place.is_empty;
-    note_disk(claim, place.marker.id);
+    memcpy(claim->places.backups[claim->index].id, place.marker.id, PLACE_ID_BYTES);
     return DONE;
 }
 

@@ -131,15 +131,6 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
         name, print_time(found->used_s, time), name, name);
 }
 
-static bool
-is_other_disk(const struct known_places *known, const char *id)
-{
-    for (size_t i = 0; i < OTHER_DISKS_MAX; i++)
-        if (strcmp(known->other_disks[i], id) == 0)
-            return true;
-    return false;
-}
-
 enum outcome
 ownership_refuse_replaced(const char *backup, struct report *report)
 {
@@ -171,7 +162,8 @@ classify_marked(const struct candidate *self, struct report *report)
     owner = find_by_name(self->known, found->name);
     if (owner && owner != backup)
         return UNUSABLE("%.200s is the place of '%s'", self->where, owner->name);
-    if (backup->id[0] && !is_other_disk(self->known, found->id))
+    /* Disks may take turns. Only the markers show that for sure, because a catalog may be new. */
+    if (backup->id[0] && owner != backup)
         return UNUSABLE(
             "%.200s is a backup disk of this server, but not the expected disk. To use it "
             "as '%s': knarr accept %s",

@@ -16,8 +16,6 @@
 #include "backends/place/place.h"
 #include "base/limits.h"
 
-enum { OTHER_DISKS_MAX = 16 };
-
 /* The facts about all places. Each backup has its own copy. */
 struct known_places {
     struct marker primary; /* includes this run; no id: the primary has no marker */
@@ -28,8 +26,6 @@ struct known_places {
         bool may_be_marked;      /* the backup is older than the catalog, which lacks the id */
     } backups[BACKUPS_MAX];
     bool has_left_cluster; /* other nodes may still use the places */
-    char other_disks[OTHER_DISKS_MAX]
-                    [PLACE_ID_BYTES]; /* accepted earlier under the backup's name */
 };
 
 enum ownership {

@@ -22,7 +22,6 @@ enum { NAMES_BYTES_MAX = 512 << 10 };
 
 struct place_names {
     struct bytes packed;
-    const char *backup;
     char after[PATH_BYTES_MAX + 2];
 };
 
@@ -32,15 +31,6 @@ add_name(struct place_names *names, enum known_kind kind, struct view name, cons
     message_append(
         &(struct message){ .tag = PLACE_FACT, .place_fact = { kind, name, view_of(place) } },
         &names->packed);
-}
-
-static void
-add_disk(void *context, const struct catalog_backup *row)
-{
-    struct place_names *names = context;
-
-    if (feed_is_disk_of(row, names->backup))
-        add_name(names, KNOWN_DISK, view_of(""), row->place_id);
 }
 
 /* Add the row if it is an account, and move `after` behind all paths of that account. */
@@ -57,11 +47,11 @@ add_account(void *context, const struct catalog_row *row)
         add_name(names, KNOWN_ACCOUNT, view_of(row->path + 1), "");
 }
 
-/* Pack the names that the backup must recognise: all backups, its other disks, and the accounts. */
+/* Pack the names that the backup must recognise: all backups, and the accounts. */
 static void
-pack_names(struct journal *self, unsigned backup, struct body *body)
+pack_names(struct journal *self, struct body *body)
 {
-    struct place_names names = { .backup = self->backups[backup].name };
+    struct place_names names = { .after = "" };
 
     for (unsigned b = 0; b < self->backup_count; b++) {
         struct catalog_backup row = { .place_id = "" };
@@ -70,7 +60,6 @@ pack_names(struct journal *self, unsigned backup, struct body *body)
         add_name(&names, self->backups[b].is_marked ? KNOWN_OLDER_BACKUP : KNOWN_BACKUP,
             view_of(self->backups[b].name), row.place_id);
     }
-    catalog_backups(self->catalog, add_disk, &names);
     while (names.packed.length < NAMES_BYTES_MAX &&
         catalog_rows(self->catalog, "/", names.after, 1, add_account, &names) > 0)
         ;
@@ -92,7 +81,7 @@ feed_assign(struct journal *self, unsigned b)
     feed->received_ms = clock_ms();
     feed->awaits_report = backup->receives;
     form_make_guard(&form, &guard);
-    pack_names(self, b, &names);
+    pack_names(self, &names);
     feed_post(self, b,
         (struct message){ .tag = ASSIGN,
             .assign = { .session = feed->assignment,

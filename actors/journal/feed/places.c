@@ -556,6 +556,23 @@ change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
     limits_send(self, b);
 }
 
+static void
+raise_id(void *next_id, const struct catalog_backup *row)
+{
+    *(uint32_t *) next_id = MAX(*(uint32_t *) next_id, row->id + 1);
+}
+
+/* Add the row of a disk that a backup has used before this catalog. Commits nothing. */
+static void
+add_earlier_disk(struct catalog *catalog, const char *place_id)
+{
+    struct catalog_backup row = { .retired = true };
+
+    snprintf(row.place_id, sizeof row.place_id, "%s", place_id);
+    catalog_backups(catalog, raise_id, &row.id);
+    catalog_backup_put(catalog, &row);
+}
+
 bool
 feed_note_place(struct journal *self, unsigned b, struct view place)
 {
@@ -569,6 +586,8 @@ feed_note_place(struct journal *self, unsigned b, struct view place)
         return false;
     self->feeds->at[b].is_place_unsaved = true;
     journal_commit_soon(self);
+    if (row.place_id[0] && !catalog_backup_by_place(self->catalog, id, &other))
+        add_earlier_disk(self->catalog, id);
     if (catalog_backup_by_place(self->catalog, id, &other) && other.retired) {
         change_disk(self, b, &row, &other);
         return true;

@@ -115,6 +115,32 @@ def redirected(site):
     assert "gone.zip" in contents_below(site, "off/.knarr-aside")
 
 
+def taking_turns(site):
+    def swap():
+        site.knarr("sync", "pause", "b")
+        for old, new in ("b", "hand"), ("drawer", "b"), ("hand", "drawer"):
+            os.rename(site.path(old), site.path(new))
+        site.knarr("sync", "resume", "b")
+
+    needs_no_worker("the story accepts a backup")
+    site.configure([disk(site, "b", 30)])
+    os.mkdir(site.path("drawer"))
+    site.start()
+    write_all(site, "stays", "gone")
+    site.in_sync()
+    swap()
+    site.knarr("accept", "b")
+    site.in_sync()
+    site.knarr("rm", ROOT + "gone", "--wait")
+    restore(site)
+    for name in "one", "two", "three":
+        site.write(ROOT + name, name, "--wait")
+        site.knarr("rm", ROOT + name, "--wait")
+        swap()
+        is_well(site)
+        same(names_on(site, "b"), ["stays"])
+
+
 def added_again(site):
     site.configure([disk(site, "a"), disk(site, "b")])
     site.start()
@@ -265,6 +291,7 @@ stories = [
     ("with a term of zero, a returning disk sets removed files aside", lambda site: returns(site, 0)),
     ("the tombstones of a surviving catalog do the same", lambda site: returns(site, 0, catalog=False)),
     ("a returning target sets removed content aside", redirected),
+    ("after a restore, two disks go on taking turns", taking_turns),
     ("a backup that is added again after a restore has lost nothing", added_again),
     ("files after the chosen time stay as versions, or are set aside", rolled_back),
     ("files after the whole point are set aside", after_the_point),
