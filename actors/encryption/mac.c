@@ -9,7 +9,7 @@
 
 #define MAC_ACCOUNT "/mac" /* no real account has a slash */
 
-enum purpose { FOR_ROW = 1, FOR_SHARE, FOR_POINT };
+enum purpose { FOR_ROW = 1, FOR_SHARE, FOR_POINT, FOR_PLAIN_TIME };
 
 struct keys *
 mac_keys(const struct conf *conf)
@@ -84,6 +84,31 @@ mac_fits_row(struct keys *keys, const struct message_item *row)
 {
     for (unsigned root = 0; row->mac != 0 && root < keys_count(keys); root++)
         if (row_mac(keys, root, row) == row->mac)
+            return true;
+    return false;
+}
+
+static uint64_t
+plain_time_mac(struct keys *keys, unsigned root, uint64_t until_ns)
+{
+    struct bytes text = { NULL, 0, 0 };
+
+    add_number(&text, FOR_PLAIN_TIME);
+    add_number(&text, until_ns);
+    return conclude(keys, root, &text);
+}
+
+uint64_t
+mac_of_plain_time(struct keys *keys, uint64_t until_ns)
+{
+    return plain_time_mac(keys, 0, until_ns);
+}
+
+bool
+mac_fits_plain_time(struct keys *keys, uint64_t until_ns, uint64_t mac)
+{
+    for (unsigned root = 0; root < keys_count(keys); root++)
+        if (plain_time_mac(keys, root, until_ns) == mac)
             return true;
     return false;
 }

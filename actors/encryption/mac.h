@@ -32,6 +32,14 @@ uint64_t mac_of_point(struct keys *, uint64_t seq, uint64_t wall_ns, uint64_t di
 /* Return true if any root key has made the row's MAC. The row may be an old row, with an `origin`. */
 bool mac_fits_row(struct keys *, const struct message_item *);
 
+/*
+ * Versions from before `knarr encrypt` have no MAC, so a new catalog must learn when that command
+ * ended. The markers of the backups carry the time. It has a MAC, because a backup that could name
+ * a time of its choice could forge every version before that time.
+ */
+uint64_t mac_of_plain_time(struct keys *, uint64_t until_ns);
+bool mac_fits_plain_time(struct keys *, uint64_t until_ns, uint64_t mac);
+
 /* The files of a whole point, which a manifest may list more than once. */
 struct point_files {
     struct bytes packed;

@@ -124,6 +124,8 @@ uint64_t journal_passed_seq(struct catalog *);
  * operator accepts the backup. The caller commits.
  */
 void journal_note_restore(struct catalog *);
+/* Learn from a backup's marker since when rows need a MAC, if the marker proves that. */
+void journal_take_plain_time(struct catalog *, const struct conf *, const struct marker *);
 /* Let the next start pause the backup. */
 void journal_note_paused(struct catalog *, const char *backup);
 /* The restore has read all rows of this place, and has left out its other files on purpose. */

@@ -522,9 +522,14 @@ note_backups(struct restore_run *self)
     for (size_t b = 0; b < conf->backup_count && self->destination->is_recovery; b++)
         if ((conf_durable_receivers(conf) >> b & 1) && &conf->backups[b] != self->named->backup)
             journal_note_paused(self->destination->catalog, conf->backups[b].name);
-    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++)
-        if (restore_explains_extras(self->summary.counts, self->has_missed_copy, &self->sources[i]))
-            journal_note_seen(self->destination->catalog, self->sources[i].marker.id);
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
+        const struct restore_source *source = &self->sources[i];
+
+        if (restore_explains_extras(self->summary.counts, self->has_missed_copy, source))
+            journal_note_seen(self->destination->catalog, source->marker.id);
+        if (source->has_rows)
+            journal_take_plain_time(self->destination->catalog, conf, &source->marker);
+    }
 }
 
 /* Handle the files without a row, complete the directories, and flush the primary. */

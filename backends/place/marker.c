@@ -31,6 +31,15 @@ take_used(struct marker *marker, const char *value)
 }
 
 static void
+take_encrypted(struct marker *marker, const char *value)
+{
+    char *rest;
+
+    marker->plain_until_ns = strtoull(value, &rest, 10);
+    marker->plain_mac = strtoull(rest, NULL, 16);
+}
+
+static void
 take_run(struct marker *marker, const char *value)
 {
     char *rest;
@@ -58,6 +67,8 @@ take_line(struct marker *marker, const char *line)
         marker->seq = strtoull(line + 4, NULL, 10);
     else if (strncmp(line, "promoted ", 9) == 0)
         marker->promoted_s = strtoull(line + 9, NULL, 10) % PROMOTED_LIMIT_S;
+    else if (strncmp(line, "encrypted ", 10) == 0)
+        take_encrypted(marker, line + 10);
     else if (strncmp(line, "used ", 5) == 0)
         take_used(marker, line + 5);
     else if (strncmp(line, "life ", 5) == 0)
@@ -112,6 +123,9 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
     if (marker->promoted_s > 0)
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
             "promoted %" PRIu64 "\n", marker->promoted_s);
+    if (marker->plain_mac != 0)
+        length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
+            "encrypted %" PRIu64 " %016" PRIx64 "\n", marker->plain_until_ns, marker->plain_mac);
     for (const struct server_run *run = marker->runs; run < marker->runs + marker->run_count;
          run++) {
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,

@@ -11,6 +11,7 @@
  *     seq 4711                                      the highest change that the place has
  *     used 1766440000 db1:/srv/knarr                when, and by which workspace
  *     promoted 1766430000                     the last `knarr promote`; only grows
+ *     encrypted 1766420000000000000 9f3c5a7e1b2d4c61  in a backup: see mac_of_plain_time()
  *     life 8a1f0c2299d3b5e7 120                     oldest first
  *     life 51c07be2d4a9f301 4700 4712 4709          the same, after a restore
  *
@@ -56,9 +57,10 @@ struct marker {
     char workspace[PLACE_ID_BYTES]; /* "": the place or its primary is in memory */
     char name[MARKER_NAME_BYTES];   /* of the backup; "": the primary */
     uint64_t seq;
-    uint64_t promoted_s;             /* a server with a lower number is replaced */
-    uint64_t used_s;                 /* seconds since 1970 */
-    char used_by[MARKER_USER_BYTES]; /* HOST:PATH of the workspace */
+    uint64_t promoted_s;                /* a server with a lower number is replaced */
+    uint64_t plain_until_ns, plain_mac; /* the end of `knarr encrypt`; or 0 */
+    uint64_t used_s;                    /* seconds since 1970 */
+    char used_by[MARKER_USER_BYTES];    /* HOST:PATH of the workspace */
     size_t run_count;
     struct server_run runs[MARKER_RUNS_MAX];
 };

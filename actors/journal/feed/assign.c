@@ -66,6 +66,19 @@ pack_names(struct journal *self, struct body *body)
     body_take(body, &names.packed);
 }
 
+/* Print what a backup's marker gets from the primary's. A primary in memory gives an empty text. */
+static struct view
+print_marker(struct journal *self, char text[MARKER_TEXT_BYTES])
+{
+    struct marker marker;
+
+    if (!self->marker || !self->marker->id[0])
+        return view_of("");
+    marker = *self->marker;
+    macs_complete_marker(self, &marker);
+    return (struct view){ text, marker_print(&marker, text) };
+}
+
 void
 feed_assign(struct journal *self, unsigned b)
 {
@@ -90,9 +103,7 @@ feed_assign(struct journal *self, unsigned b)
                 .guard = bytes_view(&guard),
                 .key = self->conf->backups[b].is_standby ? self->conf->key_id : 0,
                 .mixed = self->conf->keys && self->conf->allows_plain,
-                .marker = { marker,
-                    self->marker && self->marker->id[0] ? marker_print(self->marker, marker)
-                                                        : 0 } } },
+                .marker = print_marker(self, marker) } },
         &names);
     bytes_free(&guard);
     kits_assign(self, b);

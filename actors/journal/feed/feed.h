@@ -132,7 +132,8 @@ void pins_keep(struct journal *, struct step *); /* before a client's change */
 /* macs.c */
 /* Call after a change has got its rows, with the catalog's digest from before. */
 void macs_note_change(struct journal *, uint64_t seq, uint64_t old_digest);
-void macs_follow_settings(struct journal *); /* at a start */
+void macs_follow_settings(struct journal *);                  /* at a start */
+void macs_complete_marker(struct journal *, struct marker *); /* for a backup */
 
 /* kits.c */
 void kits_renew(struct journal *); /* send a changed kit to all backups */

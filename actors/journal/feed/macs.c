@@ -8,6 +8,7 @@
 
 #include "actors/encryption/mac.h"
 #include "actors/journal/core/numbers.h"
+#include "backends/place/marker.h"
 #include "base/clock.h"
 
 #define STILL_PLAIN INT64_MAX /* as PLAIN_UNTIL */
@@ -67,4 +68,23 @@ macs_follow_settings(struct journal *self)
         catalog_note_number(self->catalog, PLAIN_UNTIL, STILL_PLAIN);
     else if (catalog_number(self->catalog, PLAIN_UNTIL) == STILL_PLAIN)
         catalog_note_number(self->catalog, PLAIN_UNTIL, clock_wall_ns());
+}
+
+void
+macs_complete_marker(struct journal *self, struct marker *marker)
+{
+    const uint64_t until_ns = catalog_number(self->catalog, PLAIN_UNTIL);
+    const bool was_plain = mac_is_required(self->conf) && until_ns > 0 && until_ns != STILL_PLAIN;
+
+    marker->plain_until_ns = until_ns;
+    marker->plain_mac = was_plain ? mac_of_plain_time(mac_keys(self->conf), until_ns) : 0;
+}
+
+void
+journal_take_plain_time(struct catalog *catalog, const struct conf *conf,
+    const struct marker *marker)
+{
+    if (mac_keys(conf) && marker->plain_until_ns > catalog_number(catalog, PLAIN_UNTIL) &&
+        mac_fits_plain_time(mac_keys(conf), marker->plain_until_ns, marker->plain_mac))
+        catalog_note_number(catalog, PLAIN_UNTIL, marker->plain_until_ns);
 }

@@ -299,6 +299,32 @@ def ended_plain_row(site):
     same(site.knarr("ls", ROOT, "--at", then).split(), ["one"])
 
 
+def plain_versions_after_a_restore(site):
+    """Only the marker knows when the encryption began, and a backup cannot change that time."""
+    def restore():
+        same(site.stop(), 0)
+        shutil.rmtree(site.path("data"))
+        site.knarr("restore")
+        site.start()
+        site.in_sync()
+
+    configure(site, backup("a", site.path("a"), keep_days=9), on=False)
+    site.start()
+    site.write("file", "plain")
+    before = moment(site)
+    site.write("file", "converted", "--wait")
+    site.knarr("encrypt")
+    site.in_sync()
+    for _ in range(2):
+        restore()
+        same((len(site.knarr("versions", "file").splitlines()), site.knarr("cat", "file", "--at", before)), (2, "plain"))
+    site.knarr("sync", "pause", "a")
+    marker = site.path("a/.knarr-place")
+    replace(marker, content_of(marker).decode().replace("encrypted 1", "encrypted 2"))
+    restore()
+    has(site.refused("cat", "file", "--at", before), "no right MAC")
+
+
 def forged_version(site):
     def change(then_ns):
         items = last_items(site)
@@ -350,6 +376,7 @@ if __name__ == "__main__":
         ("--unverified takes the rows of a removed key", removed_key),
         ("a restore of an earlier time takes no forged version", forged_version),
         ("nor does a running server", forged_version_beside_server),
+        ("the versions from before the encryption survive a restore", plain_versions_after_a_restore),
         ("a row from before the encryption does not count as forged after its end", ended_plain_row),
         ("a backup cannot hide a version that another backup is certain of", hidden_version),
     ])
