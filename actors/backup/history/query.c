@@ -19,7 +19,7 @@ history_query_of(const struct message_list_past *m, const char *path, const char
 bool
 history_query_has(const struct history_query *query, struct view path)
 {
-    if (path_is_internal(path) ||
+    if (path_is_internal(path) || path_is_in_uploads(path) ||
         (path_is_in_snapshot(path) && !path_is_in_snapshot(view_of(query->path))))
         return false;
     if (query->scope == SCOPE_PATH)

@@ -8,7 +8,8 @@
  * or a directory that has ended has an `end_arrival`.
  *
  * OpenViking's snapshot (base/names/object.h) is only in the answer to a query of its own, and comes
- * from the newest point that has kept the snapshot.
+ * from the newest point that has kept the snapshot. Unfinished S3 uploads are in no answer, because
+ * no backup gets their parts.
  */
 #include "actors/backup/history/history.h"
 #include "base/names/history_scope.h"

@@ -21,6 +21,7 @@ import knarr
 from http_support import ask, serve
 from knarr.filesystem import KnarrFileSystem
 from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, same, tree, until
+from versions_story import moment
 
 ZIP = {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]}
 PRIMARY, BACKUP = "data/viking/default/buckets", "b1/default/buckets"
@@ -177,6 +178,18 @@ def uploads_stay(site):
     same(tree(site.path(BACKUP, ".uploads")), {b"u": None})
     site.knarr("mv", "s3://.uploads/u/2", "s3://pics/whole", "--wait")
     same(len(content_of(site.path(BACKUP, "pics/whole"))), 200000)
+
+
+def upload_in_the_past(site):
+    site.configure([backup("b1", site.path("b1"), keep_days=9)])
+    site.start()
+    site.write("s3://pics/a", "first")
+    site.write("s3://.uploads/u/1", "part")
+    then = moment(site)
+    site.knarr("rm", "-r", "s3://.uploads/u")
+    site.knarr("rm", "s3://pics/a", "--wait")
+    site.knarr("restore", "s3://", "--at", then)
+    same((site.knarr("read", "s3://pics/a"), os.listdir(site.path(PRIMARY, ".uploads"))), ("first", []))
 
 
 # ---- s3:// as a name -----------------------------------------------------------------------------
@@ -354,6 +367,7 @@ stories = [
     ("a backup keeps its files in a directory that is empty on the primary", last_copies_stay),
     ("a backup keeps a vanished file when its parent moves", with_a_moved_parent),
     ("unfinished uploads stay on the primary, and no check complains", uploads_stay),
+    ("an earlier time has no unfinished uploads", upload_in_the_past),
     ("commands take s3:// URIs with special keys", commands),
     ("every kind of restore covers buckets", restores),
     ("buckets survive an export and an import", exported),
