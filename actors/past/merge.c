@@ -1,6 +1,8 @@
 /* merge - decides from the rows of all backups what one path had at a time. */
 #include "actors/past/past.h"
 
+#include "actors/backup/history/thinning.h"
+
 #include <sys/param.h>
 
 struct merge {
@@ -207,6 +209,16 @@ find_objection(const struct merge *self, const struct message_item *row, uint64_
     return found;
 }
 
+/*
+ * Return true if a row has arrived after the backup's point, but is dated before it. Then the clock
+ * was wrong for one of the two, and nothing tells which of them the primary had at the time.
+ */
+static bool
+contradicts_point(const struct past_rows *rows)
+{
+    return rows->next && history_since_ns(rows->next) + SECOND_NS < rows->span->point.since_ns;
+}
+
 static struct past_version
 merge_views(const struct past_rows *all, size_t count, const struct history_query *query)
 {
@@ -231,7 +243,8 @@ merge_views(const struct past_rows *all, size_t count, const struct history_quer
         }
     }
     if (query->is_whole)
-        return (struct past_version){ .row = version.row, .backup = version.backup };
+        return (struct past_version){ version.row, version.backup,
+            .has_gap = count > 0 && contradicts_point(chosen) };
     /* A backup has believed the server's date, and another backup has not. Either may be right. */
     version.has_gap =
         latest != chosen && history_since_ns(latest->last) == latest->last->changed_ns;

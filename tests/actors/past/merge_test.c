@@ -104,7 +104,23 @@ the_row_comes_from_a_backup_that_gets_the_file(void)
     check(past_merge(rows, 2, &(struct history_query){ .at_ns = 100 }).backup == 1);
 }
 
+static void
+a_point_from_a_clock_that_was_ahead_is_doubted(void)
+{
+    const uint64_t hour = 3600 * UINT64_C(1000000000);
+    const struct history_span ahead = { { 50, 5, 3 * hour, 0 }, .reached_ns = 3 * hour };
+    const struct history_query query = { .at_ns = 4 * hour, .is_whole = true };
+    struct message_item next = { .seq = 6, .changed_ns = hour, .arrival = 60 };
+    const struct past_rows rows = { &ahead, ROW(1, 10, 0, UNTIL(60)), &next };
+
+    check(past_merge(&rows, 1, &query).has_gap);
+    next.changed_ns = 3 * hour + 1;
+    check(!past_merge(&rows, 1, &query).has_gap);
+}
+
 static const struct test tests[] = {
+    { "a point from a clock that was ahead is doubted",
+        a_point_from_a_clock_that_was_ahead_is_doubted },
     { "a version is right, or has a gap", a_version_is_right_or_has_a_gap },
     { "the row comes from a backup that gets the file",
         the_row_comes_from_a_backup_that_gets_the_file },
