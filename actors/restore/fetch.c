@@ -299,12 +299,19 @@ attempt_has_recorded_copy(const struct attempt *attempt)
     return has_copy;
 }
 
+/* A damaged manifest may have lost the end of a row. So only a base lets such a row take a prior. */
+static bool
+may_take_prior(const struct attempt *attempt, unsigned source)
+{
+    const struct restore_run *run = attempt->run;
+
+    return !run->sources[source].has_gap || run->base || run_rewinds(run, attempt->path);
+}
+
 /*
  * Try the content that a backup's history has for the version. A row of an earlier time may have the
  * hash of a lost key, so the backup's other forms of that change count, too. A row with a
  * checked MAC has a known key.
- *
- * A damaged manifest may have lost the end of a row. So only a base lets such a row take old content.
  */
 bool
 fetch_kept(struct attempt *attempt, unsigned index)
@@ -319,7 +326,7 @@ fetch_kept(struct attempt *attempt, unsigned index)
     struct item item = { .path = NULL };
     bool is_done = false;
 
-    if (!source->manifest.index || (source->has_gap && !attempt->run->base && !is_earlier))
+    if (!source->manifest.index || !may_take_prior(attempt, index))
         return false;
     version.path = view_of(attempt->path);
     history_sources(&(struct history){ .manifest = &source->manifest }, &version, &found);
@@ -367,15 +374,6 @@ fetch_listed(struct attempt *attempt, enum search_scope scope, bool *tried)
     return is_done;
 }
 
-static bool
-fetch_from_any_backup(struct attempt *attempt, char *path)
-{
-    for (unsigned i = SOURCE_BACKUPS; i < attempt->run->source_count; i++)
-        if (fetch_from(attempt, &(struct copy_address){ i, path, false }))
-            return true;
-    return false;
-}
-
 /* Ask each backup for redirected content by its id. The backup may have lost its manifest. */
 static bool
 fetch_redirected(struct attempt *attempt)
@@ -383,7 +381,11 @@ fetch_redirected(struct attempt *attempt)
     char path[REDIRECTED_PATH_BYTES];
 
     redirected_path(path, attempt->version->content_id);
-    return attempt->version->content_id != 0 && fetch_from_any_backup(attempt, path);
+    for (unsigned i = SOURCE_BACKUPS; i < attempt->run->source_count; i++)
+        if (attempt->version->content_id != 0 &&
+            fetch_from(attempt, &(struct copy_address){ i, path, false }))
+            return true;
+    return false;
 }
 
 /*
@@ -398,7 +400,11 @@ fetch_unlisted_prior(struct attempt *attempt)
 
     content_hash_from(hash, attempt->version->hash);
     prior_path(hash, path);
-    return fetch_from_any_backup(attempt, path);
+    for (unsigned i = SOURCE_BACKUPS; i < attempt->run->source_count; i++)
+        if (may_take_prior(attempt, i) &&
+            fetch_from(attempt, &(struct copy_address){ i, path, false }))
+            return true;
+    return false;
 }
 
 /*
