@@ -104,6 +104,16 @@ remove_aside(struct journal *self, struct step *step)
     return step_change(step, (struct change){ .kind = REMOVE_TREE, .path = step->text }, NULL);
 }
 
+static enum outcome
+refuse_closed(struct journal *self, unsigned backup, struct report *report)
+{
+    const char *reason = feed_down_reason(self, backup);
+
+    return report_set(report, RETRY, CAUSE_NETWORK,
+        "'%s' is not open now, so nothing was removed: %.350s", self->backups[backup].name,
+        reason ? reason : "see knarr sync status");
+}
+
 /*
  * Order the removal of a place's files that are held or set aside. A finding goes when the place
  * has answered.
@@ -124,9 +134,7 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
             continue;
         }
         if (place > 0 && !feed_of(self, place - 1)->session.is_open)
-            return report_set(report, RETRY, CAUSE_NETWORK,
-                "'%.*s' is not open now, so nothing was removed. See knarr sync status",
-                VIEW(name));
+            return refuse_closed(self, place - 1, report);
         ++*count;
         if (place > 0)
             offload_prune_backup(self, place - 1,

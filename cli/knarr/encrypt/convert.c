@@ -116,7 +116,7 @@ audit_encrypted(const struct conversion *self, const char *name, const struct me
     char *unseen = view_dup(m->unseen), *obstacle = find_obstacle(self, backup, m);
 
     audit->has_plain |= m->plain > 0 || strstr(unseen, PLAIN_FILES_REMEDY);
-    audit->needs_prune |= m->plain > 0 && m->plain_extras > 0;
+    audit->has_open_plain |= backup && backup->receives && !*unseen && m->plain > 0;
     audit->is_complete &= !obstacle;
     audit_add_line(text, name, "%s", obstacle ? obstacle : "all files are encrypted");
     if (strstr(unseen, "is paused") && !self->is_rotation)

@@ -86,7 +86,8 @@ print_end(const struct conversion *self, bool is_complete)
     if (self->conf->allows_plain)
         return call_failed("not finished: new files are encrypted, but the server still accepts "
                            "plain files. Resume or attach each backup, or follow its advice above, "
-                           "and run knarr encrypt again. If a disk is gone for good, add --force");
+                           "and run knarr encrypt again%s",
+            is_forced ? "" : ". If a disk is gone for good, add --force");
     if (self->is_rotation) { /* the new key is in use; `key audit` decides about the old key */
         call_notice("some places still have the old key, so keep that key. When these places are "
                     "back, run knarr encrypt");
@@ -103,7 +104,7 @@ convert_and_finish(struct conversion *self)
 {
     enum convert_result converted;
     struct audit audit;
-    bool is_complete;
+    bool is_complete, may_finish;
 
     puts("Converting the existing files. After an interruption, run knarr encrypt to go on.");
     fflush(stdout);
@@ -114,8 +115,9 @@ convert_and_finish(struct conversion *self)
         print_places(self, &audit);
     free(audit.text);
     is_complete = converted == CONVERT_DONE && audit.is_complete;
-    if (self->conf->allows_plain && (is_complete || (is_forced && !audit.needs_prune)) &&
-        !change_settings(self, false))
+    /* The server would close a backup with plain files, and then no prune could remove them. */
+    may_finish = is_complete || (is_forced && !audit.has_open_plain);
+    if (self->conf->allows_plain && may_finish && !change_settings(self, false))
         return call_failed("not finished; remove the cause, and run knarr encrypt again");
     return print_end(self, is_complete);
 }

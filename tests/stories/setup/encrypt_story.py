@@ -287,6 +287,21 @@ def forced(site):
     is_encrypted(site, "b1")
 
 
+def prune_after_force(site):
+    site.configure()
+    fill(site)
+    replace(site.path("b1/default/resources/unknown"), SECRET)
+    has(site.knarr("encrypt", "--force", code=1), "knarr prune b1 --yes")
+    site.knarr("sync", "pause", "b1")
+    site.knarr("encrypt", "--force")
+    site.knarr("sync", "resume", "b1")
+    until(lambda: "run knarr encrypt" in site.status()["reason"], "the server refuses the half-converted backup")
+    has(site.refused("prune", "b1", "--yes"), "run knarr encrypt")
+    follow_advice(site, site.knarr("encrypt", "--force", code=1))
+    has(site.knarr("encrypt"), DONE)
+    finds_nothing(site, "data", "b1")
+
+
 def other_users(site):
     needs_root()
     site.run_as_nobody()
@@ -331,6 +346,7 @@ stories = [
 ]
 slow_stories = [
     ("a bucket, a worker, a redirect and a watched folder are encrypted", in_bucket(every_place)),
+    ("--force closes no backup that a prune has to reach", prune_after_force),
     ("the printed prune works right after the encryption", prune_at_once),
     ("the printed commands remove all plain data that the encryption leaves", leftovers),
     ("commands write during the encryption", lambda site: clients_go_on(site, Site.write)),
