@@ -19,7 +19,6 @@
 #include <stdlib.h>
 
 enum {
-    FORMAT = 1,
     NAME_BYTES = sizeof MANIFEST_DIRECTORY + 17,
     SEGMENT_BYTES_MAX = 256 << 20,
     UNWRITTEN_BYTES_MAX = 8 << 20,   /* of items that wait for space in the place */
@@ -271,7 +270,7 @@ manifest_write(struct manifest *self, struct blocking place, struct intake *log,
 
     if (!self->has_segments)
         return DONE;
-    head.segment.format = FORMAT;
+    head.segment.format = MANIFEST_FORMAT;
     head.segment.number++;
     head.segment.previous = content_hash_view(self->checksum);
     if (ends_sweep)
@@ -402,7 +401,7 @@ format_of(struct view segment)
     const char *found =
         segment.length > start_bytes ? memmem(segment.at, start_bytes, tag, strlen(tag)) : NULL;
 
-    return found ? (uint8_t) found[strlen(tag)] : FORMAT;
+    return found ? (uint8_t) found[strlen(tag)] : MANIFEST_FORMAT;
 }
 
 static enum outcome
@@ -418,9 +417,10 @@ read_segment(struct blocking place, uint64_t number, struct segment *segment, st
     if (outcome != DONE || !segment_has_right_checksum(items))
         return outcome;
     items.length -= CONTENT_HASH_BYTES;
-    if (format_of(items) != FORMAT)
+    if (format_of(items) != MANIFEST_FORMAT)
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-            "the manifest has format %d, and this knarr reads format %d", format_of(items), FORMAT);
+            "the manifest has format %d, and this knarr reads format %d", format_of(items),
+            MANIFEST_FORMAT);
     if (!message_next(&items, &head) || head.tag != SEGMENT)
         return DONE;
     segment->is_valid = head.segment.number == number && head.segment.first <= number;

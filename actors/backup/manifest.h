@@ -24,6 +24,8 @@
 /* The items of changes that intake_redo() has repeated, until a segment has these items. */
 #define MANIFEST_REDONE MANIFEST_DIRECTORY "/redone"
 
+enum { MANIFEST_FORMAT = 1 }; /* of SEGMENTs and ITEMs, also in the intake log */
+
 /* True if the place answers, but delivers the file only after an operator has acted. */
 static inline bool
 cause_withholds(enum cause cause)

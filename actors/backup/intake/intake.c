@@ -233,9 +233,11 @@ enum outcome
 intake_commit(struct intake *intake, const struct message_segment *head, struct report *report)
 {
     char end[HEADER_CAPACITY];
-    const size_t length =
-        message_pack(&(struct message){ .tag = SEGMENT, .segment = *head }, end, sizeof end);
+    struct message message = { .tag = SEGMENT, .segment = *head };
+    size_t length;
 
+    message.segment.format = MANIFEST_FORMAT;
+    length = message_pack(&message, end, sizeof end);
     if (intake->records++ == 0)
         intake->first_ms = clock_ms(); /* even a failed commit may survive a crash */
     if (wal_append(intake->wal, INTAKE_WHOLE, ++intake->seq, (struct view){ end, length },

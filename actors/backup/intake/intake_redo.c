@@ -83,6 +83,15 @@ is_change(const struct message *message)
         (kind == PUT || kind == MKDIR || kind == REMOVE || is_prior(&message->item));
 }
 
+static bool
+is_head(struct view data)
+{
+    struct message head;
+
+    return message_next(&data, &head) && head.tag == SEGMENT &&
+        head.segment.format == MANIFEST_FORMAT;
+}
+
 static enum outcome
 keep(struct redoing *self, struct view data, struct report *report)
 {
@@ -123,7 +132,7 @@ on_record(void *context, const struct wal_record *record, struct report *report)
 {
     if (record->type == INTAKE_CHANGE)
         return keep(context, record->data, report);
-    if (record->type != INTAKE_FLUSHED && record->type != INTAKE_WHOLE)
+    if (record->type != INTAKE_FLUSHED && (record->type != INTAKE_WHOLE || !is_head(record->data)))
         return is_unknown(report);
     end_group(context, record->data);
     if (record->type == INTAKE_FLUSHED)

@@ -49,7 +49,7 @@ number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
     static const char *const names[RECORD_NUMBERS + 1] = { "series", "since", "cursor", "saved",
         "complete", "complete_seq", "whole_seq", "whole_ns", "listed", "seen", "older_seq",
-        "older_files", "failed", "promoted", "excludes", "kit_key", "accepted" };
+        "older_files", "failed", "promoted", "excludes", "kit_key", "lineage" };
 
     snprintf(name, NAME_BYTES, "place/%" PRIu32 "/%s", id, names[number]);
     return name;

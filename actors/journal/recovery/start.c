@@ -22,7 +22,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define ENCRYPTED "sealed" /* catalog number: starts since encryption was turned on */
+#define ENCRYPTED "encrypted" /* catalog number: starts since encryption was turned on */
 
 enum outcome
 journal_expect_restored(struct catalog *catalog, uint64_t passed_seq, struct report *report)

@@ -22,8 +22,8 @@
 
 /* Numbers in the catalog.  The name of the first number includes the id of the primary's place. */
 #define PRIMARY "primary/"
-#define RUN_ID "life"
-#define NEXT_RUN_ID "life/next"
+#define RUN_ID "run"
+#define NEXT_RUN_ID "run/next"
 
 enum { INSPECT_MS = 2000, HOST_BYTES = 65, OLDER_NAME_BYTES = MARKER_NAME_BYTES + 16 };
 enum { SKIPPED_RUNS = 1 << 14 }; /* see inherit_runs() */

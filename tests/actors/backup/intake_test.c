@@ -1,8 +1,10 @@
 /* The log in a backup's place: its content after a crash, and the recovery at the next open. */
 
-#include "actors/backup/intake/intake.h"
+#include "actors/backup/intake/intake_internal.h"
 
+#include "actors/backup/manifest.h"
 #include "base/fault/fault.h"
+#include "base/wal/wal.h"
 #include "tests/check.h"
 
 #include <fcntl.h>
@@ -288,6 +290,29 @@ a_change_whose_redo_fails_stays_in_the_log(void)
 }
 
 static void
+a_log_with_records_of_a_later_format_stays(void)
+{
+    const struct message head = { .tag = SEGMENT, .segment.format = MANIFEST_FORMAT + 1 };
+    struct wal_args later = { .segment_bytes = 1 << 20, .epoch = 1 };
+    struct bytes packed = { NULL, 0, 0 };
+    struct wal_found found;
+    struct wal *wal;
+
+    set_up();
+    check(mkdir(full("/" INTAKE_NAME), 0700) == 0);
+    later.directory = open(full("/" INTAKE_NAME), O_RDONLY);
+    message_append(&head, &packed);
+    check(wal_open(&wal, &later, NULL, NULL, &found, &report) == DONE);
+    check(wal_append(wal, INTAKE_WHOLE, 1, bytes_view(&packed), view_of(""), &report) == DONE);
+    check(wal_commit(wal, &report) == DONE);
+    wal_close(&wal);
+    close(later.directory);
+    bytes_free(&packed);
+    check(reopen() == RETRY && report.cause == CAUSE_UNSUPPORTED && stands("/" INTAKE_NAME));
+    tear_down();
+}
+
+static void
 only_one_uses_it(void)
 {
     set_up();
@@ -368,6 +393,7 @@ places_without_a_directory_have_none(void)
 }
 
 static const struct test tests[] = {
+    { "a log with records of a later format stays", a_log_with_records_of_a_later_format_stays },
     { "a reader sees whether the log has changes", a_reader_sees_whether_the_log_has_changes },
     { "the last committed change of each path is redone",
         the_last_committed_change_of_each_path_is_redone },

@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """The table of failures in docs/users/cluster.md, row by row."""
 
+import base64
 import contextlib
 import glob
 import http.client
 import http.server
 import io
+import json
 import os
 import shutil
 import signal
@@ -323,6 +325,29 @@ def etcd_forgets(is_set_back):
     return story
 
 
+def ask_etcd(rig, method, **fields):
+    connection = http.client.HTTPConnection(rig.address("a", "etcd"))
+    with rig.net.inside("a"):
+        connection.request("POST", "/v3/kv/" + method, json.dumps({name: base64.b64encode(value).decode() for name, value in fields.items()}))
+    return json.load(connection.getresponse())
+
+
+@in_cluster()
+def later_record(rig):
+    def record():
+        return base64.b64decode(ask_etcd(rig, "range", key=key)["kvs"][0]["value"])
+
+    key = b"/knarr/files/record"
+    rig.await_complete()
+    for name in NAMES:
+        rig.stop(name)
+    later = json.dumps({**json.loads(record()), "format": "2"}).encode()
+    ask_etcd(rig, "put", key=key, value=later)
+    rig.start_node("a")
+    until(lambda: "has format 2" in rig.log("a"), "the node refuses the record")
+    same(record(), later)
+
+
 @in_cluster()
 def slow_standby(rig):
     """If a write waited for any one standby, the slow standby would lead without the last writes."""
@@ -347,6 +372,7 @@ def slow_standby(rig):
 
 if __name__ == "__main__":
     main([
+        ("a record in an unknown format is refused, and stays", later_record),
         ("the leader dies, hangs or is cut off", survives([kill, freeze, partition], True)),
         ("the old leader returns, and sets its unacknowledged changes aside", old_leader),
         ("a woken leader answers no request", woken_leader),

@@ -68,18 +68,36 @@ def kit_of(site, place):
     return json.loads(decrypt(key, "/.knarr-kit/kit", content_of(site.path(place, ".knarr-kit-" + key_id(key).hex()))))
 
 
+def store_kit(site, place, kit):
+    key = bytes.fromhex(content_of(site.path("machine/keys/master.key")).decode())
+    with open(site.path(place, ".knarr-kit-" + key_id(key).hex()), "wb") as file:
+        file.write(encrypt_v1(key, "/.knarr-kit/kit", json.dumps(kit).encode()))
+
+
 def forge_kit(site, place, change):
     """Change the settings in a backup's kit, as an intruder with the root key can."""
-    kit, key = kit_of(site, place), bytes.fromhex(content_of(site.path("machine/keys/master.key")).decode())
+    kit = kit_of(site, place)
     conf = json.loads(base64.b64decode(kit["settings"]).split(b"\n", 1)[1])
     change(conf)
     kit["settings"] = base64.b64encode(json.dumps(conf).replace('"$BARE"', "$BARE").encode()).decode()
-    with open(site.path(place, ".knarr-kit-" + key_id(key).hex()), "wb") as file:
-        file.write(encrypt_v1(key, "/.knarr-kit/kit", json.dumps(kit).encode()))
+    store_kit(site, place, kit)
     return base64.b64decode(kit["settings"])
 
 
 # ---- a server ----------------------------------------------------------------------------------
+
+def later_kit(site):
+    configure(site, backup("a", site.path("a")))
+    site.start()
+    site.write("x", "x")
+    site.in_sync()
+    same(site.stop(), 0)
+    store_kit(site, "a", {**kit_of(site, "a"), "format": 2})
+    key, before = copy_key(site), everything(site.path("a"))
+    shutil.rmtree(site.path("machine"))
+    has(recover(site, "--key", key, code=1), "the recovery kit has another format")
+    same(everything(site.path("a")), before)
+
 
 def all_settings(site, encrypts):
     os.mkdir(site.path("photos"))
@@ -555,6 +573,7 @@ if __name__ == "__main__":
         ("paths, ports and variables differ on the new machine", another_machine),
         ("plain files need no key, and the versions keep their days", without_a_key),
         ("a wrong key, a used directory and an edited ov.conf change nothing", refusals),
+        ("a kit in an unknown format is refused, and stays", later_kit),
         ("an old kit does not turn the verification off", old_kits),
         ("an intruder's kit places no file elsewhere, and adds no word to a command", intruders_kit),
         ("with --at, the kit gives only its retired keys", lambda site: after_an_intruder(site, True)),
