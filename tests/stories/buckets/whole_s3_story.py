@@ -35,9 +35,9 @@ def crash_in_write(knarr, content, lands):
     knarr.meter.choose_fault = usual
 
 
-def begin(knarr):
+def begin(knarr, content="old"):
     knarr.start()
-    knarr.site.write("pointer", "old")
+    knarr.site.write("pointer", content)
     knarr.site.in_sync()
     knarr.meter.requests.clear()
 
@@ -75,7 +75,7 @@ def interrupted_overwrite_and_more(knarr, meter):
 
 def behind_pending_data(knarr, meter, copies=True):
     for ending in "stop", "crash", "crash and restart":
-        begin(knarr)
+        begin(knarr, "before the " + ending)  # content that is still a prior would need no COPY
         knarr.begin_failure()
         if ending != "stop":
             crash_in_write(knarr, "new", True)
@@ -86,7 +86,7 @@ def behind_pending_data(knarr, meter, copies=True):
             knarr.stop()
         if ending != "crash and restart":  # the id of the interrupted upload is unknown
             same(bool(meter.requests.of("COPY")), copies, ending)
-        expect_whole(knarr, "old")
+        expect_whole(knarr, "before the " + ending)
 
 
 def versioned(knarr, meter):
