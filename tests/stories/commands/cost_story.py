@@ -20,7 +20,7 @@ def at_most(bill, limit, what):
 def lone_changes(knarr, meter, overwrite=4):
     """An overwrite also copies the old object, unless the bucket has versioning."""
     meter.bill(lambda: (knarr.start(), knarr.put_large()))
-    for act, writes in ((knarr.write, 3), (knarr.write, overwrite), (knarr.chmod, 3), (knarr.remove, 2), (knarr.put_large, overwrite),
+    for act, writes in ((knarr.write, 3), (knarr.write, overwrite), (knarr.chmod, 3), (knarr.remove, 2), (knarr.put_large, 3),
                         (knarr.rename, 3)):
         bill = meter.bill(act).about("file", "segment")
         assert bill.about("file"), act.__name__
@@ -88,20 +88,21 @@ def without_service(site):
             same(meter.target.ask("PUT", "/" + meter.bucket)[0], 200)
             knarr = Knarr(site, meter)
             knarr.start()
+            knarr.write()
             knarr.put_large()
             site.in_sync()
-            for act, writes in (knarr.put_large, 2), (knarr.rename, 1):
+            for act, writes in (knarr.write, 2), (knarr.put_large, 1), (knarr.rename, 1), (knarr.remove, 0):
                 bill = meter.bill(lambda act=act: (act(), site.in_sync()), 0.5)
                 at_most(bill.about("file").of(*WRITES), writes, act.__name__)
                 same(bill.about("file", "segment").downloaded(), 0, act.__name__)
-                if act == knarr.put_large:  # the two rows of a rename may end far apart on a busy machine
-                    at_most(bill.about("segment"), 2, "an overwrite")
+                if act != knarr.rename:  # the two rows of a rename may end far apart on a busy machine
+                    at_most(bill.about("segment"), 2, act.__name__)
     finally:
         other.close()
 
 
 stories = [
-    ("an overwrite costs four writes, and a rename no download", without_service),
+    ("an overwrite costs four writes, a removal two, and a rename no download", without_service),
     ("a lone change costs two segments, and no download", metered(lone_changes)),
     ("a lone change costs the same in sync mode", metered(lone_changes, sync_type="sync", write_ack_count=1)),
     ("a lone change costs the same with encryption", metered(lone_changes, is_encrypted=True)),
