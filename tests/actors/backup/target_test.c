@@ -148,6 +148,27 @@ content_under_a_salvaged_row_is_set_aside_after_a_crash(void)
     end_backup();
 }
 
+/* The pending row /p delays the whole point, so the file /d is what ends the old row. */
+static void
+content_below_a_directory_that_becomes_a_file_leaves_in_the_same_session(void)
+{
+    uint64_t pending;
+
+    begin(0);
+    apply(redirected_row("/d/y", 3), "below", inlined);
+    stop_backup();
+    offered_series++;
+    start_backup();
+    pending = ++position;
+    check(offer_pulls(pending, "/p", "pending"));
+    apply(row_at(++position, "/e", MKDIR), NULL, plain);
+    apply(row_at(++position, "/d", PUT), "file", inlined);
+    supply_content("pending");
+    check(result_of(pending) == DONE);
+    await("! grep -qsx below .knarr-kept/* && grep -qrx below .knarr-aside");
+    end_backup();
+}
+
 static void
 a_hostile_server_destroys_no_content(void)
 {
@@ -264,6 +285,8 @@ static const struct test tests[] = {
         content_without_a_row_after_a_restore_is_set_aside },
     { "content under a salvaged row is set aside, also after a crash",
         content_under_a_salvaged_row_is_set_aside_after_a_crash },
+    { "content below a directory that becomes a file leaves in the same session",
+        content_below_a_directory_that_becomes_a_file_leaves_in_the_same_session },
     { "a hostile server destroys no content at a worker with keep_days",
         a_hostile_server_destroys_no_content },
 };
