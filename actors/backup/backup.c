@@ -366,8 +366,6 @@ on_feed(void *arg, struct envelope *envelope)
     head->since = m->since;
     head->cursor = m->cursor;
     self->phase = FOLLOWING;
-    if (m->lists_redirected)
-        target_report_rows(self);
     retries_begin(self);
     rounds_begin(self);
 }

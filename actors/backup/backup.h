@@ -92,7 +92,6 @@ enum result_kind {
     RESULT_TASK,
     RESULT_EXTRA_FILE, /* a file that is set aside */
     RESULT_NEWER_FILE, /* the same, just now, for a newer version that nothing explains */
-    RESULT_REDIRECTED, /* a row of the manifest whose content is here */
     RESULT_STAGE,      /* of a COPY_STAGE */
 };
 

@@ -341,7 +341,7 @@ decide_explains_old_content(const struct row_facts *f, bool is_applied)
         return false;
     if (is_same_file)
         return is_applied;
-    return new->seq > old->seq && !f->offer->salvaged && (is_next_change || client_knew_file);
+    return new->seq > old->seq && (is_next_change || client_knew_file);
 }
 
 /* ---- priors -------------------------------------------------------------------------------- */

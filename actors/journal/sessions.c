@@ -77,8 +77,6 @@ take_result(struct journal *self, unsigned b, const char *path, const struct mes
         extras_found(self, b, path, m->size, EXTRA_EXPLAINED_FILE);
     else if (m->kind == RESULT_NEWER_FILE)
         extras_found(self, b, path, m->size, EXTRA_FILE);
-    else if (m->kind == RESULT_REDIRECTED)
-        manifests_take_row(self, b, m->item);
     else if (feed_take_result(self, b, path, m) && m->rearranged)
         migrate_count_moved(self);
     if (m->kind == RESULT_ROW && m->content_id != 0)
@@ -121,8 +119,6 @@ on_progress(void *arg, struct envelope *envelope)
         if (!feed_of(self, b)->session.is_open)
             offload_soon(self);
         take_results(self, b, body_view(envelope_body(envelope)));
-        if (m->state == PLACE_OPEN && !feed_of(self, b)->session.is_open)
-            manifests_end(self, b);
         if (m->state == PLACE_OPEN)
             feed_take_cursor(self, b, m);
     }

@@ -1,7 +1,7 @@
 /* files - the content files of a target: in its index, and in its place. */
 #include "actors/backup/backup_internal.h"
 
-enum { PAGE_NAMES = 1000, NAMES_OF_ID = 16, NO_SERIES = 0 };
+enum { PAGE_NAMES = 1000, NAMES_OF_ID = 16 };
 
 size_t
 target_items(struct backup *self, uint64_t content_id, struct bytes *found)
@@ -12,14 +12,13 @@ target_items(struct backup *self, uint64_t content_id, struct bytes *found)
 }
 
 void
-target_record(struct backup *self, const char *path, struct view owner, const struct copy *copy,
-    bool is_explained)
+target_record(struct backup *self, const char *path, struct view owner, const struct copy *copy)
 {
     struct item file = { .path = view_dup(view_of(path)),
         .row = { .path = view_of(path),
             .kind = NO_ROW,
             .state = ITEM_APPLIED,
-            .series = is_explained ? self->manifest.head.series : NO_SERIES,
+            .series = self->manifest.head.series,
             .origin = owner },
         .copy = copy ? *copy : (struct copy){ .exists = true } };
 
@@ -59,7 +58,7 @@ target_open(struct backup *self, struct fiber *fiber, struct report *report)
 
             if (redirected_id(view_of(path)) != 0 && !path_flaw(view_of(path)) &&
                 !names.at[i].entry.is_directory && !manifest_get(&self->manifest, path, &known))
-                target_record(self, path, view_of(""), NULL, true);
+                target_record(self, path, view_of(""), NULL);
             free(path);
         }
     }
@@ -76,41 +75,6 @@ target_close(struct backup *self)
     bytes_free(&self->jobs.target.changed_ids);
     free(self->jobs.target.listed);
     self->jobs.target = (struct target){ .listed = NULL };
-}
-
-static void
-add_rows(struct backup *self, uint64_t content_id, struct bytes *results)
-{
-    struct bytes found = { NULL, 0, 0 }, packed = { NULL, 0, 0 };
-    struct item item = { .path = NULL };
-
-    target_items(self, content_id, &found);
-    for (struct view rest = bytes_view(&found); item_next(&rest, &item); packed.length = 0) {
-        if (item.row.kind != PUT)
-            continue;
-        item_pack(&item, &packed);
-        message_append(&(struct message){ .tag = RESULT,
-                           .result = { .kind = RESULT_REDIRECTED,
-                               .path = item.row.path,
-                               .item = bytes_view(&packed) } },
-            results);
-    }
-    bytes_free(&packed);
-    bytes_free(&found);
-}
-
-void
-target_report_rows(struct backup *self)
-{
-    struct item_pages pages = { ITEMS_BELOW, .directory = REDIRECTED_DIRECTORY };
-    struct bytes results = { NULL, 0, 0 };
-
-    while (manifest_next_page(&self->manifest, &pages)) {
-        while (item_pages_next(&pages))
-            add_rows(self, item_content_id(&pages.item), &results);
-        send_progress(self, PLACE_OPENING, &results);
-    }
-    item_pages_fini(&pages);
 }
 
 /* ---- reads ----------------------------------------------------------------------------------- */

@@ -4,9 +4,6 @@
  * The item of a content file has the series in which a row has last explained the file. A restore
  * begins a new series. So content that the restore leaves without a row has an old series, and is
  * set aside instead of removed.
- *
- * A row from before the loss of the catalog explains no content. Another target's row may take its
- * path, although a client has only renamed the file.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -20,12 +17,6 @@ target_note_id(struct backup *self, uint64_t content_id)
     if (content_id != 0)
         bytes_add(&self->jobs.target.changed_ids,
             (struct view){ (const char *) &content_id, sizeof content_id });
-}
-
-static bool
-is_salvaged_content(const struct job *job, const struct item *file)
-{
-    return job->offer.salvaged && view_equal(job->item.row.content_path, file->row.path);
 }
 
 void
@@ -42,8 +33,8 @@ target_note_result(struct job *job, enum outcome outcome)
         target_items(self, old_id, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &file);)
         if (file.row.kind == NO_ROW && file.row.series != self->manifest.head.series &&
-            copy_has(&file.copy, job->old.row.hash) && !is_salvaged_content(job, &file))
-            target_record(self, file.path, file.row.origin, &file.copy, true);
+            copy_has(&file.copy, job->old.row.hash))
+            target_record(self, file.path, file.row.origin, &file.copy);
     bytes_free(&found);
 }
 

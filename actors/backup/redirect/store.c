@@ -115,7 +115,7 @@ static void
 record(struct job *job, const char *path, const struct copy *copy)
 {
     if (job_await_index(job))
-        target_record(job->backup, path, job->item.row.path, copy, !job->offer.salvaged);
+        target_record(job->backup, path, job->item.row.path, copy);
     job->backup->rounds.placed = job->backup->rounds.sealed + 1;
 }
 

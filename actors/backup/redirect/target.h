@@ -51,11 +51,9 @@ bool target_has_old_copy(struct job *); /* the file at the path is only a second
 /* Append the present rows and the content files with this id, the newest file first. */
 size_t target_items(struct backup *, uint64_t content_id, struct bytes *found);
 /* Record a content file. Without a copy, its bytes are unknown. retire.c uses `is_explained`. */
-void target_record(struct backup *, const char *path, struct view owner, const struct copy *,
-    bool is_explained);
+void target_record(struct backup *, const char *path, struct view owner, const struct copy *);
 enum outcome target_open(struct backup *, struct fiber *, struct report *); /* after the manifest */
 void target_close(struct backup *);
-void target_report_rows(struct backup *); /* for a server that has lost its catalog */
 /* Replace a path of a request by the path of its redirected content, if there is such content. */
 enum outcome target_resolve(struct backup *, struct fiber *, char **path, struct report *);
 

@@ -70,18 +70,6 @@ decide_offload(struct offload_facts f)
     return f.is_released ? OFFLOAD_DROP_FORMER : OFFLOAD_RELEASE;
 }
 
-enum listed_action
-decide_listed(struct listed_facts f)
-{
-    const bool may_have_path =
-        f.has_confirmed_file ? f.is_from_target && f.seq > f.path_seq : f.seq >= f.path_seq;
-    const bool may_have_id = !f.is_known || (f.is_from_target && f.seq > f.known_seq);
-
-    if (!f.is_blocked && may_have_path && may_have_id)
-        return LISTED_TAKE_ROW;
-    return f.is_known ? LISTED_ADD_HOLDER : LISTED_IGNORE;
-}
-
 enum release_answer
 decide_release(struct release_facts f)
 {

@@ -112,22 +112,6 @@ enum offload_step {
 
 enum offload_step decide_offload(struct offload_facts f);
 
-/* ---- a redirected row of a manifest, after the loss of the catalog: redirect/manifests.c ----- */
-
-struct listed_facts {
-    uint64_t seq;            /* of the listed row */
-    bool is_from_target;     /* by the present rules */
-    bool is_blocked;         /* a file on the primary, a directory or a change is in the way */
-    bool has_confirmed_file; /* the path has a released file with a holder */
-    uint64_t path_seq;       /* of the row or tombstone at the path; or 0 */
-    bool is_known;           /* a file has the content id, under any name */
-    uint64_t known_seq;      /* of that file */
-};
-
-enum listed_action { LISTED_IGNORE, LISTED_ADD_HOLDER, LISTED_TAKE_ROW };
-
-enum listed_action decide_listed(struct listed_facts f);
-
 /* ---- the release of redirected content: redirect/redirected.c -------------------------------- */
 
 struct release_facts {

@@ -82,31 +82,6 @@ journal_complete_seq(struct catalog *catalog)
     return catalog_number(catalog, NODE_COMPLETE_SEQ);
 }
 
-static const char *
-name_manifest(uint32_t backup, char name[ACCEPTED_NAME_BYTES])
-{
-    snprintf(name, ACCEPTED_NAME_BYTES, "manifest/%u", backup);
-    return name;
-}
-
-bool
-journal_awaits_manifest(struct journal *self, unsigned backup)
-{
-    char name[ACCEPTED_NAME_BYTES];
-
-    return catalog_number(self->catalog, CATALOG_LOST) > 0 &&
-        !place_unscanned_reason(self, 1 + backup) &&
-        catalog_number(self->catalog, name_manifest(self->ids[backup], name)) == 0;
-}
-
-void
-journal_note_manifest(struct journal *self, unsigned backup)
-{
-    char name[ACCEPTED_NAME_BYTES];
-
-    catalog_note_number(self->catalog, name_manifest(self->ids[backup], name), 1);
-}
-
 uint64_t
 journal_passed_seq(struct catalog *catalog)
 {

@@ -10,16 +10,15 @@
 
 #include "actors/journal/core/context.h"
 
-#define EPOCH "epoch"               /* as in struct journal */
-#define LINEAGE "lineage"           /* part of every series */
-#define NEXT_SCAN "scan"            /* the enum scan for the next start */
-#define RESTORED "restored"         /* not 0 from a restore until the end of the next start */
-#define STOPPED "stopped"           /* the epoch of the last clean stop */
-#define LOST "lost"                 /* the last position before the last scan that replaces rows */
-#define IMPORTED "adopted"          /* 1: the last import was complete */
-#define CATALOG_LOST "catalog_lost" /* the first seq after the loss; or 0 */
-#define PLAIN_UNTIL "plain_until"   /* the time since which rows need MACs; 0: always */
-#define NEXT_PAUSES "pause:"        /* and the name of a backup that the next start pauses */
+#define EPOCH "epoch"             /* as in struct journal */
+#define LINEAGE "lineage"         /* part of every series */
+#define NEXT_SCAN "scan"          /* the enum scan for the next start */
+#define RESTORED "restored"       /* not 0 from a restore until the end of the next start */
+#define STOPPED "stopped"         /* the epoch of the last clean stop */
+#define LOST "lost"               /* the last position before the last scan that replaces rows */
+#define IMPORTED "adopted"        /* 1: the last import was complete */
+#define PLAIN_UNTIL "plain_until" /* the time since which rows need MACs; 0: always */
+#define NEXT_PAUSES "pause:"      /* and the name of a backup that the next start pauses */
 #define FOLDER_LOSSES \
     "folder:lost:" /* and a folder's path: the files of a loss that is not accepted */
 
@@ -42,9 +41,6 @@ bool journal_has_folder_loss(struct catalog *);
 bool journal_is_accepted(struct journal *, unsigned backup);
 /* Return true if the last restore has called journal_note_seen() for the backup's place. */
 bool journal_was_seen(struct journal *, unsigned backup);
-/* Return true if the catalog was lost, and the backup has not yet listed its redirected rows. */
-bool journal_awaits_manifest(struct journal *, unsigned backup);
-void journal_note_manifest(struct journal *, unsigned backup);
 /* Return true if the last start could not list some directories of the primary. */
 bool journal_has_unlisted_directories(struct catalog *);
 

@@ -185,7 +185,6 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     m.moved = catalog_was_moved(self->catalog, row->path,
         feed->failed > 0 ? 0 : feed->record.complete_seq);
     m.released = catalog_redirected_get(self->catalog, row->path, &file) && file.is_released;
-    m.salvaged = m.released && row->seq < catalog_number(self->catalog, CATALOG_LOST);
     m.lost = row->position <= self->lost_position &&
         (row_is_file(row) || (row->kind == REMOVE && !self->conf->backups[b].is_standby));
     m.evicts = may_evict(self, b, row);

@@ -660,8 +660,7 @@ send_feed(struct journal *self, unsigned b)
                 .cursor = feed->record.saved,
                 .explained_until = feed->session.explained_until,
                 .whole_seq = feed->record.whole_seq,
-                .whole_ns = feed_whole_until_ns(self, b),
-                .lists_redirected = journal_awaits_manifest(self, b) } },
+                .whole_ns = feed_whole_until_ns(self, b) } },
         NULL);
 }
 

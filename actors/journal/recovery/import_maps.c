@@ -21,9 +21,6 @@
  * OpenViking ignores `local_dir`, and keeps such a backup in WORKSPACE/_backups/NAME. If the newest
  * content is there, the file is copied to the primary. That directory is only read.
  *
- * After the loss of the catalog, knarr's own files need not lie at their paths. The manifests of
- * their targets bring these files back (redirect/manifests.c).
- *
  * A map has no sizes, times or attributes. These values come from the first target that answers.
  */
 
@@ -57,7 +54,7 @@ struct map_import {
     struct backend *formers[BACKUPS_MAX]; /* WORKSPACE/_backups/NAME, or NULL */
     bool is_behind;                       /* the catalog is behind the journal */
     bool is_foreign;
-    uint64_t imported, unread, lost, expected;
+    uint64_t imported, unread, lost;
 };
 
 static void
@@ -417,30 +414,6 @@ is_to_be_asked(const struct map_import *self, enum map_state state, const char *
         (!self->is_behind || !catalog_redirected_get(self->journal->catalog, path, &redirected));
 }
 
-/* Leave an entry to the manifests of its targets. False: no such manifest is to come. */
-static bool
-leave_to_manifests(struct map_import *self, const char *directory, const char *path,
-    const json_t *targets)
-{
-    uint64_t awaited = 0;
-    unsigned place;
-
-    for (size_t i = 0; i < json_array_size(targets) && !self->is_foreign; i++)
-        if (place_find(self->journal, view_of(json_string_value(json_array_get(targets, i))),
-                &place) &&
-            place > 0 && journal_awaits_manifest(self->journal, place - 1))
-            awaited |= UINT64_C(1) << (place - 1);
-    if (awaited == 0)
-        return false;
-    if (self->expected++ == 0)
-        LOG(WARN, "redirects_unknown", "directory=%s reason=%s", log_quote(directory),
-            log_quote("the files return when their targets answer"));
-    self->journal->has_unknown_maps = true;
-    map_freeze(self->journal, directory);
-    manifests_expect(self->journal, path, awaited);
-    return true;
-}
-
 /* Import the entries of a map. Add the entries without content to `lost`. */
 static void
 import_entries(struct map_import *self, const char *directory, json_t *entries, json_t *lost)
@@ -459,9 +432,6 @@ import_entries(struct map_import *self, const char *directory, json_t *entries, 
         enum content_place found =
             is_to_be_asked(self, state, path) ? import_entry(self, path, targets) : ON_TARGET;
 
-        if ((found == NOWHERE || found == UNDECIDED) &&
-            leave_to_manifests(self, directory, path, targets))
-            found = ON_TARGET;
         if (is_trusted && (found == NOWHERE || found == UNDECIDED))
             json_object_set(lost, name, targets);
         if (found == ON_PRIMARY || found == NOWHERE)
@@ -567,12 +537,8 @@ bool
 map_import_end(struct map_import **maps)
 {
     struct map_import *self = *maps;
-    bool is_whole = self->unread == 0 && self->lost == 0;
+    const bool is_whole = self->unread == 0 && self->lost == 0;
 
-    if (is_whole && self->expected > 0) {
-        manifests_complete_import(self->journal);
-        is_whole = false;
-    }
     LOG(INFO, "redirects_adopted",
         "files=%" PRIu64 " lost=%" PRIu64 " unknown_directories=%" PRIu64, self->imported,
         self->lost, self->unread);

@@ -48,7 +48,7 @@ journal_has_stopped_cleanly(struct catalog *catalog)
  * case the catalog was set aside.
  */
 static enum outcome
-begin_epoch(struct journal *self, uint64_t since, uint64_t *epoch, struct report *report)
+begin_epoch(struct journal *self, uint64_t *epoch, struct report *report)
 {
     struct wal_found found = { 0 };
     enum outcome outcome = wal_check(self->directory_fd, &found, report);
@@ -57,10 +57,6 @@ begin_epoch(struct journal *self, uint64_t since, uint64_t *epoch, struct report
         return outcome;
     *epoch = catalog_number(self->catalog, EPOCH);
     self->recovery->has_lost_catalog = *epoch == 0 && found.last_epoch > 0;
-    if (*epoch == 0 && (found.last_epoch > 0 || since > 0) &&
-        catalog_number(self->catalog, RESTORED) == 0 && self->conf->cluster.node_count == 0)
-        catalog_note_number(self->catalog, CATALOG_LOST,
-            1 + (since > found.last_seq ? since : found.last_seq));
     *epoch = 1 + (*epoch > found.last_epoch ? *epoch : found.last_epoch);
     self->checkpoint_seq = catalog_checkpoint_seq(self->catalog);
     self->recovery->last_seq = found.last_seq;
@@ -214,7 +210,7 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     if (outcome == DONE)
         outcome = node_open(self, args->is_forced, report);
     if (outcome == DONE)
-        outcome = begin_epoch(self, args->since, &epoch, report);
+        outcome = begin_epoch(self, &epoch, report);
     if (outcome != DONE)
         return outcome;
     if (catalog_number(self->catalog, RESTORED) > 0)

@@ -110,7 +110,7 @@ rank(const struct conf_targets *targets, uint64_t backup)
 }
 
 /* Readers ask in the order of the list. A full list loses its last disk. */
-void
+static void
 holders_add(struct journal *self, struct redirected_copy *copy, unsigned backup)
 {
     const uint64_t added = UINT64_C(1) << backup;

@@ -64,15 +64,6 @@ map_freeze(struct journal *self, const char *directory)
     map_of(self, view_of(directory))->is_frozen = true;
 }
 
-void
-maps_thaw(struct journal *self)
-{
-    for (struct map *map = self->redirects->maps; map; map = map->hh.next) {
-        map->is_early |= map->is_frozen;
-        map->is_frozen = false;
-    }
-}
-
 bool
 map_is_frozen(const struct journal *self, const char *directory)
 {

@@ -18,8 +18,6 @@ redirects_close(struct journal *self)
     locates_free(self);
     maps_free(self);
     handovers_drop(self);
-    bytes_free(&self->redirects->expected.paths);
-    bytes_free(&self->redirects->expected.targets);
     free(self->redirects);
 }
 

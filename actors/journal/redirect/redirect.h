@@ -10,7 +10,6 @@
  *     recall.c      content returns; a damaged file is repaired in the same way
  *     holders.c     backups confirm content, and former targets give content up
  *     remainders.c  files at released paths of the primary
- *     manifests.c   the table returns from the backups after the loss of the catalog
  *     migrate.c     existing files move to match new rules
  *     locate.c      where the reader finds content
  *     maps.c        the same table in OpenViking's form
@@ -69,12 +68,6 @@ void holders_take_result(struct journal *, unsigned backup, const char *path,
     const struct message_result *);
 void holders_change_disk(struct journal *, unsigned backup);
 void holders_save(struct journal *); /* right before a checkpoint commits: drop former holders */
-
-/* manifests.c */
-void manifests_expect(struct journal *, const char *path, uint64_t targets);
-void manifests_complete_import(struct journal *); /* once the expected files have come */
-void manifests_take_row(struct journal *, unsigned backup, struct view item);
-void manifests_end(struct journal *, unsigned backup); /* the backup has listed all its rows */
 
 /* remainders.c */
 /* Remove the primary's file at a released path. Retry as often as necessary. */

@@ -40,13 +40,6 @@ struct offload_task {
     char path[];
 };
 
-/* The files that maps name, and that only manifests can bring back; see manifests.c. */
-struct expected_files {
-    struct bytes paths;    /* each with a NUL */
-    struct bytes targets;  /* ids, as in a list of holders */
-    bool completes_import; /* the import lacks nothing else */
-};
-
 /* A row of the table `redirected` that stays valid while the catalog changes. */
 struct redirected_copy {
     struct catalog_redirected file; /* points to the fields below */
@@ -60,7 +53,6 @@ struct redirects {
     uint64_t reachable;    /* the released files up to this content id have a configured holder */
     uint64_t searched[BACKUPS_MAX]; /* the last content id of holders_search(); UINT64_MAX: done */
     struct handover *handovers;
-    struct expected_files expected;
     struct offload_task *tasks;
     size_t recalls;         /* tasks that bring a file back */
     uint64_t due_ms;        /* time of the next check; UINT64_MAX: no file is open */
@@ -90,8 +82,6 @@ void redirected_replicate(struct journal *, const char *path);
 
 /* holders.c */
 struct offload_facts holders_facts(struct journal *, const struct catalog_redirected *);
-void holders_add(struct journal *, struct redirected_copy *,
-    unsigned backup); /* only in the copy */
 bool holders_may_ask(const struct journal *, unsigned backup);
 bool holders_search(struct journal *);                         /* one batch; true if more remains */
 void holders_drop_soon(struct journal *, uint64_t content_id); /* see holders_save() */
@@ -139,7 +129,6 @@ void locates_free(struct journal *);
 /* Like map_changes(), but without a record in the log: write the map only after the next commit. */
 void map_loses(struct journal *, const char *path);
 void maps_moved(struct journal *, const char *path, const char *to); /* of a directory */
-void maps_thaw(struct journal *);                                    /* ends each map_freeze() */
 void maps_free(struct journal *);
 
 #endif

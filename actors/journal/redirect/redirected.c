@@ -83,26 +83,6 @@ note_released(struct journal *self, const struct op *op)
     redirected_replicate(self, op->path);
 }
 
-/* Record a released file that only the log knows, after the loss of the catalog. */
-static void
-note_unknown(struct journal *self, const char *path, uint64_t content_id)
-{
-    struct catalog_redirected file;
-    struct catalog_row row;
-
-    if (!catalog_redirected_find(self->catalog, content_id, &file) &&
-        !catalog_redirected_get(self->catalog, path, &file) &&
-        catalog_row_get(self->catalog, path, &row))
-        redirected_put(self,
-            &(struct catalog_redirected){ .path = path,
-                .content_id = content_id,
-                .size = row.size,
-                .mtime_ns = row.mtime_ns,
-                .mode = row.mode,
-                .is_released = true,
-                .is_open = true });
-}
-
 static void
 note_mode(struct journal *self, const struct op *op)
 {
@@ -201,8 +181,6 @@ redirected_note(struct journal *self, const struct op *op)
     case MKDIR:
     case LINK: break;
     }
-    if (op->content_id != 0 && self->recovery)
-        note_unknown(self, op->to ? op->to : op->path, op->content_id);
 }
 
 static struct release_facts

@@ -8,7 +8,6 @@
  * repeat with backoff while some file cannot be read.
  */
 
-#include "actors/encryption/form.h"
 #include "actors/journal/core/decide.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
@@ -16,10 +15,8 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/mtime.h"
-#include "base/names/base64.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -90,59 +87,6 @@ inspection_backoff_ms(const struct journal *self)
 {
     return self->inspection->backoff_ms;
 }
-
-/* ---- content that only a backup has ----------------------------------------------------------- */
-
-enum { NOTE_NAME_BYTES = 32 };
-
-static const char *
-note_name(uint64_t content_id, char name[NOTE_NAME_BYTES])
-{
-    snprintf(name, NOTE_NAME_BYTES, "keyed hash %" PRIx64, content_id);
-    return name;
-}
-
-void
-inspection_expect(struct journal *self, uint64_t content_id, struct view keyed_hash)
-{
-    char name[NOTE_NAME_BYTES], *text = base64_text(keyed_hash);
-
-    catalog_note_bytes(self->catalog, note_name(content_id, name), view_of(text));
-    free(text);
-}
-
-/* Return true if a backup has delivered other content than its row with the MAC has promised. */
-static bool
-is_swapped(struct journal *self, const char *path, const struct message_row *found)
-{
-    struct catalog_redirected file;
-    char name[NOTE_NAME_BYTES], keyed[2 * CONTENT_HASH_BYTES], *text;
-    bool is_other;
-
-    if (found->kind != PUT || !catalog_redirected_get(self->catalog, path, &file))
-        return false;
-    text = catalog_text(self->catalog, note_name(file.content_id, name));
-    is_other = strlen(text) < sizeof keyed &&
-        base64_decode(keyed, view_of(text)) == CONTENT_HASH_BYTES &&
-        !form_recognizes(self->conf->keys, path, fingerprint_from(found->version).hash,
-            (struct view){ keyed, CONTENT_HASH_BYTES });
-    free(text);
-    return is_other;
-}
-
-/* A tombstone with seq 0 removes no copy, so a restore can still find the right content. */
-static void
-drop_swapped(struct journal *self, const char *path)
-{
-    LOG(ERROR, "row_forged", "path=%s", log_quote(path));
-    catalog_change_begin(self->catalog, path, NULL);
-    catalog_redirected_forget(self->catalog, path);
-    catalog_row_put(self->catalog, &(struct catalog_row){ .path = path, .kind = REMOVE });
-    catalog_change_end(self->catalog);
-    journal_touch(self);
-}
-
-/* ---- a pass ---------------------------------------------------------------------------------- */
 
 static void
 add_row(void *context, const struct catalog_row *row)
@@ -235,10 +179,6 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
 
     if (action == INSPECTION_KEEP_ROW)
         return;
-    if (content_hash_view(row->hash).length == 0 && is_swapped(self, row->path, found)) {
-        drop_swapped(self, row->path);
-        return;
-    }
     if (action == INSPECTION_REPORT_MISSING) {
         row->is_uncertain = false; /* an adoption removes no copy */
         catalog_row_put(self->catalog, row);

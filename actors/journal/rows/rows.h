@@ -46,8 +46,6 @@ void inspection_open(struct journal *);
 void inspection_close(struct journal *);
 void inspection_soon(struct journal *);
 void inspection_note_refusal(struct journal *); /* outdates an unanswered INSPECT */
-/* The released content with this id must have the keyed hash. Else its row is dropped as forged. */
-void inspection_expect(struct journal *, uint64_t content_id, struct view keyed_hash);
 bool inspection_will_hash(const struct journal *, const struct catalog_row *);
 uint64_t inspection_backoff_ms(const struct journal *); /* grows while a file is unreadable */
 uint64_t inspection_work(struct journal *);             /* returns the next due time */

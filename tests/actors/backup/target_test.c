@@ -124,30 +124,6 @@ content_without_a_row_after_a_restore_is_set_aside(void)
     end_backup();
 }
 
-/* After the loss of the catalog, another target's file takes the name. The backup stops meanwhile. */
-static void
-content_under_a_salvaged_row_is_set_aside_after_a_crash(void)
-{
-    struct message_item row;
-
-    begin(0);
-    stop_backup();
-    offered_series++;
-    start_backup();
-    row = redirected_row("/x", ID);
-    row.seq = ID;
-    apply(row, "only", (struct message_offer){ .released = true, .salvaged = true });
-    row = redirected_row("/x", SPARE_ID);
-    offer_row(row, "other", (struct message_offer){ .released = true, .salvaged = true });
-    while (reported.pull == 0)
-        receive_report();
-    stop_backup();
-    start_backup();
-    apply(row, "other", (struct message_offer){ .inlined = true, .salvaged = true });
-    await("grep -qsx only .knarr-aside/*/x");
-    end_backup();
-}
-
 /* The pending row /p delays the whole point, so the file /d is what ends the old row. */
 static void
 content_below_a_directory_that_becomes_a_file_leaves_in_the_same_session(void)
@@ -230,7 +206,6 @@ a_comparison_explains_only_the_same_file_or_its_next_change(void)
         { "a version of a fork", "new", PUT, 9, { .previous_seq = 4 }, true, false },
         { "the next change", "", REMOVE, 9, { .previous_seq = 5 }, true, true },
         { "a rename", "", REMOVE, 9, { .previous_seq = 5, .moved = true }, true, false },
-        { "a lost catalog", "new", PUT, 9, { .previous_seq = 5, .salvaged = true }, true, false },
         { "no row", "", NO_ROW, 0, { .previous_seq = 5 }, true, false },
     };
     const struct item old = { .row = { .seq = 5, .hash = view_of("old") } };
@@ -283,8 +258,6 @@ static const struct test tests[] = {
     { "the name of a content file is never used again", a_name_is_never_used_again },
     { "content without a row after a restore is set aside",
         content_without_a_row_after_a_restore_is_set_aside },
-    { "content under a salvaged row is set aside, also after a crash",
-        content_under_a_salvaged_row_is_set_aside_after_a_crash },
     { "content below a directory that becomes a file leaves in the same session",
         content_below_a_directory_that_becomes_a_file_leaves_in_the_same_session },
     { "a hostile server destroys no content at a worker with keep_days",

@@ -112,36 +112,9 @@ no_place_gives_content_up_before_a_target_has_hashed_it(void)
     }
 }
 
-static void
-the_newest_listed_row_of_a_target_counts(void)
-{
-    static const struct {
-        const char *why;
-        struct listed_facts facts;
-        enum listed_action action;
-    } rows[] = {
-        { "a new path", { .seq = 0 }, LISTED_TAKE_ROW },
-        { "the primary has a file", { 5, true, .is_blocked = true }, LISTED_IGNORE },
-        { "removed since", { 5, true, .path_seq = 6 }, LISTED_IGNORE },
-        { "a newer version", { 5, true, .has_confirmed_file = true, 4 }, LISTED_TAKE_ROW },
-        { "the same from no target", { 5, .has_confirmed_file = true, 4 }, LISTED_IGNORE },
-        { "the second target", { 5, true, false, true, 5, true, 5 }, LISTED_ADD_HOLDER },
-        { "an older name", { 5, true, .is_known = true, 6 }, LISTED_ADD_HOLDER },
-        { "a newer name", { 5, true, .is_known = true, 4 }, LISTED_TAKE_ROW },
-    };
-
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        if (decide_listed(rows[i].facts) != rows[i].action)
-            fprintf(stderr, "%s\n", rows[i].why);
-        check(decide_listed(rows[i].facts) == rows[i].action);
-    }
-}
-
 static const struct test tests[] = {
     { "no place gives content up before a target has hashed it",
         no_place_gives_content_up_before_a_target_has_hashed_it },
-    { "after the loss of the catalog, the newest row of a target counts",
-        the_newest_listed_row_of_a_target_counts },
     { "a refusing target does not delay the release",
         a_refusing_target_does_not_delay_the_release },
     { "a second target does not repeat the release", a_second_target_does_not_repeat_the_release },
