@@ -160,7 +160,6 @@ on_flushed(struct journal *self, struct step *flush)
     changes_drop_stages(self);
     offload_soon(self);
     migrate_committed(self);
-    maps_committed(self);
     feeds_committed(self);
     limits_committed(self);
     reload_committed(self);

@@ -1,13 +1,16 @@
 /*
  * import - a start imports files that the catalog does not know.
  *
- * The start lists every directory of the primary, and reads the redirected files from the maps
- * (import_maps.c).  Then every backup is compared with the primary. This happens
+ * The start lists every directory of the primary. Then every backup is compared with the primary.
+ * This happens
  *
  *     with a new catalog
- *     after `knarr export`
- *     if OpenViking has run, which shows in its state files (backends/openviking/state.h)
- *     until every directory is listed, and the content of every redirected file is found
+ *     if OpenViking may have run: at the first start with existing files, after `knarr export`, and
+ *       if the primary has OpenViking's state files (backends/openviking/state.h)
+ *     until every directory is listed, and every file that OpenViking has redirected is found
+ *
+ * Only in the second case does the import read the maps of redirected files (import_maps.c). The
+ * catalog records that case before anything else changes, so an interrupted import begins again.
  *
  * knarr never reads OpenViking's record of pending changes. The first change of knarr makes that
  * record wrong, and OpenViking would still trust it. So the import removes the record.
@@ -20,6 +23,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
+#include "actors/journal/redirect/redirect.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/openviking/state.h"
 #include "backends/shorthand.h"
@@ -36,7 +40,7 @@
 #include <utlist.h>
 
 /* A number in the catalog. */
-#define FOREIGN "foreign" /* 1: OpenViking may have run since the last complete import */
+#define FOREIGN "foreign" /* 1: OpenViking may have run since the maps were last read */
 
 struct folder {
     struct folder *next;
@@ -51,7 +55,6 @@ struct import {
     unsigned found_maps;   /* in this directory: HAS_MAP, HAS_LOST */
     struct map_import *maps;
     uint64_t directories, files;
-    bool has_gaps; /* we may not list some directory */
 };
 
 /* ---- one directory ------------------------------------------------------------------------- */
@@ -148,7 +151,8 @@ import_directory(struct import *self, const char *path, struct report *report)
         self->directories++;
         map_import_directory(self->maps, path, self->found_maps);
     } else {
-        self->has_gaps |= report->cause == CAUSE_PERMISSION_DENIED;
+        if (report->cause == CAUSE_PERMISSION_DENIED)
+            map_import_unlisted(self->maps, path);
         LOG(WARN, "not_adopted", "directory=%s reason=%s", log_quote(path),
             log_quote(report->text));
     }
@@ -201,33 +205,31 @@ run(struct import *self, bool is_foreign, struct report *report)
         primary_remove(journal, *path);
     self->maps = map_import_begin(journal, self->primary, is_foreign);
     outcome = import_tree(self, report);
-    is_complete = map_import_end(&self->maps) && !self->has_gaps;
+    is_complete = map_import_end(&self->maps);
     feeds_compare_all(journal->catalog);
     if (outcome != DONE)
         return outcome;
     LOG(INFO, "adopted", "directories=%" PRIu64 " files=%" PRIu64, self->directories, self->files);
-    return commit(journal->catalog, is_complete, is_foreign && !is_complete, report);
+    maps_save(journal);
+    return commit(journal->catalog, is_complete, false, report);
 }
 
 enum outcome
-import_files(struct journal *journal, const struct metafile_home *primary, uint64_t since,
-    struct report *report)
+import_files(struct journal *journal, const struct metafile_home *primary, struct report *report)
 {
     struct import self = { .journal = journal, .primary = primary };
-    const bool is_complete = journal_import_is_complete(journal->catalog);
-    const bool is_foreign = catalog_number(journal->catalog, FOREIGN) > 0;
-    bool has_run;
+    bool is_foreign;
 
-    if (openviking_has_run(primary, &has_run, report) != DONE)
+    if (openviking_has_run(primary, &is_foreign, report) != DONE)
         return RETRY;
-    has_run = has_run || (is_complete && is_foreign); /* after an export */
-    if (is_complete && !has_run)
+    is_foreign = is_foreign || catalog_number(journal->catalog, FOREIGN) > 0;
+    if (!is_foreign && journal_import_is_complete(journal->catalog))
         return DONE;
-    if (has_run) /* the recorded hashes would make OpenViking's changes look like damage */
+    if (is_foreign) /* the recorded hashes would make OpenViking's changes look like damage */
         catalog_rows_clear(journal->catalog, feeds_lowest_cursor(journal));
     if (journal_expect_scan(journal->catalog, SCAN_ADDS, report) != DONE)
         return RETRY;
-    return run(&self, has_run || is_foreign || since == 0, report); /* 0: no change of knarr yet */
+    return run(&self, is_foreign, report);
 }
 
 bool

@@ -1,5 +1,5 @@
 /*
- * import_maps - imports each .redirect.json (a "map") at a start.
+ * import_maps - reads the .redirect.json files ("maps") that OpenViking has written.
  *
  * A map lists the files of one directory that are on backups (the "targets"), not on the primary.
  *
@@ -13,10 +13,12 @@
  *                     catalog has no row                  and the next start asks again
  *     yes           missing, and neither the primary    lost: the entry moves to a second
  *                     nor the catalog has the file        map, and each start asks again
- *     no            any                                 not released
+ *     no            any                                 the catalog stays as it is, unless the
+ *                                                         primary has a file there now
  *
- * If the map was outdated at the last stop, or the catalog is behind the journal, the catalog wins.
- * The exceptions are files that have appeared on the primary.
+ * This is the only reader of maps: for knarr's own files, the catalog and the manifests are the
+ * record. So a map is read once after OpenViking has run. Later starts return only to what that
+ * import had to leave open, which is the frozen maps and the lost entries.
  *
  * OpenViking ignores `local_dir`, and keeps such a backup in WORKSPACE/_backups/NAME. If the newest
  * content is there, the file is copied to the primary. That directory is only read.
@@ -52,7 +54,6 @@ struct map_import {
     struct backend *backups[BACKUPS_MAX]; /* opened on first use */
     bool is_down[BACKUPS_MAX];
     struct backend *formers[BACKUPS_MAX]; /* WORKSPACE/_backups/NAME, or NULL */
-    bool is_behind;                       /* the catalog is behind the journal */
     bool is_foreign;
     uint64_t imported, unread, lost;
 };
@@ -79,9 +80,8 @@ map_import_begin(struct journal *journal, const struct metafile_home *primary, b
 
     self->journal = journal;
     self->primary = primary;
-    self->is_behind = journal->recovery->last_seq > journal->checkpoint_seq;
     self->is_foreign = is_foreign;
-    for (unsigned b = 0; b < journal->backup_count && is_foreign; b++)
+    for (unsigned b = 0; b < journal->backup_count; b++)
         open_former(self, b);
     return self;
 }
@@ -370,10 +370,9 @@ forget(struct catalog *catalog, const char *path)
         catalog_row_put(catalog, &(struct catalog_row){ .path = path, .kind = REMOVE });
 }
 
-/* Forget released files that the map lacks. If `is_partial`, only if the primary has the file. */
+/* Forget the released files that OpenViking has replaced by a file on the primary. */
 static void
-forget_missing(struct map_import *self, const char *directory, const json_t *entries,
-    bool is_partial)
+forget_replaced(struct map_import *self, const char *directory, const json_t *entries)
 {
     const struct metafile_home *primary = self->primary;
     struct missing missing = { entries, json_array() };
@@ -385,7 +384,7 @@ forget_missing(struct map_import *self, const char *directory, const json_t *ent
     {
         char *path = memory_print("%s/%s", directory[1] ? directory : "", json_string_value(name));
 
-        if (!is_partial || find_file(primary->kind, primary->backend, path).outcome == DONE)
+        if (find_file(primary->kind, primary->backend, path).outcome == DONE)
             forget(self->journal->catalog, path);
         free(path);
     }
@@ -401,38 +400,24 @@ leave_for_later(struct map_import *self, const char *directory, const char *why)
     LOG(WARN, "redirects_unknown", "directory=%s reason=%s", log_quote(directory), log_quote(why));
 }
 
-/*
- * Return true if the entry must be looked up on its targets. Only the map knows a file that is not
- * in the catalog. But an outdated map is not trusted.
- */
-static bool
-is_to_be_asked(const struct map_import *self, enum map_state state, const char *path)
-{
-    struct catalog_redirected redirected;
-
-    return state != MAP_IS_OLD &&
-        (!self->is_behind || !catalog_redirected_get(self->journal->catalog, path, &redirected));
-}
-
 /* Import the entries of a map. Add the entries without content to `lost`. */
 static void
 import_entries(struct map_import *self, const char *directory, json_t *entries, json_t *lost)
 {
-    const enum map_state state = map_state(self->journal, directory);
-    /* Otherwise, a client of knarr may have removed a file that the map still names. */
-    const bool is_trusted = self->is_foreign || (state == MAP_IS_CURRENT && !self->is_behind);
+    struct catalog_redirected known;
     const char *name;
     json_t *targets;
     bool is_whole = true;
 
-    forget_missing(self, directory, entries, self->is_behind || state != MAP_IS_CURRENT);
     json_object_foreach(entries, name, targets)
     {
         char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
-        enum content_place found =
-            is_to_be_asked(self, state, path) ? import_entry(self, path, targets) : ON_TARGET;
+        const bool was_imported =
+            !self->is_foreign && catalog_redirected_get(self->journal->catalog, path, &known);
+        const enum content_place found =
+            was_imported ? ON_TARGET : import_entry(self, path, targets);
 
-        if (is_trusted && (found == NOWHERE || found == UNDECIDED))
+        if (found == NOWHERE || found == UNDECIDED)
             json_object_set(lost, name, targets);
         if (found == ON_PRIMARY || found == NOWHERE)
             map_write_later(self->journal, directory);
@@ -508,20 +493,38 @@ save_lost(struct map_import *self, const struct metafile *file, json_t *lost, st
     return outcome;
 }
 
+/* Return true if the directory's map, if any, is still to be imported. */
+static bool
+is_openvikings(const struct map_import *self, const char *directory)
+{
+    return self->is_foreign || map_was_frozen(self->journal, directory);
+}
+
+void
+map_import_unlisted(struct map_import *self, const char *directory)
+{
+    self->unread++;
+    if (is_openvikings(self, directory))
+        map_freeze(self->journal, directory);
+}
+
 void
 map_import_directory(struct map_import *self, const char *directory, unsigned found)
 {
     const struct metafile map = { self->primary, directory, MAP_NAME };
     const struct metafile lost_map = { self->primary, directory, LOST_MAP_NAME };
     struct report report = { CAUSE_NONE, "" };
+    const bool is_read = (found & HAS_MAP) && is_openvikings(self, directory);
     json_t *lost = read_map(&lost_map, found & HAS_LOST, &report);
-    json_t *entries = lost ? read_map(&map, found & HAS_MAP, &report) : NULL;
+    json_t *entries = lost ? read_map(&map, is_read, &report) : NULL;
 
+    if (entries && self->is_foreign)
+        forget_replaced(self, directory, entries);
     if (entries)
         import_entries(self, directory, entries, lost);
     if (!entries && (!lost || report.cause != CAUSE_DAMAGED))
         leave_for_later(self, directory, report.text);
-    else if ((found & HAS_MAP) && json_object_size(entries) == 0)
+    else if ((found & HAS_MAP) && (!self->is_foreign || json_object_size(entries) == 0))
         map_write_later(self->journal, directory);
     if (json_object_size(lost) > 0) {
         retry_lost(self, directory, lost);

@@ -15,7 +15,6 @@ struct recovery {
     uint64_t begin_seq;          /* the first change to repeat on the primary */
     uint64_t redone;
     bool has_lost_catalog; /* the catalog is new, but the journal is not */
-    uint64_t last_seq;     /* in the journal; the catalog may be older */
 };
 
 /* A wal_open visitor that keeps a record. The context is the journal. */
@@ -30,9 +29,8 @@ enum outcome rebuild_rows(struct journal *, struct report *);
 void rebuild_released_row(struct journal *, const struct catalog_redirected *file,
     struct view attributes);
 
-/* Import unknown files, if necessary. The backups must have ids. `since` as in journal_args. */
-enum outcome import_files(struct journal *, const struct metafile_home *primary, uint64_t since,
-    struct report *);
+/* Import unknown files, if necessary. The backups must have ids. */
+enum outcome import_files(struct journal *, const struct metafile_home *primary, struct report *);
 /*
  * Import the maps, directory by directory, also for directories without a map.
  * is_foreign: OpenViking may have written the maps.
@@ -42,6 +40,7 @@ struct map_import *map_import_begin(struct journal *, const struct metafile_home
     bool is_foreign);
 enum { HAS_MAP = 1, HAS_LOST = 2 }; /* the directory has MAP_NAME, LOST_MAP_NAME */
 void map_import_directory(struct map_import *, const char *directory, unsigned found);
+void map_import_unlisted(struct map_import *, const char *directory); /* leaves its tree for later */
 bool map_import_end(struct map_import **); /* false: the next start must try again */
 
 #endif

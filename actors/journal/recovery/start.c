@@ -59,7 +59,6 @@ begin_epoch(struct journal *self, uint64_t *epoch, struct report *report)
     self->recovery->has_lost_catalog = *epoch == 0 && found.last_epoch > 0;
     *epoch = 1 + (*epoch > found.last_epoch ? *epoch : found.last_epoch);
     self->checkpoint_seq = catalog_checkpoint_seq(self->catalog);
-    self->recovery->last_seq = found.last_seq;
     outcome = catalog_set_number(self->catalog, EPOCH, *epoch, report);
     if (outcome == DONE)
         outcome = catalog_checkpoint(self->catalog, self->checkpoint_seq, report);
@@ -144,7 +143,7 @@ open_primary(struct journal *self, const struct journal_args *args, struct repor
     enum outcome outcome = metafile_open(&primary, args->primary_kind, &args->primary, report);
 
     if (outcome == DONE)
-        outcome = import_files(self, &primary, args->since, report);
+        outcome = import_files(self, &primary, report);
     metafile_close(&primary);
     return outcome;
 }

@@ -7,11 +7,9 @@
  *
  * A map cannot contain names that are not UTF-8. Only the catalog has these names.
  *
- * A recall of content is not logged, so a crash may undo the recall. The map therefore lists the
- * file until a checkpoint has saved the recall.
- *
- * The catalog records which maps are out of date or could not be written. A start does not mistake
- * such a map for data from OpenViking, and writes the map again.
+ * knarr never reads the maps that it writes. The catalog records which of them are out of date or
+ * could not be written, so that the next start writes them. A frozen map is OpenViking's, and stays
+ * as it is until an import has found all its files (recovery/import_maps.c).
  */
 
 #include "actors/journal/redirect/redirect_internal.h"
@@ -24,10 +22,11 @@
 
 #define OLD "map/" /* prefix of catalog numbers; the directory follows */
 
+enum map_state { MAP_IS_CURRENT, MAP_IS_OLD, MAP_IS_FROZEN };
+
 struct map {
     UT_hash_handle hh;
     bool is_frozen;
-    bool is_early; /* too early to write: until the next checkpoint, a crash undoes the change */
     char directory[];
 };
 
@@ -50,12 +49,6 @@ map_changes(struct journal *self, const char *path)
 {
     map_of(self, path_parent(view_of(path)));
     journal_touch(self); /* a target may keep a file long after the last change */
-}
-
-void
-map_loses(struct journal *self, const char *path)
-{
-    map_of(self, path_parent(view_of(path)))->is_early = true;
 }
 
 void
@@ -96,10 +89,18 @@ set_state(struct catalog *catalog, const char *directory, enum map_state state)
     free(name);
 }
 
-enum map_state
-map_state(struct journal *self, const char *directory)
+bool
+map_was_frozen(struct journal *self, const char *directory)
 {
-    return (enum map_state) state_of(self->catalog, directory);
+    char *path = view_dup(view_of(directory));
+    bool was_frozen = state_of(self->catalog, path) == MAP_IS_FROZEN;
+
+    while (!was_frozen && path[1]) {
+        path[path_parent(view_of(path)).length] = '\0';
+        was_frozen = state_of(self->catalog, path) == MAP_IS_FROZEN;
+    }
+    free(path);
+    return was_frozen;
 }
 
 void
@@ -125,16 +126,6 @@ maps_save(struct journal *self)
 {
     for (const struct map *map = self->redirects->maps; map; map = map->hh.next)
         set_state(self->catalog, map->directory, map->is_frozen ? MAP_IS_FROZEN : MAP_IS_OLD);
-}
-
-void
-maps_committed(struct journal *self)
-{
-    for (struct map *map = self->redirects->maps; map; map = map->hh.next) {
-        if (map->is_early)
-            journal_touch(self); /* the next checkpoint writes the map */
-        map->is_early = false;
-    }
 }
 
 static void
@@ -171,17 +162,13 @@ maps_moved(struct journal *self, const char *path, const char *to)
     HASH_ITER(hh, self->redirects->maps, map, next)
     {
         struct view directory = view_of(map->directory);
-        struct map *there;
         char *moved;
 
         if (!view_is(directory, path) && !path_is_under(directory, from))
             continue;
         moved = memory_print("%s%s", to, map->directory + from.length);
-        if (strlen(moved) <= PATH_BYTES_MAX) {
-            there = map_of(self, view_of(moved));
-            there->is_frozen = map->is_frozen;
-            there->is_early = there->is_early || map->is_early;
-        }
+        if (strlen(moved) <= PATH_BYTES_MAX)
+            map_of(self, view_of(moved))->is_frozen = map->is_frozen;
         free(moved);
     }
 }
@@ -306,7 +293,7 @@ maps_write(struct journal *self)
 
     HASH_ITER(hh, self->redirects->maps, map, next)
     {
-        if (map->is_frozen || map->is_early || is_taken_away(self, map->directory))
+        if (map->is_frozen || is_taken_away(self, map->directory))
             continue;
         write_map(self, map->directory);
         is_any = true;

@@ -107,7 +107,7 @@ recall_ended(struct journal *self, const struct offload_task *task, const struct
         redirected.is_released = false;
         redirected.is_open = true;
         catalog_redirected_put(self->catalog, &redirected, &report);
-        map_loses(self, task->path);
+        map_changes(self, task->path);
         offload_forget_request(self, task->content_id);
         handover_end(self, task->content_id); /* the next release needs a new hash */
     }

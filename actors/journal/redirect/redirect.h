@@ -96,20 +96,15 @@ void on_locate(void *, struct envelope *);
 void locates_answer(struct journal *); /* at the end of each turn */
 
 /* maps.c */
-enum map_state {
-    MAP_IS_CURRENT,
-    MAP_IS_OLD,
-    MAP_IS_FROZEN, /* may have information that exists nowhere else */
-};
 void maps_open(struct journal *);
 void map_changes(struct journal *, const char *path); /* a released file came or went */
 void map_write_later(struct journal *, const char *directory);
 void map_freeze(struct journal *, const char *directory); /* keep the map unchanged in this run */
 bool map_is_frozen(const struct journal *, const char *directory);
-enum map_state map_state(struct journal *, const char *directory); /* at the last checkpoint */
+/* Return true if the last checkpoint had a frozen map in this directory, or above it. */
+bool map_was_frozen(struct journal *, const char *directory);
 bool maps_are_current(struct catalog *);
 bool maps_write(struct journal *); /* before the last flush of a checkpoint; false: no map */
 void maps_save(struct journal *);  /* before the commit: record the outdated maps */
-void maps_committed(struct journal *);
 
 #endif

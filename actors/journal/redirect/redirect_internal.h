@@ -126,8 +126,6 @@ void crossing_note(struct journal *, const struct op *); /* after a rename */
 void locates_free(struct journal *);
 
 /* maps.c */
-/* Like map_changes(), but without a record in the log: write the map only after the next commit. */
-void map_loses(struct journal *, const char *path);
 void maps_moved(struct journal *, const char *path, const char *to); /* of a directory */
 void maps_free(struct journal *);
 

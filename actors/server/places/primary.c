@@ -421,6 +421,8 @@ begin_run(struct startup *self, bool has_past, struct marker *marker, struct rep
     }
     if (outcome == DONE && has_past && is_new_catalog(&self->known) && !self->place.is_empty)
         outcome = record_older_backups(self->conf, catalog, report);
+    if (outcome == DONE && !self->place.marker.id[0] && !self->place.is_empty)
+        outcome = journal_expect_import(catalog, report); /* no server of ours wrote these files */
     if (outcome == DONE)
         outcome = new_marker(self, marker, report);
     if (outcome == DONE)

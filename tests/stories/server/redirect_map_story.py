@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""OpenViking's maps of redirected files (.redirect.json): how knarr writes and reads them."""
+"""OpenViking's maps of redirected files (.redirect.json): knarr writes them, and reads only OpenViking's."""
 
 import json
 import os
@@ -10,7 +10,7 @@ import paths  # noqa: F401
 from disk_story import MIB, Mounted
 from read_story import reading
 from redirect_story import ROOT, ZIP, await_released, extensions, files, has_only, put, await_read_order, redirecting, rule, clients_see
-from support import content_of, flaky, main, replace, same, until
+from support import TIMEOUT_SECONDS, content_of, flaky, main, replace, same, until
 
 QUICK = {"checkpoint_interval_ms": 100}
 MAP = "data/viking/default/resources/.redirect.json"
@@ -96,6 +96,33 @@ def target_is_down(site):
     clients_see(site, **{"a.zip": "xxx", "b.zip": "xxx", "c.zip": "x"})
     same(site.stop(), 0)
     same(sorted(entries_of(site)["entries"]), ["a.zip", "b.zip", "c.zip"])
+
+
+def interrupted_import(site):
+    """The start dies when it has marked the primary, and again when it has begun the import. No state file of OpenViking is left."""
+    redirect_as_openviking(site, "a.zip")
+    begin_with_one(site, "")
+    for fault in "call=rename path=viking/.knarr-place do=kill-after", "call=open path=resources/.redirect.json do=kill":
+        site.server_environment = {"KNARR_FAULT": fault + " when=1"}
+        same(site.spawn().wait(TIMEOUT_SECONDS), -signal.SIGKILL, fault)
+    site.server_environment = {}
+    site.start()
+    await_released(site, "a.zip")
+    clients_see(site, **{"a.zip": "xxx"})
+
+
+def own_maps_are_not_read(site):
+    """One map names a file that lies on the target, and the other map is damaged."""
+    redirect_and_stop(site)
+    replace(site.path("one/default/resources/b.zip"), "stray")
+    replace(site.path(MAP), '{"version":1,"entries":{"b.zip":{"targets":["one"]}}}')
+    replace(site.path("data/viking/default/.redirect.json"), "{")
+    site.rebuild_catalog()
+    site.start()
+    clients_see(site, **{"a.zip": "xxx"})
+    same(site.stop(), 0)
+    same(list(entries_of(site)["entries"]), ["a.zip"])
+    same([name for name in os.listdir(site.path("data/viking/default")) if "redirect" in name], [])
 
 
 def from_openviking(site):
@@ -211,6 +238,8 @@ stories = [
     ("redirected files survive the loss of .knarr", without_the_catalog),
     ("a map stays while its target is down, and the files return with the target", target_is_down),
     ("files that OpenViking redirected can be read", from_openviking),
+    ("an interrupted import reads OpenViking's maps at the next start", interrupted_import),
+    ("knarr's own maps are written again, and never read", own_maps_are_not_read),
     ("no file is lost with a map that could not be written", unwritten_map),
     ("no file is lost with an unwritten map and a kill", unwritten_map_and_crash),
     ("no file is lost with a malformed map", malformed_map),
