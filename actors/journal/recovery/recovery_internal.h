@@ -40,7 +40,8 @@ struct map_import *map_import_begin(struct journal *, const struct metafile_home
     bool is_foreign);
 enum { HAS_MAP = 1, HAS_LOST = 2 }; /* the directory has MAP_NAME, LOST_MAP_NAME */
 void map_import_directory(struct map_import *, const char *directory, unsigned found);
-void map_import_unlisted(struct map_import *, const char *directory); /* leaves its tree for later */
+void map_import_unlisted(struct map_import *,
+    const char *directory);                /* leaves its tree for later */
 bool map_import_end(struct map_import **); /* false: the next start must try again */
 
 #endif
