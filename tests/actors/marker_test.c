@@ -14,7 +14,8 @@
 static void
 a_printed_marker_parses_to_the_same_marker(void)
 {
-    struct marker marker = { .id = ID,
+    struct marker marker = { .format = MARKER_FORMAT,
+        .id = ID,
         .workspace = WORKSPACE,
         .name = "cold disk",
         .seq = 4711,
@@ -25,7 +26,8 @@ a_printed_marker_parses_to_the_same_marker(void)
 
     for (uint64_t i = 1; i <= MARKER_RUNS_MAX + 3; i++)
         marker_add_run(&marker,
-            (struct server_run){ UINT64_MAX - i, UINT64_MAX - 2000 + i, UINT64_MAX - 1000 + i });
+            (struct server_run){ UINT64_MAX - i, UINT64_MAX - 2000 + i, UINT64_MAX - 1000 + i,
+                UINT64_MAX - 1000 + i });
     marker_parse(&found, (struct view){ text, marker_print(&marker, text) });
     check(memcmp(&found, &marker, sizeof found) == 0);
     check(found.run_count == MARKER_RUNS_MAX && !marker_find_run(&found, UINT64_MAX - 3));

@@ -79,8 +79,8 @@ a_file_that_is_no_database_is_refused(void)
     overwrite(junk, sizeof junk, 0);
     check(catalog_open(&catalog, catalog_directory, &catalog_report) == REFUSED);
     check(!catalog && catalog_report.cause == CAUSE_DAMAGED);
-    check(strstr(catalog_report.text, catalog_file) && strstr(catalog_report.text, "set aside"));
-    check(strstr(catalog_report.text, "comparing it with the primary"));
+    check(
+        strstr(catalog_report.text, catalog_file) && strstr(catalog_report.text, "knarr restore"));
     end_catalog();
 }
 

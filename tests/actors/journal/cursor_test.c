@@ -3,14 +3,17 @@
 #include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
 
+/* The first FEED of a place waits for the checkpoint that saves its id. */
 static struct message_feed
-follow(uint64_t session, uint64_t series, uint64_t cursor)
+follow(uint64_t session, uint64_t series, uint64_t cursor, bool is_first)
 {
     journal_send((struct message){ .tag = FOLLOW,
         .follow = { .session = session,
             .place = view_of("7d1c1e5a-0000-4000-8000-000000000001"),
             .series = series,
             .cursor = cursor } });
+    if (is_first)
+        gate_pass(gate_flush());
     while (journal_receive(to_backup)->tag != FEED)
         ;
     return envelope_message(journal_received)->feed;
@@ -29,10 +32,10 @@ a_cursor_counts_only_in_a_series_of_this_catalog(void)
     struct message_feed first;
 
     journal_begin();
-    first = follow(assigned_session(), 0, 7);
+    first = follow(assigned_session(), 0, 7, true);
     check(first.series != 0 && first.cursor == 0);
-    check(follow(first.session + 1, first.series, 7).cursor == 7);
-    check(follow(first.session + 2, ~first.series, 7).cursor == 0);
+    check(follow(first.session + 1, first.series, 7, false).cursor == 7);
+    check(follow(first.session + 2, ~first.series, 7, false).cursor == 0);
     journal_end();
 }
 
@@ -42,9 +45,8 @@ a_place_that_had_another_name_keeps_its_cursor(void)
     uint64_t series;
 
     journal_begin();
-    series = follow(assigned_session(), 0, 0).series;
+    series = follow(assigned_session(), 0, 0, true).series;
     journal_send((struct message){ .tag = FINISH });
-    gate_pass(gate_flush());
     check(journal_receive(to_supervisor)->tag == FINISHED);
     journal_stop();
     journal_start_with(&(struct journal_backup){ .name = "new",
@@ -52,7 +54,7 @@ a_place_that_had_another_name_keeps_its_cursor(void)
                            .place_id = "",
                            .receives = true },
         1, JOURNAL_CONCURRENCY);
-    check(follow(assigned_session(), series, 7).cursor == 7);
+    check(follow(assigned_session(), series, 7, true).cursor == 7);
     journal_end();
 }
 
