@@ -358,7 +358,8 @@ on_feed(void *arg, struct envelope *envelope)
     if (self->phase != OPENING || m->session != self->session || m->series == 0)
         return;
     record_begin(self, m);
-    whole_begin(self, m->series);
+    self->whole.saved = *head; /* the whole point of the last session stays */
+    self->whole.saved.series = m->series;
     expiry_begin(self);
     if (head->series != m->series)
         head->compares = !self->claim->was_empty || head->series != 0;

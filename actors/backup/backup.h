@@ -74,7 +74,9 @@ enum outcome report_wrong_content(struct report *, const char *place, const char
 enum { REPORT_MS = 5000 };  /* the longest time between two PROGRESSes */
 enum { LARGEST_PATHS = 3 }; /* VERSION_SUMs in a PROGRESS */
 enum { SESSION_BITS = 32 }; /* the higher bits of a session come from the ASSIGN */
-enum { NO_ROW = 3 };        /* the kind of an ITEM, besides PUT, MKDIR and REMOVE */
+/* The low bits of a series grow with each series of a place, and wrap around. */
+enum { PASS_BITS = 20 };
+enum { NO_ROW = 3 }; /* the kind of an ITEM, besides PUT, MKDIR and REMOVE */
 
 enum known_kind { KNOWN_BACKUP, KNOWN_OLDER_BACKUP, KNOWN_ACCOUNT };
 

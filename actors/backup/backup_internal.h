@@ -438,7 +438,6 @@ enum outcome moved_protect(struct job *, struct report *); /* before the old cop
 bool moved_is_possible(const struct job *);                /* the old copy may have a new name */
 
 /* whole.c */
-void whole_begin(struct backup *, uint64_t series); /* before the head gets this series */
 void whole_note_offered(struct backup *, const struct message_offered *);
 void whole_note_change(struct backup *, const struct message_item *); /* when a row is dated */
 /* Call when a row is announced. */

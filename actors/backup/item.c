@@ -190,16 +190,29 @@ item_origin(const struct item *self)
                                                                    : self->row.path;
 }
 
-/* Accept rows of the present series, and of the series of the last whole point. */
+/*
+ * Return true for the series of the whole point, the present one, and those between them. A backup
+ * may begin several series before it reaches its next point, and each of them confirms some rows of
+ * the old point.
+ */
+static bool
+is_since_whole_point(uint64_t series, const struct message_segment *head)
+{
+    const uint64_t passes = (series - head->whole_series) % (1 << PASS_BITS);
+
+    return series == head->series || series == head->whole_series ||
+        (head->whole_ns > 0 && passes < (head->series - head->whole_series) % (1 << PASS_BITS));
+}
+
 bool
 item_is_valid_row(const struct item *self, const struct message_segment *head)
 {
     const struct message_item *row = &self->row;
     const bool is_only_history = item_is_prior(self) && row->until <= row->seq;
+    const bool is_under_way = row->state == ITEM_ANNOUNCED && row->series == 0;
 
     return row->kind != NO_ROW && !is_only_history &&
-        (row->state == ITEM_ANNOUNCED || head->series == 0 || row->series == head->series ||
-            row->series == head->whole_series);
+        (is_under_way || head->series == 0 || is_since_whole_point(row->series, head));
 }
 
 bool

@@ -14,7 +14,7 @@
  * Under constant overwrites, every moment could lose a version. The journal then pins a moment
  * (actors/journal/feed/pins.c), and the backup skips no version of that moment.
  *
- * A place gives its whole point up in three cases: the place is full, the place refuses a prior, or
+ * A place gives its whole point up in three cases: the place is full, a bucket refuses a COPY, or
  * the rows show another past, as after a restore. The next whole point needs no earlier point.
  */
 #include "actors/backup/backup_internal.h"
@@ -227,21 +227,6 @@ whole_after_jobs(struct backup *self, struct message_segment *head)
 }
 
 /* ---- the durable whole point --------------------------------------------------------------- */
-
-/*
- * Take over the whole point of the last session. The rows of only two series count
- * (item_is_valid_row), so a third series ends that point.
- */
-void
-whole_begin(struct backup *self, uint64_t series)
-{
-    struct message_segment *head = &self->manifest.head;
-
-    if (series != head->series && head->whole_series != head->series)
-        head->whole_ns = 0;
-    self->whole.saved = *head;
-    self->whole.saved.series = series;
-}
 
 bool
 whole_has_news(const struct backup *self)

@@ -11,7 +11,7 @@
 #include <unistd.h>
 #include <uthash.h>
 
-enum { A_FILE = 0, WITHOUT_ROW = 3, ANNOUNCED = 0, APPLIED = 1, FAILED = 2 };
+enum { A_FILE = 0, WITHOUT_ROW = 3, ANNOUNCED = 0, APPLIED = 1, FAILED = 2, PASSES = 1 << 20 };
 
 struct row {
     UT_hash_handle hh;
@@ -107,9 +107,11 @@ is_whole_file(const struct message_item *item, const struct message_segment *hea
 {
     const bool was_current =
         item->seq <= head->whole_seq && (item->until == 0 || item->until > head->whole_seq);
-    const bool is_in_series = item->series == head->series || item->series == head->whole_series;
+    const uint64_t passes = (item->series - head->whole_series) % PASSES;
+    const bool is_in_series = item->series == head->series || item->series == head->whole_series ||
+        passes < (head->series - head->whole_series) % PASSES;
 
-    return item->kind == A_FILE && was_current && (item->state == ANNOUNCED || is_in_series);
+    return item->kind == A_FILE && was_current && is_in_series;
 }
 
 /* Add the version of an object that the manifest refers to. */

@@ -360,15 +360,14 @@ prior_allows_extension(struct job *job)
 
 /*
  * Return true if the row goes on although its prior has failed. An object that cannot be copied
- * stalls nothing. A disk gives up no version within its term.
+ * stalls nothing. A disk gives up a version only if it is full, and its term is zero.
  */
 static bool
 may_go_without_prior(const struct job *job, enum outcome outcome, const struct report *report)
 {
     if (backup_keeps_versions(job->backup))
         return outcome == REFUSED && backup_is_bucket(job->backup);
-    return outcome == REFUSED || is_refused_copy(job, outcome, report) ||
-        report->cause == CAUSE_NO_SPACE;
+    return is_refused_copy(job, outcome, report) || report->cause == CAUSE_NO_SPACE;
 }
 
 /*

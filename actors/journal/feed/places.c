@@ -16,6 +16,7 @@
  */
 #include "actors/journal/feed/feed_internal.h"
 
+#include "actors/backup/backup.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
@@ -34,7 +35,7 @@
 
 enum {
     NAME_BYTES = 48,
-    PASS_BITS = 20,           /* the low bits of a series count a place's passes over a catalog */
+    PASS_STEP_MAX = 256,      /* a random step keeps the series of two clones of a place apart */
     DISK_AWAY_S = 90 * 86400, /* another disk keeps tombstones this long */
     SINCE = offsetof(struct place_record, since) / sizeof(uint64_t),
     CURSOR = offsetof(struct place_record, cursor) / sizeof(uint64_t),
@@ -209,8 +210,8 @@ static void
 begin_series(struct journal *self, unsigned b)
 {
     struct place_record *record = &self->feeds->at[b].record;
-    const uint64_t pass =
-        (record->series + 1 + clock_ns() / 1000 % (1 << (PASS_BITS - 1))) % (1 << PASS_BITS);
+    const uint64_t step_max = record->series > 0 ? PASS_STEP_MAX : 1 << PASS_BITS;
+    const uint64_t pass = (record->series + 1 + clock_ns() / 1000 % step_max) % (1 << PASS_BITS);
 
     record->series = series_of(self, b) | pass;
     record->since = catalog_head(self->catalog);
