@@ -235,7 +235,10 @@ do_fault(const struct client *client, const struct action *action)
     case ACTION_SLOW: device->slow_ns = action->amount; break;
     case ACTION_HANG: device->hangs_until_ns = until_ns; break;
     case ACTION_FAIL: device->errors_per_mille = (unsigned) action->amount; break;
-    case ACTION_DENY: device->denied_per_mille = (unsigned) action->amount; break;
+    case ACTION_DENY:
+        world->may_give_up |= world->settings.in_buckets & 1u << action->device;
+        device->denied_per_mille = (unsigned) action->amount;
+        break;
     case ACTION_FAIL_SYNC:
         world->is_damaged = true;
         device->failed_syncs_per_mille = (unsigned) action->amount;
@@ -243,6 +246,7 @@ do_fault(const struct client *client, const struct action *action)
     case ACTION_SHORT: device->short_per_mille = (unsigned) action->amount; break;
     case ACTION_FILL:
         world->filled |= 1u << action->device;
+        world->may_give_up |= world->filled;
         device->capacity_bytes = action->device == 0 ? 1 : device->used_bytes + 1;
         break;
     default: return;

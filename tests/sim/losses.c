@@ -164,7 +164,7 @@ survey_backups(struct noted_loss *noted)
         noted->seen |= 1U << b;
         inspect_whole_point(b, &seen);
         point = snapshot_find(&seen, WHOLE);
-        if (point && !(world->filled >> b & 1))
+        if (point && !(world->may_give_up >> b & 1))
             noted->loss.point_seq = MAX(noted->loss.point_seq, point->size);
         snapshot_free(&seen);
     }
@@ -177,7 +177,7 @@ choose_kind(struct noted_loss *noted, enum end end)
     const bool is_disk_sound = end != END_CUT && !world->may_end_itself;
 
     noted->loss.keeps_files = self->chance % 3 == 0 && is_disk_sound;
-    noted->loss.is_whole = self->chance / 3 % 3 == 0 && !(world->filled & noted->seen);
+    noted->loss.is_whole = self->chance / 3 % 3 == 0 && !(world->may_give_up & noted->seen);
     noted->loss.trusts_times = !world->has_clock_gone_back;
 }
 

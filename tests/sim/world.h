@@ -51,8 +51,9 @@ struct simulation {
     unsigned away;            /* a bit for each backup that this run has seen unconfigured */
     uint64_t away_until_ns[SCRIPT_BACKUPS_MAX]; /* the end of the last such run */
     unsigned unplugged;                         /* a bit for each backup whose disk is away */
-    unsigned touched;    /* a bit for each backup that has written a segment in this run */
-    unsigned locked_out; /* a bit for each backup with files whose root key is deleted */
+    unsigned touched;     /* a bit for each backup that has written a segment in this run */
+    unsigned may_give_up; /* a bit for each backup that has been full, or has refused a COPY */
+    unsigned locked_out;  /* a bit for each backup with files whose root key is deleted */
     struct {
         bool exists;
         uint64_t seq;

@@ -163,7 +163,7 @@ inspect_whole_point(unsigned place, struct snapshot *snapshot)
     logged_add(place, snapshot, &redone);
     whole_add(snapshot,
         &(struct whole_place){ read_for_whole, &place, last_number(place, SEGMENTS),
-            .is_ahead = world->filled >> place & 1, .logged = bytes_view(&redone) });
+            .is_ahead = world->may_give_up >> place & 1, .logged = bytes_view(&redone) });
     bytes_free(&redone);
     if (world->settings.has_versioning)
         read_all(snapshot, place, BUCKET_VERSIONS);

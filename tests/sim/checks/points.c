@@ -24,7 +24,7 @@ static void
 check_kept(unsigned backup, bool has_point, const char *how)
 {
     const bool is_excused =
-        world->filled >> backup & 1 || world->points[backup].seq < world->restored_seq;
+        world->may_give_up >> backup & 1 || world->points[backup].seq < world->restored_seq;
 
     if (!has_point && world->points[backup].exists && !is_excused)
         world_fail("I14 given up", "b%u had a whole point at seq %" PRIu64 ", and %s", backup,

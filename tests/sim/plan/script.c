@@ -41,6 +41,8 @@ static const struct scenario scenarios[] = {
         .workers_per_mille = 300 },
     { "groups", .faults = ENDS | BIT(ACTION_FAIL) | BIT(ACTION_FAIL_SYNC), .workers_per_mille = 200,
         .has_groups = true },
+    { "returns", .faults = ~(OPERATIONS | BIT(ACTION_ROT) | BIT(ACTION_FILL)), .has_stores = true,
+        .workers_per_mille = 200, .has_returns = true },
     { "losses", LOSSES },
     { "history", HISTORY },
     { "history-keys", HISTORY, .replaces_keys = true },
@@ -348,6 +350,23 @@ add_groups(struct script *self, uint64_t seed, struct plan *plan)
     }
 }
 
+/* Let backups leave the configuration and return, often before they have caught up. */
+static void
+add_returns(struct script *self, uint64_t seed)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'u');
+    self->settings.backups = self->settings.known_backups = SCRIPT_BACKUPS_FIRST;
+    self->settings.has_redirected = false;
+    self->settings.redirects = 0;
+    for (struct action *action = self->actions; action < self->actions + self->count; action++)
+        if (random_chance(&random, 100))
+            *action = (struct action){ .kind = ACTION_CONF,
+                .amount = random_next(&random),
+                .pause_ms = PICK(&random, 0, 10, 300) };
+}
+
 /* Put an action there, and a crash behind it. The crash may strike again in the next run. */
 static void
 add_before_crash(struct action *at, struct action action, struct random *random)
@@ -392,6 +411,8 @@ add_specials(struct script *self, uint64_t seed, const struct scenario *scenario
         add_history(self, seed);
     if (scenario->has_groups)
         add_groups(self, seed, plan);
+    if (scenario->has_returns)
+        add_returns(self, seed);
     if (scenario->has_losses)
         add_losses(self, seed);
 }

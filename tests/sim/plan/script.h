@@ -76,6 +76,7 @@ struct scenario {
     bool has_logs;                 /* most writes are appends, and can be made in place */
     bool keeps_versions;           /* backups have keep_days, and hours and days pass */
     bool has_groups;  /* many clients wait for small writes, and single files fail on backups */
+    bool has_returns; /* backups often leave the configuration, and return */
     bool has_losses;  /* of the primary or its catalog, each with a restore */
     bool rules_paths; /* policies match directories, and clients rename many directories */
 };
