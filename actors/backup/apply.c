@@ -75,15 +75,24 @@ is_no_directory(const struct job *job, const struct occupant *occupant)
         !job_may_have_directory(job);
 }
 
-/* Remove the file or the empty directory. A directory with files that no row explains stays. */
+/*
+ * Remove the file or the empty directory. A directory with files that no row explains stays.
+ *
+ * Files that have moved out to their priors must be durable there first. Otherwise a power cut may
+ * keep the removal of the directory, but not the moves, and the files go with it.
+ */
 static enum outcome
 remove_path(struct job *job, bool is_file, struct report *report)
 {
     const char *const name = job->backup->args.backend.name;
-    const enum outcome outcome = job_change(job,
+    const struct rounds *rounds = &job->backup->rounds;
+    enum outcome outcome;
+
+    if (!is_file && rounds->emptied > rounds->flushed && job_await_round(job, report) != DONE)
+        return RETRY;
+    outcome = job_change(job,
         (struct change){ .kind = REMOVE, .path = job->item.path, .is_path_clear = is_file },
         report);
-
     if (outcome == DONE || cause_is_absent(report->cause) || report->cause == CAUSE_INVALID_PATH) {
         job->item.copy.exists = false;
         return DONE;

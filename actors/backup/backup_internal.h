@@ -120,6 +120,7 @@ struct rounds {
     struct fibers fibers;          /* one at a time: the opening, or a round */
     uint64_t sealed, flushed;      /* rounds */
     uint64_t placed;               /* the round whose flush covers the newest file */
+    uint64_t emptied;              /* likewise, the last move of a removed file to its prior */
     uint64_t waiting;              /* jobs that need the next round */
     uint64_t wanted_ms, latest_ms; /* when the last of these jobs came; the limit for the first */
     uint64_t written_ms, reported_ms, offered_ms;

@@ -251,6 +251,8 @@ keep_as_file(struct job *job, const struct item *old, bool is_moved, struct repo
     if (outcome != DONE)
         return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
                                                                                        : outcome;
+    if (moves && keeping.is_new)
+        self->rounds.emptied = self->rounds.sealed + 1;
     if (is_moved)
         return job_await_flush(job, true, report);
     return backup_is_bucket(self) || (moves && keeping.is_new) ? DONE
