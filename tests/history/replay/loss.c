@@ -98,8 +98,7 @@ restore_path(struct replay *self, struct node *node, const struct loss *loss)
             allow(&set, node->now.at[i].value);
         else
             allow_restored(self, node, loss, &set);
-    if (snapshot_find(&loss->missing, node->path)) /* a whole point may have its row */
-        node_become_value(node, &value_anything, NULL);
+    node->was_missing |= snapshot_find(&loss->missing, node->path) != NULL;
     node->now.count = 0; /* each possible value becomes a new version */
     node->now.is_anything = false;
     node_become(node, &set, NULL);
