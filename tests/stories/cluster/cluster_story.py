@@ -215,6 +215,22 @@ def empty_mount_point(rig):
     same(content_of(rig.file("c", "file")), b"x")
 
 
+@in_cluster()
+def leftovers(rig):
+    """A repair or a recall that a power cut has ended never uses its temporary name again."""
+    leader = rig.await_complete()
+    rig.write("d/file", b"x")
+    left = [rig.file(name, "d/.knarr~8000000100000001") for name in NAMES]
+    for path in left:
+        replace(path, "half")
+    for name in [*rig.others(leader), leader]:
+        rig.stop(name)
+        rig.start_node(name)
+        rig.await_complete()
+    rig.knarr("verify")
+    same([path for path in left if os.path.exists(path)], [])
+
+
 @in_cluster(with_worker)
 def lost_catalog(rig):
     rig.await_complete()
@@ -325,6 +341,7 @@ if __name__ == "__main__":
         ("each node encrypts its own disk", encrypted),
         ("a node with another key gets nothing", wrong_key),
         ("a node with an empty mount point refuses to start", empty_mount_point),
+    ("verify removes the temporary files that a crash has left on any node", leftovers),
     ("a node that has lost its catalog refuses to start, and then takes the leader's files", lost_catalog),
         ("a peer at an endpoint without keys cannot pose as a node", false_node),
         ("settings that a cluster cannot have are refused", refused_settings),
