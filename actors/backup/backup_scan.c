@@ -138,6 +138,31 @@ expect_prior(struct backup *self, struct view path, const struct item *item,
     snprintf(expected->origin, sizeof expected->origin, "%.*s", VIEW(item->row.origin));
 }
 
+/* Return true if the place need not have a copy at the path of this row. */
+static bool
+is_copy_optional(const struct item *item)
+{
+    return item->row.holds
+        ? !item->copy.exists || (item->row.excluded && !row_holds_in_place(&item->row))
+        : item->row.excluded;
+}
+
+/* Return true if a redirected file has this content, and no copy at its own path, as in a bucket. */
+static bool
+stands_for_file(struct backup *self, struct view content_path)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    bool has_file = false;
+
+    target_items(self, redirected_id(content_path), &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
+        has_file |= item.row.kind == PUT && !item_is_prior(&item) &&
+            view_equal(item.row.content_path, content_path) && is_copy_optional(&item);
+    bytes_free(&found);
+    return has_file;
+}
+
 /*
  * Describe an internal path. The manifest has its own check, and repairs itself. With a term of zero,
  * priors come and go faster than a scan could read them.
@@ -153,6 +178,7 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
         expected->kind =
             copy_is_known(&item->copy) && !item_is_prior(item) ? EXPECT_FILE : EXPECT_ANYTHING;
         expected->content = item->copy.stored;
+        expected->is_uncounted = expected->kind == EXPECT_FILE && !stands_for_file(self, path);
     } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scans_manifest) {
         expected->kind = view_is(path, MANIFEST_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_SKIPPED;
         manifest_check(&self->manifest, backup_place(self, fiber));
@@ -168,13 +194,9 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
 static void
 expect_row(const struct backup *self, const struct item *item, struct expected *expected)
 {
-    const bool is_optional = item->row.holds
-        ? !item->copy.exists || (item->row.excluded && !row_holds_in_place(&item->row))
-        : item->row.excluded;
-
-    expected->kind = is_optional  ? EXPECT_ANYTHING
-        : item->row.kind == MKDIR ? EXPECT_DIRECTORY
-                                  : EXPECT_FILE;
+    expected->kind = is_copy_optional(item) ? EXPECT_ANYTHING
+        : item->row.kind == MKDIR           ? EXPECT_DIRECTORY
+                                            : EXPECT_FILE;
     expected->content = item->copy.stored;
     expected->content.mtime_ns = copy_mtime_ns(item->row.mtime_ns);
     expected->mode = target_mode(&item->row);

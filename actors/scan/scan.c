@@ -374,7 +374,7 @@ compare_job(struct fiber *fiber, void *scanner, void *take_comparison, struct re
     seen->is_explained = comparison->expected.is_explained;
     if (seen->kind != NO_DIFFERENCE || seen->has_header)
         message_append(&(struct message){ .tag = SEEN, .seen = *seen }, &self->seen);
-    if (comparison->expected.kind == EXPECT_FILE && !path_is_internal(seen->path)) {
+    if (comparison->expected.kind == EXPECT_FILE && !comparison->expected.is_uncounted) {
         self->files++;
         self->bytes += seen->size;
     }

@@ -76,6 +76,19 @@ def without_the_workspace(site, bucket, is_encrypted):
         same(kept(bucket), before, lost)
 
 
+def counted(site, bucket, is_encrypted):
+    """A disk has each content under two names, and a bucket only under its id."""
+    begin(site, store(bucket), backup("disk", site.path("disk")), targets=("store", "disk"), is_encrypted=is_encrypted)
+    write(site, {"a.zip": "one", "b.zip": "two", "d/c.zip": "three", "gone.zip": "four"})
+    site.write(ROOT + "a.zip", "again")
+    site.knarr("rm", ROOT + "gone.zip")
+    site.write(ROOT + "plain", "x")
+    has_only(site, "primary", "plain")
+    site.in_sync()
+    for depth in (), ("--content",):
+        has(site.knarr("verify", *depth), "disk: 4 files, no findings", "store: 4 files, no findings")
+
+
 def without_the_manifest(site, bucket, is_encrypted):
     begin(site, store(bucket), backup("rest", site.path("rest")), is_encrypted=is_encrypted)
     write(site, {"a.zip": "only"})
@@ -274,6 +287,7 @@ def in_both_forms(sentence, story):
 
 stories = [
     *in_both_forms("a bucket has each file once, and a rename moves no content", stored_once),
+    *in_both_forms("verify counts the redirected files of a target", counted),
     *in_both_forms("a lost catalog and a restore leave the content in its place", without_the_workspace),
     *in_both_forms("a target that has lost its manifest loses no content", without_the_manifest),
     *in_both_forms("a repair takes the content from the other target, under a new name", repaired),
