@@ -166,7 +166,7 @@ open_backups(struct journal *self, const unsigned actors[], struct report *repor
         outcome = feed_register(self, b, report);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         if (actors[b] == BACKUPS_MAX)
-            outcome = feed_load(self, b, false, report);
+            outcome = feed_load(self, b, report);
         else
             feed_note_excludes(self, b);
     if (outcome == DONE)

@@ -54,7 +54,7 @@ void feed_note_excludes(struct journal *, unsigned backup); /* of a backup that 
 
 /* places.c */
 enum outcome feed_register(struct journal *, unsigned backup, struct report *); /* sets the id */
-enum outcome feed_load(struct journal *, unsigned backup, bool has_lost_catalog, struct report *);
+enum outcome feed_load(struct journal *, unsigned backup, struct report *);
 enum outcome feeds_retire_others(struct journal *, struct report *);
 void feeds_compare_all(struct catalog *);       /* no cursor in any place is valid any longer */
 uint64_t feeds_lowest_cursor(struct journal *); /* in the catalog; new backups do not count */

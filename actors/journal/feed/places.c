@@ -240,7 +240,7 @@ begin_cache(struct journal *self, unsigned b)
  * was accepted, or is configured again.
  */
 enum outcome
-feed_load(struct journal *self, unsigned b, bool has_lost_catalog, struct report *report)
+feed_load(struct journal *self, unsigned b, struct report *report)
 {
     const struct journal_backup *backup = &self->backups[b];
     const bool leaves_older = !backup->has_history && !backup->serves_reads;
@@ -263,7 +263,8 @@ feed_load(struct journal *self, unsigned b, bool has_lost_catalog, struct report
     record->excludes = excludes;
     if (is_new || !leaves_older)
         record->older_files = record->older_seq = 0;
-    if (is_new && leaves_older && !has_lost_catalog) {
+    /* A backup that is older than the catalog may have any file, and must get its changes. */
+    if (is_new && leaves_older && (row.retired || !backup->is_marked)) {
         record->older_seq = journal_done_seq(self) + 1;
         catalog_outline_after(self->catalog, 0, count_older, &(struct older){ self, b });
     }
@@ -551,7 +552,7 @@ change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
     feed->backlog.valid_ms = feed->behind_ms = 0;
     if (row->place_id[0])
         limits_save(self, b);
-    if (feed_load(self, b, false, &report) != DONE)
+    if (feed_load(self, b, &report) != DONE)
         journal_break(self, &report);
     feed->record.promoted_s = promoted_s;
     limits_send(self, b);

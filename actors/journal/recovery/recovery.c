@@ -373,7 +373,7 @@ end_replay(struct journal *self, struct step *step)
     macs_follow_settings(self);
     node_recovered(self);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
-        outcome = feed_load(self, b, self->recovery->has_lost_catalog, &report);
+        outcome = feed_load(self, b, &report);
     if (outcome == DONE && feeds_retire_others(self, &report) == DONE)
         checkpoint_begin(self, on_checkpointed);
     else
@@ -421,6 +421,13 @@ recovery_close(struct journal *self)
 }
 
 /* ---- for a restore ------------------------------------------------------------------- */
+
+/* The record of a released file's rename has neither the content nor its hash. */
+static bool
+has_content(const struct op *op)
+{
+    return op->kind == PUT || (op->kind == RENAME && !op->is_directory && op->content_id == 0);
+}
 
 static void
 salvage_content(const struct journal *self, const struct op *op, journal_content *each,
@@ -476,7 +483,7 @@ journal_salvage(const struct conf *conf, const char *directory, struct catalog *
             rows_note(self, op);
             redirected_note(self, op);
         }
-        if (!logged->is_aborted && (op->kind == PUT || (op->kind == RENAME && !op->is_directory)))
+        if (!logged->is_aborted && has_content(op))
             salvage_content(self, op, each, context);
     }
     maps_save(self);

@@ -14,7 +14,6 @@ struct recovery {
     struct logged_change *found; /* PROMISE records, in seq order */
     uint64_t begin_seq;          /* the first change to repeat on the primary */
     uint64_t redone;
-    bool has_lost_catalog; /* the catalog is new, but the journal is not */
 };
 
 /* A wal_open visitor that keeps a record. The context is the journal. */

@@ -56,7 +56,6 @@ begin_epoch(struct journal *self, uint64_t *epoch, struct report *report)
     if (outcome != DONE)
         return outcome;
     *epoch = catalog_number(self->catalog, EPOCH);
-    self->recovery->has_lost_catalog = *epoch == 0 && found.last_epoch > 0;
     *epoch = 1 + (*epoch > found.last_epoch ? *epoch : found.last_epoch);
     self->checkpoint_seq = catalog_checkpoint_seq(self->catalog);
     outcome = catalog_set_number(self->catalog, EPOCH, *epoch, report);

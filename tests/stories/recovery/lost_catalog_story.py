@@ -24,8 +24,8 @@ def begin(site, *names, is_encrypted=False, **contents):
     site.in_sync()
 
 
-def lose_catalog(site, how=signal.SIGTERM):
-    site.stop(how)
+def lose_catalog(site):
+    same(site.stop(), 0)
     shutil.rmtree(site.path("data/.knarr"))
 
 
@@ -120,6 +120,35 @@ def redirected_to_a_worker(site):
     ends_ok(site, **{"a.zip": "only"})
 
 
+def renamed_in_the_journal(site):
+    """The journal has survived, but only the catalog knew which content the renamed file has."""
+    site.configure(agfs={"redirects": [rule(extensions("zip"), "b1")]}, knarr={"checkpoint_interval_ms": 3600000})
+    site.start()
+    site.write(ROOT + "a.zip", "only", "--wait")
+    await_released(site, "a.zip")
+    site.knarr("sync", "pause", "b1")
+    site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
+    site.stop(signal.SIGKILL)
+    for path in glob.glob(site.path("data/.knarr/catalog.db*")):
+        os.remove(path)
+    site.knarr("restore")
+    ends_ok(site, **{"a.zip": "only"})
+
+
+def without_history(site):
+    """The backup is new only to the catalog, so it must not take all files for older ones."""
+    site.configure([backup("b", site.path("b"), history=False)])
+    site.start()
+    for name, content in ("earlier", "backdated"), ("a", "first"), ("c", "first"):
+        site.write(ROOT + name, content, "--wait")
+    contents = write_only_to_the_primary(site)
+    same(site.stop(), 0)
+    site.rebuild_catalog()
+    ends_ok(site, **contents)
+    for name, content in contents.items():
+        same(content_of(site.path("b/default/resources", name)).decode(), content)
+
+
 def absent_backup(site):
     """An empty mount point may stand for a good backup. Only the operator knows that it does not."""
     begin(site, "b", a="good")
@@ -179,6 +208,8 @@ stories = [
     ("the restore keeps encrypted writes that no backup has", lambda site: unreplicated(site, is_encrypted=True)),
     ("an outdated catalog takes the same way back", outdated),
     ("the restore finds a file that is redirected to a worker", redirected_to_a_worker),
+    ("a redirected file gets its former name back if no backup has got the rename", renamed_in_the_journal),
+    ("a backup without history gets the writes that it has missed", without_history),
     ("an absent backup counts until the operator gives it up", absent_backup),
     ("the restore keeps all files if the only backup is new", new_disk),
     ("without a backup that keeps a manifest, the start imports the files", nothing_to_protect),
