@@ -4,12 +4,14 @@
 import collections
 import json
 import os
+import shutil
 import signal
 import threading
 import time
 
 import paths  # noqa: F401
-from cluster_support import NAMES, with_bucket
+from cluster_failures_story import restart_etcd
+from cluster_support import NAMES, Load, with_bucket
 from health_support import ends_ok, expect, poll, problems
 from s3_story import content, objects
 from support import has, main, replace, same, until
@@ -92,6 +94,51 @@ def late_requests(rig, service, proxies):
     same(late[".knarr-place"]()[0], 200)  # only now, because a replaced marker also causes a check of the manifest
     until(lambda: rig.path(leader).encode() in content(service, ".knarr-place", "openviking/"), "the leader repairs the marker")
     rig.knarr("write", "last", "--content", "x", "--wait")
+
+
+def promote_after_loss_of_etcd(rig):
+    restart_etcd(rig, shutil.rmtree)
+    until(lambda: [node["role"] for node in rig.state()["nodes"]] == ["standby"] * 3, "all nodes are known")
+    rig.knarr("cluster", "promote")
+
+
+def raises_no_alarm(rig):
+    leader = await_bucket(rig)
+    rig.knarr("verify", at=leader)
+    same([name for name in NAMES if "kind=lost" in rig.log(name)], [])
+
+
+def promoted_with_an_upload(rig, service, proxies):
+    """The bucket has a file that its manifest only announces, and a client has removed that file since."""
+    def cut_after_upload(method, path):
+        uploaded.extend([path] * (method == "PUT" and path.endswith("/resources/gone")))
+        return "cut" if uploaded and path != uploaded[0] and method not in READS else None
+
+    rig.write("stays", b"x")
+    uploaded, old = [], await_bucket(rig)
+    proxies[old].choose_fault = cut_after_upload
+    rig.write("gone", b"x")
+    until(lambda: "gone" in objects(service), "the file has arrived")
+    rig.client(old).rm("gone")
+    for proxy in proxies.values():
+        proxy.choose_fault = lambda *_: "cut"
+    promote_after_loss_of_etcd(rig)
+    rig.await_complete()
+    for proxy in proxies.values():
+        proxy.choose_fault = lambda *_: None
+    raises_no_alarm(rig)
+    assert "gone" not in objects(service)
+
+
+def promoted_under_load(rig, service, proxies):
+    await_bucket(rig)
+    load = Load(rig, 1, clients=2, pause=0.05)
+    for _ in range(3):
+        load.await_changes(60)
+        promote_after_loss_of_etcd(rig)
+        rig.await_complete()
+    load.check()
+    raises_no_alarm(rig)
 
 
 def failover(rig, service, proxies):
@@ -178,4 +225,6 @@ if __name__ == "__main__":
           ("a bucket that is down for all nodes is no fault of a standby", with_bucket(down_for_all)),
           ("each node adds the same bucket, and another keep_days is a problem", with_bucket(added_on_each_node)),
           ("the new leader repairs a late removal, file, segment and marker", with_bucket(late_requests, takeover_scan_s=40)),
+          ("after a promotion, a removed file that the manifest only announces is not lost", with_bucket(promoted_with_an_upload)),
+          ("promotions under load lose no file in the bucket", with_bucket(promoted_under_load)),
           ("a failover with 20,000 files and 50 pending removals needs at most 500 requests", with_bucket(failover))])
