@@ -122,16 +122,22 @@ inherit(struct message_item *new, const struct message_item *old)
     new->previous_seq = old->previous_seq;
 }
 
-/* Return the predecessor of a new version. A lost or restored catalog cannot name that change. */
+/*
+ * Return the predecessor of a new version. A restored catalog cannot name that change. But if a point
+ * has shown the path empty since, the predecessor is some removal between the old row and that point.
+ */
 static uint64_t
 previous_seq_of(const struct job *job, const struct message_item *old)
 {
     const struct message_item *new = &job->item.row;
-    const bool has_other_series =
-        old->series != 0 && old->series != job->backup->manifest.head.series;
+    const struct message_segment *head = &job->backup->manifest.head;
+    const bool has_other_series = old->series != 0 && old->series != head->series;
     const bool is_forgotten =
         old->kind < REMOVE && has_other_series && new->previous_seq < old->seq;
 
+    if (is_forgotten && new->seq > old->seq && old->end_arrival > 0 &&
+        old->end_arrival <= head->point_arrival)
+        return old->seq + 1;
     if ((new->seq <= old->seq || is_forgotten) && !history_is_same_change(old, new))
         return UNKNOWN_SEQ;
     return MAX(new->previous_seq, old->seq);
@@ -352,7 +358,8 @@ end_point(struct backup *self)
 /*
  * The first point counts as the end of a day, because the first versions need a base. The same holds
  * for the first point with OpenViking's snapshot, and for each point with a term of zero, because
- * the operator may set a term at any time.
+ * the operator may set a term at any time. And only the first point of a series shows that the rows
+ * which the series has left behind are gone.
  */
 static void
 begin_point(struct backup *self, const struct moment *reached)
@@ -361,7 +368,8 @@ begin_point(struct backup *self, const struct moment *reached)
     const bool has_first_snapshot = head->point_arrival < self->whole.snapshot_arrival &&
         self->whole.snapshot_arrival <= reached->arrival;
     const bool is_first = !backup_keeps_versions(self) || head->point_arrival == 0 ||
-        head->point_ns < head->complete_ns || has_first_snapshot;
+        head->point_arrival < head->series_arrival || head->point_ns < head->complete_ns ||
+        has_first_snapshot;
 
     if (reached->arrival <= head->point_arrival)
         return;

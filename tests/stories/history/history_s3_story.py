@@ -6,9 +6,9 @@ import re
 import paths  # noqa: F401
 from history_story import BEFORE, backups_go_on, primary_has, two_states
 from restore_story import lose_primary
-from s3_story import on, store
+from s3_story import objects, on, store
 from services import Ceph
-from support import has, main
+from support import backup, has, main, same
 from versions_s3_story import VERSIONING, set_up
 
 
@@ -35,7 +35,32 @@ def emptied(site, service):
     backups_go_on(site, BEFORE)
 
 
+def explained(site, service, days):
+    """The restore does not see the bucket, which has missed a removal."""
+    home = backup("a", site.path("a"))
+    site.configure([home, store(service, "b", keep_days=days)])
+    site.start()
+    for name in "stays", "d/gone":
+        site.write(name, name)
+    site.in_sync()
+    site.knarr("sync", "pause", "b")
+    site.knarr("rm", "-r", "d")
+    site.knarr("sync", "wait", "--on", "a")
+    same(site.stop(), 0)
+    lose_primary(site, catalog=True)
+    site.configure([home])
+    site.knarr("restore")
+    site.configure([home, store(service, "b", keep_days=days)])
+    site.start()
+    site.in_sync()
+    site.knarr("verify")
+    same([name for name in objects(service) if name], ["stays"])
+    assert len("d/gone") in objects(service, "openviking/.knarr-%s/" % ("prior" if days else "aside")).values()
+
+
 stories = [
+    ("after a restore, a bucket keeps a removed file as a version", on(Ceph, lambda site, service: explained(site, service, 30))),
+    ("with a term of zero, the bucket sets that file aside", on(Ceph, lambda site, service: explained(site, service, 0))),
     ("an earlier time comes back from a bucket without versioning", on(Ceph, from_the_manifest)),
     ("a versioned bucket gives an earlier time after an intruder has removed every object", on(Ceph, emptied)),
 ]

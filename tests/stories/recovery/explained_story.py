@@ -2,6 +2,7 @@
 """After a restore, a backup has files that the primary lacks. Those that the restore explains raise no alarm and stay
 for a while. All others stay where they are, and count as lost."""
 
+import datetime
 import os
 import shutil
 
@@ -222,6 +223,73 @@ def then_encrypted(site):
     has(site.knarr("encrypt"), "Done.")
 
 
+def download(site, *words):
+    site.knarr("get", "-r", ROOT, site.path("download"), *words)
+    found = tree(site.path("download"))
+    shutil.rmtree(site.path("download"))
+    return found
+
+
+def past_stays_certain(site, new_key=None):
+    """'a' is complete at each time, so no answer needs a doubt. 'off' misses some changes, and the restore."""
+    def note_state():
+        site.knarr("sync", "wait", "--on", "a")
+        states[datetime.datetime.now().astimezone().isoformat()] = download(site)
+
+    needs_no_worker("the story changes the keys")
+    states = {}
+    encrypt(site, disk(site, "a", 30), disk(site, "off", 30), on=new_key is not turn_encryption_on)
+    site.start()
+    write_all(site, "same", "early", "late", "gone", "d/moved")
+    note_state()
+    take_away(site, "off")
+    site.write(ROOT + "early", "second")
+    site.knarr("rm", ROOT + "gone")
+    note_state()
+    same(site.stop(), 0)
+    if new_key:
+        new_key(site)
+    site.start()
+    note_state()
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/.knarr"))
+    site.knarr("restore", code=1)
+    site.start()
+    note_state()
+    bring_back(site, "off")
+    site.in_sync()
+    note_state()
+    site.write(ROOT + "late", "second")
+    site.knarr("mv", ROOT + "d", ROOT + "e")
+    write_all(site, "gone", "new")
+    note_state()
+    for time, files in states.items():
+        same(download(site, "--at", time), files, time)
+
+
+def written_again(site):
+    """A time after the rollback is certain, although a later write takes the name of a file that was left out."""
+    site.configure([disk(site, "a", 30)])
+    site.start()
+    write_all(site, "first")
+    early = moment(site)
+    write_all(site, "note")
+    site.in_sync()
+    restore(site, "--at", early)
+    between = moment(site)
+    write_all(site, "other", "note")
+    site.in_sync()
+    same(download(site, "--at", between), {b"first": b"first"})
+
+
+def rotate_key(site):
+    site.knarr("key", "rotate", name="knarrd")
+
+
+def turn_encryption_on(site):
+    site.knarr("config", "set", "encryption.enabled", "true", "knarr.legacy_plaintext", "allow")
+
+
 # ---- other files -------------------------------------------------------------------------------
 
 def unseen_write(site):
@@ -297,6 +365,10 @@ stories = [
     ("files after the whole point are set aside", after_the_point),
     ("a newer file that was set aside is not lost with the catalog", newer_was_set_aside),
     ("knarr encrypt finishes after a restore", then_encrypted),
+    ("after a lost catalog, --at doubts no right answer", past_stays_certain),
+    ("nor does --at after a new key", lambda site: past_stays_certain(site, rotate_key)),
+    ("nor does --at after encryption was turned on", lambda site: past_stays_certain(site, turn_encryption_on)),
+    ("nor does --at after a rollback", written_again),
     ("no later restore explains a write that the first one did not see", unseen_write),
     ("no later restore explains a file that was reported as missing", reported_as_missing),
     ("a restore explains no file of an accepted disk", accepted_from_elsewhere),
