@@ -255,7 +255,7 @@ struct backup {
     struct retries retries;
     struct prefixes prefixes;
     struct scanner *scanner;
-    bool scans_manifest, scans_object_versions;
+    bool scans_manifest, scans_object_versions, scan_awaits_leftovers;
     struct pruning prune;
     struct accesses accesses;
 };

@@ -56,7 +56,10 @@ is_reviewing_content(struct backup *self)
     return target_has_review(self) || self->expiry.next_ms == UINT64_MAX;
 }
 
-/* Return true while the copies that a new series has left behind are about to go. */
+/*
+ * Return true while the rows that a new series has left behind are about to end. A scan would report
+ * their explained copies, and would pass over their empty directories.
+ */
 static bool
 is_retiring_leftovers(struct backup *self)
 {
@@ -77,8 +80,6 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
     struct bytes found = { NULL, 0, 0 };
     struct message message;
 
-    if (!after[0] && self->manifest.head.explained_until > NOTHING_EXPLAINED)
-        await_end(self, fiber, is_retiring_leftovers);
     if (!after[0] && manifest_has_below(&self->manifest, ITEMS_BELOW, REDIRECTED_DIRECTORY))
         await_end(self, fiber, is_reviewing_content);
     if (strcmp(after, KEPT_POINTS) > 0 &&
@@ -216,6 +217,10 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     struct backup *self = backup;
     struct item item = { .path = NULL };
 
+    if (self->scan_awaits_leftovers) {
+        await_end(self, fiber, is_retiring_leftovers);
+        self->scan_awaits_leftovers = false;
+    }
     manifest_get(&self->manifest, path, &item);
     expected->position = item.row.position;
     expected->etag = item.copy.etag;
@@ -264,6 +269,7 @@ on_scan(void *arg, struct envelope *envelope)
             (backup_has(self, HAS_NO_NETWORK) ||
                 self->manifest.head.first < self->manifest.doubted_until));
     self->scans_object_versions = m->depth == SCAN_CONTENT || m->keys; /* no listing has them */
+    self->scan_awaits_leftovers = self->manifest.head.compares && m->after.length == 0;
     self->expiry.is_due = true;
     self->manifest.may_be_replaced |= m->after_failover && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0) {

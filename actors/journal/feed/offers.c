@@ -186,7 +186,8 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
         feed->failed > 0 ? 0 : feed->record.complete_seq);
     m.released = catalog_redirected_get(self->catalog, row->path, &file) && file.is_released;
     m.lost = row->position <= self->lost_position &&
-        (row_is_file(row) || (row->kind == REMOVE && !self->conf->backups[b].is_standby));
+        (row_is_file(row) ||
+            (row->kind == REMOVE && row->seq > 0 && !self->conf->backups[b].is_standby));
     m.evicts = may_evict(self, b, row);
     if (self->conf->backups[b].is_standby && row_is_file(row) && !m.lost)
         pack_redirect(self, m.moves_to.length > 0 ? m.moves_to : view_of(row->path), &redirect);

@@ -89,8 +89,9 @@ def returns(site, days, catalog=True, restores=1):
         restore(site, catalog=catalog, code=1)
         site.knarr("sync", "wait", "--on", "a")
     bring_back(site, "off")
-    is_well(site)
+    site.in_sync()
     same(names_on(site, "off"), ["new", "stays", "wood", "wood/leaf"])
+    is_well(site)
     same(contents_below(site, "off/.knarr-aside"), [] if days else ["d/e/inside", "gone", "old", "tree/leaf"])
     if days:
         has(site.knarr("versions", ROOT + "gone"), "off")
