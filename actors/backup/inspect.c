@@ -136,31 +136,32 @@ identify_by_etag(struct job *job, struct inspection *here, struct report *report
     return DONE;
 }
 
-/* Return true if the manifest does not describe the file, but a prior may need its content. */
-static bool
-is_unrecorded(const struct job *job, const struct occupant *occupant)
-{
-    const struct copy *copy = &job->old.copy;
-    const bool is_replaced_by_client =
-        occupant->kind == A_FILE && !occupant->is_right && !row_is_comparison(&job->facts);
-    /* A crash or a failed attempt may have left another version, and no item of it. */
-    const bool was_unfinished = job->old.row.state != ITEM_APPLIED;
-
-    return is_replaced_by_client && (job->offer.moved || was_unfinished) &&
-        !occupant_looks_like(occupant, copy);
-}
-
 /*
- * Return true if a crash may have lost the item of an earlier version. After a new key or new rules,
- * the unfinished row comes again as a comparison, which would set that version aside.
+ * Return true if the manifest does not describe the file, but a prior may need its content. A crash
+ * or a failed attempt may have left another version, and no item of it. A comparison sets unknown
+ * files aside, so there an old row must vouch for the file.
  */
 static bool
-is_unrecorded_version(const struct job *job, const struct occupant *here)
+is_unrecorded(const struct job *job, const struct occupant *here)
 {
-    const bool lacks_item = job->old.row.state != ITEM_APPLIED && !job->old.copy.exists;
+    const bool was_unfinished = job->old.row.state != ITEM_APPLIED;
 
-    return here->kind == A_FILE && !here->is_right && lacks_item &&
-        record_resembles_old_row(job, &here->entry);
+    if (here->kind != A_FILE || here->is_right || occupant_looks_like(here, &job->old.copy))
+        return false;
+    if (row_is_comparison(&job->facts))
+        return was_unfinished && record_resembles_old_row(job, &here->entry);
+    return was_unfinished || job->offer.moved;
+}
+
+/* Make the file the path's recorded copy, so that it ends like any other version. */
+static enum outcome
+recognize_file(struct job *job, struct occupant *here, struct report *report)
+{
+    const enum outcome outcome = moved_identify(job, &here->entry, report);
+
+    if (copy_has_same_bytes(&here->copy, &job->old.copy)) /* with encryption, its hash differs */
+        here->copy = job->old.copy;
+    return outcome;
 }
 
 /* Return true if an interrupted row may have given the copy a new key. Size and time then stay. */
@@ -210,9 +211,8 @@ inspect_path(struct job *job, struct inspection *here, struct report *report)
     case IDENTIFY_BY_ETAG: outcome = identify_by_etag(job, here, report); break;
     case IDENTIFY_BY_HASH: outcome = identify_by_hash(job, here, report); break;
     }
-    if (outcome == DONE &&
-        (is_unrecorded(job, &here->occupant) || is_unrecorded_version(job, &here->occupant)))
-        outcome = moved_identify(job, &here->occupant.entry, report);
+    if (outcome == DONE && is_unrecorded(job, &here->occupant))
+        outcome = recognize_file(job, &here->occupant, report);
     else if (outcome == DONE && may_have_new_key(job) && ends_recorded_copy(job, &here->occupant))
         outcome = renew_stored_hash(job, report);
     return outcome;

@@ -5,12 +5,7 @@ with the defect.
 """
 
 
-def had_outage_and_new_rule(life, failure):
-    return life.has_done("detach", failure.backup) and life.has_done("exclude", failure.backup)
-
-
 KNOWN = [
-    ("after an outage and a new exclude, a renamed file's old copy may count as unknown", "own copy is held", had_outage_and_new_rule),
 ]
 
 

@@ -3,6 +3,7 @@
 
 import glob
 import hashlib
+import json
 import os
 import shutil
 import signal
@@ -11,7 +12,7 @@ import subprocess
 import paths  # noqa: F401
 import encryption_story
 import manifest
-from support import AT_WORKERS, backup, content_of, flaky, has, main, needs_root, same, tree, until
+from support import AT_WORKERS, TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, main, needs_no_worker, needs_root, same, tree, until
 
 ROOT = "viking://resources/"
 INSIDE = "/default/resources/"
@@ -323,6 +324,32 @@ def two_disks(site):
         same(turn(disk), 2, disk)
 
 
+def compared_after_a_crash(site):
+    """The server dies before the manifest records a copy, and new excludes turn the next row into a comparison."""
+    def crash_and_change(name, *change):
+        same(site.stop(), 0)
+        site.server_environment = {"KNARR_FAULT": "call=rename path=/b1%s%s do=kill-after" % (INSIDE, name)}
+        server = site.start()
+        site.start_client("write", ROOT + name, "--content", os.urandom(50000).hex())
+        same(server.wait(TIMEOUT_SECONDS), -signal.SIGKILL)
+        site.server_environment = {}
+        os.rename(site.path("b1"), site.path("unmounted"))
+        site.start()
+        site.knarr(*change)
+        site.knarr("config", "set", "backup.b1.excludes", json.dumps([{"type": "FileExtensionPolicy", "extensions": [name]}]))
+        os.rename(site.path("unmounted"), site.path("b1"))
+        site.in_sync()
+        assert "set aside" not in site.knarr("status", "--check")
+
+    needs_no_worker("the story kills the server at a step of the backup")
+    encryption_story.begin(site, backup("b1", site.path("b1"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}]))
+    put(site, "old", b"recorded", "--wait")
+    crash_and_change("old", "mv", ROOT + "old", ROOT + "a")
+    crash_and_change("new", "mv", ROOT + "new", ROOT + "b")
+    crash_and_change("a", "write", ROOT + "a", "--content", "newest")
+    same(sorted(files_in(on(site, "b1", ""))), ["a", "b"])
+
+
 def paused_while_down(site):
     site.configure([steered(site)])
     site.start()
@@ -350,5 +377,6 @@ if __name__ == "__main__":
         ("a new backup that is down has all paths pending", counted_while_down),
         ("a read, a repair and a restore open a paused backup for a moment", opened_for_a_moment),
         ("two disks take turns under one name", two_disks),
+        ("a comparison after a crash knows the backup's own last copies", compared_after_a_crash),
         ("a backup that is down can be paused", paused_while_down),
     ])
