@@ -3,6 +3,7 @@
 A check uses exit statuses and files, never the time that something takes.
 """
 
+import os
 import re
 
 from installation import poll
@@ -11,10 +12,10 @@ BUSY_STATES = {"filling", "syncing", "behind"}
 FAILING_NOTES = {"backups", "forged", "key", "key_copy", "no_kit", "missing", "older", "uncertain"}  # of a restore
 
 
-def compare(life, kind, expected, found, optional=(), **details):
+def compare(life, kind, expected, found, optional=()):
     for path, difference in expected.differences(found).items():
         if path not in optional:
-            life.fail(kind, "%s is %s" % (path, difference), path=path, **details)
+            life.fail(kind, "%s is %s" % (path, difference))
 
 
 def clients_see_the_model(life):
@@ -52,10 +53,7 @@ def backups_restore_the_model(life):
         code, text = clone.run("restore")
         clone.start()
         found, modes = clone.files(), clone.modes()
-    # The whole point follows a removal after a moment. Until then, a restore brings the file back, and names the file.
-    returned = text.partition("removed after the last whole point")[2].split()
-    extra = {path for path in found if path not in life.model.files and "viking://resources/" + path in returned}
-    compare(life, "restore differs", life.model.files, found, {*optional, *extra, *lagging_in_a_pause(life, found)})
+    compare(life, "restore differs", life.model.files, found, {*optional, *lagging_in_a_pause(life, found)})
     if not life.has_outage():
         expected = life.real.modes()
         compare(life, "restored mode differs", expected, modes, {*optional, *modes.keys() - expected})
@@ -66,7 +64,7 @@ def backups_restore_the_model(life):
 def mount_points_are_unused(life):
     for name, disk in life.real.disks.items():
         if disk.is_mount_point_used():
-            life.fail("mount point is used", "knarr has written to the mount point of " + name, backup=name)
+            life.fail("mount point is used", "knarr has written %s to the mount point of %s" % (os.listdir(disk.path), name))
 
 
 def ok_means_protected(life):
@@ -91,11 +89,11 @@ def copies_follow_the_rules(life):
         for path, content in model.files.items():
             is_plain = copies.get(path) == content
             if model.is_encrypted and is_plain and content:
-                life.fail("copy is not encrypted", "%s on %s" % (path, name), path=path)
+                life.fail("copy is not encrypted", "%s on %s" % (path, name))
             has_copy = path in copies if model.is_encrypted else is_plain
             is_at_path = not (name in life.real.buckets and model.is_redirected(path))
             if name in model.holders(path) and is_at_path and not has_copy:
-                life.fail("copy differs", "%s on %s" % (path, name), path=path)
+                life.fail("copy differs", "%s on %s" % (path, name))
 
 
 def verify_finds_nothing(life):
@@ -108,4 +106,4 @@ def loss_is_within_the_lag(life, found):
     """After a restore, each path has a state from the time since all backups were last complete."""
     for path, difference in life.model.files.differences(found).items():
         if not is_recent_state(life, path, found):
-            life.fail("loss exceeds the lag", "%s is %s" % (path, difference), path=path)
+            life.fail("loss exceeds the lag", "%s is %s" % (path, difference))

@@ -1,24 +1,7 @@
 """life - the state of one life: the installation, the model, and the faults in force."""
 
-import collections
-import dataclasses
-
-import known
 from installation import Installation
-from model import Mark, Model
-
-
-@dataclasses.dataclass
-class Failure:
-    kind: str
-    text: str
-    path: str = None
-    backup: str = None
-    mark: Mark = None
-
-
-class Abandoned(Exception):
-    """After a known failure, the life cannot continue."""
+from model import Model
 
 
 class Life:
@@ -33,12 +16,11 @@ class Life:
         self.paused = set()
         self.full = set()  # backups
         self.uploads = {}  # the open uploads in parts, by path
-        self.remedies = set()  # the commands that the faults so far may require
+        self.remedies = set()  # the commands that the damage since the last recovery may require
         self.has_damage = False  # a stored file is damaged, and the server may not know
         self.endangered = []  # contents whose only copy on a backup was damaged
         self.is_rearranged = False  # backups or rules have changed since all backups were last complete
         self.needs_plan = False  # existing files await `plan --apply`
-        self.known_failures = collections.Counter()
 
     def available(self):
         return self.model.backups - self.paused - self.full - self.real.detached
@@ -59,9 +41,6 @@ class Life:
         for mark in self.marks:
             mark.witnesses.discard(name)
 
-    def fail(self, kind, text, **details):
-        """Fails the test, unless known.py lists the failure."""
-        defect = known.find(self, Failure(kind, text, **details))
-        assert defect, "%s: %s" % (kind, text)
-        self.transcript.append("    known (%s): %s: %s" % (defect, kind, text))
-        self.known_failures[defect] += 1
+    def fail(self, kind, text):
+        """A shorter script must fail with the same kind."""
+        raise AssertionError("%s: %s" % (kind, text))

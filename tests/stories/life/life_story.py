@@ -2,7 +2,7 @@
 """The life of an installation: clients, operators and faults in random order, against a model.
 
     script.py ──▶ steps.py ──▶ installation.py ──┐
-     (a seed)         └──────▶ model.py ─────────┴──▶ checks.py, past.py ──▶ known.py
+     (a seed)         └──────▶ model.py ─────────┴──▶ checks.py, past.py
 
 A seed fixes the steps, but not their timing. A life that fails prints its transcript, and the command that repeats the life.
 """
@@ -19,13 +19,13 @@ import sys
 import paths  # noqa: F401
 import steps
 from image import reason_against_images
-from life import Abandoned, Life
+from life import Life
 from model import Files
 from script import REGRESSIONS, THEMES, TOUR, TOUR_OF_DISKS, parse, script_of
 from services import Ceph
 from support import SEED, run_story
 
-Result = collections.namedtuple("Result", "failure report done known_failures")
+Result = collections.namedtuple("Result", "failure report done")
 
 
 def take_step(life, line):
@@ -51,8 +51,6 @@ def live(options, title, script):
         try:
             for line in [*script, "end"]:
                 take_step(life, line)
-        except Abandoned:
-            life.transcript.append("    abandoned")
         except Exception as error:
             failure = "%s: %s" % (type(error).__name__, str(error).partition(":")[0])
             raise
@@ -66,7 +64,7 @@ def live(options, title, script):
         if failure:
             words = [sys.argv[0], options.programs, *["--buckets"] * options.buckets, "--script", "; ".join(script)]
             print("To repeat %s:" % title, shlex.join(words))
-    return Result(failure, report.getvalue(), life.done, life.known_failures)
+    return Result(failure, report.getvalue(), life.done)
 
 
 def shrink(options, script, result):
@@ -95,18 +93,15 @@ def run_seeds(options):
     fixed = {} if options.themes else {"the tour": TOUR, "the tour of disks": TOUR_OF_DISKS, **REGRESSIONS}
     scripts = {title: parse(text) for title, text in fixed.items()}
     scripts.update({"life %d" % seed: script_of(seed, options.themes, options.buckets) for seed in range(SEED, SEED + options.lives)})
-    done, known_failures, failed = collections.Counter(), collections.Counter(), 0
+    done, failed = collections.Counter(), 0
     with concurrent.futures.ProcessPoolExecutor(options.jobs) as pool:
         futures = [pool.submit(live, options, title, script) for title, script in scripts.items()]
         for future in futures:
             result = future.result()
             print(result.report, end="", flush=True)
             done.update(name for name, *_ in result.done)
-            known_failures.update(result.known_failures.keys())
             failed += bool(result.failure)
     print("steps:", ", ".join("%s %d" % (name, done[name]) for name in steps.BY_NAME))
-    for defect, count in known_failures.most_common():
-        print("known, in %d lives: %s" % (count, defect))
     print("%d lives, %d failed" % (len(scripts), failed))
     left_out = steps.IMAGE_STEPS if options.no_images else []
     unused = [] if options.themes else [name for name in steps.BY_NAME if not done[name] and name not in left_out]

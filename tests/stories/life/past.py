@@ -39,10 +39,9 @@ def count_changes(steps, path):
 
 
 def has_only_fair_doubts(life, mark, text):
-    """A backup can miss a change only if a second change follows. A file that was set aside returns without a history."""
+    """A backup can miss a change only if a second change follows."""
     doubted = doubted_paths(text)
-    return doubted and not UNCOVERED.search(text) and all(
-        ".aside-" in path or count_changes(life.done[mark.steps:], path) > 1 for path in doubted)
+    return doubted and not UNCOVERED.search(text) and all(count_changes(life.done[mark.steps:], path) > 1 for path in doubted)
 
 
 def is_right_or_says_so(life, mark, result, differences):
@@ -52,11 +51,11 @@ def is_right_or_says_so(life, mark, result, differences):
         path for path, content in mark.model.files.items() if content and any(lost.startswith(content) for lost in life.endangered)}
     for path, difference in differences.items():
         if code == 0 or not is_announced(path, text):
-            life.fail("past differs", "%s is %s" % (path, difference), path=path, mark=mark)
+            life.fail("past differs", "%s is %s" % (path, difference))
         elif has_witness and path not in unrecoverable:
-            life.fail("past is lost", "%s is %s" % (path, difference), path=path, mark=mark)
+            life.fail("past is lost", "%s is %s" % (path, difference))
     if code != 0 and has_witness and not unrecoverable and not has_only_fair_doubts(life, mark, text):
-        life.fail("past is refused", text, mark=mark)
+        life.fail("past is refused", text)
 
 
 def differences_from(mark, files, modes):

@@ -1,18 +1,18 @@
 """recovery - undo all faults, as an operator would. Then `status --check` must end with 0.
 
-The operator runs a remedy only if the status names the command, and an earlier fault justifies the command
-(Life.remedies). So a false alarm fails the test, and so does a problem without a working remedy.
+Only damage justifies a remedy, and the operator runs it only if the status names it. Every other fault must heal by itself.
+So a false alarm fails the test, and so does a problem without a working remedy.
 """
 
-import collections
+import itertools
+import re
 
 import checks
 import folder
 from installation import WORKER, poll
-from life import Abandoned
 from model import Files
 
-RESTARTS_MAX = REPAIRS_MAX = 3
+REMEDIES_MAX = 6
 
 
 def restart(life):
@@ -20,58 +20,21 @@ def restart(life):
     life.real.start()
 
 
-def restore_unlisted(life):
-    """This remedy may also bring back files that clients have removed."""
-    life.real.stop()
-    life.real.run("restore", "--unlisted")
-    life.real.start()
-    life.model.files = Files({**life.real.files(), **life.model.files})
-    folder.settle(life, may_be_held=True)
-
-
-def run_remedy(life, remedy):
-    if remedy == "start":
-        restart(life)
-    elif remedy == "restore --unlisted":
-        restore_unlisted(life)
-    elif remedy.startswith("prune"):
-        life.real.run(*remedy.split(), "--yes")
-    else:
-        life.real.run(*remedy.split())
-
-
-def follow_advice(life, advice, tries):
-    """Runs one justified remedy. The remedies take turns, and `accept` comes last, because that command gives files up."""
+def follow_advice(life, advice, turn):
+    """The justified remedies take turns. Without one, some problems pass by themselves, but a finding never does."""
     advised = [remedy for remedy in sorted(life.remedies) if remedy in advice]
     if advised:
-        remedy = min(advised, key=lambda remedy: (tries[remedy], remedy.startswith("accept")))
-        tries[remedy] += 1
-        if tries["start"] > RESTARTS_MAX:
-            life.fail("restarts do not help", advice)
-            raise Abandoned
-        run_remedy(life, remedy)
-
-
-def clear_costly_alarm(life, advice, tries):
-    """No fault justifies these remedies. The life continues only if known.py lists the failure."""
-    for name in sorted(life.model.backups):
-        if "prune %s --versions-before" % name in advice and not life.has_done("fill", name):  # until its next try
-            life.fail("remedy costs versions", advice, backup=name)
-        elif "these versions: knarr prune " + name in advice and tries["verify --repair"] >= REPAIRS_MAX:
-            life.fail("version is not repaired", advice, backup=name)
-            life.real.knarr("prune", name, "--yes")
-            life.forget_past_of(name)
-        elif "--unlisted" in advice and "accept " + name in advice and not life.remedies & {"restore", "accept " + name}:
-            life.fail("files are reported as lost", advice, backup=name)
-            life.real.knarr("accept", name)
-            life.remedies.add("prune " + name)
-        elif "never had (knarr prune %s)" % name in advice and not life.remedies:
-            life.fail("own copy is held", advice, backup=name)
-            life.real.knarr("prune", name, "--yes")
+        number = next(turn)
+        if number == REMEDIES_MAX:
+            life.fail("remedies do not help", advice)
+        remedy = advised[number % len(advised)]
+        life.real.run(*remedy.split(), *["--yes"] * remedy.startswith("prune"))
+    elif re.search("that the primary (has lost|never had)", advice):
+        life.fail("false alarm", advice)
 
 
 def await_ok(life):
-    tries = collections.Counter()
+    turn = itertools.count()
 
     def is_ok():
         if life.real.worker and WORKER in life.model.backups and not life.real.has_worker_joined():
@@ -82,8 +45,7 @@ def await_ok(life):
             if code == 0 and states == {"idle"}:
                 return True
             if code != 0 and "down" not in states:  # a backup comes back by itself
-                clear_costly_alarm(life, advice, tries)
-                follow_advice(life, advice, tries)
+                follow_advice(life, advice, turn)
                 if "no backup keeps versions" in advice:
                     folder.remove_unprotected(life)
         return False
@@ -127,6 +89,7 @@ def recover(life):
     life.real.site.in_sync()
     checks.clients_see_the_model(life)
     life.has_damage = life.is_rearranged = False
+    life.remedies.clear()
     life.recent = [Files(life.model.files)]
 
 

@@ -19,7 +19,6 @@ import folder
 import past
 import recovery
 from installation import CACHE, NO_VERSIONS, poll
-from life import Abandoned
 from model import RULES, Files, Mark, is_within
 from race import Race, Write
 from recovery import recover, recover_and_apply_plan, restart
@@ -150,7 +149,7 @@ def chmod(life, path, mode):
     if code != 0:
         check_refusal(life, text)
     elif stat.S_IMODE(life.real.modes()[path]) != int(mode, 8):
-        life.fail("present differs", "%s has another mode" % path, path=path)
+        life.fail("present differs", "%s has another mode" % path)
 
 
 def remove(life, path):
@@ -188,7 +187,7 @@ def finish_upload(life, path):
 
 def watch(life):
     """The watcher's changes may need redirected content, and would then fail until the end of an outage."""
-    require(not (life.has_done("redirect") and (life.has_outage() or life.remedies)))
+    require(not (life.has_done("redirect") and (life.has_outage() or life.has_damage)))
     require(NO_VERSIONS not in life.real.disks)  # a folder needs versions, whatever the rules are
     if not folder.is_watched(life):
         folder.add(life)
@@ -272,9 +271,7 @@ def add_backup(life, name):
         recovery.attach(life, name)
     if name in life.full:
         recovery.free(life, name)
-    if name in real.buckets or name in real.disks:  # with files that clients have removed since
-        life.remedies.add("prune " + name)
-    else:
+    if name not in real.buckets and name not in real.disks:
         real.add_disk(name)
     if real.is_local(name):
         is_added = real.succeeds("backup", "add", "disk", name, real.disk(name))
@@ -288,8 +285,6 @@ def add_backup(life, name):
     life.model.backups.add(name)
     if has_missed_encryption(life, name):
         recovery.end_outages(life)
-        real.run("encrypt")  # opens the backup, but cannot finish before the prune of its old files
-        recover(life)
         finish_encryption(life)
         life.marks = []  # at those times, the backup's rows had no MAC
 
@@ -364,7 +359,7 @@ def mark(life):
         states = life.real.states()
         return all(states[name] == "idle" for name in life.available())
 
-    may_be_blocked = life.remedies or life.has_done("redirect")
+    may_be_blocked = life.has_damage or life.has_done("redirect")
     if may_be_blocked or not life.available():
         recover(life)
     poll(have_caught_up, "the available backups catch up")
@@ -476,8 +471,7 @@ def replace_disk(life, name):
     poll(lambda: real.states()[name] == "down", "the server notices the empty disk")
     code, text = real.run("accept", name)
     if code != 0:
-        life.fail("new disk is refused", text, backup=name)
-        raise Abandoned
+        life.fail("new disk is refused", text)
     life.forget_past_of(name)
     life.is_rearranged = True
 
@@ -544,8 +538,6 @@ def lose(life, part, timing, command, is_whole=False):
         race.check_whole_point(found)
     life.model.files, life.is_rearranged = found, True
     folder.settle(life, may_be_held=is_lagging)
-    if is_lagging:  # a backup may have files that the restore has left out
-        life.remedies.update(verb + name for verb in ("prune ", "accept ") for name in life.model.backups)
 
 
 def restore(life, part, timing):
