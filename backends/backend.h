@@ -293,7 +293,7 @@ struct backend_args {
     struct pool *pool;  /* serves the waiting jobs; NULL: every call blocks the thread */
     bool is_reader;     /* only lookup, read and list will be called */
     bool is_trial;      /* open() leaves no files and removes no files */
-    bool must_exist;    /* open() creates no directory: the disk may be unmounted by now */
+    bool must_exist;    /* open() takes no missing or empty directory: the disk may be unmounted */
     bool is_primary;    /* backups copy this place: a failed change must not take effect later */
     bool renews_lease;  /* only a removal needs a valid lease (base/system/lease.h) */
     bool never_tears;   /* a power cut leaves a replaced file old or new, never torn */

@@ -113,8 +113,9 @@ make_place(const char *place)
     return result;
 }
 
+/* Return true if the directory has no name that counts. Without `counts`, every name does. */
 static bool
-is_unused(int root)
+is_empty(int root, bool (*counts)(const char *name))
 {
     const char *name;
     unsigned char type;
@@ -123,7 +124,7 @@ is_unused(int root)
 
     do
         got = disk->list(root, &stream, &name, &type);
-    while (got == 1 && !name_shows_use(name));
+    while (got == 1 && counts && !counts(name));
     disk->list_end(&stream);
     return got == 0;
 }
@@ -137,7 +138,7 @@ make_private_if_new(int root, mode_t mode)
 {
     const mode_t others_bits = S_IRWXO | (mode & S_IWGRP && !(mode & S_IWOTH) ? 0 : S_IRWXG);
 
-    if (mode & others_bits && is_unused(root))
+    if (mode & others_bits && is_empty(root, name_shows_use))
         disk->chmod(root, mode & ALLPERMS & ~others_bits);
 }
 
@@ -159,6 +160,9 @@ open_root(struct backend *self, const struct backend_args *args, struct report *
         return report_errno_at(report, error, at, "%s: cannot open the directory %.200s",
             self->name, self->place);
     }
+    if (args->must_exist && is_empty(self->root, NULL))
+        return report_set(report, RETRY, CAUSE_NOT_FOUND,
+            "%s: %.200s is empty. Is the disk mounted?", self->name, self->place);
     if (!args->is_reader && !args->is_trial)
         make_private_if_new(self->root, found.st_mode);
     self->device = found.st_dev;

@@ -678,7 +678,7 @@ def unmounted_during_the_open(site, has_mount_point):
     site.write(ROOT + "b", "two")
     await_down(site, "b1", "Is the disk mounted?")
     same(os.path.exists(site.path("b1")), has_mount_point)
-    assert not files_in(site.path("b1")) and not os.path.exists(site.path("b1/.knarr-manifest"))
+    assert not has_mount_point or not os.listdir(site.path("b1"))
 
 
 def crash_after_the_first_open(site):
@@ -734,7 +734,7 @@ stories = [
     ("a backup of another workspace is left alone", another_workspace),
     ("a crash soon after the first open does not make a backup new again", crash_after_the_first_open),
     ("a disk that goes during the open gets no new directory", lambda site: unmounted_during_the_open(site, False)),
-    ("a disk that goes during the open leaves no copies on its mount point", lambda site: unmounted_during_the_open(site, True)),
+    ("a disk that goes during the open leaves its mount point empty", lambda site: unmounted_during_the_open(site, True)),
 ]
 
 if __name__ == "__main__":
