@@ -141,6 +141,8 @@ uint64_t journal_cursor(struct catalog *, const char *backup); /* 0 for an unkno
 /* Append a DISK_KEY for each known disk of the configured backups. */
 void journal_pack_disk_keys(struct catalog *, const struct conf *, struct bytes *);
 uint64_t journal_count_pending(struct catalog *, uint32_t backup);
+/* The backup keeps its disk, but compares it as if it had never seen it. */
+enum outcome journal_accept_disk(struct catalog *, struct catalog_backup *, struct report *);
 /* The backup gets another disk. This disk may come back. The caller commits. */
 enum outcome journal_retire_disk(struct catalog *, struct catalog_backup *, struct report *);
 /* Have the next start scan the primary (actors/journal/recovery/rebuild.c). The caller commits. */

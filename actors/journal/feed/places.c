@@ -39,6 +39,7 @@ enum {
     DISK_AWAY_S = 90 * 86400, /* another disk keeps tombstones this long */
     SINCE = offsetof(struct place_record, since) / sizeof(uint64_t),
     CURSOR = offsetof(struct place_record, cursor) / sizeof(uint64_t),
+    LISTED = offsetof(struct place_record, listed) / sizeof(uint64_t),
     KIT_KEY = offsetof(struct place_record, kit_key) / sizeof(uint64_t),
     RECORD_NUMBERS = sizeof(struct place_record) / sizeof(uint64_t),
 };
@@ -328,6 +329,16 @@ journal_retire_disk(struct catalog *catalog, struct catalog_backup *row, struct 
     memcpy(row->name, retired, sizeof row->name);
     row->retired = true;
     return catalog_backup_note(catalog, row, report);
+}
+
+enum outcome
+journal_accept_disk(struct catalog *catalog, struct catalog_backup *row, struct report *report)
+{
+    char name[NAME_BYTES];
+
+    catalog_note_number(catalog, number_name(row->id, LISTED, name), 0);
+    row->retired = true;
+    return catalog_backup_update(catalog, row, report);
 }
 
 /* Return true if the row is a retired disk of this backup. */
@@ -633,17 +644,19 @@ take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
  * copy from before that change is part of this catalog's past. So if it gets no row, a client has
  * removed the file, or the operator has gone back to an earlier state.
  *
- * An accepted place may come from anywhere, and its seqs mean nothing here. For any other place,
- * each restore since its last whole point sets a limit, unless that restore has read the place.
+ * An accepted place may come from anywhere, so its seqs mean nothing here until it has been compared
+ * once. For any other place, each restore since its last whole point sets a limit, unless that
+ * restore has read the place.
  */
 static uint64_t
 explained_until(struct journal *self, unsigned b, const struct message_follow *m)
 {
     const uint64_t next_seq = journal_done_seq(self) + 1;
+    const bool is_stranger = journal_is_accepted(self, b) && self->feeds->at[b].record.listed == 0;
 
     if (is_valid(self, b, m->series))
         return next_seq;
-    if (journal_is_accepted(self, b) || !self->marker || self->marker->run_count == 0)
+    if (is_stranger || !self->marker || self->marker->run_count == 0)
         return NOTHING_EXPLAINED;
     return MIN(next_seq,
         marker_explained_until(self->marker, m->whole_seq, journal_was_seen(self, b)));

@@ -464,10 +464,8 @@ acceptance_commit(const struct acceptance *self, struct catalog *catalog, struct
         return outcome;
     if (self->is_own_place && !row.place_id[0]) /* a former leader has given the id */
         memcpy(row.place_id, self->place_id, sizeof row.place_id);
-    if (is_known && strcmp(row.place_id, self->place_id) == 0) {
-        row.retired = true;
-        return catalog_backup_update(catalog, &row, report);
-    }
+    if (is_known && strcmp(row.place_id, self->place_id) == 0)
+        return journal_accept_disk(catalog, &row, report);
     if (is_known && !self->is_forced)
         outcome = check_sole_copies(catalog, &row, report);
     if (outcome == DONE && is_known)

@@ -159,6 +159,29 @@ def added_again(site):
     same(names_on(site, "b"), ["stays"])
 
 
+def added_again_without_restore(site):
+    """An accepted disk is a stranger only until its first comparison."""
+    def configure(*names):
+        site.configure([disk(site, name) for name in names])
+        site.knarr("reload")
+
+    site.configure([disk(site, "a"), disk(site, "b")])
+    site.start()
+    write_all(site, "stays")
+    site.in_sync()
+    site.knarr("accept", "b")
+    write_all(site, "removed")
+    site.in_sync()
+    configure("a")
+    site.knarr("rm", ROOT + "removed", "--wait")
+    for _ in range(2):  # the checkpoint of a stop forgets the tombstone
+        same(site.stop(), 0)
+        site.start()
+    configure("a", "b")
+    is_well(site)
+    same(names_on(site, "b"), ["stays"])
+
+
 def rolled_back(site):
     """The operator tries one time, and then an earlier one. A file that no backup gets changes nothing."""
     logs = [extensions("log")]
@@ -362,6 +385,7 @@ stories = [
     ("a returning target sets removed content aside", redirected),
     ("after a restore, two disks go on taking turns", taking_turns),
     ("a backup that is added again after a restore has lost nothing", added_again),
+    ("a backup that is added again has no file that the primary never had", added_again_without_restore),
     ("files after the chosen time stay as versions, or are set aside", rolled_back),
     ("files after the whole point are set aside", after_the_point),
     ("a newer file that was set aside is not lost with the catalog", newer_was_set_aside),
