@@ -53,7 +53,10 @@ def backups_restore_the_model(life):
         code, text = clone.run("restore")
         clone.start()
         found, modes = clone.files(), clone.modes()
-    compare(life, "restore differs", life.model.files, found, {*optional, *lagging_in_a_pause(life, found)})
+    # The whole point follows a removal after a moment. Until then, a restore brings the file back, and names the file.
+    returned = text.partition("removed after the last whole point")[2].split()
+    extra = {path for path in found if path not in life.model.files and "viking://resources/" + path in returned}
+    compare(life, "restore differs", life.model.files, found, {*optional, *extra, *lagging_in_a_pause(life, found)})
     if not life.has_outage():
         expected = life.real.modes()
         compare(life, "restored mode differs", expected, modes, {*optional, *modes.keys() - expected})

@@ -1,7 +1,7 @@
 """recovery - undo all faults, as an operator would. Then `status --check` must end with 0.
 
-Only damage justifies a remedy, and the operator runs it only if the status names it. Every other fault must heal by itself.
-So a false alarm fails the test, and so does a problem without a working remedy.
+Only damage justifies a remedy, and so does a restore that has reported lost files. The operator runs it only if the status names it.
+Every other fault must heal by itself. So a false alarm fails the test, and so does a problem without a working remedy.
 """
 
 import itertools
@@ -22,13 +22,13 @@ def restart(life):
 
 def follow_advice(life, advice, turn):
     """The justified remedies take turns. Without one, some problems pass by themselves, but a finding never does."""
-    advised = [remedy for remedy in sorted(life.remedies) if remedy in advice]
+    advised = [remedy for remedy in sorted(life.remedies) if "knarr " + " ".join(remedy) in advice]
     if advised:
         number = next(turn)
         if number == REMEDIES_MAX:
             life.fail("remedies do not help", advice)
         remedy = advised[number % len(advised)]
-        life.real.run(*remedy.split(), *["--yes"] * remedy.startswith("prune"))
+        life.real.run(*remedy, *["--yes"] * (remedy[0] == "prune"))
     elif re.search("that the primary (has lost|never had)", advice):
         life.fail("false alarm", advice)
 
@@ -89,7 +89,7 @@ def recover(life):
     life.real.site.in_sync()
     checks.clients_see_the_model(life)
     life.has_damage = life.is_rearranged = False
-    life.remedies.clear()
+    life.remedies = {(verb, name) for verb, name in life.remedies if verb != "verify" and name not in life.model.backups}  # for its return
     life.recent = [Files(life.model.files)]
 
 

@@ -11,6 +11,7 @@ import errno
 import json
 import os
 import random
+import re
 import shutil
 import stat
 
@@ -498,9 +499,9 @@ def damage(life, place, path, how):
     else:
         life.real.remove_copy(place, path)
     life.has_damage = True
-    life.remedies.add("verify --repair")
+    life.remedies.add(("verify", "--repair"))
     if life.model.holders(path) == {place}:  # after the next change, this version has no other copy
-        life.remedies.add("prune " + place)
+        life.remedies.add(("prune", place))
         life.endangered.append(life.model.files[path])
 
 
@@ -538,6 +539,8 @@ def lose(life, part, timing, command, is_whole=False):
         race.check_whole_point(found)
     life.model.files, life.is_rearranged = found, True
     folder.settle(life, may_be_held=is_lagging)
+    if re.search(r"^(missing|older) \(", text, re.M):  # any extra file of a backup may be such a file under a former name
+        life.remedies.update((verb, name) for verb in ("accept", "prune") for name in {*real.disks, *real.buckets} - {"primary"})
 
 
 def restore(life, part, timing):
