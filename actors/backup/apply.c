@@ -141,8 +141,8 @@ set_leftover_aside(struct job *job, struct item *leftover, struct report *report
 }
 
 /*
- * Remove a directory, because a file needs the path. A restore makes no tombstones. So copies from
- * before the restore may be in the way of a file.
+ * Remove a directory, because a file needs the path. Copies from before a restore may be in the way,
+ * and cannot wait for the next whole point, which needs that file.
  */
 static enum outcome
 give_up_directory(struct job *job, struct report *report)

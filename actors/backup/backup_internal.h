@@ -224,6 +224,12 @@ struct pruning {
     uint64_t checked_s;    /* the place's directory had this time, and no order */
 };
 
+/* Of the running scan. */
+struct scan_options {
+    bool reads_manifest, reads_object_versions;
+    bool awaits_leftovers; /* before its first path */
+};
+
 enum phase { CLOSED, OPENING, FOLLOWING, CLOSING };
 
 struct backup {
@@ -255,7 +261,7 @@ struct backup {
     struct retries retries;
     struct prefixes prefixes;
     struct scanner *scanner;
-    bool scans_manifest, scans_object_versions, scan_awaits_leftovers;
+    struct scan_options scan;
     struct pruning prune;
     struct accesses accesses;
 };

@@ -76,7 +76,7 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
 {
     struct backup *self = backup;
     const char *next_content =
-        self->scans_object_versions ? OBJECT_VERSIONS : PRIOR_DIRECTORY "/\xff";
+        self->scan.reads_object_versions ? OBJECT_VERSIONS : PRIOR_DIRECTORY "/\xff";
     struct bytes found = { NULL, 0, 0 };
     struct message message;
 
@@ -114,7 +114,7 @@ skips_object_version(const struct backup *self, const struct item *item)
     const uint64_t expiry_ns = item->row.end_ns + self->manifest.head.keep_days * DAY_NS;
 
     return path_is_object_version(item->path) &&
-        (!self->scans_object_versions || expiry_ns <= clock_wall_ns());
+        (!self->scan.reads_object_versions || expiry_ns <= clock_wall_ns());
 }
 
 /* Describe the content of a version. A file without an item gets its item from the next expiry. */
@@ -180,7 +180,7 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
             copy_is_known(&item->copy) && !item_is_prior(item) ? EXPECT_FILE : EXPECT_ANYTHING;
         expected->content = item->copy.stored;
         expected->is_uncounted = expected->kind == EXPECT_FILE && !stands_for_file(self, path);
-    } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scans_manifest) {
+    } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scan.reads_manifest) {
         expected->kind = view_is(path, MANIFEST_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_SKIPPED;
         manifest_check(&self->manifest, backup_place(self, fiber));
     } else if (view_begins(path, "/" KIT_PREFIX)) {
@@ -217,9 +217,9 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     struct backup *self = backup;
     struct item item = { .path = NULL };
 
-    if (self->scan_awaits_leftovers) {
+    if (self->scan.awaits_leftovers) {
         await_end(self, fiber, is_retiring_leftovers);
-        self->scan_awaits_leftovers = false;
+        self->scan.awaits_leftovers = false;
     }
     manifest_get(&self->manifest, path, &item);
     expected->position = item.row.position;
@@ -264,12 +264,13 @@ on_scan(void *arg, struct envelope *envelope)
     if (self->phase != FOLLOWING || m->session != self->session)
         return;
     /* In a bucket, each segment costs a request. But a drill may have seen damage. */
-    self->scans_manifest = m->depth == SCAN_CONTENT ||
+    self->scan.reads_manifest = m->depth == SCAN_CONTENT ||
         (m->depth > SCAN_EXTRAS &&
             (backup_has(self, HAS_NO_NETWORK) ||
                 self->manifest.head.first < self->manifest.doubted_until));
-    self->scans_object_versions = m->depth == SCAN_CONTENT || m->keys; /* no listing has them */
-    self->scan_awaits_leftovers = self->manifest.head.compares && m->after.length == 0;
+    self->scan.reads_object_versions =
+        m->depth == SCAN_CONTENT || m->keys; /* no listing has them */
+    self->scan.awaits_leftovers = self->manifest.head.compares && m->after.length == 0;
     self->expiry.is_due = true;
     self->manifest.may_be_replaced |= m->after_failover && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0) {

@@ -363,7 +363,7 @@ static const char *const finding_phrases[HEALTH_CODES] = {
     [HEALTH_FILES_LOST] = "that the primary has lost",
     [HEALTH_FILES_UNKNOWN] = "that the primary never had",
     [HEALTH_FILES_ARCHIVED] = "archived",
-    [HEALTH_FILES_SET_ASIDE] = "set aside by a repair",
+    [HEALTH_FILES_SET_ASIDE] = "set aside by a repair or a restore",
 };
 
 static void

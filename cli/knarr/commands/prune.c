@@ -76,8 +76,9 @@ static void
 print_sum(const struct extras *self, const char *name)
 {
     if (self->set_aside > 0)
-        printf("%" PRIu64 " set aside by a repair: damaged, or edited by another program.  To "
-               "remove them: knarr prune %s --yes\n",
+        printf("%" PRIu64
+               " set aside by a repair or a restore: damaged, edited by another program, "
+               "removed by a client, or left out. To remove them: knarr prune %s --yes\n",
             self->set_aside, name);
     if (self->held > 0)
         printf("%" PRIu64
