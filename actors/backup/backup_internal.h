@@ -207,6 +207,7 @@ struct claim {
     struct report refusal; /* of the last read of the marker; or an empty text */
     struct lifecycle_watch lifecycle;
     struct stored_kit kit;
+    bool lacks_run;   /* the place was too full for the marker with this run of the server */
     bool is_renewing; /* claim_renew() is reading or writing the marker */
 };
 
@@ -339,6 +340,11 @@ bool claim_has_account(const struct claim *, const char *name);
 enum outcome claim_check_path(struct backup *, struct report *); /* leads to the open directory */
 bool claim_is_at_path(const struct backup *, struct backend *);  /* false without a directory */
 const char *claim_refusal(const struct backup *); /* of the marker or the manifest; or "" */
+/*
+ * Write the marker if the place was too full for it. No segment may come first: a restore would take
+ * changes of a run that the marker lacks for those of another server.
+ */
+enum outcome claim_add_run(struct backup *, struct blocking, struct report *);
 uint64_t claim_due_ms(const struct backup *);
 void claim_want_read(struct backup *); /* of the marker, at once */
 fiber_job claim_renew; /* check the path and the marker, and renew the marker's numbers */

@@ -170,7 +170,7 @@ log_name(const struct marker *found, const char *name)
 static enum outcome
 take_place(struct backup *self, struct place *place, struct report *report)
 {
-    const struct claim *claim = self->claim;
+    struct claim *claim = self->claim;
     struct backend_args args = self->args.backend;
     struct marker wanted = claim->places.primary;
     const struct place found = *place;
@@ -188,6 +188,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
     log_name(&found.marker, wanted.name);
     args.must_exist = found.marker.id[0] != '\0';
     outcome = place_mark(self->args.kind, &args, &wanted, place, report);
+    claim->lacks_run = outcome != DONE;
     if (outcome != DONE && wanted.id[0] && !is_new && report->cause == CAUSE_NO_SPACE) {
         *place = found;
         place->marker = wanted;
@@ -345,7 +346,7 @@ claim_check_path(struct backup *self, struct report *report)
 static bool
 has_news(const struct claim *self)
 {
-    return self->highest > self->marker.seq;
+    return self->highest > self->marker.seq && !self->lacks_run;
 }
 
 uint64_t
@@ -381,8 +382,8 @@ is_our_marker(const struct marker *written, const struct marker *found)
         found->promoted_s <= written->promoted_s && (!last || marker_find_run(written, last->id));
 }
 
-static void
-write_numbers(struct backup *backup, struct blocking place)
+static enum outcome
+write_marker(struct backup *backup, struct blocking place, struct report *report)
 {
     struct claim *self = backup->claim;
     struct change put = { .kind = PUT,
@@ -391,16 +392,25 @@ write_numbers(struct backup *backup, struct blocking place)
         .mode = 0600 };
     struct marker marker = self->marker;
     char text[MARKER_TEXT_BYTES];
-    struct report ignored;
+    enum outcome outcome;
 
     if (self->highest > marker.seq)
         marker.seq = self->highest;
     put.size = marker_print(&marker, text);
     file_watch_stop(&backup->marker_watch);
-    if (blocking_change(place, &put, text, &ignored) != DONE)
-        return;
+    outcome = blocking_change(place, &put, text, report);
+    if (outcome != DONE)
+        return outcome;
     self->marker = marker;
+    self->lacks_run = false;
     watch_marker(backup);
+    return DONE;
+}
+
+enum outcome
+claim_add_run(struct backup *self, struct blocking place, struct report *report)
+{
+    return self->claim->lacks_run ? write_marker(self, place, report) : DONE;
 }
 
 /* Read the marker, and renew the fence. Another server's marker ends the session. */
@@ -448,7 +458,7 @@ renew_marker(struct backup *self, struct blocking place, struct report *report)
     if (check_marker(self, place, report) != DONE)
         return RETRY;
     if (has_news(self->claim))
-        write_numbers(self, place);
+        write_marker(self, place, report); /* after a failure, the next renewal tries again */
     return DONE;
 }
 

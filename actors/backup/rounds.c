@@ -234,8 +234,10 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
     whole_advance(self);
     jobs_announce(self);
     record_point(self);
-    outcome = manifest_write(&self->manifest, backup_place(self, fiber),
-        has_logged_changes(self) ? self->intake : NULL, ++self->number, report);
+    outcome = claim_add_run(self, backup_place(self, fiber), report);
+    if (outcome == DONE)
+        outcome = manifest_write(&self->manifest, backup_place(self, fiber),
+            has_logged_changes(self) ? self->intake : NULL, ++self->number, report);
     rounds->written_ms = clock_ms();
     rounds->is_full = outcome != DONE && report->cause == CAUSE_NO_SPACE;
     if (rounds->is_full)
