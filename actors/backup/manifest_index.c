@@ -123,8 +123,10 @@ is_announced_later(const struct manifest *self, const struct message_item *old,
 {
     const bool series_differ = old->series != next->series && old->series != 0 && next->series != 0;
 
-    if (old->state != ITEM_ANNOUNCED || next->kind == NO_ROW)
+    if (old->state != ITEM_ANNOUNCED)
         return false;
+    if (next->kind == NO_ROW) /* has no position */
+        return next->arrival > 0 && next->arrival < old->arrival;
     if (series_differ && (old->series == self->head.series || next->series == self->head.series))
         return old->series == self->head.series;
     return old->position > next->position;

@@ -44,8 +44,10 @@ def segments(directory):
 
 
 def old_row_stays(old, new, series):
-    if old.state != ANNOUNCED or new.kind == NO_ROW:
+    if old.state != ANNOUNCED:
         return (old.state, new.state, old.position) == (FAILED, ANNOUNCED, new.position)
+    if new.kind == NO_ROW:
+        return 0 < new.arrival < old.arrival
     if old.series != new.series and old.series and new.series and series in (old.series, new.series):
         return old.series == series
     return old.position > new.position

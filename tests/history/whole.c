@@ -64,8 +64,10 @@ is_announced_later(const struct message_item *row, const struct message_item *it
 {
     const bool series_differ = row->series != item->series && row->series != 0 && item->series != 0;
 
-    if (row->state != ANNOUNCED || item->kind == WITHOUT_ROW)
+    if (row->state != ANNOUNCED)
         return false;
+    if (item->kind == WITHOUT_ROW)
+        return item->arrival > 0 && item->arrival < row->arrival;
     if (series_differ && (row->series == series || item->series == series))
         return row->series == series;
     return row->position > item->position;
