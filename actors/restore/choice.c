@@ -54,6 +54,19 @@ bring_file(struct attempt *attempt)
     return (run->stride > 1 && attempt_has_recorded_copy(attempt)) || fetch_anywhere(attempt);
 }
 
+/* Return true if a client had removed this version before the whole point that is the base. */
+static bool
+is_removed_before_base(const struct choice *self, const struct candidate *version)
+{
+    const struct restore_source *base = self->attempt.run->base;
+
+    for (const struct candidate *other = self->all; other < self->end; other++)
+        if (other->rank == RANK_BASE)
+            return false;
+    return version->rank == RANK_OLDER && base && base->backup &&
+        version->row.seq <= base->whole_seq;
+}
+
 /*
  * Bring back the best candidate that has content, and return that candidate. NULL: no version has
  * come back. Later rows below a path show that the path is a directory.
@@ -68,6 +81,8 @@ bring_newest(struct choice *self)
          candidate < self->end && attempt->run->outcome == DONE; candidate++) {
         if (run_wants_whole(attempt->run, view_of(attempt->path)) && candidate->rank != RANK_BASE)
             break;
+        if (is_removed_before_base(self, candidate))
+            continue;
         if (candidate->row.kind == PUT && candidate->rank != RANK_OWN &&
             inventory_wants_below(attempt->run->inventory, attempt->path, candidate->row.seq + 1))
             candidate->row =
