@@ -58,11 +58,15 @@ conclude(struct keys *keys, unsigned root, struct bytes *text)
 
 /* ---- rows ---------------------------------------------------------------------------------- */
 
+/*
+ * An excluded row's content id has no MAC: if the primary has lost a file, its target puts the old id
+ * into that row, and so keeps the content. Only the hash makes a reader take such content.
+ */
 static uint64_t
 row_mac(struct keys *keys, unsigned root, const struct message_item *row)
 {
     const uint64_t numbers[] = { FOR_ROW, row->seq, row->changed_ns, row->kind, row->size,
-        row->mode, row->mtime_ns, row->label, row->excluded, row->content_id };
+        row->mode, row->mtime_ns, row->label, row->excluded, row->excluded ? 0 : row->content_id };
     struct bytes text = { NULL, 0, 0 };
 
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
