@@ -120,8 +120,6 @@ set_leftover_aside(struct job *job, struct item *leftover, struct report *report
 
     if (outcome == DONE)
         outcome = blocking_lookup(job_place(job), &found, report);
-    if (leftover->row.kind == PUT && item_is_in_whole(leftover, &self->whole.saved))
-        whole_give_up(self);
     if (outcome == DONE && !found.entry.is_directory) {
         outcome = content_set_aside(job,
             &(struct verification){ .path = path, .entry = found.entry }, false, report);

@@ -454,6 +454,11 @@ bool moved_is_possible(const struct job *);                /* the old copy may h
 void whole_note_offered(struct backup *, const struct message_offered *);
 void whole_note_change(struct backup *, const struct message_item *); /* when a row is dated */
 /* Call when a row is announced. */
+/*
+ * True if the row is part of the whole point, and the present series has not brought it yet. If the
+ * catalog has no such path, a client has removed it after that point, while the backup was away.
+ */
+bool whole_has_unconfirmed(const struct backup *, const struct message_item *);
 void whole_note_row(struct backup *, const struct item *old, const struct item *new);
 bool whole_may_skip(const struct backup *, const struct item *old, const struct item *new);
 void whole_note_skipped(struct backup *, const struct item *old, const struct item *new);

@@ -326,6 +326,13 @@ drop_macs(struct backup *self, const struct item *old, const struct item *new)
         head->whole_mac = 0;
 }
 
+bool
+whole_has_unconfirmed(const struct backup *self, const struct message_item *row)
+{
+    return row->series != 0 && row->series != self->manifest.head.series &&
+        item_is_in_whole(&(struct item){ .row = *row }, &self->whole.saved);
+}
+
 /* Give the whole point up if a row from before that point does not fit the point. */
 void
 whole_note_row(struct backup *self, const struct item *old, const struct item *new)
@@ -333,6 +340,8 @@ whole_note_row(struct backup *self, const struct item *old, const struct item *n
     const struct message_segment *saved = &self->whole.saved;
     const bool was_file = old->row.kind == PUT && item_is_in_whole(old, saved);
 
+    if (new->row.kind == NO_ROW && whole_has_unconfirmed(self, &old->row))
+        return;
     drop_macs(self, old, new);
     if (saved->whole_ns > 0 && new->row.seq <= saved->whole_seq &&
         (was_file ? !is_same_file(&old->row, &new->row) : new->row.kind == PUT))

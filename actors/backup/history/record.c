@@ -165,15 +165,16 @@ static void
 put_old_row(struct backup *self, struct message_item row, const struct message_item *successor)
 {
     const uint64_t number = record_arrival(self);
+    const bool ends_after_point = successor->seq == 0 && whole_has_unconfirmed(self, &row);
     char path[PRIOR_PATH_BYTES];
 
     snprintf(path, sizeof path, OLD_ROWS "/%016" PRIx64, number);
     row.origin = row.path;
     row.path = view_of(path);
-    row.series = row.state == ITEM_ANNOUNCED ? self->manifest.head.series : row.series;
+    row.series = row.series == 0 ? self->manifest.head.series : row.series;
     row.state = ITEM_APPLIED;
     row.reason = view_of("");
-    row.until = successor->seq;
+    row.until = ends_after_point ? self->whole.saved.whole_seq + 1 : successor->seq;
     row.end_arrival = successor->arrival;
     row.end_ns = successor->since_ns;
     row.end_use_ns = record_use_ns(self);

@@ -23,7 +23,8 @@ check_point(struct keys *keys, unsigned place, struct manifest *manifest,
     while (manifest_next_page(manifest, &pages))
         while (item_pages_next(&pages)) {
             if (item_is_in_whole(item, head) && !mac_fits_row(keys, &item->row))
-                world_fail("forged", "b%u has a wrong MAC for %s", place, item->path);
+                world_fail("forged", "b%u has a wrong MAC for %s at seq %" PRIu64, place,
+                    item->path, item->row.seq);
             if (item_is_in_whole(item, head) && item->row.kind == PUT)
                 point_files_add(&files, item_origin(item), item->row.seq);
         }

@@ -149,7 +149,7 @@ __wrap_manifest_write(struct manifest *manifest, struct blocking place, struct i
     struct item item = { .path = NULL };
 
     points_check_head((unsigned) (self - ledgers), &manifest->head);
-    if (manifest->head.keep_days > 0) {
+    if (manifest->head.keep_days > 0 || sim_traces) {
         note_head(self, &manifest->head);
         for (struct view rest = bytes_view(&manifest->ready); item_next(&rest, &item);)
             note_item(self, &item);
