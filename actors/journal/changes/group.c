@@ -91,7 +91,7 @@ group_commit(struct journal *self)
     }
     durations_add(&self->changes->sync_times, clock_ns() - began_ns);
     fault_point("committed");
-    self->changes->full_until_ms = 0;
+    self->changes->full_until_ms = self->refused_seq = 0;
     DL_FOREACH_SAFE(self->changes->aborted, op, next)
     {
         assert(op->outcome != DONE);

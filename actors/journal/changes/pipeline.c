@@ -313,6 +313,8 @@ primary_refused(struct journal *self, struct op *op, const struct step *step)
     remainder_note_refused(self, op->to ? op->to : op->path);
     op->outcome = step->outcome;
     op->report = step->report;
+    if (self->refused_seq == 0 || op->seq < self->refused_seq)
+        self->refused_seq = op->seq;
     if (op->report.cause == CAUSE_IO || op->report.cause == CAUSE_NO_SPACE)
         self->changes->disk_failed_ms = clock_ms();
     if (op->is_tail &&

@@ -81,6 +81,15 @@ journal_done_seq(const struct journal *self)
     return self->ops ? self->ops->seq - 1 : self->next_seq - 1;
 }
 
+uint64_t
+journal_settled_seq(const struct journal *self)
+{
+    const uint64_t done_seq = journal_done_seq(self);
+
+    return self->refused_seq > 0 && self->refused_seq <= done_seq ? self->refused_seq - 1
+                                                                  : done_seq;
+}
+
 bool
 journal_is_changing(const struct journal *self, const char *path)
 {

@@ -38,6 +38,7 @@ struct journal {
     uint64_t next_seq;
     struct op *ops;           /* in progress: logged, and not yet applied; in seq order */
     uint64_t durable_seq;     /* the highest change that a start would find */
+    uint64_t refused_seq;     /* the lowest refused change without a durable ABORT; or 0 */
     uint64_t checkpoint_seq;  /* the last change of the last complete checkpoint */
     uint64_t pending_seq;     /* the last change of the newest checkpoint, complete or not */
     uint64_t pending_segment; /* the first segment after that change */
@@ -86,6 +87,11 @@ uint64_t journal_choose_segment_bytes(struct journal *, const struct conf *);
 
 /* Return the seq up to which the primary has every change. */
 uint64_t journal_done_seq(const struct journal *);
+/*
+ * The same, but before any refused change that a start would still repeat. Only this state may become
+ * a whole point: otherwise the repeated change would get its rows after the point that includes it.
+ */
+uint64_t journal_settled_seq(const struct journal *);
 /* Return true if a change of the path, of a parent or of a child is in progress. */
 bool journal_is_changing(const struct journal *, const char *path);
 

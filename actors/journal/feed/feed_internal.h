@@ -55,7 +55,7 @@ bool leader_holds_back(struct journal *, unsigned backup, const struct message *
 void feed_log_state(struct journal *, unsigned backup);
 
 /* macs.c */
-uint64_t macs_of_state(struct journal *, uint64_t wall_ns); /* of journal_done_seq(); or 0 */
+uint64_t macs_of_state(struct journal *, uint64_t wall_ns); /* of journal_settled_seq(); or 0 */
 
 /* kits.c */
 void kits_assign(struct journal *, unsigned backup); /* between the ASSIGN and the TUNE */

@@ -2,7 +2,7 @@
  * macs - the MAC of each state that may become a whole point (actors/encryption/mac.h).
  *
  * A bucket as the primary ends changes out of order. The catalog's digest then has changes after
- * journal_done_seq(). So the journal remembers what each of these changes has done to the digest.
+ * journal_settled_seq(). So the journal remembers what each of these changes has done to the digest.
  */
 #include "actors/journal/feed/feed_internal.h"
 
@@ -38,7 +38,7 @@ void
 macs_note_change(struct journal *self, uint64_t seq, uint64_t old_digest)
 {
     const struct early_change change = { seq, old_digest ^ catalog_digest(self->catalog) };
-    const uint64_t done_seq = journal_done_seq(self);
+    const uint64_t done_seq = journal_settled_seq(self);
 
     if (change.difference == 0 || seq <= done_seq)
         return;
@@ -50,7 +50,7 @@ uint64_t
 macs_of_state(struct journal *self, uint64_t wall_ns)
 {
     struct keys *keys = mac_keys(self->conf);
-    const uint64_t seq = journal_done_seq(self);
+    const uint64_t seq = journal_settled_seq(self);
 
     if (!keys)
         return 0;

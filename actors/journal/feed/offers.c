@@ -413,7 +413,7 @@ send_offered(struct journal *self, unsigned b, bool is_last)
             .offered = { .session = feed->session.number,
                 .position = feed->session.offered,
                 .is_last = is_last,
-                .seq = journal_done_seq(self),
+                .seq = journal_settled_seq(self),
                 .at_ms = clock_ms(),
                 .wall_ns = wall_ns,
                 .pins = is_last && pins_begin(self, b),
@@ -430,7 +430,7 @@ static void
 feed_work(struct journal *self, unsigned b, bool is_disk_full, uint64_t folder_ns)
 {
     struct feed_session *session = &self->feeds->at[b].session;
-    const uint64_t head = catalog_head(self->catalog), seq = journal_done_seq(self);
+    const uint64_t head = catalog_head(self->catalog), seq = journal_settled_seq(self);
     struct page page = { self, b,
         .is_last = session->offered >= head || has_window(self, &self->feeds->at[b]) };
 

@@ -568,7 +568,7 @@ await_path(struct journal *self, struct wait *wait, const char *path)
     wait->kind = wait->seq > 0 ? OF_NUMBER : OF_TREE;
     wait->position = wait->seq > 0 ? 0 : wait->position;
     wait->required = count_of(wait->targets);
-    wait->whole_seq = journal_done_seq(self);
+    wait->whole_seq = journal_settled_seq(self);
     wait->is_wide =
         !catalog_row_get(self->catalog, path, &row) || row.kind == MKDIR || row.is_uncertain;
     add_awaited(&wait->trees, path, 0, 0);
