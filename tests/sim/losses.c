@@ -35,7 +35,8 @@ static struct {
     struct noted_loss *pending; /* until its restore has ended */
     char logs[64 << 10];        /* of all attempts of that restore */
     unsigned count;
-    unsigned excused; /* a bit for each backup */
+    uint64_t restored_seq; /* of the state that the last restore has made; or 0 */
+    unsigned excused;      /* a bit for each backup */
     struct absence {
         uint64_t since_ns;  /* 0: the backup is there */
         uint64_t later_seq; /* a change that began after that time; or 0 */
@@ -211,7 +212,7 @@ lose(enum end end)
     *noted = (struct noted_loss){ { .coverage = coverage }, world->settings,
         .have_rules_changed = world->needs_migration };
     survey_backups(noted);
-    if (noted->loss.point_seq <= world->restored_seq)
+    if (noted->loss.point_seq <= self->restored_seq)
         return; /* there is no backup to speak of */
     choose_kind(noted, end);
     for (unsigned b = 1; b <= world->settings.known_backups; b++)
@@ -223,6 +224,7 @@ lose(enum end end)
     snprintf(lost, sizeof lost, "/d0/lost%u", ++self->count);
     move(noted->loss.keeps_files ? STATE : WORKSPACE, lost);
     self->pending = noted;
+    world->may_be_contradicted = ~0U;
     *self->logs = '\0';
     world->is_damaged = true; /* backups may have changes that the primary has lost */
     world->is_openviking_next = false;
@@ -277,7 +279,7 @@ losses_restore(struct conf *conf)
     if (serve_restore(conf, &options, &report) != DONE)
         world_fail("restore", "%s", report.text);
     sim_disk_at_change = NULL;
-    world->restored_seq = read_restored_seq();
+    self->restored_seq = read_restored_seq();
     run_end(*world->rule ? END_BROKEN : END_STOP);
 }
 
@@ -319,7 +321,7 @@ end_restore(void)
     inspect_snapshot(0, &restored);
     world_keep(&loss->restored, &restored);
     loss->at_ns = sim_now_ns();
-    loss->next_seq = world->restored_seq;
+    loss->next_seq = self->restored_seq;
     world_capture_loss(loss);
     world_record("m %" PRIu64 " loss\n", loss->at_ns);
     self->pending = NULL;

@@ -6,6 +6,7 @@
 #include "base/disk.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
+#include "tests/sim/world.h"
 
 #include <errno.h>
 
@@ -46,6 +47,7 @@ openviking_run(const struct conf *conf)
     if (outcome == DONE)
         outcome = metafile_put(&state, view_of("{\"version\":1,\"next_seq\":2}"), &report);
     sim_trace("OpenViking ran: %s", outcome == DONE ? "done" : report.text);
+    world->may_be_contradicted = ~0U;
     metafile_close(&primary);
     sim_disk_at_change = at_change;
     sim_device(0)->bad_until_ns = bad_until_ns;

@@ -53,12 +53,12 @@ struct simulation {
     unsigned unplugged;                         /* a bit for each backup whose disk is away */
     unsigned touched;     /* a bit for each backup that has written a segment in this run */
     unsigned may_give_up; /* a bit for each backup that has been full, or has refused a COPY */
-    unsigned locked_out;  /* a bit for each backup with files whose root key is deleted */
+    unsigned may_be_contradicted; /* likewise: has its point from before a restore or an import */
+    unsigned locked_out;          /* a bit for each backup with files whose root key is deleted */
     struct {
         bool exists;
         uint64_t seq;
     } points[1 + SCRIPT_BACKUPS_MAX]; /* the whole point that each backup has saved last */
-    uint64_t restored_seq;            /* of the state that the last restore has made; or 0 */
     bool has_clock_gone_back;
     size_t next_action;
     struct random random; /* for every choice outside the script */

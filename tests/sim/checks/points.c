@@ -18,13 +18,17 @@ __wrap_whole_note_saved(struct backup *owner)
     __real_whole_note_saved(owner);
     world->points[backup].exists = owner->manifest.head.whole_ns > 0;
     world->points[backup].seq = owner->manifest.head.whole_seq;
+    if (owner->whole.is_reached)
+        world->may_be_contradicted &= ~(1U << backup);
 }
 
 static void
 check_kept(unsigned backup, bool has_point, const char *how)
 {
+    const bool may_be_half_done = settings_is_in_bucket(&world->settings, 0) &&
+        (world->may_end_itself || world->settings.request_faults);
     const bool is_excused =
-        world->may_give_up >> backup & 1 || world->points[backup].seq < world->restored_seq;
+        (world->may_give_up | world->may_be_contradicted) >> backup & 1 || may_be_half_done;
 
     if (!has_point && world->points[backup].exists && !is_excused)
         world_fail("I14 given up", "b%u had a whole point at seq %" PRIu64 ", and %s", backup,

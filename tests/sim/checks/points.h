@@ -3,8 +3,8 @@
 
 /*
  * points - a backup that has had a whole point must always have one (I14), because the primary may
- * die at any moment. The exceptions are a full place, a bucket that refuses a COPY, and a
- * restore that has changed the past.
+ * die at any moment. The exceptions are those of I14: a full place, a bucket that refuses a COPY,
+ * and a past that a restore, an import or a half-done change has rewritten.
  *
  * This file checks that a point exists. The checker of histories then checks that the point is true,
  * and that the backup has its content (tests/history/replay/replay_whole.c).
