@@ -193,8 +193,8 @@ renew_stored_hash(struct job *job, struct report *report)
 static bool
 ends_recorded_copy(const struct job *job, const struct occupant *here)
 {
-    return here->kind == A_FILE && !row_is_comparison(&job->facts) &&
-        !copy_has(&job->old.copy, job->item.row.hash) && occupant_looks_like(here, &job->old.copy);
+    return here->kind == A_FILE && !copy_has(&job->old.copy, job->item.row.hash) &&
+        occupant_looks_like(here, &job->old.copy);
 }
 
 enum outcome
