@@ -116,6 +116,11 @@ examine_tree(struct journal *self, struct step *step)
          found = walk_next(&walk))
         if (found == WALK_ENTRY && !walk.entry.is_directory && !has_row(self, walk.path))
             outcome = refuse_unknown(step, walk.path);
+    /* The part that we could not list may have such a file. */
+    if (outcome == DONE && walk.outcome != DONE && !is_absent(walk.outcome, &walk.report)) {
+        outcome = walk.outcome;
+        step->report = walk.report;
+    }
     walk_fini(&walk);
     return outcome;
 }

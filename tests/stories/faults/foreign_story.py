@@ -69,6 +69,7 @@ def changes_of_vanished(site):
         same(read(site, "e/below") == content, True)
         site.in_sync()
         same(tree(at(site, "b1")) == {b"appended": content + b"+", b"new": content, b"e": None, b"e/below": content}, True)
+        shutil.rmtree(at(site, PRIMARY, "e"))
         site.knarr("rm", "-r", ROOT + "e")
         same(site.stop(), 0)
 
@@ -140,6 +141,17 @@ def vanished_before_a_kill(site):
     same(read(site, "a"), b"a")
 
 
+def unlisted_tree(site):
+    """A listing that breaks off may hide a file that no backup has."""
+    begin(site, {"d/a": b"a"})
+    same(site.stop(), 0)
+    create(at(site, PRIMARY, "d/unknown"), b"only copy")
+    site.server_environment = {"KNARR_FAULT": "call=list path=viking/default/resources/d when=1 do=EIO"}
+    site.start()
+    has(site.refused("rm", "-r", ROOT + "d"), "Input/output error")
+    same((content_of(at(site, PRIMARY, "d/unknown")), read(site, "d/a")), (b"only copy", b"a"))
+
+
 def in_memory(site):
     for items, left in ([], b""), ([backup("b1", site.path("b1"))], b"a"):
         begin(site, {"a": b"a"}, items=items, agfs={"backend": "memory"})
@@ -171,6 +183,7 @@ stories = [
     ("a file that has vanished can be changed, moved and removed", changes_of_vanished),
     ("an edit stays on the disk, and clients get the recorded version", edited),
     ("no change removes an unknown file or directory in its way", in_the_way),
+    ("a tree that cannot be listed is not removed", unlisted_tree),
     ("a file at the path of a redirected file is set aside", at_a_released_path),
     ("an edited file does not move to a name without backups", edit_to_excluded_name),
     ("a vanished file is still served after a kill", vanished_before_a_kill),
