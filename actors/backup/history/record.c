@@ -94,7 +94,9 @@ record_offer(struct job *job)
     job->offer.appended &= row->kind == PUT && !row->excluded && !row->holds && !job->offer.inlined;
     row->previous_seq = job->offer.previous_seq;
     row->arrival = record_arrival(job->backup);
-    row->since_ns = record_since_ns(job->backup, row->changed_ns);
+    /* A change that the point already had was not under way: a restore has brought its row back. */
+    row->since_ns = record_since_ns(job->backup,
+        row->seq > 0 && row->seq <= job->backup->manifest.head.point_seq ? 0 : row->changed_ns);
     whole_note_change(job->backup, row);
 }
 

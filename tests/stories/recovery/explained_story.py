@@ -306,6 +306,19 @@ def written_again(site):
     same(download(site, "--at", between), {b"first": b"first"})
 
 
+def forward_again(site):
+    """The rows that the first restore has brought back are only seconds older than the ones that it left out."""
+    site.configure([disk(site, "a", 30)])
+    site.start()
+    write_all(site, "file")
+    early = moment(site)
+    site.write(ROOT + "file", "second")
+    late = moment(site)
+    restore(site, "--at", early)
+    site.in_sync()
+    same(site.run("cat", ROOT + "file", "--at", late).stdout, b"second")
+
+
 def rotate_key(site):
     site.knarr("key", "rotate", name="knarrd")
 
@@ -394,6 +407,7 @@ stories = [
     ("nor does --at after a new key", lambda site: past_stays_certain(site, rotate_key)),
     ("nor does --at after encryption was turned on", lambda site: past_stays_certain(site, turn_encryption_on)),
     ("nor does --at after a rollback", written_again),
+    ("a rollback hides no version from a later --at", forward_again),
     ("no later restore explains a write that the first one did not see", unseen_write),
     ("no later restore explains a file that was reported as missing", reported_as_missing),
     ("a restore explains no file of an accepted disk", accepted_from_elsewhere),
