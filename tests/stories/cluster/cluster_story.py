@@ -249,6 +249,27 @@ def lost_catalog(rig):
 
 
 @in_cluster(with_worker)
+def all_catalogs_lost(rig):
+    rig.start_worker()
+    rig.await_complete()
+    rig.write("file", b"good")
+    rig.knarr("sync", "wait")
+    for name in NAMES:
+        rig.stop(name)
+    shutil.rmtree(rig.path("a/data/.knarr"))
+    os.remove(rig.file("a", "file"))
+    rig.knarr("restore", at="a")
+    rig.start_node("a")
+    until(lambda: rig.run("cluster", "promote", "a", "--accept-loss").returncode == 0, "the restored node may lead")
+    for name in "bc":
+        rig.replace_disk(name)
+        rig.start_node(name)
+    same(rig.await_complete(), "a")
+    same(content_of(rig.file("c", "file")), b"good")
+    rig.knarr("sync", "wait")
+
+
+@in_cluster(with_worker)
 def false_node(rig):
     """Without keys, ZMTP lets a peer choose the properties of its connection."""
     def frame(flags, data):
@@ -342,6 +363,7 @@ if __name__ == "__main__":
         ("a node with another key gets nothing", wrong_key),
         ("a node with an empty mount point refuses to start", empty_mount_point),
     ("verify removes the temporary files that a crash has left on any node", leftovers),
+    ("without any catalog, a restore on one node brings the cluster back", all_catalogs_lost),
     ("a node that has lost its catalog refuses to start, and then takes the leader's files", lost_catalog),
         ("a peer at an endpoint without keys cannot pose as a node", false_node),
         ("settings that a cluster cannot have are refused", refused_settings),
