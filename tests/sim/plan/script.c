@@ -327,26 +327,34 @@ add_history(struct script *self, uint64_t seed)
 }
 
 /*
- * Let the intake logs take groups of several changes, and let single names fail on a backup. Such a
- * group then fails in its middle.
+ * Let the clients make small changes in step, with pauses in which the backups become idle, so that
+ * the intake logs take them in groups. Single names fail on a backup, so a group fails in its middle.
  */
 static void
 add_groups(struct script *self, uint64_t seed, struct plan *plan)
 {
+    enum { PAUSE_MS = 300, SMALL_BYTES = 1000 };
+    struct settings *settings = &self->settings;
     struct random random;
 
     random_seed(&random, seed, 'g');
-    self->settings.clients = SCRIPT_CLIENTS_MAX;
-    self->settings.is_sync = random_chance(&random, 700);
-    self->settings.in_flight = 4096;
-    self->settings.batch_max = 512;
+    settings->clients = SCRIPT_CLIENTS_MAX;
+    settings->in_flight = settings->batch_max = settings->flush_items = 512;
+    settings->body_bytes = 65536;
+    settings->late_per_mille = settings->excludes = settings->redirects = 0;
+    settings->has_redirected = false;
     for (struct action *action = self->actions; action < self->actions + self->count; action++) {
-        if (action->kind != ACTION_CHANGE || !random_chance(&random, 60))
+        action->pause_ms = PAUSE_MS;
+        if (action->kind != ACTION_CHANGE)
             continue;
-        *action = (struct action){ .kind = ACTION_BLOCK, .lasts_ms = PICK(&random, 5, 50, 500) };
-        action->device = (unsigned) random_between(&random, 1, self->settings.backups);
+        action->step = (struct step){ .kind = random_chance(&random, 200) ? OP_REMOVE : OP_PUT };
+        action->step.size = action->step.kind == OP_PUT ? random_below(&random, SMALL_BYTES) : 0;
         plan_file(plan, action->step.path);
-        add_extension(action->step.path);
+        if (!random_chance(&random, 100))
+            continue;
+        action->kind = ACTION_BLOCK;
+        action->lasts_ms = PICK(&random, PAUSE_MS / 2, 2 * PAUSE_MS);
+        action->device = (unsigned) random_between(&random, 1, settings->backups);
     }
 }
 
