@@ -478,15 +478,15 @@ def replace_disk(life, name):
 
 
 def flip_last_bit(path):
-    """The file keeps its size and its times."""
+    """The file keeps its size and its times, also through a power cut."""
     before = os.stat(path)
     with open(path, "r+b") as file:
         last = file.read()[-1]
         file.seek(-1, os.SEEK_END)
         file.write(bytes([last ^ 1]))
         file.flush()
+        os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
         os.fsync(file.fileno())
-    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
 def damage(life, place, path, how):
