@@ -219,7 +219,8 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
 
     if (self->scan.awaits_leftovers) {
         await_end(self, fiber, is_retiring_leftovers);
-        self->scan.awaits_leftovers = false;
+        if (!fiber_is_cancelled(fiber)) /* the scan that replaces this one must wait, too */
+            self->scan.awaits_leftovers = false;
     }
     manifest_get(&self->manifest, path, &item);
     expected->position = item.row.position;

@@ -21,7 +21,7 @@ import steps
 from image import reason_against_images
 from life import Life
 from model import Files
-from script import REGRESSIONS, THEMES, TOUR, TOUR_OF_DISKS, parse, script_of
+from script import BUCKET_REGRESSIONS, REGRESSIONS, THEMES, TOUR, TOUR_OF_DISKS, parse, script_of
 from services import Ceph
 from support import SEED, run_story
 
@@ -90,8 +90,8 @@ def run_script(options):
 
 
 def run_seeds(options):
-    fixed = {} if options.themes else {"the tour": TOUR, "the tour of disks": TOUR_OF_DISKS, **REGRESSIONS}
-    scripts = {title: parse(text) for title, text in fixed.items()}
+    fixed = {"the tour": TOUR, "the tour of disks": TOUR_OF_DISKS, **REGRESSIONS, **(BUCKET_REGRESSIONS if options.buckets else {})}
+    scripts = {} if options.themes else {title: parse(text) for title, text in fixed.items()}
     scripts.update({"life %d" % seed: script_of(seed, options.themes, options.buckets) for seed in range(SEED, SEED + options.lives)})
     done, failed = collections.Counter(), 0
     with concurrent.futures.ProcessPoolExecutor(options.jobs) as pool:
