@@ -81,6 +81,7 @@ struct job {
     const char *source;     /* a path that no other job may change; or NULL */
     bool is_awaited_source; /* another job waits to change that path */
     bool is_replacing;      /* the old file at the path may go at any moment */
+    bool is_verifying;      /* the verifier reads a file for this job */
     bool is_repair;         /* the old file does not become a kept version */
     bool assumes_no_file;   /* only the index says that the path is free */
     bool has_succession;    /* the history has the old row */

@@ -34,9 +34,11 @@ verify_with_key(struct job *job, const char *path, struct copy *found, struct re
     enum outcome outcome;
 
     item_pack(&job->item, &item);
+    job->is_verifying = true;
     outcome = pull_verification(&job->backup->pulls, job->fiber,
         (struct message_verify_copy){ .path = view_of(path), .item = bytes_view(&item) },
         &is_outdated, report);
+    job->is_verifying = false;
     if (outcome == DONE && !is_outdated)
         content_hash_from(found->hash, job->item.row.hash);
     bytes_free(&item);

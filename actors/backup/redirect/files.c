@@ -135,7 +135,22 @@ is_listed(const struct backup *self, uint64_t content_id)
         redirected_id(view_of(self->jobs.target.listed)) == content_id;
 }
 
-/* Return the id of a path without a suffix, or of a row whose path shows no file; else 0. */
+/* A later row of the path may wait behind the job, so job_of_path() is not enough. */
+static bool
+is_being_verified(const struct backup *self, const char *path)
+{
+    for (const struct job *job = self->jobs.running; job; job = job->next)
+        if (job->is_verifying && strcmp(job->item.path, path) == 0)
+            return true;
+    return false;
+}
+
+/*
+ * Return the id of a path without a suffix, or of a row whose path shows no file; else 0.
+ *
+ * After a crash, the path may show an older file that the manifest lacks. If a job has that file
+ * verified, the content file must not answer: the job would take the old bytes for the row's.
+ */
 static uint64_t
 requested_id(struct backup *self, const char *path)
 {
@@ -144,6 +159,8 @@ requested_id(struct backup *self, const char *path)
 
     if (content_id != 0)
         return strchr(path + sizeof REDIRECTED_DIRECTORY, '-') ? 0 : content_id;
+    if (is_being_verified(self, path))
+        return 0;
     if (self->phase == FOLLOWING && !path_flaw(view_of(path)) &&
         manifest_get(&self->manifest, path, &item) && !item.copy.exists)
         content_id = item_content_id(&item);
