@@ -135,6 +135,7 @@ note_lack(struct choice *self, const struct candidate *taken)
     struct attempt *attempt = &self->attempt;
     struct restore_run *run = attempt->run;
     const uint64_t seq = self->lacking->row.seq;
+    bool is_under_way;
 
     assert(!taken || taken > self->lacking); /* only a worse candidate stands in */
     attempt->version = &self->lacking->row;
@@ -143,7 +144,10 @@ note_lack(struct choice *self, const struct candidate *taken)
             destination_remove_row(run, attempt->path);
         return;
     }
-    if (run->is_beside_server && is_pending(self))
+    is_under_way = is_pending(self);
+    run->under_way += is_under_way;
+    run->has_missed_copy |= taken && !is_under_way;
+    if (run->is_beside_server && is_under_way)
         summary_note(run, NOTE_PENDING, attempt->path, NULL);
     else if (run->is_beside_server && !run->is_recheck)
         inventory_add_suspect(run->inventory, attempt->path, seq);

@@ -177,5 +177,5 @@ restore_explains_extras(const uint64_t notes[NOTE_KINDS], bool has_missed_copy,
     const bool has_all_rows =
         backup->answers && !backup->has_gap && !backup->has_forgery && !source_has_forked(backup);
 
-    return notes[NOTE_OLDER] == 0 && !has_missed_copy && !has_skipped_files && has_all_rows;
+    return !has_missed_copy && !has_skipped_files && has_all_rows;
 }

@@ -425,9 +425,21 @@ add_server_runs(struct marker *own, const struct restore_source *source, uint64_
 }
 
 /*
+ * Return true if a file that has not come back may lie on an unread backup, under any of its former
+ * names. A file whose first transfer ended with the primary is newer than the whole point, and so
+ * cannot be one of the older copies, unless it is an excluded file under a new name.
+ */
+static bool
+may_lack_older_file(const struct restore_run *self, const struct restore_source *whole)
+{
+    const uint64_t lacking = self->summary.counts[NOTE_MISSING] + self->summary.counts[NOTE_OLDER];
+
+    return lacking > (whole && !whole->lacks_ended_file ? self->under_way : 0);
+}
+
+/*
  * Return the first change after the newest complete state that the restore has seen. An older file
- * that has not come back was removed by a client, or left out on request. But a file that is missing
- * may lie on any backup, under any of its former names, and then nothing is explained.
+ * that has not come back was removed by a client, or left out on request.
  */
 static uint64_t
 explained_until(const struct restore_run *self)
@@ -437,7 +449,7 @@ explained_until(const struct restore_run *self)
     const struct server_run *last = marker_last_run(&catalog->marker);
     uint64_t until = whole ? whole->whole_seq + 1 : NOTHING_EXPLAINED;
 
-    if (self->summary.counts[NOTE_MISSING] > 0 || self->summary.counts[NOTE_OLDER] > 0)
+    if (may_lack_older_file(self, whole))
         return NOTHING_EXPLAINED;
     if (catalog->has_rows && journal_passed_seq(self->destination->catalog) == 0)
         until = MAX(until, last_seq_of(catalog) + 1);

@@ -50,6 +50,8 @@ struct restore_source {
     bool has_gap;           /* the manifest is missing or damaged */
     bool has_kit;           /* for the server's root key */
     bool lacks_snapshot;    /* the rules keep a file of OpenViking's snapshot from the backup */
+    bool
+        lacks_ended_file; /* the whole point has an excluded file, which a later change has ended */
 
     struct marker marker;
     uint64_t highest;             /* seq of any row */
@@ -194,7 +196,8 @@ struct restore_run {
     uint64_t fork_seq;  /* of the merged fork; else UINT64_MAX */
     struct inventory *inventory;
     struct history_point point; /* the base of an earlier time */
-    bool has_missed_copy;       /* a backup may have a copy at the path of a missing file */
+    uint64_t under_way;         /* missing or older files whose first transfer had not ended */
+    bool has_missed_copy;       /* a backup may have a copy at the path of any other such file */
     bool has_right_key;         /* the key has opened a file, although a guard is foreign */
 
     struct fibers steps, jobs; /* the first kind starts the second */

@@ -347,6 +347,8 @@ add_item(struct restore_run *self, struct restore_source *source, const struct i
         note_excluded(self, source, &row);
     source->lacks_snapshot |= role == ROLE_WHOLE && row.kind == PUT && row.excluded && !row.holds &&
         path_is_in_snapshot(row.path);
+    source->lacks_ended_file |=
+        role == ROLE_WHOLE && row.kind == PUT && row.excluded && row.until > 0;
     add_row(self, source, row, role, presence_of(item),
         row.origin.length > 0 ? prior_path(hash, prior) : item->path);
     if (row.kind == PUT && row.content_path.length > 0)

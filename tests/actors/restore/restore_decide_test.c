@@ -379,7 +379,6 @@ only_a_complete_restore_explains_the_extra_files_of_a_backup(void)
         { "every file is back", true, { 0 }, well },
         { "another copy was right", true, { [NOTE_DAMAGED] = 1 }, well },
         { "no backup has a trace of the missing file", true, { [NOTE_MISSING] = 1 }, well },
-        { "an extra file may be the newest version", false, { [NOTE_OLDER] = 1 }, well },
         { "the operator may want the unlisted files", false, { [NOTE_UNLISTED] = 1 }, well },
         { "the operator may want the displaced files", false, { [NOTE_DISPLACED] = 1 }, well },
         { "the backup was not read", false, { 0 }, { .limit = NO_FORK } },

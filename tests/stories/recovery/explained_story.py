@@ -5,6 +5,7 @@ for a while. All others stay where they are, and count as lost."""
 import datetime
 import os
 import shutil
+import signal
 
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
@@ -14,6 +15,7 @@ from support import backup, content_of, flaky, has, main, needs_no_worker, repla
 from versions_story import moment
 
 ROOT = "viking://resources/"
+LARGE = 8 << 20
 
 
 def disk(site, name, days=0, **more):
@@ -99,6 +101,28 @@ def returns(site, days, catalog=True, restores=1):
     is_well(site)
     site.knarr("prune", "off", "--yes")
     until(lambda: not contents_below(site, "off/.knarr-aside"), "the prune removes the files")
+
+
+def die_during_transfers(site, *changes):
+    """The primary dies while 'a' knows of these changes, but has none of their content."""
+    site.knarr("sync", "limit", "a", "10K")
+    for words in changes:
+        site.knarr(*words, stdin=os.urandom(LARGE))
+    until(lambda: "pending (%d)" % len(changes) in site.run("drill").stdout.decode(), "the rows are announced")
+    site.stop(signal.SIGKILL)
+    lose_primary(site, catalog=True)
+    said = site.knarr("restore", code=1)
+    site.start()
+    bring_back(site, "off")
+    return said
+
+
+def returns_after_transfers(site):
+    site.configure([disk(site, "a"), disk(site, "off", 30)])
+    remove_while_away(site)
+    has(die_during_transfers(site, ("put", "-", ROOT + "large"), ("put", "-", ROOT + "stays")), "missing (1)", "older (1)")
+    is_well(site)
+    same(names_on(site, "off"), ["new", "stays", "wood", "wood/leaf"])
 
 
 def redirected(site):
@@ -371,6 +395,16 @@ def reported_as_missing(site):
     same(names_on(site, "b"), ["only.zip", "stays"])
 
 
+def missing_under_a_new_name(site):
+    site.configure([disk(site, "a", excludes=[extensions("zip")]), disk(site, "off", 30)])
+    site.start()
+    site.knarr("put", "-", ROOT + "only.zip", stdin=os.urandom(LARGE))
+    take_away(site, "off")
+    has(die_during_transfers(site, ("mv", ROOT + "only.zip", ROOT + "only.bin")), "missing (1)")
+    has_lost(site, "off", 1)
+    same(names_on(site, "off"), ["only.zip"])
+
+
 def accepted_from_elsewhere(site):
     """The seqs on the disk of another workspace say nothing about this one."""
     needs_no_worker("the story accepts a backup")
@@ -395,6 +429,7 @@ stories = [
     ("a returning disk keeps removed files as versions, also after two restores", lambda site: returns(site, 30, restores=2)),
     ("with a term of zero, a returning disk sets removed files aside", lambda site: returns(site, 0)),
     ("the tombstones of a surviving catalog do the same", lambda site: returns(site, 0, catalog=False)),
+    ("files that were under way when the primary died change nothing about that", returns_after_transfers),
     ("a returning target sets removed content aside", redirected),
     ("after a restore, two disks go on taking turns", taking_turns),
     ("a backup that is added again after a restore has lost nothing", added_again),
@@ -410,6 +445,7 @@ stories = [
     ("a rollback hides no version from a later --at", forward_again),
     ("no later restore explains a write that the first one did not see", unseen_write),
     ("no later restore explains a file that was reported as missing", reported_as_missing),
+    ("a restore does not explain the former name of a missing file", missing_under_a_new_name),
     ("a restore explains no file of an accepted disk", accepted_from_elsewhere),
 ]
 
