@@ -433,6 +433,17 @@ is_on_a_backup(const struct attempt *attempt)
     return is_found;
 }
 
+static bool
+is_excluded_everywhere(const struct attempt *attempt)
+{
+    const struct conf *conf = attempt->run->conf;
+
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if (!rules_exclusion(conf, b, attempt->path, attempt->version->size))
+            return false;
+    return true;
+}
+
 /* Keep or drop the row of a file that has not come back. */
 void
 destination_put_missing(struct attempt *attempt)
@@ -444,13 +455,15 @@ destination_put_missing(struct attempt *attempt)
     const enum missing_action action =
         restore_decide_missing(&(struct missing_facts){ .is_occupied = is_occupied,
             .may_have_copy = attempt->may_have_copy,
-            .lacks_backup = run->summary.counts[NOTE_BACKUP] > 0,
+            .lacks_backup = run->summary.counts[NOTE_BACKUP] + run->summary.counts[NOTE_UNSEEN] > 0,
             .lacks_size = attempt->version->size > INT64_MAX,
             .wants_whole = is_exact(run, attempt->path) });
     struct catalog_row row;
 
-    run->has_missed_copy |=
-        action == MISSING_KEEP_ROW || attempt->may_have_copy || is_on_a_backup(attempt);
+    run->has_missed_copy |= (is_occupied && action == MISSING_KEEP_ROW) || attempt->may_have_copy ||
+        is_on_a_backup(attempt);
+    run->excluded_count +=
+        action == MISSING_KEEP_ROW && is_excluded_everywhere(attempt) && !is_on_a_backup(attempt);
     if (action == MISSING_DROP_ROW) {
         destination_remove_row(run, attempt->path);
         return;

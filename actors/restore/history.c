@@ -427,12 +427,14 @@ add_server_runs(struct marker *own, const struct restore_source *source, uint64_
 /*
  * Return true if a file that has not come back may lie on an unread backup, under any of its former
  * names. A file whose first transfer ended with the primary is newer than the whole point, and so
- * cannot be one of the older copies, unless it is an excluded file under a new name.
+ * cannot be one of the older copies, unless it is an excluded file under a new name. A file that all
+ * backups exclude is expected to be missing, and its row protects any copy that is left.
  */
 static bool
 may_lack_older_file(const struct restore_run *self, const struct restore_source *whole)
 {
-    const uint64_t lacking = self->summary.counts[NOTE_MISSING] + self->summary.counts[NOTE_OLDER];
+    const uint64_t lacking = self->summary.counts[NOTE_MISSING] + self->summary.counts[NOTE_OLDER] -
+        self->excluded_count;
 
     return lacking > (whole && !whole->lacks_ended_file ? self->under_way : 0);
 }

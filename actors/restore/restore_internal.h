@@ -198,6 +198,7 @@ struct restore_run {
     struct history_point point; /* the base of an earlier time */
     uint64_t under_way;         /* missing or older files whose first transfer had not ended */
     bool has_missed_copy;       /* a backup may have a copy at the path of any other such file */
+    uint64_t excluded_count;    /* missing files that no backup gets, and whose rows stay */
     bool has_right_key;         /* the key has opened a file, although a guard is foreign */
 
     struct fibers steps, jobs; /* the first kind starts the second */

@@ -125,6 +125,36 @@ def returns_after_transfers(site):
     same(names_on(site, "off"), ["new", "stays", "wood", "wood/leaf"])
 
 
+def excluded_everywhere(site):
+    """The restore reports the log as missing, but nobody has to look for it on 'off'."""
+    logs = [extensions("log")]
+    site.configure([disk(site, "a", excludes=logs), disk(site, "off", excludes=logs)])
+    site.start()
+    write_all(site, "stays", "gone", "x.log")
+    take_away(site, "off")
+    site.knarr("rm", ROOT + "gone")
+    site.knarr("sync", "wait", "--on", "a")
+    has(restore(site, code=1), "missing (1)")
+    bring_back(site, "off")
+    is_well(site)
+    same(names_on(site, "off"), ["stays"])
+
+
+def missing_on_the_absent_disk(site):
+    """Only 'off' can have the missing file, so it casts no doubt on the files of 'a'."""
+    site.configure([disk(site, "a", 30, excludes=[extensions("zip")]), disk(site, "off")])
+    site.start()
+    write_all(site, "stays", "only.zip")
+    early = moment(site)
+    take_away(site, "off")
+    write_all(site, "note")
+    site.knarr("sync", "wait", "--on", "a")
+    has(restore(site, "--at", early, code=1), "missing (1)")
+    bring_back(site, "off")
+    has_lost(site, "off", 1)
+    same((names_on(site, "a"), names_on(site, "off")), (["stays"], ["only.zip", "stays"]))
+
+
 def redirected(site):
     site.configure([disk(site, "a"), disk(site, "off")], agfs={"redirects": [{**extensions("zip"), "target": ["a", "off"]}]})
     site.start()
@@ -430,6 +460,8 @@ stories = [
     ("with a term of zero, a returning disk sets removed files aside", lambda site: returns(site, 0)),
     ("the tombstones of a surviving catalog do the same", lambda site: returns(site, 0, catalog=False)),
     ("files that were under way when the primary died change nothing about that", returns_after_transfers),
+    ("a file that all backups exclude changes nothing for a returning disk", excluded_everywhere),
+    ("a file that only an absent disk has changes nothing for the disk at home", missing_on_the_absent_disk),
     ("a returning target sets removed content aside", redirected),
     ("after a restore, two disks go on taking turns", taking_turns),
     ("a backup that is added again after a restore has lost nothing", added_again),
