@@ -36,7 +36,7 @@
 enum {
     NAME_BYTES = 48,
     PASS_STEP_MAX = 256,      /* a random step keeps the series of two clones of a place apart */
-    DISK_AWAY_S = 90 * 86400, /* another disk keeps tombstones this long */
+    DISK_AWAY_S = 90 * 86400, /* the catalog keeps tombstones this long for a disk that has left */
     SINCE = offsetof(struct place_record, since) / sizeof(uint64_t),
     CURSOR = offsetof(struct place_record, cursor) / sizeof(uint64_t),
     LISTED = offsetof(struct place_record, listed) / sizeof(uint64_t),
@@ -494,6 +494,24 @@ struct horizon {
 };
 
 /*
+ * Return true if the row's place may still ask for tombstones. So may another disk of a backup, and
+ * a backup that the operator has removed. Without them, its history would show no trace of a file
+ * that came and went meanwhile, and --at would leave that file out without a word.
+ */
+static bool
+needs_tombstones(struct journal *self, const struct catalog_backup *row,
+    const struct place_record *record)
+{
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (row->id == self->ids[b])
+            return self->backups[b].receives;
+        if (feed_is_disk_of(row, self->backups[b].name))
+            return self->backups[b].receives && !is_long_gone(record);
+    }
+    return row->retired && record->whole_ns > 0 && !is_long_gone(record);
+}
+
+/*
  * Lower the position up to which the catalog drops tombstones, if this disk still needs them. The
  * saved cursor alone is too far. Its failed paths may not have come yet, and later changes move the
  * rows of a rename behind that cursor.
@@ -502,21 +520,10 @@ static void
 lower_horizon(void *context, const struct catalog_backup *row)
 {
     struct horizon *horizon = context;
-    struct journal *self = horizon->journal;
+    const struct place_record record = load_record(horizon->journal->catalog, row->id);
 
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        const bool is_in_use = row->id == self->ids[b];
-        struct place_record record;
-
-        if (!self->backups[b].receives ||
-            (!is_in_use && !feed_is_disk_of(row, self->backups[b].name)))
-            continue;
-        record = load_record(self->catalog, row->id);
-        if (record.complete < record.saved)
-            record.saved = record.complete;
-        if (record.saved < horizon->position && (is_in_use || !is_long_gone(&record)))
-            horizon->position = record.saved;
-    }
+    if (needs_tombstones(horizon->journal, row, &record))
+        horizon->position = MIN(horizon->position, MIN(record.saved, record.complete));
 }
 
 void

@@ -228,12 +228,36 @@ def added_again_without_restore(site):
     site.in_sync()
     configure("a")
     site.knarr("rm", ROOT + "removed", "--wait")
-    for _ in range(2):  # the checkpoint of a stop forgets the tombstone
+    for _ in range(2):
         same(site.stop(), 0)
         site.start()
     configure("a", "b")
     is_well(site)
     same(names_on(site, "b"), ["stays"])
+
+
+def came_and_went(site):
+    """The only backup with a history was not configured while the file existed."""
+    def configure(*backups):
+        site.configure([disk(site, "a"), *backups])
+        site.knarr("reload")
+
+    site.configure([disk(site, "a"), disk(site, "b", 30)])
+    site.start()
+    write_all(site, "stays")
+    site.in_sync()
+    configure()
+    write_all(site, "brief")
+    then = moment(site)
+    site.knarr("rm", ROOT + "brief", "--wait")
+    for _ in range(2):
+        same(site.stop(), 0)
+        site.start()
+    configure(disk(site, "b", 30))
+    site.in_sync()
+    done = site.run("get", "-r", ROOT, site.path("download"), "--at", then)
+    same(done.returncode, 1)
+    has(done.stderr.decode(), "brief")
 
 
 def rolled_back(site):
@@ -466,6 +490,7 @@ stories = [
     ("after a restore, two disks go on taking turns", taking_turns),
     ("a backup that is added again after a restore has lost nothing", added_again),
     ("a backup that is added again has no file that the primary never had", added_again_without_restore),
+    ("--at names a file that came and went while the backup was removed", came_and_went),
     ("files after the chosen time stay as versions, or are set aside", rolled_back),
     ("files after the whole point are set aside", after_the_point),
     ("a newer file that was set aside is not lost with the catalog", newer_was_set_aside),
