@@ -140,13 +140,17 @@ identify_by_etag(struct job *job, struct inspection *here, struct report *report
  * Return true if the manifest does not describe the file, but a prior may need its content. A crash
  * or a failed attempt may have left another version, and no item of it. A comparison sets unknown
  * files aside, so there an old row must vouch for the file.
+ *
+ * A right file with an outdated key counts, too: it is about to be replaced, and the row of its name
+ * before a rename finds it only by the old hash.
  */
 static bool
 is_unrecorded(const struct job *job, const struct occupant *here)
 {
     const bool was_unfinished = job->old.row.state != ITEM_APPLIED;
+    const bool stays = here->is_right && copy_has(&here->copy, job->item.row.hash);
 
-    if (here->kind != A_FILE || here->is_right || occupant_looks_like(here, &job->old.copy))
+    if (here->kind != A_FILE || stays || occupant_looks_like(here, &job->old.copy))
         return false;
     if (row_is_comparison(&job->facts))
         return was_unfinished && record_resembles_old_row(job, &here->entry);

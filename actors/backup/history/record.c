@@ -310,23 +310,29 @@ record_resembles_old_row(const struct job *job, const struct entry *entry)
 /*
  * The manifest does not explain an encrypted file by its bytes, but the time shows its row. A file
  * with a torn tail still has the heads of its chain.
+ *
+ * New keys may have given that change several rows, each with its own hash. We take the first one,
+ * because that is the hash by which the file's name before a rename looks for the content.
  */
 void
 record_recognize(struct job *job, const struct entry *entry, struct copy *found)
 {
     const bool is_encrypted = is_encrypting(&job->backup->args.backend.encrypted);
     struct item old = { .row.arrival = job->item.row.arrival };
+    uint64_t found_seq = UNKNOWN_SEQ;
 
     for (int i = 0; i < RECENT_ROWS &&
          history_row_before(&job->backup->manifest, job->item.path, old.row.arrival, &old);
          i++) {
+        if (found_seq != UNKNOWN_SEQ && (!is_encrypted || old.row.seq != found_seq))
+            break;
         if (is_encrypted && has_time_of(entry, &old.row) && old.row.hash.length > 0 &&
             old.row.size < entry->size)
             content_hash_from(found->hash, old.row.hash);
         if (found->chain == 0 || copy_has(found, old.row.hash))
             found->chain = old.row.chain;
         if (copy_has(found, old.row.hash))
-            break;
+            found_seq = old.row.seq;
     }
     item_fini(&old);
 }
