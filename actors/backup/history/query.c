@@ -176,13 +176,39 @@ move_item(struct item *to, struct item *from)
     item_fini(from);
 }
 
+/*
+ * Return true if the old row `form` only repeats the change `last`, and the path's next change has
+ * begun. A new key gives a change another row, which may count only from its arrival:
+ *
+ *     1. The key changes, and a client removes the file at 12:00.
+ *     2. The lagging backup gets the row with the new key at 12:05, and then the tombstone.
+ *     3. At 12:02 the file was gone, although the row before the tombstone has not begun.
+ */
+static bool
+is_overtaken_form(const struct history *self, const struct history_query *query, const char *path,
+    const struct history_point *point, const struct item *last, const struct item *form)
+{
+    struct item later = { .row = form->row };
+    bool has_later = last->path != NULL, is_overtaken = false;
+
+    while (has_later && !is_overtaken && later.row.end_arrival > 0 &&
+        history_is_same_change(&last->row, &later.row)) {
+        has_later = old_row(self, ITEMS_LATER, path, later.row.arrival, &later) ||
+            present_row(self, path, &later);
+        is_overtaken = has_later && has_begun(&later.row, point, query);
+    }
+    item_fini(&later);
+    return is_overtaken;
+}
+
 static void
 find_rows_around(const struct history *self, const struct history_query *query, const char *path,
     const struct history_point *point, struct item *last, struct item *next)
 {
     old_row(self, ITEMS_EARLIER, path, point->arrival + 1, last);
     while (old_row(self, ITEMS_LATER, path, last->path ? last->row.arrival : 0, next) &&
-        has_begun(&next->row, point, query))
+        (has_begun(&next->row, point, query) ||
+            is_overtaken_form(self, query, path, point, last, next)))
         move_item(last, next);
     if (!next->path && present_row(self, path, next) && has_begun(&next->row, point, query))
         move_item(last, next);

@@ -35,17 +35,26 @@ row_of(const char *path, uint64_t time)
 
 /* Store a row. A row with an end is an old row. */
 static void
-put(const char *path, enum change_kind kind, uint64_t time, uint64_t end)
+put_row(struct message_item row, uint64_t end)
 {
     static unsigned count;
-    char *name = end > 0 ? memory_print(OLD_ROWS "/%08u", count++) : view_dup(view_of(path));
-    struct item item = { row_of(name, time), .path = name };
+    char *name = end > 0 ? memory_print(OLD_ROWS "/%08u", count++) : view_dup(row.path);
+    struct item item = { row, .path = name };
 
-    item.row.kind = kind;
-    item.row.origin = view_of(end > 0 ? path : "");
+    item.row.path = view_of(name);
+    item.row.origin = end > 0 ? row.path : view_of("");
     item.row.end_arrival = item.row.end_ns = item.row.end_use_ns = end;
     manifest_put(&manifest, &item, 0);
     item_fini(&item);
+}
+
+static void
+put(const char *path, enum change_kind kind, uint64_t time, uint64_t end)
+{
+    struct message_item row = row_of(path, time);
+
+    row.kind = kind;
+    put_row(row, end);
 }
 
 static bool
@@ -124,7 +133,25 @@ a_row_of_an_earlier_series_ends_with_that_series(void)
     check(lists("/", 30, ""));
 }
 
+static void
+a_late_row_with_a_new_key_hides_no_earlier_removal(void)
+{
+    struct message_item form = row_of("/a", 10), removal = row_of("/a", 20);
+
+    begin();
+    put("/a", PUT, 10, 30);
+    form.arrival = form.since_ns = 30;
+    put_row(form, 31);
+    removal.kind = REMOVE;
+    removal.arrival = 31;
+    put_row(removal, 31);
+    check(lists("/", 19, "/a "));
+    check(lists("/", 25, ""));
+}
+
 static const struct test tests[] = {
+    { "a late row with a new key hides no earlier removal",
+        a_late_row_with_a_new_key_hides_no_earlier_removal },
     { "a listing skips the trees of its children", a_listing_skips_the_trees_of_its_children },
     { "a pending row replaces the row of the index", a_pending_row_replaces_the_row_of_the_index },
     { "a row of an earlier series ends with that series",
