@@ -23,6 +23,7 @@ struct noted_version {
 struct noted_point {
     struct noted_point *next;
     uint64_t arrival, begin_ns, end_ns;
+    bool is_given_up;
 };
 
 static struct ledger {
@@ -81,9 +82,11 @@ note_item(struct ledger *self, const struct item *item)
     if (row->kind >= REMOVE)
         return;
     version = version_of(self, item_origin(item), row->seq, row->arrival);
-    if (item_is_prior(item))
+    /* A full backup may see the whole term pass without a segment, and note the end again later. */
+    if (item_is_prior(item) && (version->end_ns == 0 || !(world->filled >> (self - ledgers) & 1)))
         version->end_ns = row->end_use_ns;
-    else if (row->state == ITEM_APPLIED && row->kind == PUT && !row->excluded)
+    else if (!item_is_prior(item) && row->state == ITEM_APPLIED && row->kind == PUT &&
+        !row->excluded)
         version->is_stored = true;
 }
 
@@ -103,7 +106,7 @@ note_head(struct ledger *self, const struct message_segment *next)
         *self->points = (struct noted_point){ last, head->point_arrival, .begin_ns = head->use_ns };
     }
     if (self->points && next->point_arrival == 0 && world->filled >> (self - ledgers) & 1)
-        self->points->end_ns = self->points->begin_ns; /* a row of the point has passed the term */
+        self->points->is_given_up = true; /* a row of the point has passed the term */
     else if (self->points && self->points->arrival == next->point_arrival)
         self->points->end_ns = 0;
     else if (self->points && self->points->end_ns == 0)
@@ -196,6 +199,16 @@ is_promised(unsigned backup, const struct noted_version *version,
     return version->is_stored;
 }
 
+bool
+ledger_has_given_up(unsigned backup, uint64_t arrival)
+{
+    const struct noted_point *point = ledgers[backup].points;
+
+    while (point && point->arrival != arrival)
+        point = point->next;
+    return point && point->is_given_up;
+}
+
 void
 ledger_check_kept(unsigned backup, struct manifest *manifest,
     void (*visit)(unsigned, const struct message_item *))
@@ -206,7 +219,8 @@ ledger_check_kept(unsigned backup, struct manifest *manifest,
     char path[PRIOR_PATH_BYTES];
 
     for (const struct noted_point *point = ledgers[backup].points; point; point = point->next)
-        if (head->use_ns < point->end_ns + term_of_point(point, head->keep_days * DAY_NS) &&
+        if (!point->is_given_up &&
+            head->use_ns < point->end_ns + term_of_point(point, head->keep_days * DAY_NS) &&
             !manifest_get(manifest, history_point_path(point->arrival, path), &item))
             world_fail("history lost", "b%u lacks the point %" PRIu64, backup, point->arrival);
     for (const struct noted_version *version = ledgers[backup].versions; version;

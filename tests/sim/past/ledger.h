@@ -17,4 +17,7 @@ void ledger_check_kept(unsigned backup, struct manifest *,
 /* Check that no other points and versions remain. The last change must be two hours ago. */
 void ledger_check_thinned(unsigned backup, struct manifest *);
 
+/* True if a full backup has freed the point's files. It may have had no space to say so. */
+bool ledger_has_given_up(unsigned backup, uint64_t arrival);
+
 #endif

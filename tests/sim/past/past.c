@@ -134,6 +134,8 @@ claim_point(unsigned backup, uint64_t arrival, uint64_t seq)
     const struct message_segment *head = &manifests[backup].head;
     struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
 
+    if (ledger_has_given_up(backup, arrival))
+        return;
     snprintf(claim.source, sizeof claim.source, "b%u after run %u, point %" PRIu64, backup,
         world->runs, arrival);
     while (manifest_next_page(&manifests[backup], &pages))
