@@ -212,10 +212,10 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
         (may_be_unflushed || (relabels && here->attributes.are_unsupported)))
         return content_rewrite(job, job->item.path, &here->occupant.copy, report);
     job->item.copy = here->occupant.copy;
-    job->etag = here->occupant.copy.etag;
-    job->version_id = here->occupant.copy.version_id;
+    job->written.etag = here->occupant.copy.etag;
+    job->written.version_id = here->occupant.copy.version_id;
     if (job->old.row.state != ITEM_APPLIED) /* an earlier attempt may have made a newer version */
-        job->version_id.text[0] = '\0';
+        job->written.version_id.text[0] = '\0';
     change.kind = CHMOD;
     change.sets_attributes = relabels;
     if (relabels || (here->occupant.entry.mode != row->mode && !here->occupant.entry.has_no_mode)) {

@@ -60,6 +60,12 @@ enum job_state {
     JOB_SEALED
 };
 
+/* What a bucket has said about the object of a job's last change. */
+struct written {
+    uint64_t etag;
+    struct version_id version_id;
+};
+
 /* One OFFER or TASK, until the PROGRESS with its RESULT. */
 struct job {
     struct path_lock lock; /* first: the grant hands back a pointer to it */
@@ -88,8 +94,7 @@ struct job {
     struct bytes prior;     /* for the intake log: the item of the old content, and the content */
     char *content_path;     /* owns that field of the row; or NULL */
     bool is_woken;
-    uint64_t etag;                /* the result of the last change */
-    struct version_id version_id; /* likewise */
+    struct written written;
     struct message_result result;
 };
 

@@ -140,16 +140,16 @@ content_change(struct job *job, uint64_t stored_size)
         .replaces_file = job->item.copy.exists,
         .has_parents = true,
         .is_path_clear = true,
-        .etag = &job->etag,
-        .version_id = &job->version_id };
+        .etag = &job->written.etag,
+        .version_id = &job->written.version_id };
 }
 
 void
 content_record(struct job *job, struct fingerprint stored)
 {
     job->item.copy = item_copy(&job->item, stored);
-    job->item.copy.etag = job->etag;
-    job->item.copy.version_id = job->version_id;
+    job->item.copy.etag = job->written.etag;
+    job->item.copy.version_id = job->written.version_id;
 }
 
 /* A worker does not trust the row's hash: wrong bytes could take the name of a prior. */
@@ -460,7 +460,7 @@ link_from(struct job *job, const struct item *other, const struct entry *entry, 
     if (outcome != DONE)
         return outcome;
     job->item.copy = other->copy;
-    if (trusts_etag && job->etag == 0 && verify_other(job, other, report) != DONE)
+    if (trusts_etag && job->written.etag == 0 && verify_other(job, other, report) != DONE)
         return REFUSED; /* an upload replaces the copy */
     change = content_change(job, entry->size);
     change.kind = CHMOD;

@@ -614,8 +614,8 @@ enum outcome
 job_change(struct job *job, struct change change, struct report *report)
 {
     change.seq = ++job->backup->number;
-    change.etag = &job->etag;
-    change.version_id = &job->version_id;
+    change.etag = &job->written.etag;
+    change.version_id = &job->written.version_id;
     change.has_parents = true; /* each directory has its own row */
     change.is_path_clear |= change.kind != REMOVE;
     return blocking_change(job_place(job), &change, body_view(&job->body).at, report);
