@@ -401,6 +401,8 @@ apply_redirected(struct job *job, struct inspection *here, struct report *report
     job->result.orphaned = has_content && job->offer.lost;
     if (row->excluded)
         return apply_excluded(job, here, report);
+    if (job->offer.lost) /* see record_keep_proof() */
+        return DONE;
     if (!content.exists)
         return ask_primary(job, here, PULL_VERIFICATION, report); /* always fails, and tells why */
     outcome = here->occupant.kind == A_DIRECTORY ? give_up_directory(job, report)
@@ -497,6 +499,10 @@ apply_by_kind(struct job *job, struct inspection *here, struct report *report)
         return apply_redirected(job, here, report);
     if (row->kind == PUT && row->excluded)
         return apply_excluded(job, here, report);
+    if (row->kind == PUT && job->offer.lost) { /* see record_keep_proof() */
+        job->result.orphaned = here->occupant.kind == A_FILE;
+        return DONE;
+    }
     if (row->kind == PUT)
         return apply_file(job, here, report);
     if (row->kind == MKDIR)

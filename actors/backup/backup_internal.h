@@ -485,6 +485,8 @@ uint64_t record_use_ns(struct backup *);  /* read the time of use: see thinning.
 uint64_t record_arrival(struct backup *); /* take the next number */
 uint64_t record_since_ns(const struct backup *, uint64_t claimed_ns);
 void record_offer(struct job *); /* date a row when the row arrives */
+/* Let the row of a lost file keep the hash and the MAC of the old row. This moves `item.path`. */
+void record_keep_proof(struct job *, const struct item *old);
 /* Before the announcement: keep the path's old row, and complete the new row. */
 void record_succession(struct job *, const struct item *old);
 /* End a row of an earlier series, and with it the row's claim on redirected content. */

@@ -399,6 +399,7 @@ announce(struct job *job)
         HASH_DEL(self->jobs.by_path, earlier);
     else
         manifest_get(&self->manifest, job->item.path, &job->old);
+    record_keep_proof(job, old);
     HASH_ADD_KEYPTR(hh, self->jobs.by_path, job->item.path, job->item.row.path.length, job);
     whole_note_row(self, old, &job->item);
     target_announce(job, old);

@@ -100,6 +100,43 @@ record_offer(struct job *job)
     whole_note_change(job->backup, row);
 }
 
+/* Return true if the rows describe the same change, and both have a MAC or neither has. */
+static bool
+is_same_entry(const struct message_item *old, const struct message_item *new)
+{
+    return old->kind == new->kind && old->seq == new->seq && old->changed_ns == new->changed_ns &&
+        old->size == new->size && old->mode == new->mode && old->mtime_ns == new->mtime_ns &&
+        (old->mac != 0) == (new->mac != 0);
+}
+
+/*
+ * A restore cannot turn a keyed hash into a plain one without the content, so the row of a missing
+ * file comes back without a hash. If we have that content, the old row is the only proof for it, and
+ * we keep everything that its MAC covers.
+ */
+void
+record_keep_proof(struct job *job, const struct item *old)
+{
+    const bool has_content = old->row.holds || copy_has(&old->copy, old->row.hash);
+    struct item item = job->item;
+    struct bytes packed = { NULL, 0, 0 };
+    struct view rest;
+
+    if (!job->offer.lost || item.row.kind != PUT || item.row.hash.length > 0 || item.row.holds ||
+        !has_content || !is_same_entry(&old->row, &item.row))
+        return;
+    item.row.hash = old->row.hash;
+    item.row.attributes = old->row.attributes;
+    item.row.label = old->row.label;
+    item.row.excluded = old->row.excluded;
+    item.row.content_id = old->row.content_id;
+    item.row.mac = old->row.mac;
+    item_pack(&item, &packed);
+    rest = bytes_view(&packed);
+    item_next(&rest, &job->item);
+    bytes_free(&packed);
+}
+
 /*
  * Return true if the row only repeats the old row. The hash may come later, and a lost catalog
  * knows no seq.

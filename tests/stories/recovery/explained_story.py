@@ -155,6 +155,28 @@ def missing_on_the_absent_disk(site):
     same((names_on(site, "a"), names_on(site, "off")), (["stays"], ["only.zip", "stays"]))
 
 
+def missing_comes_back(site, is_redirected=False):
+    """Until it reads 'off', the restore knows only the keyed hash of the missing file."""
+    redirects = [{**extensions("zip"), "target": ["off"]}] if is_redirected else []
+    encrypt(site, disk(site, "a", excludes=[extensions("zip")]), disk(site, "off"), agfs={"redirects": redirects})
+    site.start()
+    write_all(site, "stays", "only.zip")
+    if is_redirected:
+        await_released(site, "only.zip")
+    take_away(site, "off")
+    has(restore(site, code=1), "missing (1)")
+    bring_back(site, "off")
+    has_lost(site, "off", 1)
+    same(site.stop(), 0)
+    said = site.knarr("restore")
+    assert "unproved" not in said, said
+    site.start()
+    same(site.knarr("read", ROOT + "only.zip"), "only.zip")
+    site.in_sync()
+    site.knarr("verify")
+    site.knarr("status", "--check")
+
+
 def redirected(site):
     site.configure([disk(site, "a"), disk(site, "off")], agfs={"redirects": [{**extensions("zip"), "target": ["a", "off"]}]})
     site.start()
@@ -486,6 +508,8 @@ stories = [
     ("files that were under way when the primary died change nothing about that", returns_after_transfers),
     ("a file that all backups exclude changes nothing for a returning disk", excluded_everywhere),
     ("a file that only an absent disk has changes nothing for the disk at home", missing_on_the_absent_disk),
+    ("with encryption, a second restore brings the missing file from the returning disk", missing_comes_back),
+    ("the second restore brings a redirected file, too", lambda site: missing_comes_back(site, is_redirected=True)),
     ("a returning target sets removed content aside", redirected),
     ("after a restore, two disks go on taking turns", taking_turns),
     ("a backup that is added again after a restore has lost nothing", added_again),
