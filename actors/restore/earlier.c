@@ -230,6 +230,37 @@ refuse_forged(const struct earlier *self, const struct restore_source *source,
         source->name);
 }
 
+/*
+ * Return true if backups were read, but none keeps versions. With a term of zero, the rows of the
+ * unchanged files would pass for the whole tree. A rewound bucket needs no term.
+ */
+static bool
+lacks_versions(const struct earlier *self)
+{
+    bool has_source = false;
+
+    for (size_t i = 0; i < self->count; i++) {
+        const struct restore_source *source = &self->backups[i];
+
+        if (!source_tells_past(self->run, source))
+            continue;
+        if (source->manifest.head.keep_days > 0 || source->is_rewound)
+            return false;
+        has_source = true;
+    }
+    return has_source;
+}
+
+static enum outcome
+refuse_without_versions(const struct earlier *self, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+        "nothing can be restored for that time: %s; see \"keep_days\" in ov.conf(5). "
+        "Without --at, you get the newest files",
+        self->run->named ? "this backup keeps no versions"
+                         : "no backup that was seen keeps versions");
+}
+
 /* Record the point that the rows begin with, and say if the history does not cover the time. */
 static enum outcome
 conclude(struct earlier *self, struct report *report)
@@ -243,9 +274,11 @@ conclude(struct earlier *self, struct report *report)
         if (self->backups[i].has_rows && catalog_is_broken(self->backups[i].manifest.index, report))
             return RETRY;
     moment_print(query.at_ns, time);
-    for (size_t i = 0; i < self->count && self->row_count == 0; i++)
+    for (size_t i = 0; i < self->count && (self->row_count == 0 || lacks_versions(self)); i++)
         if (self->backups[i].has_forged_past)
             return refuse_forged(self, &self->backups[i], report);
+    if (lacks_versions(self))
+        return refuse_without_versions(self, report);
     if (self->row_count == 0)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "nothing can be restored: the backups that were seen have no %s of %s at %.200s",

@@ -304,6 +304,24 @@ def rolled_back(site):
     same(contents_below(site, "zero/default"), ["file", "ransom"])
 
 
+def no_rollback_without_a_term(site):
+    """Only 'a' keeps versions, so --at needs that backup."""
+    site.configure([disk(site, "a", 30), disk(site, "zero")])
+    site.start()
+    write_all(site, "same", "changed")
+    early = moment(site)
+    site.write(ROOT + "changed", "second")
+    write_all(site, "later")
+    take_away(site, "a")
+    same(site.stop(), 0)
+    lose_primary(site, catalog=True)
+    has(site.refused("restore", "--at", early), "no backup that was seen keeps versions", "keep_days")
+    os.rename(site.path("a.away"), site.path("a"))
+    has(site.refused("restore", "zero", "--at", early), "keeps no versions")
+    same(contents_below(site, "data/viking/default"), [])
+    has(site.knarr("restore", "--at", early), "restored 2 files")
+
+
 def after_the_point(site):
     """The backup refuses one file, so the later writes are in no whole point."""
     site.configure([flaky("b", site.path("b"), site.steer("control", ""))])
@@ -516,6 +534,7 @@ stories = [
     ("a backup that is added again has no file that the primary never had", added_again_without_restore),
     ("--at names a file that came and went while the backup was removed", came_and_went),
     ("files after the chosen time stay as versions, or are set aside", rolled_back),
+    ("--at refuses if the backups at hand have a term of zero", no_rollback_without_a_term),
     ("files after the whole point are set aside", after_the_point),
     ("a newer file that was set aside is not lost with the catalog", newer_was_set_aside),
     ("knarr encrypt finishes after a restore", then_encrypted),
