@@ -247,6 +247,16 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
     return rounds->is_full ? DONE : outcome;
 }
 
+/* Give the space of the log to the files that do not fit, and try them again. */
+static void
+give_up_log(struct backup *self)
+{
+    if (!self->intake || !intake_give_back(self->intake))
+        return;
+    self->retries.solved_causes |= UINT64_C(1) << CAUSE_NO_SPACE;
+    self->retries.due_ms = 0;
+}
+
 static enum outcome
 flush(struct backup *self, struct fiber *fiber, struct report *report)
 {
@@ -258,6 +268,8 @@ flush(struct backup *self, struct fiber *fiber, struct report *report)
     self->rounds.flush_ms = clock_ms() - began_ms;
     if (outcome == DONE && self->intake)
         outcome = intake_flushed(self->intake, report);
+    if (outcome == DONE && self->whole.lacks_room)
+        give_up_log(self);
     return outcome == DONE && catalog_is_broken(self->manifest.index, report) ? RETRY : outcome;
 }
 

@@ -300,6 +300,17 @@ intake_flushed(struct intake *intake, struct report *report)
     return DONE;
 }
 
+bool
+intake_give_back(struct intake *intake)
+{
+    struct report ignored;
+
+    if (!intake->wal || intake->records > 0 || remove_files(intake, &ignored) != DONE)
+        return false;
+    intake->off_until_ms = clock_ms() + AGAIN_MS;
+    return true;
+}
+
 /* ---- state ---------------------------------------------------------------------------- */
 
 bool

@@ -16,7 +16,7 @@
  *                                  a crash: intake_redo, when the place is opened next
  *
  * The log is the directory /.knarr-intake of the place. The first use creates the directory, and a
- * clean stop removes it. The log has the format of base/wal/wal.h. A record is an ITEM with its content,
+ * clean stop or a full place removes it. The log has the format of base/wal/wal.h. A record is an ITEM with its content,
  * or "flushed". A SEGMENT with the new whole point ends each
  * group. A group without its end was never applied, and is not redone.
  *
@@ -96,5 +96,7 @@ enum outcome intake_save_segment(struct intake *, const char *path, struct view 
  * is removed. Until then, no unlogged change may be acknowledged.
  */
 enum outcome intake_flushed(struct intake *, struct report *);
+/* Remove an empty log for a while, because files need its space. True: the space is free now. */
+bool intake_give_back(struct intake *);
 
 #endif

@@ -96,6 +96,20 @@ def backup_full(site):
         same(site.stop(), 0)
 
 
+def log_gives_way(site):
+    """A waited write starts the intake log, which takes most of this disk."""
+    with Mounted(site, "b1", 16 * MIB):
+        site.configure([backup("b1", site.path("b1"))])
+        site.start()
+        site.write(ROOT + "small", "small", "--wait")
+        assert os.path.isdir(site.path("b1/.knarr-intake"))
+        site.knarr("put", "-", ROOT + "large", stdin=os.urandom(10 * MIB))
+        site.in_sync()
+        site.write(ROOT + "after", "after", "--wait")
+        same(replica(site, "b1"), replica(site, "data/viking"))
+        same(site.stop(), 0)
+
+
 def restored_files(site):
     """Lose the primary, and return the files of a restore."""
     site.stop(signal.SIGKILL)
@@ -455,6 +469,7 @@ stories = [
     ("a file that the primary's disk cannot read is read from a backup", bad_sector),
     ("an outdated copy on a new backup does not stand in for an unreadable file", older_copy),
     ("a backup on a full disk falls behind, and catches up when there is space", backup_full),
+    ("the intake log gives its space to a file that needs it", log_gives_way),
     ("a backup without space for its manifest replaces no copy", no_space_for_the_manifest),
     ("a file that is renamed while its backup is full comes back in a restore", renames_on_a_full_backup),
     ("a removal makes space on a full backup, and then holds in a restore", removal_from_a_full_backup(0)),
