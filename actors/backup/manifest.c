@@ -85,12 +85,12 @@ manifest_put_again(struct manifest *self, const struct item *item, uint64_t due_
 }
 
 void
-manifest_put_now(struct manifest *self, const struct item *item)
+manifest_put_now(struct manifest *self, const struct item *item, uint64_t due_ms)
 {
     const size_t begin = self->ready.length;
 
     item_pack(item, &self->ready);
-    index_put(self, item, view_after(bytes_view(&self->ready), begin), 0);
+    index_put(self, item, view_after(bytes_view(&self->ready), begin), due_ms);
     self->is_news.ready = true;
     self->fresh_count++;
 }

@@ -134,7 +134,7 @@ void manifest_put(struct manifest *, const struct item *, uint64_t due_ms);
 /* The same for an item that the manifest may already have, from an earlier attempt. */
 void manifest_put_again(struct manifest *, const struct item *, uint64_t due_ms);
 /* An item without a file needs no flush, and goes into the next segment. */
-void manifest_put_now(struct manifest *, const struct item *);
+void manifest_put_now(struct manifest *, const struct item *, uint64_t due_ms);
 /* Record a file under an internal name. NULL: the file is gone. */
 void manifest_put_copy(struct manifest *, const char *path, const struct copy *);
 /* Drop the item of an internal name. Until the next segment, a crash brings the item back. */

@@ -371,8 +371,11 @@ review_all(struct job *job)
     item_fini(&due);
 }
 
-/* End a row of an earlier series. An explained copy waits for its path's row, and goes with that. */
-static void
+/*
+ * End a row of an earlier series. An explained copy waits for its path's row, and goes with that.
+ * The caller puts the item, with the returned due time.
+ */
+static uint64_t
 end_row(struct backup *self, struct item *item)
 {
     const bool retires_copy = item->copy.exists && item_is_explained(item, &self->manifest.head);
@@ -383,7 +386,7 @@ end_row(struct backup *self, struct item *item)
         item->row.state = ITEM_FAILED;
         self->retries.due_ms = 0;
     }
-    manifest_put(&self->manifest, item, retires_copy ? clock_ms() : 0);
+    return retires_copy ? clock_ms() : 0;
 }
 
 /* End the rows that the present series has not brought again. Their items only describe files. */
@@ -400,10 +403,31 @@ end_old_series(struct job *job)
                 item->row.state == ITEM_APPLIED && !job_of_path(job->backup, item->path);
 
             if (is_present && item->row.series != manifest->head.series)
-                end_row(job->backup, item);
+                manifest_put(manifest, item, end_row(job->backup, item));
         }
         fiber_pause(job->fiber);
     }
+    item_pages_fini(&pages);
+}
+
+/*
+ * Do the rest of end_old_series() in one go, because the head remembers the start of only one series:
+ *
+ *     1. A second series reaches a point without the file /a, which a client has removed.
+ *     2. We crash before we have ended the row of /a, and a third series begins.
+ *     3. The row would now end with that series, and so return into the second series' point.
+ */
+void
+expiry_finish_series(struct backup *self)
+{
+    struct manifest *manifest = &self->manifest;
+    struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
+    struct item *item = &pages.item;
+
+    while (manifest->head.series_arrival > 0 && manifest_next_page(manifest, &pages))
+        while (item_pages_next(&pages))
+            if (item->row.kind != NO_ROW && history_is_left_behind(&item->row, &manifest->head))
+                manifest_put_now(manifest, item, end_row(self, item));
     item_pages_fini(&pages);
 }
 

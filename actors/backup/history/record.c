@@ -68,6 +68,7 @@ record_begin(struct backup *self, const struct message_feed *m)
     if (m->series == head->series && m->whole_seq == head->point_seq && head->point_end_ns == 0)
         head->point_end_ns = MIN(m->whole_ns, clock_wall_ns());
     if (m->series != head->series && head->number > 0) {
+        expiry_finish_series(self);
         /* Rows of a still earlier series may remain, and their limit with them. */
         head->explained_until = head->series_arrival > 0
             ? MIN(head->explained_until, m->explained_until)
@@ -204,7 +205,6 @@ static void
 put_old_row(struct backup *self, struct message_item row, const struct message_item *successor)
 {
     const uint64_t number = record_arrival(self);
-    const bool ends_after_point = successor->seq == 0 && whole_has_unconfirmed(self, &row);
     char path[PRIOR_PATH_BYTES];
 
     snprintf(path, sizeof path, OLD_ROWS "/%016" PRIx64, number);
@@ -213,23 +213,28 @@ put_old_row(struct backup *self, struct message_item row, const struct message_i
     row.series = row.series == 0 ? self->manifest.head.series : row.series;
     row.state = ITEM_APPLIED;
     row.reason = view_of("");
-    row.until = ends_after_point ? self->whole.saved.whole_seq + 1 : successor->seq;
+    row.until = successor->seq;
     row.end_arrival = successor->arrival;
     row.end_ns = successor->since_ns;
     row.end_use_ns = record_use_ns(self);
-    manifest_put_now(&self->manifest, &(struct item){ .row = row, .path = path });
+    manifest_put_now(&self->manifest, &(struct item){ .row = row, .path = path }, 0);
     expiry_note_prior(self, row.until);
 }
 
+/* No change is known to have ended the row. But if the whole point has it, it ends after that point. */
 void
 record_left_behind(struct backup *self, const struct item *item)
 {
     const struct message_segment *head = &self->manifest.head;
+    const uint64_t until =
+        whole_has_unconfirmed(self, &item->row) ? self->whole.saved.whole_seq + 1 : 0;
 
     target_note_id(self, item_content_id(item));
     if (!backup_is_volatile(self) && item->row.kind < REMOVE)
         put_old_row(self, item->row,
-            &(struct message_item){ .arrival = head->series_arrival, .since_ns = head->series_ns });
+            &(struct message_item){ .seq = until,
+                .arrival = head->series_arrival,
+                .since_ns = head->series_ns });
 }
 
 /* Let the job's row follow a file or a directory. */
@@ -398,7 +403,7 @@ end_point(struct backup *self)
             .period_ns = thinning_period_ns(head->point_use_ns, now_ns) } };
 
     if (backup_keeps_versions(self) && (point.row.period_ns > 0 || !self->whole.is_saved))
-        manifest_put_now(&self->manifest, &point);
+        manifest_put_now(&self->manifest, &point, 0);
 }
 
 /*
