@@ -537,8 +537,9 @@ bool expiry_await_item(struct job *, const char *path);
 bool expiry_free_content(struct job *, const struct item *prior);
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
 void expiry_begin(struct backup *);
-void expiry_finish_series(struct backup *); /* before the head gets a new series */
-void expiry_note_vanished(struct backup *); /* a recorded copy may be a prior without an item */
+void expiry_finish_zero_term(struct backup *); /* before the head gets a longer term */
+void expiry_finish_series(struct backup *);    /* before the head gets a new series */
+void expiry_note_vanished(struct backup *);    /* a recorded copy may be a prior without an item */
 void expiry_note_prior(struct backup *, uint64_t until);
 uint64_t expiry_work(struct backup *); /* returns the next due time */
 

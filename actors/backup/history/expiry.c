@@ -431,6 +431,34 @@ expiry_finish_series(struct backup *self)
     item_pages_fini(&pages);
 }
 
+/*
+ * Remove the old rows that a term of zero has ended, because a longer term cannot keep them:
+ *
+ *     1. We free a version. That is not worth a segment, so the manifest still lists it.
+ *     2. The backup is removed, and added again with a term of 30 days.
+ *     3. The version would now count as kept, and a scan would report it as damaged.
+ */
+void
+expiry_finish_zero_term(struct backup *self)
+{
+    struct message_segment *head = &self->manifest.head;
+    struct item_pages pages = { ITEMS_BELOW, .directory = OLD_ROWS };
+    struct item *old = &pages.item;
+
+    while (manifest_next_page(&self->manifest, &pages))
+        while (item_pages_next(&pages)) {
+            if (!item_is_past(old, head))
+                continue;
+            head->complete_ns = MAX(head->complete_ns, MIN(old->row.end_ns, head->clock_ns));
+            catalog_priors_make_due(self->manifest.index, manifest_key(old->row.hash),
+                old->row.chain);
+            old->row =
+                (struct message_item){ old->row.path, .kind = NO_ROW, .state = ITEM_APPLIED };
+            manifest_put_now(&self->manifest, old, 0);
+        }
+    item_pages_fini(&pages);
+}
+
 static bool
 has_old_series(const struct backup *self)
 {

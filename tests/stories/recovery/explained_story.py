@@ -282,6 +282,21 @@ def came_and_went(site):
     has(done.stderr.decode(), "brief")
 
 
+def longer_term(site):
+    """The server is killed, so the manifest of 'b' still lists the version that it has freed."""
+    site.configure([disk(site, "b")])
+    site.start()
+    write_all(site, "file")
+    site.in_sync()
+    site.write(ROOT + "file", "second")
+    site.in_sync()
+    until(lambda: not os.listdir(site.path("b/.knarr-prior")), "the version is freed")
+    site.stop(signal.SIGKILL)
+    site.configure([disk(site, "b", 30)])
+    site.start()
+    is_well(site)
+
+
 def rolled_back(site):
     """The operator tries one time, and then an earlier one. A file that no backup gets changes nothing."""
     logs = [extensions("log")]
@@ -533,6 +548,7 @@ stories = [
     ("a backup that is added again after a restore has lost nothing", added_again),
     ("a backup that is added again has no file that the primary never had", added_again_without_restore),
     ("--at names a file that came and went while the backup was removed", came_and_went),
+    ("a longer term does not miss the versions that a term of zero has freed", longer_term),
     ("files after the chosen time stay as versions, or are set aside", rolled_back),
     ("--at refuses if the backups at hand have a term of zero", no_rollback_without_a_term),
     ("files after the whole point are set aside", after_the_point),
