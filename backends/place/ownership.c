@@ -292,8 +292,7 @@ ownership_refuse_unrecorded(const struct known_primary *known, const char *where
             state, where, where);
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "the catalog of %.200s is %s, so knarr cannot tell good files from damaged ones. Rebuild "
-        "it "
-        "from the backups, which also keeps the writes that they lack: knarr restore",
+        "it from the backups, which also keeps the writes that they lack: knarr restore",
         where, state);
 }
 
