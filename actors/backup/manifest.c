@@ -654,6 +654,8 @@ manifest_renew_head(struct manifest *self, struct blocking place, uint64_t seq,
     if (segment.is_valid)
         outcome =
             put_segment(place, segment_path(self->head.number, path), &segment.file, seq, report);
+    if (segment.is_valid && outcome == DONE) /* the next flush may fail, and drop this write, too */
+        outcome = blocking_flush(place, report);
     bytes_free(&segment.file);
     return outcome == DONE || report->cause == CAUSE_NO_SPACE ? DONE : outcome;
 }
