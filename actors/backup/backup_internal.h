@@ -493,7 +493,7 @@ void record_succession(struct job *, const struct item *old);
 void record_left_behind(struct backup *, const struct item *);
 /* After a successful job: let the new encryption of a file stand for the old form, too. */
 void record_new_form(struct job *);
-/* True if the file has the time of an earlier change of the job's path. */
+/* True if the file has the time of an earlier change of the job's path, or of an explained one. */
 bool record_resembles_old_row(const struct job *, const struct entry *);
 /* Give a file whose item is lost the hash and the chain of the old row that fits. */
 void record_recognize(struct job *, const struct entry *, struct copy *found);

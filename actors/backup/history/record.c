@@ -202,11 +202,16 @@ chain_of(const struct job *job, const struct message_item *old)
 
 /* ---- old rows ------------------------------------------------------------------------------- */
 
-/* Store a row as an old row. Only the seq, the arrival and the time of `successor` count. */
+/*
+ * Store a row as an old row. Only the kind, the seq, the arrival and the time of `successor` count.
+ * If the catalog has no row, no change is known to have ended this one. But if the whole point has
+ * the row, it has ended after that point.
+ */
 static void
 put_old_row(struct backup *self, struct message_item row, const struct message_item *successor)
 {
     const uint64_t number = record_arrival(self);
+    const bool ends_after_point = successor->kind == NO_ROW && whole_has_unconfirmed(self, &row);
     char path[PRIOR_PATH_BYTES];
 
     snprintf(path, sizeof path, OLD_ROWS "/%016" PRIx64, number);
@@ -215,7 +220,7 @@ put_old_row(struct backup *self, struct message_item row, const struct message_i
     row.series = row.series == 0 ? self->manifest.head.series : row.series;
     row.state = ITEM_APPLIED;
     row.reason = view_of("");
-    row.until = successor->seq;
+    row.until = ends_after_point ? self->whole.saved.whole_seq + 1 : successor->seq;
     row.end_arrival = successor->arrival;
     row.end_ns = successor->since_ns;
     row.end_use_ns = record_use_ns(self);
@@ -223,18 +228,15 @@ put_old_row(struct backup *self, struct message_item row, const struct message_i
     expiry_note_prior(self, row.until);
 }
 
-/* No change is known to have ended the row. But if the whole point has it, it ends after that point. */
 void
 record_left_behind(struct backup *self, const struct item *item)
 {
     const struct message_segment *head = &self->manifest.head;
-    const uint64_t until =
-        whole_has_unconfirmed(self, &item->row) ? self->whole.saved.whole_seq + 1 : 0;
 
     target_note_id(self, item_content_id(item));
     if (!backup_is_volatile(self) && item->row.kind < REMOVE)
         put_old_row(self, item->row,
-            &(struct message_item){ .seq = until,
+            &(struct message_item){ .kind = NO_ROW,
                 .arrival = head->series_arrival,
                 .since_ns = head->series_ns });
 }
@@ -339,14 +341,16 @@ has_time_of(const struct entry *entry, const struct message_item *row)
 bool
 record_resembles_old_row(const struct job *job, const struct entry *entry)
 {
-    struct item old = { .row.arrival = job->item.row.arrival };
+    const struct message_item *row = &job->item.row;
+    const uint64_t until_seq =
+        row->kind == NO_ROW ? job->backup->manifest.head.explained_until : row->seq;
+    struct item old = { .row.arrival = row->arrival };
     bool resembles = false;
 
     for (int i = 0; i < RECENT_ROWS && !resembles &&
          history_row_before(&job->backup->manifest, job->item.path, old.row.arrival, &old);
          i++)
-        resembles =
-            old.row.kind == PUT && old.row.seq < job->item.row.seq && has_time_of(entry, &old.row);
+        resembles = old.row.kind == PUT && old.row.seq < until_seq && has_time_of(entry, &old.row);
     item_fini(&old);
     return resembles;
 }
