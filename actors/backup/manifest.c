@@ -4,7 +4,7 @@
  * begins when the manifest has grown by a factor. So a write costs the same at any number of files.
  *
  * The index remembers its last segment with the checksum. A start reads from that segment on, and
- * lists nothing. If the place has another segment of that number, the index is built again.
+ * lists no bucket. If the place has another segment of that number, the index is built again.
  */
 #include "actors/backup/manifest.h"
 
@@ -444,6 +444,53 @@ continues(const struct manifest *self, const struct segment *segment)
         view_equal(segment->head.previous, content_hash_view(self->checksum));
 }
 
+/* Collect the numbers of the segments, ascending. */
+static enum outcome
+list_segments(struct blocking place, bool with_archived, struct bytes *numbers,
+    struct report *report)
+{
+    struct names names = { .has_more = true };
+    enum outcome outcome = DONE;
+
+    while (names.has_more) {
+        outcome = blocking_list(place,
+            &(struct listing){ .path = MANIFEST_DIRECTORY, .limit = PAGE_NAMES }, &names, report);
+        for (size_t i = 0; i < names.count; i++) {
+            char *end;
+            const uint64_t number = strtoull(names.at[i].name, &end, 16);
+
+            if (names.at[i].entry.may_be_archived && !with_archived)
+                continue;
+            if (end == names.at[i].name + 16 && !*end && number > 0 && number < INT64_MAX)
+                bytes_add(numbers, (struct view){ (const char *) &number, sizeof number });
+        }
+    }
+    names_free(&names);
+    return is_absent(outcome, report) ? DONE : outcome;
+}
+
+/*
+ * Make sure that a disk has no segments beyond the one after the head. Otherwise:
+ *
+ *     1. A sweep ends in segment 60. We save the index, and remove the segments up to 52.
+ *     2. A power cut undoes that save, and the removal of segment 1, which the old index names.
+ *     3. Segments 2 and 3 are gone, so we would take segment 1 for the head.
+ *
+ * A bucket removes the segments in order.
+ */
+static enum outcome
+check_end(struct manifest *self, struct blocking place, bool *fits, struct report *report)
+{
+    struct bytes listed = { NULL, 0, 0 };
+    const enum outcome outcome = list_segments(place, true, &listed, report);
+    const uint64_t *numbers = (void *) listed.at;
+    const size_t count = listed.length / sizeof *numbers;
+
+    *fits = count > 0 && numbers[count - 1] <= self->head.number + 1;
+    bytes_free(&listed);
+    return outcome;
+}
+
 /*
  * Replay the segments since the last save of the index. A crash may have torn the segment after the
  * last. `*fits`: the index is now up to date.
@@ -469,7 +516,8 @@ catch_up(struct manifest *self, struct blocking place, struct segment *segment, 
     if (outcome == DONE && !segment->is_valid)
         outcome = read_segment(place, self->head.number + 2, segment, report);
     *fits = segment->file.length == 0;
-    return outcome;
+    return outcome == DONE && *fits && place.kind->directory ? check_end(self, place, fits, report)
+                                                             : outcome;
 }
 
 /*
@@ -493,31 +541,6 @@ skip_archived(struct manifest *self, struct blocking place, struct segment *segm
     }
     self->head.series = self->head.whole_ns = 0;
     return outcome;
-}
-
-/* Collect the numbers of the segments, ascending. */
-static enum outcome
-list_segments(struct blocking place, bool with_archived, struct bytes *numbers,
-    struct report *report)
-{
-    struct names names = { .has_more = true };
-    enum outcome outcome = DONE;
-
-    while (names.has_more) {
-        outcome = blocking_list(place,
-            &(struct listing){ .path = MANIFEST_DIRECTORY, .limit = PAGE_NAMES }, &names, report);
-        for (size_t i = 0; i < names.count; i++) {
-            char *end;
-            const uint64_t number = strtoull(names.at[i].name, &end, 16);
-
-            if (names.at[i].entry.may_be_archived && !with_archived)
-                continue;
-            if (end == names.at[i].name + 16 && !*end && number > 0 && number < INT64_MAX)
-                bytes_add(numbers, (struct view){ (const char *) &number, sizeof number });
-        }
-    }
-    names_free(&names);
-    return is_absent(outcome, report) ? DONE : outcome;
 }
 
 /*

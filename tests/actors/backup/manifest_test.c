@@ -322,6 +322,18 @@ a_gap_ends_the_series_until_a_sweep_is_complete(void)
 }
 
 static void
+an_old_index_takes_no_leftover_segment_for_the_head(void)
+{
+    begin();
+    write_segments(1, 1);
+    check(manifest_save(&manifest, &report) == DONE);
+    write_segments(2, 5);
+    reopen_after("rm " SEGMENTS "/*2 " SEGMENTS "/*3");
+    check(manifest.head.number == 5);
+    end();
+}
+
+static void
 the_index_follows_a_place_that_was_set_back(void)
 {
     begin();
@@ -444,6 +456,8 @@ static const struct test tests[] = {
     { "a torn last segment is written again", a_torn_last_segment_is_written_again },
     { "a gap ends the series until a sweep is complete",
         a_gap_ends_the_series_until_a_sweep_is_complete },
+    { "an old index takes no leftover segment for the head",
+        an_old_index_takes_no_leftover_segment_for_the_head },
     { "the index follows a place that was set back", the_index_follows_a_place_that_was_set_back },
     { "a sweep keeps all items, and its segments do not grow with their number",
         a_sweep_keeps_all_items_and_its_segments_do_not_grow_with_their_number },
