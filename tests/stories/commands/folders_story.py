@@ -301,7 +301,7 @@ def external(site):
 
 def lag_in_a_restore(site):
     def lag():
-        return manifest.records_of(manifest.segment_files(site.path("b1"))[-1])[0][28:]
+        return manifest.records_of(manifest.segment_files(site.path("b1"))[-1])[0][25:26]  # folder_ns
 
     def restored():
         same(site.stop(), 0)

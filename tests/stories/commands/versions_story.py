@@ -738,6 +738,7 @@ def dropped_tombstone(site):
     site.start()
     swap_disks(site, "newer", "drawer")
     until(lambda: not os.path.exists(site.path("b/default/resources/d")), "the file is a version")
+    until(lambda: site.status("b")["held"] == 1, "the edited file is held")
     same([(file["uri"], file["state"]) for file in json.loads(site.knarr("prune", "b", "--json"))], [(ROOT + "edited", "held")])
     same(site.run("cat", "d/removed", "--at", before).stdout, b"d/removed")
 

@@ -146,7 +146,11 @@ def emptied_before_a_change(site):
 def marker_overwritten(site):
     start_idle(site)
     with open(site.path("b1/.knarr-place"), "r+") as marker:
-        marker.write("another!")
+        text = marker.read()
+        workspace = text.index("workspace ") + len("workspace ")
+        for at in 0, workspace:  # with only another id, this could be a second disk of the backup
+            marker.seek(at)
+            marker.write("another!")
     await_state(site, "down")
 
 
