@@ -65,9 +65,13 @@ def settle(life, may_be_held=False):
     life.recent.append(Files(life.model.files))
 
 
-def remove(life, path):
-    """Wait for the watcher first. If it misses the removal, it may rightly hold it: the folder has only a few files."""
+def await_watcher(life):
+    """The watcher may rightly hold a change that it did not see: after a restore, or because the folder has only a few files."""
     poll(lambda: not re.search("^(starting|comparing|stopped) ", life.real.site.knarr("folder", "list"), re.M), "the watcher watches")
+
+
+def remove(life, path):
+    await_watcher(life)
     (shutil.rmtree if os.path.isdir(local(life, path)) else os.unlink)(local(life, path))
 
 

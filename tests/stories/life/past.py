@@ -50,7 +50,9 @@ def is_right_or_says_so(life, mark, result, differences):
     unrecoverable = mark.unrecoverable(life.model.backups) | {
         path for path, content in mark.model.files.items() if content and any(lost.startswith(content) for lost in life.endangered)}
     for path, difference in differences.items():
-        if code == 0 or not is_announced(path, text):
+        # A download cannot look into a directory that it doubts and lacks, so it names only that directory.
+        missing_parents = [other for other in differences if differences[other] == "missing" and is_within(path, other)]
+        if code == 0 or not any(is_announced(one, text) for one in [path, *missing_parents]):
             life.fail("past differs", "%s is %s" % (path, difference))
         elif has_witness and path not in unrecoverable:
             life.fail("past is lost", "%s is %s" % (path, difference))

@@ -198,6 +198,8 @@ def save(life, path, size, server="running"):
     watch(life)
     if server == "killed":
         life.real.kill()
+    else:
+        folder.await_watcher(life)
     folder.put(life, path, random.Random(len(life.done)).randbytes(int(size)))
     if server == "killed":
         life.real.start()
@@ -208,6 +210,7 @@ def save(life, path, size, server="running"):
 def rename(life, source, target):
     require(os.path.exists(folder.local(life, source)) and not os.path.exists(folder.local(life, target)))
     watch(life)
+    folder.await_watcher(life)
     os.makedirs(os.path.dirname(folder.local(life, target)), exist_ok=True)
     os.rename(folder.local(life, source), folder.local(life, target))
     folder.settle(life)
