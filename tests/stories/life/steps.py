@@ -588,9 +588,14 @@ def lose_in_outage(life, name, part):
     real.detach(name)
     real.erase(LOST_DIRECTORIES[part])
     life.uploads.clear()
-    real.run("restore")
+    _, text = real.run("restore")
     real.start()
     write(life, "note", "7")
+    if re.search(r"^missing \(", text, re.M):  # only the detached backup has these files, so the operator repeats the command
+        recovery.end_outages(life)
+        real.stop()
+        real.run("restore")
+        real.start()
     recover(life)
 
 
