@@ -239,7 +239,7 @@ def written_again(site):
 
 
 def start_lists_nothing(site):
-    """A listing, or a lookup of an old file, would never end. Only partial and redirected content may be listed."""
+    """A listing, or a lookup of an old file, would never end. Only segments, and partial and redirected content, may be listed."""
     site.configure([steered(site)])
     site.start()
     import_files(site, "old", 50)
@@ -249,7 +249,7 @@ def start_lists_nothing(site):
     site.write(ROOT + "first", "1", "--wait")
     site.in_sync()
     # A worker keeps the index of a flaky place in memory, and so reads the manifest.
-    directories = ["/default"] + ([] if AT_WORKERS else ["/.knarr-manifest", "/.knarr-prior", "/.knarr-aside"])
+    directories = ["/default"] + ([] if AT_WORKERS else ["/.knarr-prior", "/.knarr-aside"])
     listings = "".join("list slow 9000000 path=%s\n" % directory for directory in directories)
     for how in signal.SIGTERM, signal.SIGKILL:
         site.stop(how)
@@ -373,7 +373,7 @@ if __name__ == "__main__":
         ("unused content goes after the last redirect was removed", swept_without_redirects),
         ("another program can read the manifest", listed),
         ("a manifest that lacks a segment is written again", written_again),
-        ("a start lists nothing on a complete backup", start_lists_nothing),
+        ("a start lists no files on a complete backup", start_lists_nothing),
         ("a new backup that is down has all paths pending", counted_while_down),
         ("a read, a repair and a restore open a paused backup for a moment", opened_for_a_moment),
         ("two disks take turns under one name", two_disks),
