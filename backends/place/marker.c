@@ -105,9 +105,8 @@ marker_check_format(const struct marker *marker, const char *place, struct repor
     if (marker->format <= MARKER_FORMAT)
         return DONE;
     return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-        "the marker at %.200s has format %" PRIu64
-        ", and this program knows format %d: use the version "
-        "of knarr that wrote it",
+        "the marker at %.200s has format %" PRIu64 ", and this program knows format %d: "
+        "use the version of knarr that wrote it",
         place, marker->format, MARKER_FORMAT);
 }
 

@@ -341,9 +341,9 @@ review(struct job *job, const struct retention *r, const char *path)
             item->row.kind == NO_ROW ? review_point(self, r, item) : review_row(self, r, item);
     if (until_ns > 0)
         catalog_item_postpone(self->manifest.index, path, MAX(until_ns, horizon_ns(r) + 1));
+    /* Without a segment, readers would take a kept point whose content is gone. */
     else if (backup_keeps_versions(self) && (item->copy.exists || item->row.kind != NO_ROW))
-        manifest_want_segment(
-            &self->manifest); /* or readers would take a kept point without content */
+        manifest_want_segment(&self->manifest);
 }
 
 static bool
