@@ -62,6 +62,7 @@ add_backup(struct claim *self, const struct message_place_fact *m, struct view o
     snprintf(known->name, sizeof known->name, "%.*s", VIEW(m->name));
     snprintf(known->id, sizeof known->id, "%.*s", VIEW(m->place));
     known->may_be_marked = m->kind == KNOWN_OLDER_BACKUP;
+    known->may_have_missing = m->may_have_missing;
     if (view_equal(m->name, own_name))
         self->index = self->places.count;
     self->places.count++;

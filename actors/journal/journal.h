@@ -131,6 +131,12 @@ void journal_note_paused(struct catalog *, const char *backup);
 /* The restore has read all rows of this place, and has left out its other files on purpose. */
 void journal_note_seen(struct catalog *, const char *place_id);
 enum outcome journal_note_accepted(struct catalog *, const char *place_id, struct report *);
+/*
+ * Record whether the restore has reported missing files, and could not look for them on this backup.
+ * The server leaves such a backup untouched until the next restore, or until the operator accepts it.
+ */
+void journal_note_may_have_missing(struct catalog *, const char *backup, bool may_have);
+bool journal_may_have_missing(struct catalog *, const char *backup);
 /* The catalog has every change up to this one. A standby's may lack later ones. */
 uint64_t journal_complete_seq(struct catalog *);
 

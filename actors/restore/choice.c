@@ -146,7 +146,8 @@ note_lack(struct choice *self, const struct candidate *taken)
     }
     is_under_way = is_pending(self);
     run->under_way += is_under_way;
-    run->has_missed_copy |= taken && !is_under_way;
+    /* Without a hash, we cannot find the content under a former name. */
+    run->has_missed_copy |= (taken || self->lacking->row.hash.length == 0) && !is_under_way;
     if (run->is_beside_server && is_under_way)
         summary_note(run, NOTE_PENDING, attempt->path, NULL);
     else if (run->is_beside_server && !run->is_recheck)

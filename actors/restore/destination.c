@@ -444,6 +444,19 @@ is_excluded_everywhere(const struct attempt *attempt)
     return true;
 }
 
+/*
+ * Return true if the row of a missing file is enough to protect its content. A redirected file is
+ * readable again when its holder returns. A file that all backups exclude has at most an old copy.
+ */
+static bool
+is_expected_to_lack(const struct attempt *attempt)
+{
+    struct catalog_redirected known;
+
+    return is_released(attempt, &known) ||
+        (is_excluded_everywhere(attempt) && !is_on_a_backup(attempt));
+}
+
 /* Keep or drop the row of a file that has not come back. */
 void
 destination_put_missing(struct attempt *attempt)
@@ -462,8 +475,7 @@ destination_put_missing(struct attempt *attempt)
 
     run->has_missed_copy |= (is_occupied && action == MISSING_KEEP_ROW) || attempt->may_have_copy ||
         is_on_a_backup(attempt);
-    run->excluded_count +=
-        action == MISSING_KEEP_ROW && is_excluded_everywhere(attempt) && !is_on_a_backup(attempt);
+    run->expected_count += action == MISSING_KEEP_ROW && is_expected_to_lack(attempt);
     if (action == MISSING_DROP_ROW) {
         destination_remove_row(run, attempt->path);
         return;
@@ -530,6 +542,8 @@ static void
 note_backups(struct restore_run *self)
 {
     const struct conf *conf = self->conf;
+    const bool seeks_files = self->summary.counts[NOTE_MISSING] > self->expected_count &&
+        history_may_lack_older_file(self);
 
     journal_note_restore(self->destination->catalog);
     for (size_t b = 0; b < conf->backup_count && self->destination->is_recovery; b++)
@@ -540,6 +554,8 @@ note_backups(struct restore_run *self)
 
         if (restore_explains_extras(self->summary.counts, self->has_missed_copy, source))
             journal_note_seen(self->destination->catalog, source->marker.id);
+        journal_note_may_have_missing(self->destination->catalog, source->name,
+            seeks_files && !source->answers);
         if (source->has_rows)
             journal_take_plain_time(self->destination->catalog, conf, &source->marker);
     }

@@ -426,14 +426,14 @@ add_server_runs(struct marker *own, const struct restore_source *source, uint64_
 /*
  * Return true if a file that has not come back may lie on an unread backup, under any of its former
  * names. A file whose first transfer ended with the primary is newer than the whole point, and so
- * cannot be one of the older copies, unless it is an excluded file under a new name. A file that all
- * backups exclude is expected to be missing, and its row protects any copy that is left.
+ * cannot be one of the older copies, unless it is an excluded file under a new name.
  */
-static bool
-may_lack_older_file(const struct restore_run *self, const struct restore_source *whole)
+bool
+history_may_lack_older_file(const struct restore_run *self)
 {
+    const struct restore_source *whole = find_whole(self, false);
     const uint64_t lacking = self->summary.counts[NOTE_MISSING] + self->summary.counts[NOTE_OLDER] -
-        self->excluded_count;
+        self->expected_count;
 
     return lacking > (whole && !whole->lacks_ended_file ? self->under_way : 0);
 }
@@ -450,7 +450,7 @@ explained_until(const struct restore_run *self)
     const struct server_run *last = marker_last_run(&catalog->marker);
     uint64_t until = whole ? whole->whole_seq + 1 : NOTHING_EXPLAINED;
 
-    if (may_lack_older_file(self, whole))
+    if (history_may_lack_older_file(self))
         return NOTHING_EXPLAINED;
     if (catalog->has_rows && journal_passed_seq(self->destination->catalog) == 0)
         until = MAX(until, last_seq_of(catalog) + 1);

@@ -198,7 +198,7 @@ struct restore_run {
     struct history_point point; /* the base of an earlier time */
     uint64_t under_way;         /* missing or older files whose first transfer had not ended */
     bool has_missed_copy;       /* a backup may have a copy at the path of any other such file */
-    uint64_t excluded_count;    /* missing files that no backup gets, and whose rows stay */
+    uint64_t expected_count;    /* missing files that no further restore needs to look for */
     bool has_right_key;         /* the key has opened a file, although a guard is foreign */
 
     struct fibers steps, jobs; /* the first kind starts the second */
@@ -312,6 +312,7 @@ void kits_check_keys(struct restore_run *); /* after the kits */
 enum outcome history_choose(struct restore_run *, struct report *); /* sets `line` and the bases */
 enum rank history_rank(const struct restore_run *, unsigned source, uint64_t seq, enum row_role,
     struct view path);
+bool history_may_lack_older_file(const struct restore_run *);
 void history_conclude(struct restore_run *); /* sets the destination's marker */
 
 /* earlier.c */

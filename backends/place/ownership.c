@@ -100,6 +100,16 @@ classify_unmarked(const struct candidate *self, bool has_others, struct report *
     return PLACE_NEW;
 }
 
+/* Return true if no server has used the place since the last restore. */
+static bool
+is_from_before_restore(const struct candidate *self)
+{
+    const struct server_run *last = marker_last_run(self->found);
+    const struct server_run *known = last ? marker_find_run(&self->known->primary, last->id) : NULL;
+
+    return known && known->until > 0;
+}
+
 /*
  * Return `if_same` if the primary has all changes of the backup. Otherwise explain the difference.
  */
@@ -113,7 +123,13 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
     char time[TIME_BYTES], ours[2 * COUNT_BYTES] = "has fewer";
 
     switch (compare(&self->known->primary, found)) {
-    case SAME_HISTORY: return if_same;
+    case SAME_HISTORY:
+        if (!self->backup->may_have_missing || !is_from_before_restore(self))
+            return if_same;
+        UNUSABLE("'%s' may have the files that the last restore reported as missing. To get them, "
+                 "stop the server and run: knarr restore. To give them up: knarr accept %s",
+            name, name);
+        return PLACE_AHEAD;
     case BACKUP_IS_AHEAD:
         if (since < found->seq) /* without the journal, the number is unknown */
             snprintf(ours, sizeof ours, "only up to %" PRIu64, since);

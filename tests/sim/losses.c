@@ -215,6 +215,10 @@ lose(enum end end)
     if (noted->loss.point_seq <= self->restored_seq)
         return; /* there is no backup to speak of */
     choose_kind(noted, end);
+    /* A new catalog cannot know that the empty directory of a later backup is a mount point. */
+    for (unsigned b = 1; b <= SCRIPT_BACKUPS_MAX; b++)
+        if ((world->unplugged & world_unconfigured_backups()) >> b & 1)
+            set_plugged(b, true);
     for (unsigned b = 1; b <= world->settings.known_backups; b++)
         if (may_be_ahead(b, noted->loss.point_seq) || !has_marker(b))
             self->excused |= 1U << b;
@@ -248,7 +252,7 @@ on_summary(void *context, const char *text)
     if (notes)
         sim_trace("the restore says %s", text);
     if (json_object_get(notes, "missing") || json_object_get(notes, "older"))
-        self->excused = ~0U;
+        self->excused |= ~self->pending->seen; /* an unread backup may have these files */
     if (json_object_get(notes, "forged"))
         world_fail("forged", "the restore says %s", text);
     json_decref(summary);

@@ -114,19 +114,21 @@ is_same_entry(const struct message_item *old, const struct message_item *new)
 
 /*
  * A restore cannot turn a keyed hash into a plain one without the content, so the row of a missing
- * file comes back without a hash. If we have that content, the old row is the only proof for it, and
- * we keep everything that its MAC covers.
+ * file comes back without a hash. Only the old row lets a later restore find and verify the content,
+ * perhaps on another backup and under a former name. So we keep everything that its MAC covers,
+ * unless that row promises a copy which we do not have.
  */
 void
 record_keep_proof(struct job *job, const struct item *old)
 {
-    const bool has_content = old->row.holds || copy_has(&old->copy, old->row.hash);
+    const bool stays_true =
+        old->row.excluded || old->row.holds || copy_has(&old->copy, old->row.hash);
     struct item item = job->item;
     struct bytes packed = { NULL, 0, 0 };
     struct view rest;
 
     if (!job->offer.lost || item.row.kind != PUT || item.row.hash.length > 0 || item.row.holds ||
-        !has_content || !is_same_entry(&old->row, &item.row))
+        !stays_true || !is_same_entry(&old->row, &item.row))
         return;
     item.row.hash = old->row.hash;
     item.row.attributes = old->row.attributes;
@@ -273,7 +275,8 @@ follow_absence(struct job *job, const struct message_item *old)
     struct item kept = { .path = NULL };
     const struct message_item *last = old->kind == REMOVE ? old : &kept.row;
 
-    history_row_before(&job->backup->manifest, job->item.path, ARRIVAL_MAX, &kept);
+    if (last == &kept.row)
+        history_row_before(&job->backup->manifest, job->item.path, ARRIVAL_MAX, &kept);
     if (new->kind == REMOVE && last->kind == REMOVE && last->seq == new->seq) {
         inherit(new, last);
     } else {
@@ -388,8 +391,8 @@ record_recognize(struct job *job, const struct entry *entry, struct copy *found)
 /* ---- points --------------------------------------------------------------------------------- */
 
 /*
- * Keep the point that was in force so far, unless its time or the term was too short. The last point before
- * an outage dates that outage, and so gets its first hour in any case.
+ * Keep the point that was in force so far, unless its time or the term was too short. The last
+ * point before an outage dates that outage, and so gets its first hour in any case.
  */
 static void
 end_point(struct backup *self)

@@ -10,6 +10,9 @@ enum { ACCEPTED_NAME_BYTES = 160 };
 #define ACCEPTED "accepted/"
 #define SEEN_BY_RESTORE "seen/"
 
+/* Followed by the name of a backup, because a new catalog does not know the id of an unseen one. */
+#define MAY_HAVE_MISSING "may_have_missing/"
+
 static const char *
 name_for_place(const char *beginning, const char *place_id, char name[ACCEPTED_NAME_BYTES])
 {
@@ -42,6 +45,22 @@ journal_note_seen(struct catalog *catalog, const char *place_id)
 
     catalog_note_number(catalog, name_for_place(SEEN_BY_RESTORE, place_id, name),
         catalog_number(catalog, RESTORES));
+}
+
+void
+journal_note_may_have_missing(struct catalog *catalog, const char *backup, bool may_have)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    catalog_note_number(catalog, name_for_place(MAY_HAVE_MISSING, backup, name), may_have);
+}
+
+bool
+journal_may_have_missing(struct catalog *catalog, const char *backup)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    return catalog_number(catalog, name_for_place(MAY_HAVE_MISSING, backup, name)) > 0;
 }
 
 enum outcome

@@ -26,11 +26,9 @@ struct place_names {
 };
 
 static void
-add_name(struct place_names *names, enum known_kind kind, struct view name, const char *place)
+add_fact(struct place_names *names, struct message_place_fact fact)
 {
-    message_append(
-        &(struct message){ .tag = PLACE_FACT, .place_fact = { kind, name, view_of(place) } },
-        &names->packed);
+    message_append(&(struct message){ .tag = PLACE_FACT, .place_fact = fact }, &names->packed);
 }
 
 /* Add the row if it is an account, and move `after` behind all paths of that account. */
@@ -44,7 +42,9 @@ add_account(void *context, const struct catalog_row *row)
     if (row->path[length] && row->path[length + 1] != '\xff')
         strcpy(names->after + length, "/\xff");
     if (!row->path[length] && row->kind == MKDIR)
-        add_name(names, KNOWN_ACCOUNT, view_of(row->path + 1), "");
+        add_fact(names,
+            (struct message_place_fact){ KNOWN_ACCOUNT, view_of(row->path + 1),
+                .place = view_of("") });
 }
 
 /* Pack the names that the backup must recognise: all backups, and the accounts. */
@@ -54,11 +54,16 @@ pack_names(struct journal *self, struct body *body)
     struct place_names names = { .after = "" };
 
     for (unsigned b = 0; b < self->backup_count; b++) {
+        const struct journal_backup *backup = &self->backups[b];
         struct catalog_backup row = { .place_id = "" };
 
-        catalog_backup_find(self->catalog, self->backups[b].name, &row);
-        add_name(&names, self->backups[b].is_marked ? KNOWN_OLDER_BACKUP : KNOWN_BACKUP,
-            view_of(self->backups[b].name), row.place_id);
+        catalog_backup_find(self->catalog, backup->name, &row);
+        add_fact(&names,
+            (struct message_place_fact){ .kind =
+                                             backup->is_marked ? KNOWN_OLDER_BACKUP : KNOWN_BACKUP,
+                .name = view_of(backup->name),
+                .place = view_of(row.place_id),
+                .may_have_missing = journal_may_have_missing(self->catalog, backup->name) });
     }
     while (names.packed.length < NAMES_BYTES_MAX &&
         catalog_rows(self->catalog, "/", names.after, 1, add_account, &names) > 0)

@@ -29,6 +29,8 @@
 
 #include <string.h>
 
+enum { HIDDEN_PAGE_BYTES = 1 << 20 };
+
 static enum finding_kind
 classify(struct journal *self, unsigned backup, const char *path, bool has_row, bool is_explained)
 {
@@ -51,17 +53,24 @@ is_aside(struct view path)
     return path.length > 0 && path_is_under(path, view_of(ASIDE_DIRECTORY));
 }
 
+/* The row of a file that a restore has missed stays in the catalog, but no client sees it. */
+static bool
+has_visible_row(struct journal *self, const char *path, struct catalog_row *row)
+{
+    return catalog_row_get(self->catalog, path, row) && row->position > self->lost_position;
+}
+
 static void
 hold(struct journal *self, unsigned backup, const char *path, uint64_t size, bool is_explained)
 {
     struct catalog_row row;
-    const bool is_recorded = catalog_row_get(self->catalog, path, &row) && row.kind != MKDIR;
+    const bool is_recorded = has_visible_row(self, path, &row) && row.kind != MKDIR;
 
     if (!strchr(path + 1, '/') || path_is_internal(view_of(path)))
         return;
     finding_note(self, 1 + backup, path, classify(self, backup, path, is_recorded, is_explained),
         size);
-    if (is_recorded && row.position > self->lost_position)
+    if (is_recorded)
         finding_note(self, 0, path, FINDING_MISSING, size);
 }
 
@@ -90,6 +99,61 @@ extras_found(struct journal *self, unsigned backup, const char *path, uint64_t s
         offload_prune_backup(self, backup, TASK_REMOVE_EMPTY, &row);
     else
         hold(self, backup, path, size, kind == EXTRA_EXPLAINED_FILE);
+}
+
+/* ---- the end of the search ------------------------------------------------------------------ */
+
+struct hidden_rows {
+    uint64_t after, until; /* positions */
+    struct bytes paths;    /* each with a NUL */
+};
+
+static bool
+add_hidden_row(void *context, const struct catalog_row *row)
+{
+    struct hidden_rows *hidden = context;
+
+    if (row->position > hidden->until)
+        return false;
+    if (row->kind != REMOVE)
+        bytes_add(&hidden->paths, (struct view){ row->path, strlen(row->path) + 1 });
+    hidden->after = row->position;
+    return hidden->paths.length < HIDDEN_PAGE_BYTES;
+}
+
+static bool
+may_have_lost_file(struct journal *self, unsigned backup)
+{
+    const struct place_record *record = &feed_of(self, backup)->record;
+    const bool is_compared = record->listed == record->series && record->cursor >= record->since;
+
+    return !self->backups[backup].is_fresh &&
+        (!is_compared || catalog_finding_count(self->catalog, self->ids[backup], FINDING_LOST) > 0);
+}
+
+/*
+ * A hidden row cannot be sent again, because a new position would show it. So it must not stay for
+ * ever: it would keep the MAC of a retired key, and look forged once that key is gone.
+ */
+void
+extras_give_up_missing(struct journal *self)
+{
+    struct hidden_rows hidden = { .until = self->lost_position };
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (may_have_lost_file(self, b))
+            return;
+    do {
+        hidden.paths.length = 0;
+        catalog_outline_after(self->catalog, hidden.after, add_hidden_row, &hidden);
+        for (size_t at = 0; at < hidden.paths.length; at += strlen(hidden.paths.at + at) + 1) {
+            catalog_redirected_forget(self->catalog, hidden.paths.at + at);
+            catalog_row_put(self->catalog,
+                &(struct catalog_row){ .path = hidden.paths.at + at, .kind = REMOVE });
+            journal_touch(self);
+        }
+    } while (hidden.paths.length >= HIDDEN_PAGE_BYTES);
+    bytes_free(&hidden.paths);
 }
 
 /* ---- prune ---------------------------------------------------------------------------------- */
@@ -129,7 +193,7 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
         catalog_finding_next(self->catalog, place_id(self, place), &file)) {
         if (!decide_may_prune(file.kind))
             continue;
-        if (catalog_row_get(self->catalog, file.path, &row)) { /* no extra file any more */
+        if (has_visible_row(self, file.path, &row)) { /* no extra file any more */
             finding_clear(self, place, file.path);
             continue;
         }

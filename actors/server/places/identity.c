@@ -111,6 +111,7 @@ places_read(const struct conf *conf, struct catalog *catalog, struct known_place
         snprintf(place->name, sizeof place->name, "%s", conf->backups[b].name);
         memcpy(place->id, row.place_id, sizeof place->id);
         place->may_be_marked = primary_has_older_backup(catalog, place->name);
+        place->may_have_missing = journal_may_have_missing(catalog, place->name);
     }
 }
 
@@ -458,8 +459,10 @@ acceptance_commit(const struct acceptance *self, struct catalog *catalog, struct
 {
     struct catalog_backup row = { 0 }, accepted = { .retired = true };
     const bool is_known = catalog_backup_find(catalog, self->name, &row);
-    enum outcome outcome = journal_note_accepted(catalog, self->place_id, report);
+    enum outcome outcome;
 
+    journal_note_may_have_missing(catalog, self->name, false);
+    outcome = journal_note_accepted(catalog, self->place_id, report);
     if (outcome != DONE)
         return outcome;
     if (self->is_own_place && !row.place_id[0]) /* a former leader has given the id */

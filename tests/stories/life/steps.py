@@ -542,8 +542,6 @@ def lose(life, part, timing, command, is_whole=False):
         race.check_whole_point(found)
     life.model.files, life.is_rearranged = found, True
     folder.settle(life, may_be_held=is_lagging)
-    if re.search(r"^(missing|older) \(", text, re.M):  # any extra file of a backup may be such a file under a former name
-        life.remedies.update((verb, name) for verb in ("accept", "prune") for name in {*real.disks, *real.buckets} - {"primary"})
 
 
 def restore(life, part, timing):

@@ -3,6 +3,7 @@
 for a while. All others stay where they are, and count as lost."""
 
 import datetime
+import glob
 import os
 import shutil
 import signal
@@ -70,6 +71,23 @@ def has_lost(site, name, count):
     site.knarr("status", "--check", code=1)
 
 
+def stays_untouched(site, name):
+    """Bring the disk back, and see that the server asks for a second restore."""
+    before = tree(site.path(name + ".away"))
+    bring_back(site, name)
+    until(lambda: b"reported as missing" in site.run("status", "--check").stdout, "the status names the missing files")
+    site.knarr("status", "--check", code=1)
+    same(tree(site.path(name)), before)
+
+
+def restore_again(site):
+    same(site.stop(), 0)
+    said = site.knarr("restore")
+    assert "unproved" not in said, said
+    site.start()
+    is_well(site)
+
+
 # ---- explained files ---------------------------------------------------------------------------
 
 def remove_while_away(site):
@@ -113,7 +131,6 @@ def die_during_transfers(site, *changes):
     lose_primary(site, catalog=True)
     said = site.knarr("restore", code=1)
     site.start()
-    bring_back(site, "off")
     return said
 
 
@@ -121,6 +138,7 @@ def returns_after_transfers(site):
     site.configure([disk(site, "a"), disk(site, "off", 30)])
     remove_while_away(site)
     has(die_during_transfers(site, ("put", "-", ROOT + "large"), ("put", "-", ROOT + "stays")), "missing (1)", "older (1)")
+    bring_back(site, "off")
     is_well(site)
     same(names_on(site, "off"), ["new", "stays", "wood", "wood/leaf"])
 
@@ -150,8 +168,8 @@ def missing_on_the_absent_disk(site):
     write_all(site, "note")
     site.knarr("sync", "wait", "--on", "a")
     has(restore(site, "--at", early, code=1), "missing (1)")
-    bring_back(site, "off")
-    has_lost(site, "off", 1)
+    stays_untouched(site, "off")
+    site.knarr("sync", "wait", "--on", "a")
     same((names_on(site, "a"), names_on(site, "off")), (["stays"], ["only.zip", "stays"]))
 
 
@@ -160,21 +178,70 @@ def missing_comes_back(site, is_redirected=False):
     redirects = [{**extensions("zip"), "target": ["off"]}] if is_redirected else []
     encrypt(site, disk(site, "a", excludes=[extensions("zip")]), disk(site, "off"), agfs={"redirects": redirects})
     site.start()
-    write_all(site, "stays", "only.zip")
+    write_all(site, "stays", "gone", "only.zip", "old.zip")
     if is_redirected:
-        await_released(site, "only.zip")
+        await_released(site, "only.zip", "old.zip")
+    take_away(site, "off")
+    site.knarr("rm", ROOT + "gone")
+    site.knarr("mv", ROOT + "old.zip", ROOT + "new.zip")
+    site.knarr("sync", "wait", "--on", "a")
+    has(restore(site, code=1), "missing (2)")
+    site.knarr("sync", "wait", "--on", "a")
+    stays_untouched(site, "off")
+    restore_again(site)
+    same([site.knarr("read", ROOT + name) for name in ("only.zip", "new.zip")], ["only.zip", "old.zip"])
+    site.refused("read", ROOT + "gone")
+
+
+def missing_is_given_up(site):
+    site.configure([disk(site, "a", excludes=[extensions("zip")]), disk(site, "off")])
+    site.start()
+    write_all(site, "stays", "only.zip")
     take_away(site, "off")
     has(restore(site, code=1), "missing (1)")
-    bring_back(site, "off")
-    has_lost(site, "off", 1)
-    same(site.stop(), 0)
-    said = site.knarr("restore")
-    assert "unproved" not in said, said
-    site.start()
-    same(site.knarr("read", ROOT + "only.zip"), "only.zip")
+    stays_untouched(site, "off")
+    site.knarr("accept", "off")
+    until(lambda: site.status("off")["held"] == 1, "the file is held")
+    site.knarr("prune", "off", "--yes")
+    until(lambda: names_on(site, "off") == ["stays"], "the prune removes the file")
     site.in_sync()
-    site.knarr("verify")
     site.knarr("status", "--check")
+
+
+def holder_returns(site):
+    """The catalog survives, and so still knows where the redirected file is."""
+    site.configure([disk(site, "a"), disk(site, "off")], agfs={"redirects": [{**extensions("zip"), "target": ["off"]}]})
+    site.start()
+    write_all(site, "gone", "only.zip")
+    await_released(site, "only.zip")
+    take_away(site, "off")
+    site.knarr("rm", ROOT + "gone")
+    has(restore(site, catalog=False, code=1), "missing (1)")
+    bring_back(site, "off")
+    is_well(site)
+    same(site.knarr("read", ROOT + "only.zip"), "only.zip")
+
+
+def missing_and_a_new_key(site):
+    """No row of the missing file or of the removed one may keep a MAC of the old key."""
+    needs_no_worker("the story changes the keys")
+    logs = [extensions("log")]
+    encrypt(site, disk(site, "a", excludes=logs), disk(site, "off", excludes=logs))
+    site.start()
+    write_all(site, "stays", "gone", "x.log")
+    take_away(site, "off")
+    site.knarr("rm", ROOT + "gone")
+    has(restore(site, catalog=False, code=1), "missing (1)")
+    bring_back(site, "off")
+    is_well(site)
+    site.knarr("prune", "off", "--yes")
+    site.knarr("key", "rotate")
+    site.in_sync()
+    site.knarr("key", "audit")
+    same(site.stop(), 0)
+    os.remove(glob.glob(site.path("**", "*.retired"), recursive=True)[0])
+    site.start()
+    site.knarr("drill")
 
 
 def redirected(site):
@@ -510,8 +577,9 @@ def missing_under_a_new_name(site):
     site.knarr("put", "-", ROOT + "only.zip", stdin=os.urandom(LARGE))
     take_away(site, "off")
     has(die_during_transfers(site, ("mv", ROOT + "only.zip", ROOT + "only.bin")), "missing (1)")
-    has_lost(site, "off", 1)
-    same(names_on(site, "off"), ["only.zip"])
+    stays_untouched(site, "off")
+    restore_again(site)
+    same(len(site.run("read", ROOT + "only.bin").stdout), LARGE)
 
 
 def accepted_from_elsewhere(site):
@@ -543,6 +611,9 @@ stories = [
     ("a file that only an absent disk has changes nothing for the disk at home", missing_on_the_absent_disk),
     ("with encryption, a second restore brings the missing file from the returning disk", missing_comes_back),
     ("the second restore brings a redirected file, too", lambda site: missing_comes_back(site, is_redirected=True)),
+    ("accept gives up the missing file of a returning disk", missing_is_given_up),
+    ("a redirected file needs no second restore if the catalog has survived", holder_returns),
+    ("a new key leaves no forged row of a missing file", missing_and_a_new_key),
     ("a returning target sets removed content aside", redirected),
     ("after a restore, two disks go on taking turns", taking_turns),
     ("a backup that is added again after a restore has lost nothing", added_again),
