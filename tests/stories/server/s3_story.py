@@ -667,18 +667,20 @@ def is_over(asked):
         not staged or any(path.startswith("DELETE") for path in staged))
 
 
-def requests_of(site, proxy, command):
+def requests_of(site, service, proxy, command):
     """Run a command, and return its requests, such as "2 HEAD, PUT", or "-". Periodic requests for the lease, the
-    markers and the manifest do not count."""
+    markers and the manifest do not count, nor does the one listing of the priors in each session."""
     proxy.count()
     site.knarr(*(ROOT + word[1:] if word[0] == "@" else word for word in command.split()))
     site.in_sync()
+    until(lambda: not list(service.listed("backup/.knarr-prior/")), "the replaced versions are freed")
     if "large" in command:
         until(lambda: is_over(list(proxy.asked)), "the hashes are stored, and no stage is left")
         time.sleep(0.5)
     counts = dict.fromkeys(VERBS, 0)
     for request, times in proxy.count().items():
-        if any(name in request for name in (".knarr-lease", ".knarr-place", ".knarr-manifest")):
+        lists_priors = request.endswith((".knarr-prior", ".knarr-prior%2F"))
+        if lists_priors or any(name in request for name in (".knarr-lease", ".knarr-place", ".knarr-manifest")):
             continue
         counts["LIST" if "list-type" in request else request.split()[0]] += times
     return ", ".join(verb if times == 1 else "%d %s" % (times, verb) for verb, times in counts.items() if times) or "-"
@@ -695,7 +697,7 @@ def requests(site, service):
             site.start()
             for name in ("made", "seen"):  # so the directory is known
                 site.write(ROOT + name, "before", "--wait")
-            found.append([requests_of(site, proxy, command) for command in OPERATIONS.values()])
+            found.append([requests_of(site, service, proxy, command) for command in OPERATIONS.values()])
             same(site.stop(), 0)
             shutil.rmtree(site.path("data"))  # a workspace keeps its primary
     with open(os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "reference", "performance.md")) as file:
