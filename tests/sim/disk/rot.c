@@ -47,6 +47,19 @@ pick_file(unsigned backup, uint64_t chance)
     return picked;
 }
 
+/*
+ * Return true if the file may be redirected content, although no rule has its path. After a rename,
+ * the primary needs a while to fetch that content.
+ */
+static bool
+may_be_renamed_content(const char *path)
+{
+    struct stat found;
+
+    return world->settings.has_redirected && sim_disk.statat(AT_FDCWD, path, &found) == 0 &&
+        found.st_nlink > 1;
+}
+
 /* Flip a bit, or cut the file in half.  Keep the file's time. */
 static void
 change_bytes(const char *path, bool is_cut)
@@ -87,8 +100,10 @@ rot_strike(unsigned backup, uint64_t chance)
     void (*const at_change)(const char *, const char *) = sim_disk_at_change;
     char *path = pick_file(backup, chance / 4);
 
-    if (!path)
+    if (!path || may_be_renamed_content(path)) {
+        free(path);
         return;
+    }
     sim_trace("%s rots", path);
     world->rotten |= 1U << backup;
     world->needs_migration = world->is_damaged = true;
