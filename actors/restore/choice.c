@@ -126,6 +126,16 @@ is_pending(struct choice *self)
 }
 
 /*
+ * Return true if a backup that we have read may have the lacking content after all. Without a hash,
+ * we cannot find that content under a former name.
+ */
+static bool
+may_have_overlooked_copy(const struct choice *self)
+{
+    return self->attempt.may_have_copy || self->lacking->row.hash.length == 0;
+}
+
+/*
  * Report a version without content, and record its row. A removed file is no loss. Nor is a part of
  * an unfinished S3 upload, which no backup gets.
  */
@@ -146,8 +156,7 @@ note_lack(struct choice *self, const struct candidate *taken)
     }
     is_under_way = is_pending(self);
     run->under_way += is_under_way;
-    /* Without a hash, we cannot find the content under a former name. */
-    run->has_missed_copy |= (taken || self->lacking->row.hash.length == 0) && !is_under_way;
+    run->has_missed_copy |= !is_under_way && may_have_overlooked_copy(self);
     if (run->is_beside_server && is_under_way)
         summary_note(run, NOTE_PENDING, attempt->path, NULL);
     else if (run->is_beside_server && !run->is_recheck)
