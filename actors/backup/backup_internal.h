@@ -536,6 +536,8 @@ bool expiry_await_item(struct job *, const char *path);
 /* Remove content, unless a present file or the whole point may need that content. */
 bool expiry_free_content(struct job *, const struct item *prior);
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
+/* Drop the rows of missing content, if a full place would have thinned them. */
+void expiry_finish_thinning(struct backup *, const struct item *prior);
 void expiry_begin(struct backup *);
 void expiry_finish_zero_term(struct backup *); /* before the head gets a longer term */
 void expiry_finish_series(struct backup *);    /* before the head gets a new series */

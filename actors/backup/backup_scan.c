@@ -240,6 +240,23 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     return catalog_is_broken(self->manifest.index, report) ? RETRY : DONE;
 }
 
+static bool
+is_saving_index(struct backup *self)
+{
+    return self->rounds.is_saving;
+}
+
+static void
+miss_version(void *backup, struct fiber *fiber, const char *path)
+{
+    struct backup *self = backup;
+    struct item prior = { .path = NULL };
+
+    if (await_end(self, fiber, is_saving_index) && manifest_get(&self->manifest, path, &prior))
+        expiry_finish_thinning(self, &prior);
+    item_fini(&prior);
+}
+
 static void
 post(void *backup, const struct message *message, struct body *take)
 {
@@ -259,7 +276,8 @@ on_scan(void *arg, struct envelope *envelope)
     struct backup *self = arg;
     const struct bucket *bucket = self->args.backend.bucket;
     const struct scan_source source = { self->host, backup_place(self, NULL),
-        !bucket || bucket->marker != MARKER_NONE, WIDTH, self, find_paths, expect, post };
+        !bucket || bucket->marker != MARKER_NONE, WIDTH, self, find_paths, expect, post,
+        miss_version };
     struct report report;
 
     if (self->phase != FOLLOWING || m->session != self->session)

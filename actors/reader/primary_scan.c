@@ -57,7 +57,7 @@ void
 sources_scan(struct sources *self, const struct message_scan *m)
 {
     const struct scan_source source = { self->host, source_primary(self, NULL), false,
-        m->keys && m->depth == SCAN_CONTENT ? 1 : WIDTH, self, find_paths, expect, post };
+        m->keys && m->depth == SCAN_CONTENT ? 1 : WIDTH, self, find_paths, expect, post, NULL };
 
     scanner_control(&self->scanner, &source, m);
 }

@@ -343,9 +343,12 @@ is_row_unchanged(struct comparison *self)
 static enum finding_kind
 confirm(struct comparison *self, enum finding_kind kind)
 {
+    const struct scan_source *source = &self->scanner->source;
     const struct expected *before = &self->expected;
     const bool is_optional = kind == FINDING_MISSING && !must_exist(self->scanner, before);
 
+    if (kind == FINDING_MISSING && before->kind == EXPECT_VERSION)
+        source->miss_version(source->owner, self->place.fiber, self->path);
     if (kind == NO_DIFFERENCE || is_optional || !is_row_unchanged(self))
         return NO_DIFFERENCE;
     if (before->kind == EXPECT_NOTHING)

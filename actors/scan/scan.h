@@ -64,6 +64,8 @@ struct scan_source {
     enum outcome (
         *expect)(void *owner, struct fiber *, const char *path, struct expected *, struct report *);
     void (*post)(void *owner, const struct message *, struct body *take);
+    /* A version is missing. The actor may drop it before the scan asks again.  NULL without versions. */
+    void (*miss_version)(void *owner, struct fiber *, const char *path);
 };
 
 struct scanner;

@@ -125,17 +125,22 @@ is_version(struct manifest *manifest, const struct message_item *row)
     return found.length > 0;
 }
 
-/* Return true if only a few versions on one side of this version have ended on the same day. */
+/*
+ * Return true if only a few versions on one side of this version have ended on the same day. A
+ * version counts once its end is durable, because a crash could otherwise make this one outermost
+ * again.
+ */
 static bool
-is_outermost(struct manifest *manifest, const char *path, const struct message_item *row,
+is_outermost(struct backup *self, const char *path, const struct message_item *row,
     bool (*next)(struct manifest *, const char *, uint64_t, struct item *))
 {
     struct item other = { .row.arrival = row->arrival };
     unsigned count = 0;
 
-    while (count < DAILY_VERSIONS && next(manifest, path, other.row.arrival, &other) &&
-        other.row.end_use_ns / DAY_NS == row->end_use_ns / DAY_NS)
-        count += is_version(manifest, &other.row);
+    while (count < DAILY_VERSIONS && next(&self->manifest, path, other.row.arrival, &other) &&
+        other.row.end_use_ns / DAY_NS == row->end_use_ns / DAY_NS &&
+        other.row.end_arrival <= self->whole.saved.arrival)
+        count += is_version(&self->manifest, &other.row);
     item_fini(&other);
     return count < DAILY_VERSIONS;
 }
@@ -162,10 +167,9 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
     if (is_version(manifest, &old->row)) {
         const bool is_within_term = r->now_ns < thinning_term_end_ns(r, facts.end_ns);
 
-        facts.is_first =
-            is_within_term && is_outermost(manifest, path, &old->row, history_row_before);
+        facts.is_first = is_within_term && is_outermost(self, path, &old->row, history_row_before);
         facts.is_last = is_within_term && !facts.is_first &&
-            is_outermost(manifest, path, &old->row, history_row_after);
+            is_outermost(self, path, &old->row, history_row_after);
     } else if (!facts.is_passed && job_of_path(self, path)) {
         return r->now_ns + 1; /* the content may still arrive */
     } else if (!self->expiry.has_adopted) {
@@ -244,6 +248,30 @@ expiry_is_needed_by_row(struct manifest *manifest, const struct item *prior)
 
     item_fini(&old);
     return is_needed;
+}
+
+/*
+ * A full place frees content before its manifest can say so. Without this function:
+ *
+ *     1. We thin a busy file at once. The segment about that does not fit yet.
+ *     2. We crash, and afterwards the place has space again.
+ *     3. The version gets its first hour, and a scan reports it as damaged.
+ */
+void
+expiry_finish_thinning(struct backup *self, const struct item *prior)
+{
+    struct manifest *manifest = &self->manifest;
+    struct retention retention = retention_of(self);
+    struct item old = { .path = NULL };
+
+    retention.is_full = true;
+    while ((history_row_with(manifest, prior->copy.hash, 0, &old) ||
+               history_row_of_chain(manifest, prior->copy.chain, &old)) &&
+        review_row(self, &retention, &old) == 0) {
+        manifest_want_segment(manifest);
+        self->expiry.is_due = true;
+    }
+    item_fini(&old);
 }
 
 /* DONE: the item may go. Without its item, content that is not set aside would count as garbage. */
