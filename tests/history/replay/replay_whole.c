@@ -11,6 +11,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Return true if the copy may be on its way to this value. A backup appends a truncate's zeros, too. */
+static bool
+is_growing(const struct snapshot_entry *copy, const struct value *longer)
+{
+    if (longer->by->kind != OP_TRUNCATE)
+        return value_is_partial_append(longer, copy, true);
+    return longer->base->size > 0 && longer->base->size < copy->size && copy->size <= longer->size;
+}
+
 /*
  * Return true if the backup has the content: under any name, or as the head of a file with appended
  * bytes.
@@ -29,8 +38,7 @@ has_content(const struct snapshot *copy, const struct value *file)
         if (longer->by->kind != OP_APPEND && !writes_behind && !extends)
             continue;
         for (size_t i = 0; i < copy->count; i++)
-            if (strcmp(copy->at[i].hash, "-") != 0 &&
-                value_is_partial_append(longer, &copy->at[i], true))
+            if (strcmp(copy->at[i].hash, "-") != 0 && is_growing(&copy->at[i], longer))
                 return true;
         if (has_content(copy, longer))
             return true;
