@@ -333,7 +333,10 @@ whole_has_unconfirmed(const struct backup *self, const struct message_item *row)
         item_is_in_whole(&(struct item){ .row = *row }, &self->whole.saved);
 }
 
-/* Give the whole point up if a row from before that point does not fit the point. */
+/*
+ * Give the whole point up if a row from before that point does not fit the point. The point promises
+ * no copy of an excluded file, so it survives if the server gives that file up after a restore.
+ */
 void
 whole_note_row(struct backup *self, const struct item *old, const struct item *new)
 {
@@ -343,6 +346,8 @@ whole_note_row(struct backup *self, const struct item *old, const struct item *n
     if (new->row.kind == NO_ROW && whole_has_unconfirmed(self, &old->row))
         return;
     drop_macs(self, old, new);
+    if (new->row.kind == NO_ROW && old->row.excluded)
+        return;
     if (saved->whole_ns > 0 && new->row.seq <= saved->whole_seq &&
         (was_file ? !is_same_file(&old->row, &new->row) : new->row.kind == PUT))
         whole_give_up(self);
