@@ -288,6 +288,14 @@ refer_to_version(struct job *job, const struct item *old, struct report *report)
     return outcome;
 }
 
+/*
+ * Keep the old content as a version of the bucket, or as a file. Only our manifest has the id of a
+ * version, so that id must be durable before we replace the object. Otherwise:
+ *
+ *     1. A client writes twice. We store the first version, and acknowledge it.
+ *     2. We replace the object before a segment has the first version's id, and crash.
+ *     3. The history has a row whose content nobody can find.
+ */
 static enum outcome
 keep_content(struct job *job, const struct item *old, struct report *report)
 {
@@ -295,6 +303,8 @@ keep_content(struct job *job, const struct item *old, struct report *report)
         ? refer_to_version(job, old, report)
         : REFUSED;
 
+    if (outcome == DONE && old->row.position > job->backup->rounds.saved)
+        return job_await_flush(job, true, report);
     return outcome == REFUSED ? keep_as_file(job, old, false, report) : outcome;
 }
 
