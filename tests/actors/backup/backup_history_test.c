@@ -327,6 +327,25 @@ a_new_series_and_a_prune_of_files_destroy_no_version(void)
     end_backup();
 }
 
+/* The backup has missed the changes 2 to 4, and the new catalog cannot say whether one was of /a. */
+static void
+after_a_lost_catalog_the_predecessor_of_a_row_is_unknown(void)
+{
+    struct item present;
+
+    begin();
+    stop_backup();
+    offered_series++;
+    start_backup();
+    position = 4;
+    change("/a", "fifth");
+    pass(SECOND_NS);
+    present = first_saved((struct item_search){ ITEMS_AT, .path = "/a" });
+    check(present.row.seq == 5 && present.row.previous_seq == UNKNOWN_SEQ);
+    item_fini(&present);
+    end_backup();
+}
+
 /* Begin with an empty log. No round begins by itself, because the time stands still. */
 static void
 begin_frozen(void)
@@ -499,6 +518,8 @@ static const struct test tests[] = {
         the_last_point_before_a_term_is_set_stays_for_that_term },
     { "a comparison keeps a version whose item a crash has lost",
         a_comparison_keeps_a_version_whose_item_a_crash_has_lost },
+    { "after a lost catalog, the predecessor of a row is unknown",
+        after_a_lost_catalog_the_predecessor_of_a_row_is_unknown },
     { "a lone row costs one sync", a_lone_row_costs_one_sync },
     { "the intake log keeps the versions of awaited changes",
         the_intake_log_keeps_the_versions_of_awaited_changes },

@@ -296,6 +296,49 @@ needed_content_survives_a_rename_that_the_catalog_has_forgotten(void)
     end_backup();
 }
 
+/* A full disk with a term of zero gives up an ordinary version, but not this content. */
+static void
+a_full_disk_keeps_content_whose_rename_the_catalog_has_forgotten(void)
+{
+    begin_backup();
+    stop_backup();
+    offered_series++;
+    fault_plan("call=link,rename path=/.knarr-prior do=ENOSPC");
+    start_backup();
+    check(!offer_pulls(2, "/a/blocked", "old") && result_of(2) == RETRY);
+    offer_file(3, "/a", "new", inlined);
+    check(result_of(3) != DONE && in_place("grep -qx old a"));
+    end_backup();
+}
+
+static void
+a_disk_that_refuses_a_prior_keeps_the_old_file(void)
+{
+    begin_backup();
+    stop_backup();
+    fault_plan("call=link,rename path=/.knarr-prior do=EACCES");
+    start_backup();
+    offer_file(2, "/a", "new", inlined);
+    check(result_of(2) != DONE && in_place("grep -qx old a"));
+    end_backup();
+}
+
+/* A bucket as the primary has ended the change 3 of /a, while the journal still stands at 2. */
+static void
+a_state_with_a_change_that_was_never_offered_is_no_whole_point(void)
+{
+    begin_backup();
+    unended_changes = 1;
+    offer_file(3, "/a", "third", (struct message_offer){ .inlined = true, .previous_seq = 2 });
+    unended_changes = 0;
+    check(result_of(3) == DONE);
+    send_to_backup((struct message){ .tag = RETRY_NOW }, view_of(""));
+    while (reported.saved < 3)
+        receive_report();
+    check(reported.whole_seq == 1);
+    end_backup();
+}
+
 static void
 a_new_place_opens_only_with_a_durable_marker(void)
 {
@@ -534,6 +577,12 @@ static const struct test tests[] = {
     { "an item without its file keeps no content", an_item_without_its_file_keeps_no_content },
     { "needed content survives a rename that the catalog has forgotten",
         needed_content_survives_a_rename_that_the_catalog_has_forgotten },
+    { "a full disk keeps content whose rename the catalog has forgotten",
+        a_full_disk_keeps_content_whose_rename_the_catalog_has_forgotten },
+    { "a disk that refuses a prior keeps the old file",
+        a_disk_that_refuses_a_prior_keeps_the_old_file },
+    { "a state with a change that was never offered is no whole point",
+        a_state_with_a_change_that_was_never_offered_is_no_whole_point },
     { "a new place opens only with a durable marker",
         a_new_place_opens_only_with_a_durable_marker },
     { "a file without a row is reported with each offer",

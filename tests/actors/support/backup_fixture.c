@@ -12,7 +12,7 @@ enum { TIMEOUT_MS = 20000 };
 struct reported reported;
 bool has_later_rows;
 char backup_directory[64];
-uint64_t backup_keep_days, offered_series = 7, deadline_ms;
+uint64_t backup_keep_days, offered_series = 7, deadline_ms, unended_changes;
 
 static struct actor *backup;
 static struct inbox *server;
@@ -40,6 +40,7 @@ on_progress(const struct message_progress *progress, struct view results)
     reported.is_down = progress->reason.length > 0;
     reported.cursor = progress->cursor;
     reported.saved = progress->saved;
+    reported.whole_seq = progress->whole_seq;
     reported.has_newer = progress->has_newer;
     while (message_next(&results, &m)) {
         if (m.result.kind == RESULT_FAILED)
@@ -148,7 +149,7 @@ offer_row(struct message_item row, const char *content, struct message_offer m)
                        .offered = { .session = reported.session,
                            .position = row.position,
                            .is_last = !has_later_rows,
-                           .seq = row.seq,
+                           .seq = row.seq - unended_changes,
                            .wall_ns = 1 } },
         view_of(""));
     bytes_free(&packed);

@@ -8,7 +8,7 @@ enum { HOUR_MS = 3600000, ROWS_MAX = 64 };
 
 /* The messages of the backup so far. */
 struct reported {
-    uint64_t session, followed, cursor, saved;
+    uint64_t session, followed, cursor, saved, whole_seq;
     uint64_t resends, reports;
     uint64_t pull;   /* the ticket of an unanswered PULL */
     uint64_t offset; /* of that PULL */
@@ -23,7 +23,8 @@ struct reported {
 };
 
 extern struct reported reported;
-extern bool has_later_rows; /* an OFFERED does not reach the end of the catalog */
+extern bool has_later_rows;      /* an OFFERED does not reach the end of the catalog */
+extern uint64_t unended_changes; /* so far is the seq of an OFFERED behind its row */
 extern char backup_directory[64];
 extern uint64_t backup_keep_days, offered_series; /* for the next start */
 extern uint64_t deadline_ms;                      /* for the answer to the last message */
