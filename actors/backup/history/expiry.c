@@ -151,6 +151,18 @@ is_in_force(const struct message_segment *head, const struct message_item *row)
     return head->point_arrival > 0 && history_point_has(head->point_arrival, row);
 }
 
+/* Return true if the path's present row is under way, or waits for another attempt. */
+static bool
+is_unfinished(struct backup *self, const char *path)
+{
+    struct item item = { .path = NULL };
+    const bool has_failed =
+        manifest_get(&self->manifest, path, &item) && item.row.state != ITEM_APPLIED;
+
+    item_fini(&item);
+    return has_failed || job_of_path(self, path);
+}
+
 static uint64_t
 version_until_ns(struct backup *self, const struct retention *r, const char *path,
     const struct item *old)
@@ -170,8 +182,8 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
         facts.is_first = is_within_term && is_outermost(self, path, &old->row, history_row_before);
         facts.is_last = is_within_term && !facts.is_first &&
             is_outermost(self, path, &old->row, history_row_after);
-    } else if (!facts.is_passed && job_of_path(self, path)) {
-        return r->now_ns + 1; /* the content may still arrive */
+    } else if (!facts.is_passed && is_unfinished(self, path)) {
+        return r->now_ns + 1; /* the content may still arrive, or lie at the path without an item */
     } else if (!self->expiry.has_adopted) {
         /* An earlier session may have ended before its adoption, so the file may lack its item. */
         expiry_note_vanished(self);
