@@ -64,7 +64,7 @@ struct scan_source {
     enum outcome (
         *expect)(void *owner, struct fiber *, const char *path, struct expected *, struct report *);
     void (*post)(void *owner, const struct message *, struct body *take);
-    /* A version is missing. The actor may drop it before the scan asks again.  NULL without versions. */
+    /* A version is missing. The actor may drop it before the scan asks again. Only a backup. */
     void (*miss_version)(void *owner, struct fiber *, const char *path);
 };
 

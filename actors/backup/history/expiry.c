@@ -379,11 +379,12 @@ review(struct job *job, const struct retention *r, const char *path)
     else
         until_ns =
             item->row.kind == NO_ROW ? review_point(self, r, item) : review_row(self, r, item);
-    if (until_ns > 0)
+    if (until_ns > 0) {
         catalog_item_postpone(self->manifest.index, path, MAX(until_ns, horizon_ns(r) + 1));
-    /* Without a segment, readers would take a kept point whose content is gone. */
-    else if (backup_keeps_versions(self) && (item->copy.exists || item->row.kind != NO_ROW))
+    } else if (backup_keeps_versions(self) && (item->copy.exists || item->row.kind != NO_ROW)) {
+        /* Without a segment, readers would take a kept point whose content is gone. */
         manifest_want_segment(&self->manifest);
+    }
 }
 
 static bool
