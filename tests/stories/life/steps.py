@@ -503,7 +503,8 @@ def damage(life, place, path, how):
         life.real.remove_copy(place, path)
     life.has_damage = True
     life.remedies.add(("verify", "--repair"))
-    if life.model.holders(path) == {place}:  # after the next change, this version has no other copy
+    holders = life.model.holders(path)
+    if place in holders and holders <= {place, NO_VERSIONS}:  # after the next change, this version has no other copy
         life.remedies.add(("prune", place))
         life.endangered.append(life.model.files[path])
 
