@@ -389,25 +389,6 @@ fetch_redirected(struct attempt *attempt)
 }
 
 /*
- * Ask each backup for a prior with the version's hash. A full backup moves the copy of a renamed
- * file there even if it has no space to say so in its manifest.
- */
-static bool
-fetch_unlisted_prior(struct attempt *attempt)
-{
-    uint8_t hash[CONTENT_HASH_BYTES];
-    char path[PRIOR_PATH_BYTES];
-
-    content_hash_from(hash, attempt->version->hash);
-    prior_path(hash, path);
-    for (unsigned i = SOURCE_BACKUPS; i < attempt->run->source_count; i++)
-        if (may_take_prior(attempt, i) &&
-            fetch_from(attempt, &(struct copy_address){ i, path, false }))
-            return true;
-    return false;
-}
-
-/*
  * Search the content by path, by hash, by time, and among earlier versions. A retired key gives the
  * same content another hash, but a rename keeps the time.
  */
@@ -426,7 +407,7 @@ fetch_anywhere(struct attempt *attempt)
     free(own.path);
     is_done = is_done || fetch_redirected(attempt) || fetch_listed(attempt, BY_HASH, tried) ||
         (run->conf->keys && fetch_listed(attempt, BY_TIME, tried));
-    is_done = is_done || (!is_replaced && fetch_any_kept(attempt)) || fetch_unlisted_prior(attempt);
+    is_done = is_done || (!is_replaced && fetch_any_kept(attempt));
     if (is_done && !run->is_recheck) {
         run->summary.fetched.files++;
         run->summary.fetched.bytes += attempt->row.size;
