@@ -465,16 +465,18 @@ destination_put_missing(struct attempt *attempt)
     struct catalog *catalog = run->destination->catalog;
     const bool is_occupied =
         lookup_primary(run, attempt->fiber, &(struct lookup){ .path = attempt->path });
+    const bool has_other_version = is_on_a_backup(attempt);
     const enum missing_action action =
         restore_decide_missing(&(struct missing_facts){ .is_occupied = is_occupied,
-            .may_have_copy = attempt->may_have_copy,
+            .may_have_copy = attempt->may_have_copy || has_other_version,
             .lacks_backup = run->summary.counts[NOTE_BACKUP] + run->summary.counts[NOTE_UNSEEN] > 0,
             .lacks_size = attempt->version->size > INT64_MAX,
             .wants_whole = is_exact(run, attempt->path) });
     struct catalog_row row;
 
-    run->has_missed_copy |= (is_occupied && action == MISSING_KEEP_ROW) || attempt->may_have_copy ||
-        is_on_a_backup(attempt);
+    /* A row that stays protects the copies at its own path, so those cast no doubt on other files. */
+    run->has_missed_copy |=
+        attempt->may_have_copy || (action == MISSING_KEEP_ROW ? is_occupied : has_other_version);
     run->expected_count += action == MISSING_KEEP_ROW && is_expected_to_lack(attempt);
     if (action == MISSING_DROP_ROW) {
         destination_remove_row(run, attempt->path);

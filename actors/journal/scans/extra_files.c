@@ -53,24 +53,23 @@ is_aside(struct view path)
     return path.length > 0 && path_is_under(path, view_of(ASIDE_DIRECTORY));
 }
 
-/* The row of a file that a restore has missed stays in the catalog, but no client sees it. */
-static bool
-has_visible_row(struct journal *self, const char *path, struct catalog_row *row)
-{
-    return catalog_row_get(self->catalog, path, row) && row->position > self->lost_position;
-}
-
+/*
+ * Record a backup's file that the primary lacks. The row of a file that a restore has missed is
+ * hidden from the clients, and protects the copy until the operator accepts the backup.
+ */
 static void
 hold(struct journal *self, unsigned backup, const char *path, uint64_t size, bool is_explained)
 {
     struct catalog_row row;
-    const bool is_recorded = has_visible_row(self, path, &row) && row.kind != MKDIR;
+    const bool has_row = catalog_row_get(self->catalog, path, &row) && row.kind != MKDIR;
+    const bool is_hidden = row.position <= self->lost_position;
+    const bool is_wanted = has_row && !(is_hidden && journal_is_accepted(self, backup));
 
     if (!strchr(path + 1, '/') || path_is_internal(view_of(path)))
         return;
-    finding_note(self, 1 + backup, path, classify(self, backup, path, is_recorded, is_explained),
+    finding_note(self, 1 + backup, path, classify(self, backup, path, is_wanted, is_explained),
         size);
-    if (is_recorded)
+    if (has_row && !is_hidden)
         finding_note(self, 0, path, FINDING_MISSING, size);
 }
 
@@ -193,7 +192,8 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
         catalog_finding_next(self->catalog, place_id(self, place), &file)) {
         if (!decide_may_prune(file.kind))
             continue;
-        if (has_visible_row(self, file.path, &row)) { /* no extra file any more */
+        if (catalog_row_get(self->catalog, file.path, &row) &&
+            row.position > self->lost_position) { /* no extra file any more */
             finding_clear(self, place, file.path);
             continue;
         }
