@@ -148,7 +148,8 @@ static bool
 is_unrecorded(const struct job *job, const struct occupant *here)
 {
     const bool was_unfinished = job->old.row.state != ITEM_APPLIED;
-    const bool stays = here->is_right && copy_has(&here->copy, job->item.row.hash);
+    const bool is_evicted = job->item.row.excluded && !job->item.row.holds;
+    const bool stays = here->is_right && copy_has(&here->copy, job->item.row.hash) && !is_evicted;
 
     if (here->kind != A_FILE || stays || occupant_looks_like(here, &job->old.copy))
         return false;

@@ -345,8 +345,10 @@ bool
 record_resembles_old_row(const struct job *job, const struct entry *entry)
 {
     const struct message_item *row = &job->item.row;
+    /* A new exclude ends the row of the same change. */
+    const uint64_t next_seq = row->excluded ? row->seq + 1 : row->seq;
     const uint64_t until_seq =
-        row->kind == NO_ROW ? job->backup->manifest.head.explained_until : row->seq;
+        row->kind == NO_ROW ? job->backup->manifest.head.explained_until : next_seq;
     struct item old = { .row.arrival = row->arrival };
     bool resembles = false;
 
