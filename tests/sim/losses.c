@@ -182,12 +182,15 @@ choose_kind(struct noted_loss *noted, enum end end)
     noted->loss.trusts_times = !world->has_clock_gone_back;
 }
 
+/* A backup that has not caught up since the last restore still has what that restore has left out. */
 static bool
 may_be_ahead(unsigned backup, uint64_t point_seq)
 {
     const struct absence *absence = &self->absences[backup];
+    const bool has_left_out_files = world->may_be_contradicted >> backup & 1;
 
-    return absence->since_ns > 0 && (absence->later_seq == 0 || absence->later_seq > point_seq);
+    return absence->since_ns > 0 &&
+        (absence->later_seq == 0 || absence->later_seq > point_seq || has_left_out_files);
 }
 
 /* Without a catalog, a place that was never used looks like a disk that is not mounted. */
