@@ -505,20 +505,27 @@ parse_name(const char *name, uint8_t hash[CONTENT_HASH_BYTES])
 }
 
 /*
- * Return the chain of a recorded copy with this content; or 0. In a full place, a removal moves the
- * copy to its prior without a segment. After a crash, the row has then not ended yet.
+ * Return the chain of a recorded copy or an unfinished row with this content; or 0. In a full place,
+ * a removal moves the copy to its prior without a segment. After a crash, the row has then not ended
+ * yet, and the manifest may not even know that its append has arrived.
  */
 static uint64_t
 chain_of_copies(struct manifest *manifest, const struct copy *copy)
 {
+    const struct view hash = content_hash_view(copy->hash);
     struct bytes found = { NULL, 0, 0 };
     struct item item = { .path = NULL };
     uint64_t chain = 0;
 
     manifest_find(manifest, copy, 0, PAGE_NAMES, &found);
+    catalog_items(manifest->index,
+        &(struct item_search){ ITEMS_WANTING, .number = manifest_key(hash), .limit = PAGE_NAMES },
+        &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
-        if (copy_has(&item.copy, content_hash_view(copy->hash)))
+        if (copy_has(&item.copy, hash))
             chain = MAX(chain, item.copy.chain);
+        else if (view_equal(item.row.hash, hash))
+            chain = MAX(chain, item.row.chain);
     item_fini(&item);
     bytes_free(&found);
     return chain;
