@@ -6,6 +6,7 @@
  */
 #include "actors/restore/restore_internal.h"
 
+#include "actors/journal/journal.h"
 #include "actors/restore/decide.h"
 
 struct choice {
@@ -125,14 +126,25 @@ is_pending(struct choice *self)
     return is_announced && !attempt_has_recorded_copy(&self->attempt);
 }
 
+/* Return true if an earlier restore has missed files, and could not look for them on some backup. */
+static bool
+continues_search(const struct restore_run *run)
+{
+    for (unsigned i = SOURCE_BACKUPS; run->destination && i < run->source_count; i++)
+        if (journal_may_have_missing(run->destination->catalog, run->sources[i].name))
+            return true;
+    return false;
+}
+
 /*
- * Return true if a backup that we have read may have the lacking content after all. Without a hash,
- * we cannot find that content under a former name.
+ * Return true if a backup that we have read may have the lacking content after all. The row of a
+ * missing file may have lost its hash, and then we cannot find the content under a former name.
  */
 static bool
 may_have_overlooked_copy(const struct choice *self)
 {
-    return self->attempt.may_have_copy || self->lacking->row.hash.length == 0;
+    return self->attempt.may_have_copy ||
+        (self->lacking->row.hash.length == 0 && continues_search(self->attempt.run));
 }
 
 /*
