@@ -51,6 +51,16 @@ local_set_mode(const char *path, uint32_t mode)
         ((found.st_mode & 0777) == mode || chmod(path, (found.st_mode & 07000) | mode) == 0);
 }
 
+void
+local_keep_owner(int fd, const char *name, const char *replaced)
+{
+    const int flags = AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW;
+    struct stat old;
+
+    if (lstat(replaced, &old) == 0 && fchownat(fd, name, old.st_uid, old.st_gid, flags) != 0)
+        (void) !fchownat(fd, name, (uid_t) -1, old.st_gid, flags);
+}
+
 int
 local_make_link(const char *target, const char *path, uint64_t mtime_ns)
 {
@@ -62,6 +72,7 @@ local_make_link(const char *target, const char *path, uint64_t mtime_ns)
     if (!error) {
         interrupt_remove(temporary);
         utimensat(AT_FDCWD, temporary, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
+        local_keep_owner(AT_FDCWD, temporary, path);
         error = rename(temporary, path) == 0 ? 0 : errno;
         if (error)
             unlink(temporary);

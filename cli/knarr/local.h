@@ -32,6 +32,11 @@ uint64_t local_mtime_ns(const struct stat *);
 const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
 /* Set the permission bits, and keep the other bits, such as set-group-id.  False: see errno. */
 bool local_set_mode(const char *path, uint32_t mode);
+/*
+ * Give a new entry the owner and the group of the entry that it will replace, as far as this user
+ * may. `fd` and `name` are as for fchownat(); with the name "", `fd` is the new file.
+ */
+void local_keep_owner(int fd, const char *name, const char *replaced);
 /* Replace a file or a link by a symbolic link in one step.  Return 0 or an errno. */
 int local_make_link(const char *target, const char *path, uint64_t mtime_ns);
 

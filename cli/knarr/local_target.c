@@ -146,6 +146,7 @@ static bool
 publish(struct local_target *self, const char *from, const char *to,
     const struct knarr_entry *entry, const struct knarr_result *read)
 {
+    local_keep_owner(self->fd, "", to);
     if (set_attributes(self->fd, entry->mode, entry->mtime_ns, read) && fsync(self->fd) == 0 &&
         rename(from, to) == 0)
         return true;
@@ -262,6 +263,8 @@ temporary_write(const struct knarr_file *file, const char *target)
     if (file->result.outcome == KNARR_DONE && file->result.size <= file->length &&
         !is_special(target))
         self.fd = mkstemp(self.path);
+    if (self.fd >= 0)
+        local_keep_owner(self.fd, "", target);
     self.is_complete = self.fd >= 0 && write(self.fd, file->bytes, size) == (ssize_t) size &&
         set_attributes(self.fd, file->mode, file->mtime_ns, &file->result) &&
         fstat(self.fd, &about) == 0;

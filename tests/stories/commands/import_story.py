@@ -17,6 +17,7 @@ import time
 import paths  # noqa: F401
 from repair_story import rot
 from support import LeftOut, TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, main, needs_root, same, tree, until
+from versions_story import moment
 
 URI = "viking://resources/copy"
 MIB = 1 << 20
@@ -90,6 +91,24 @@ def only_differences(site):
     same(site.knarr("get", "-r", URI, "got"), "301 files: 3 fetched, 298 were there\n")
     same(tree(site.path("got")) == tree(site.path("source")), True)
     same(attributes(site.path("got/d")) == attributes(site.path("source/d")), True)
+
+
+def owners(site):
+    needs_root()
+    names = "small", "large", "link"
+    make(site, {"small": b"s", "large": os.urandom(MIB), "new": b"n"})
+    os.symlink("small", site.path("source/link"))
+    serve(site, backup("b1", site.path("b1"), keep_days=30))
+    site.knarr("import", "source", URI, "--wait")
+    at = "--at", moment(site)
+    for words in ("-r", URI), ("-r", URI, *at), [URI + "/" + name for name in names]:
+        shutil.rmtree(site.path("back"), ignore_errors=True)
+        make(site, dict.fromkeys(names, b"damaged"), "back")
+        for name in names:
+            os.chown(site.path("back", name), 1234, 5678)
+        site.knarr("get", *words, "back")
+        same(content_of(site.path("back/large")), content_of(site.path("source/large")))
+        same({(found.st_uid, found.st_gid) for found in (os.lstat(site.path("back", name)) for name in names)}, {(1234, 5678)})
 
 
 def exclude_and_dry_run(site):
@@ -495,6 +514,7 @@ def leased_file(site):
 stories = [
     ("files and directories keep their times and modes, there and back", times_and_modes),
     ("a second copy moves only the differences", only_differences),
+    ("a download over an existing file keeps its owner and group", owners),
     ("--exclude leaves files out, and --dry-run changes nothing", exclude_and_dry_run),
     ("a directory that cannot be made is one error, and its files are counted", failures),
     ("the same command continues after an interrupt, and waits for the earlier files, too", interrupt),
