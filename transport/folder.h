@@ -11,7 +11,13 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
-enum folder_order { FOLDER_LIST, FOLDER_FLUSH, FOLDER_ACCEPT, FOLDER_ORDERS };
+enum folder_order {
+    FOLDER_LIST,
+    FOLDER_FLUSH,
+    FOLDER_ACCEPT,
+    FOLDER_CONFIRM_EXCLUDES,
+    FOLDER_ORDERS
+};
 enum watcher_state { WATCHER_SILENT, WATCHER_STARTING, WATCHER_ALIVE };
 
 enum { FOLDER_REPORT_MS = 1000, FOLDER_REPORT_AT_REST_MS = 5000, FOLDER_SILENCE_MS = 15000 };

@@ -214,9 +214,9 @@ on_folders(void *arg, struct envelope *envelope)
         return;
     if (m->order >= FOLDER_ORDERS)
         request_answer(r,
-            report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "FOLDERS: order is 0 to 2"),
+            report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "FOLDERS: order is 0 to 3"),
             &report);
-    else if (m->order == FOLDER_ACCEPT && !sender_is_owner(envelope))
+    else if (m->order >= FOLDER_ACCEPT && !sender_is_owner(envelope))
         request_answer(r,
             report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
                 "only root and the server's user may accept a loss. Run the command with sudo on "

@@ -5,6 +5,7 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 static bool
 matches(const char *text, const char *path, bool is_directory)
@@ -27,8 +28,13 @@ matches(const char *text, const char *path, bool is_directory)
 bool
 patterns_match(char *const *patterns, const char *path, bool is_directory)
 {
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+
+    /* A list may have hundreds of patterns, and most of them can only match the last name. */
     for (; patterns && *patterns; patterns++)
-        if (matches(*patterns, path, is_directory))
+        if (strchr(*patterns, '/') || strstr(*patterns, "**")
+                ? matches(*patterns, path, is_directory)
+                : fnmatch(*patterns, name, 0) == 0)
             return true;
     return false;
 }
@@ -54,4 +60,37 @@ patterns_have(char *const *patterns, const char *pattern)
         if (strcmp(*patterns, pattern) == 0)
             return true;
     return false;
+}
+
+void
+patterns_add(char ***patterns, const char *pattern)
+{
+    size_t count = 0;
+
+    for (; *patterns && (*patterns)[count]; count++)
+        if (strcmp((*patterns)[count], pattern) == 0)
+            return;
+    *patterns = memory_resize(*patterns, (count + 2) * sizeof **patterns);
+    (*patterns)[count] = memory_print("%s", pattern);
+    (*patterns)[count + 1] = NULL;
+}
+
+const char *
+patterns_find_missing(char *const *patterns, char *const *others)
+{
+    for (; patterns && *patterns; patterns++)
+        if (!patterns_have(others, *patterns))
+            return *patterns;
+    return NULL;
+}
+
+uint64_t
+patterns_digest(char *const *patterns)
+{
+    uint64_t sum = 0;
+
+    for (; patterns && *patterns; patterns++)
+        if (!patterns_have(patterns + 1, *patterns))
+            sum += XXH3_64bits(*patterns, strlen(*patterns));
+    return sum >> 2 | UINT64_C(1) << 62;
 }

@@ -4,9 +4,10 @@
  *     an operator ──FOLDERS──▶ the number of an order ◀──FOLDER_REPORT── the watcher
  *
  * The router tells the watcher of a new order, and the watcher then reports at once.
- * A folder is well only while its watcher says so. Three things outlive a restart, in the catalog:
+ * A folder is well only while its watcher says so. Four things outlive a restart, in the catalog:
  *
  *     the baseline    which top directory and mounts the copy belongs to. A restore ends it
+ *     the excludes    whether they are confirmed; see cli/knarr/watch/excluded.c
  *     the census      the files of the day; see actors/journal/rows/census.h
  *     the alarm       a large loss, until the files are back or an operator accepts the loss.
  *                     Meanwhile no version expires
@@ -22,6 +23,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/patterns.h"
 #include "transport/folder.h"
 
 #include <inttypes.h>
@@ -36,6 +38,7 @@
  * nodes of a cluster share the numbers.
  */
 #define BASELINE "folder:baseline:"
+#define CONFIRMED "folder:excludes:"
 #define KNOWN "folder:known:" /* 1: the catalog may have state of this folder */
 
 enum { RESTART_MS = 8000 }; /* a watcher ends and starts again after a change of its settings */
@@ -47,7 +50,8 @@ enum { MISSING_ROWS = 1024 };             /* examined for one report */
 struct watched_folder {
     struct watched_folder *next;
     const struct conf_folder *conf;
-    char *path, *baseline_key, *lost_key;
+    char *path, *baseline_key, *confirmed_key, *lost_key;
+    uint64_t excludes_digest;
     struct census *census;
     uint64_t large_ms; /* since when the census shows a large loss; or 0 */
     struct version_gap version_gap;
@@ -131,6 +135,35 @@ save_baseline(struct journal *self, const struct watched_folder *folder, struct 
     free(text);
 }
 
+/* ---- the excludes ------------------------------------------------------------------------------ */
+
+static bool
+are_excludes_confirmed(struct journal *self, const struct watched_folder *folder)
+{
+    return catalog_number(self->catalog, folder->confirmed_key) ==
+        bind_to_restores(self->catalog, folder->excludes_digest);
+}
+
+static void
+confirm_excludes(struct journal *self, const struct watched_folder *folder)
+{
+    if (are_excludes_confirmed(self, folder))
+        return;
+    catalog_note_number(self->catalog, folder->confirmed_key,
+        bind_to_restores(self->catalog, folder->excludes_digest));
+    journal_commit_soon(self);
+}
+
+/* Other excludes may let files into the copy, so a return to the earlier ones needs a new consent. */
+static void
+follow_excludes(struct journal *self, struct watched_folder *folder)
+{
+    folder->excludes_digest = patterns_digest(folder->conf->excludes);
+    census_set_excludes(folder->census, folder->conf->excludes);
+    if (self->conf->cluster.role != AS_STANDBY && !are_excludes_confirmed(self, folder))
+        catalog_note_number(self->catalog, folder->confirmed_key, 0);
+}
+
 /* ---- the alarm --------------------------------------------------------------------------------- */
 
 /* Return the most files that were lost since the alarm has begun. 0: there is no alarm. */
@@ -200,6 +233,7 @@ folder_new(struct journal *self, const char *path)
 
     folder->path = memory_print("%s", path);
     folder->baseline_key = memory_print(BASELINE "%s", path);
+    folder->confirmed_key = memory_print(CONFIRMED "%s", path);
     folder->lost_key = memory_print(FOLDER_LOSSES "%s", path);
     folder->census = census_new(self, folder->path);
     folder->expected_ms = clock_ms() + FOLDER_SILENCE_MS;
@@ -214,6 +248,7 @@ free_list(struct journal *self, struct watched_folder *folder)
         census_free(self, &folder->census);
         free(folder->path);
         free(folder->baseline_key);
+        free(folder->confirmed_key);
         free(folder->lost_key);
         free(folder);
     }
@@ -238,6 +273,7 @@ forget_if_removed(struct journal *self, const char *known_path)
         return;
     folder = folder_new(self, known_path);
     visit_baseline(self, folder, NULL);
+    catalog_note_number(self->catalog, folder->confirmed_key, 0);
     catalog_note_number(self->catalog, folder->lost_key, 0);
     census_forget(self, folder->census);
     set_known(self, folder, false);
@@ -277,7 +313,7 @@ folders_follow_conf(struct journal *self)
             folder = folder_new(self, conf->target);
         folder->conf = conf;
         folder->version_gap.is_sampled = false;
-        census_set_excludes(folder->census, conf->excludes);
+        follow_excludes(self, folder);
         LL_APPEND(self->health->folders, folder);
     }
     free_list(self, old);
@@ -335,27 +371,29 @@ pack_folder(struct journal *self, const struct watched_folder *folder, struct me
         census_list_losses(folder->census, lost_in, sizeof lost_in);
     for (char **pattern = folder->conf->excludes; pattern && *pattern; pattern++)
         bytes_add(&excludes, (struct view){ *pattern, strlen(*pattern) + 1 });
-    message_append(&(struct message){ .tag = FOLDER,
-                       .folder = { .uri = view_of(folder->conf->uri),
-                           .directory = view_of(folder->conf->path),
-                           .excludes = bytes_view(&excludes),
-                           .is_external = folder->conf->is_external,
-                           .watcher = watcher_state_of(folder),
-                           .code = view_of(has_trouble ? health_kinds[folder->code].code : ""),
-                           .trouble = view_of(has_trouble ? folder->trouble : ""),
-                           .held = is_alive ? folder->held : 0,
-                           .held_paths = view_of(is_alive ? folder->held_paths : ""),
-                           .lost = alarm_of(self, folder),
-                           .lost_in = view_of(lost_in),
-                           .current_ns = folder->current_ns,
-                           .flushes = folder->flushes,
-                           .flushed = folder->flushed,
-                           .accepts = folder->accepts,
-                           .accepted_hash = folder->accepted_hash,
-                           .baseline = extra.baseline,
-                           .missing = extra.missing,
-                           .free_bytes = free_bytes(self),
-                           .is_new = extra.is_new } },
+    message_append(
+        &(struct message){ .tag = FOLDER,
+            .folder = { .uri = view_of(folder->conf->uri),
+                .directory = view_of(folder->conf->path),
+                .excludes = bytes_view(&excludes),
+                .is_external = folder->conf->is_external,
+                .watcher = watcher_state_of(folder),
+                .code = view_of(has_trouble ? health_kinds[folder->code].code : ""),
+                .trouble = view_of(has_trouble ? folder->trouble : ""),
+                .held = is_alive ? folder->held : 0,
+                .held_paths = view_of(is_alive ? folder->held_paths : ""),
+                .lost = alarm_of(self, folder),
+                .lost_in = view_of(lost_in),
+                .current_ns = folder->current_ns,
+                .flushes = folder->flushes,
+                .flushed = folder->flushed,
+                .accepts = folder->accepts,
+                .accepted_hash = folder->accepted_hash,
+                .confirmed = are_excludes_confirmed(self, folder) ? folder->excludes_digest : 0,
+                .baseline = extra.baseline,
+                .missing = extra.missing,
+                .free_bytes = free_bytes(self),
+                .is_new = extra.is_new } },
         packed);
     bytes_free(&excludes);
 }
@@ -498,6 +536,8 @@ take_report(struct journal *self, struct watched_folder *folder,
         folder->current_ns = clock_wall_ns();
         folder->lags_ms = clock_ms() + LAG_MS;
     }
+    if (m->confirmed == folder->excludes_digest)
+        confirm_excludes(self, folder);
     if (m->baseline.length > 0)
         save_baseline(self, folder, m->baseline);
 }
@@ -561,6 +601,8 @@ on_folders_request(void *arg, struct envelope *envelope)
             continue;
         folder->flushes += m->order == FOLDER_FLUSH;
         folder->accepts += m->order == FOLDER_ACCEPT;
+        if (m->order == FOLDER_CONFIRM_EXCLUDES)
+            confirm_excludes(self, folder);
         /* The answer names the accepted losses. */
         pack_folder(self, folder,
             (struct message_folder){ .baseline = view_of(""), .missing = view_of("") }, &packed);

@@ -17,7 +17,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 #include <utlist.h>
-#include <xxhash.h>
 
 /*
  * Each prefix is followed by the path of the copy. The nodes of a cluster share the two numbers, but
@@ -53,6 +52,7 @@ struct census {
     struct census *next;
     const char *path;
     char *const *excludes;
+    uint64_t excludes_digest;
 
     struct head head; /* taken_ns 0: there is no census */
     struct tallies taken;
@@ -201,21 +201,11 @@ parse(struct census *self, struct view saved, uint64_t taken_ns)
     bytes_add(&self->taken.directories, view_after(saved, self->taken.all.length));
 }
 
-static uint64_t
-digest_of_excludes(const struct census *self)
-{
-    uint64_t sum = 0;
-
-    for (char *const *pattern = self->excludes; pattern && *pattern; pattern++)
-        sum += XXH3_64bits(*pattern, strlen(*pattern));
-    return sum;
-}
-
 /* With other excludes, the files that are now left out would count as lost. */
 static bool
 is_usable(const struct census *self)
 {
-    return self->head.taken_ns > 0 && self->head.excludes == digest_of_excludes(self);
+    return self->head.taken_ns > 0 && self->head.excludes == self->excludes_digest;
 }
 
 bool
@@ -253,7 +243,8 @@ clear(struct census *self)
     tallies_fini(&self->taken);
     tallies_fini(&self->scan.found);
     free(self->present);
-    *self = (struct census){ self->next, self->path, .excludes = self->excludes };
+    *self = (struct census){ self->next, self->path, .excludes = self->excludes,
+        .excludes_digest = self->excludes_digest };
 }
 
 void
@@ -269,6 +260,7 @@ void
 census_set_excludes(struct census *self, char *const *excludes)
 {
     self->excludes = excludes;
+    self->excludes_digest = patterns_digest(excludes);
 }
 
 void
@@ -394,7 +386,7 @@ end_scan(struct journal *journal, struct census *self)
         tallies_fini(&self->taken);
         self->taken = scan->found;
         self->head = (struct head){ clock_wall_ns(), scan->is_provisional,
-            tallies_count(&self->taken), digest_of_excludes(self) };
+            tallies_count(&self->taken), self->excludes_digest };
         self->unhashed = 0;
         recount(self, &self->taken);
         save(journal, self);

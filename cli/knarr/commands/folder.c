@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/outcome.h"
 #include "cli/knarr/copy/copy_plan.h"
+#include "cli/knarr/copy/exclude_options.h"
 #include "cli/knarr/copy/symlink.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/local_source.h"
@@ -24,12 +25,10 @@
 
 enum { POLL_MS = 200 };
 
-static char **excludes;
 static int is_dry_run, ignores_existing;
 
 const struct poptOption folder_options[] = {
-    { "exclude", 0, POPT_ARG_ARGV, &excludes, 0,
-        "leave out matching files and directories; may be repeated", "PATTERN" },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) exclude_options, 0, NULL, NULL },
     { "ignore-existing", 0, POPT_ARG_NONE, &ignores_existing, 0,
         "copy only the files that the target lacks", NULL },
     { "dry-run", 'n', POPT_ARG_NONE, &is_dry_run, 0, "list the files to copy, and change nothing",
@@ -40,7 +39,7 @@ const struct poptOption folder_options[] = {
 bool
 folder_has_options(void)
 {
-    return excludes || is_dry_run || ignores_existing;
+    return exclude_options_are_given() || is_dry_run || ignores_existing;
 }
 
 struct batch {
@@ -572,7 +571,9 @@ run(struct folder *self)
 {
     bool has_plan;
 
-    self->plan.excludes = excludes;
+    if (!exclude_options_read())
+        return EXIT_USAGE;
+    self->plan.excludes = exclude_options_patterns();
     self->plan.ignores_existing = ignores_existing;
     if (!is_dry_run)
         interrupt_print("\nInterrupted: the same command goes on from here.\n");

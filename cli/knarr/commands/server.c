@@ -353,7 +353,7 @@ const struct command server_commands[] = {
         0, run_reload },
     { "config set", "SETTING VALUE",
         "Change settings in ov.conf, and reload. The value - is read from standard input.",
-        no_options, 2, MANY, run_config_set },
+        config_set_options, 2, MANY, run_config_set },
     { "config unset", "SETTING", "Remove settings from ov.conf, and reload.", no_options, 1, MANY,
         run_config_unset },
     { "doctor", "[--json]", "Check the configuration, and test the primary and every backup.",

@@ -413,7 +413,7 @@ change_settings(const struct call *call, bool has_values)
     for (size_t b = 0; old && b < old->backup_count && revision.code == EXIT_DONE; b++)
         if (!revision.server.knarr && !conf_find_backup(revision.conf, old->backups[b].name))
             check_backup(&revision, old->backups[b].name);
-    if (revision_apply(&revision))
+    if (watch_apply(&revision, old, NULL))
         text_line(stdout, "Changed %s.", revision.conf->file);
     if (revision.code == EXIT_DONE && revision.conf->ignored.length > old->ignored.length)
         call_notice("knarr leaves these settings to OpenViking: %s", revision.conf->ignored.at);
@@ -435,6 +435,12 @@ run_config_unset(struct call *call)
 {
     return change_settings(call, false);
 }
+
+const struct poptOption config_set_options[] = {
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "let newly excluded files leave a folder's copy",
+        NULL },
+    POPT_TABLEEND,
+};
 
 const struct poptOption add_disk_options[] = {
     { "keep-days", 0, POPT_ARG_STRING, &keep_days, 0,

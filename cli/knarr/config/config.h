@@ -8,7 +8,7 @@
 #include "cli/knarr/call.h"
 
 extern const struct poptOption add_disk_options[], add_s3_options[], add_region_options[],
-    remove_backup_options[];
+    remove_backup_options[], config_set_options[];
 
 enum exit_code run_add_disk(struct call *);
 enum exit_code run_add_s3(struct call *);

@@ -703,7 +703,7 @@ copy_list_differences(struct copy_plan *self, const struct copy_item *directory,
         list_difference(self, &source.at[i], items_find(&target, &source.at[i]), differs, context);
     self->reads_no_files = false;
     for (size_t i = 0; i < target.count && is_complete; i++)
-        if (!items_find(&source, &target.at[i]) && !is_excluded(self, &target.at[i]))
+        if (!items_find(&source, &target.at[i]) || is_excluded(self, &target.at[i]))
             differs(context, &target.at[i], true);
     items_fini(&source);
     items_fini(&target);

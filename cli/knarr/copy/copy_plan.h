@@ -92,7 +92,7 @@ bool copy_ignores(struct copy_plan *, const struct copy_item *);
 void copy_plan_item(struct copy_plan *, struct copy_item *);
 /*
  * Names the entries of a directory that need a full comparison, and all subdirectories. `is_extra`:
- * the item is the server's, and would have to go. Reads no file.
+ * the item is the server's, and would have to go, perhaps because it is excluded. Reads no file.
  */
 typedef void copy_differs(void *context, const struct copy_item *, bool is_extra);
 void copy_list_differences(struct copy_plan *, const struct copy_item *directory, copy_differs *,

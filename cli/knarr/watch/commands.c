@@ -126,8 +126,8 @@ run_watch(struct call *call)
     const enum exit_code code = options.parent ? watch_run(call, call->arguments[0], &local)
                                                : watch_external(call, call->arguments[0], &local);
 
-    for (size_t i = 0; i < local.count; i++)
-        free(local.excludes[i]);
+    for (char **pattern = local.excludes; pattern && *pattern; pattern++)
+        free(*pattern);
     free(local.excludes);
     free(local.directory);
     return code;
@@ -226,8 +226,8 @@ print_losses(const struct folder *folder)
         uint64_t named;
 
         text_line(stdout,
-            "%s lacks these paths of %s, or has other content. The watcher would remove or "
-            "replace:",
+            "%s lacks or excludes these paths of %s, or has other content. The watcher would "
+            "remove or replace:",
             folder->directory, folder->uri);
         named = print_lines(folder->held_paths);
         if (named < state->held)
@@ -279,7 +279,7 @@ static const struct poptOption watch_options[] = {
 static const struct poptOption no_options[] = { POPT_TABLEEND };
 
 const struct command watch_commands[] = {
-    { "folder add", "DIR [URI]", "Keep a copy of a local directory, and follow each change.",
+    { "folder add", "DIR [URI]", "Keep a copy of a local directory, or change its excludes.",
         add_folder_options, 1, 2, run_add_folder },
     { "folder list", "", "Print the watched folders and their state.", json_option, 0, 0,
         run_list },

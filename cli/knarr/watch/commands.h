@@ -4,9 +4,10 @@
 /*
  * commands - the commands for watched folders, and the parts of other commands that concern folders.
  *
- *     commands.c   folder list, folder watch; accept; the wait for the watchers
- *     setup.c      folder add, folder remove
- *     unit.c       the systemd unit of an external watcher
+ *     commands.c       folder list, folder watch; accept; the wait for the watchers
+ *     setup.c          folder add, folder remove
+ *     new_excludes.c   the consent to new excludes
+ *     unit.c           the systemd unit of an external watcher
  */
 
 #include "cli/knarr/call.h"
@@ -33,12 +34,21 @@ enum exit_code run_add_folder(struct call *);
 enum exit_code run_remove_folder(struct call *);
 /* Find the folder with this directory. The configuration may be NULL. */
 const struct conf_folder *watch_find_configured(const struct conf *, const char *directory);
-/* Check the primary's space for the folders that a checked revision adds to `old`. */
+/* Find the folder with the same directory and URI. */
+const struct conf_folder *watch_find_same(const struct conf *, const struct conf_folder *);
+/* Check the primary's space for the files that a checked revision adds to the folders of `old`. */
 struct revision;
 enum exit_code watch_check_new_folders(const struct revision *, const struct conf *old);
 
+/*
+ * new_excludes.c: like revision_apply(), but needs --yes if new excludes take files out of a copy. All
+ * excludes of the folder with the directory `named` count as new; it may be NULL.
+ */
+bool watch_apply(struct revision *, const struct conf *old, const char *named);
+
 /* unit.c */
 bool unit_is_available(const struct conf *); /* root, systemd, and the package's configuration */
+bool unit_exists(const char *directory);
 enum exit_code unit_enable(const char *directory, uid_t user);
 enum exit_code unit_disable(const char *directory);
 

@@ -183,6 +183,7 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
         work_cancel(self, target.path);
         knarr_move(self->plan.knarr, old, new, &watch_write_options, &result);
         copy_check_result(&self->plan, &result);
+        excluded_look_again(self, from);
         free(old);
         free(new);
     }

@@ -138,6 +138,8 @@ visit_held(const struct watcher *self, void (*each)(void *context, const struct 
     for (job = self->absences.paths; job; job = job->hh.next)
         if (job->is_held)
             each(context, job);
+    for (job = excluded_held(self); job; job = job->hh.next)
+        each(context, job);
 }
 
 static void
@@ -170,6 +172,8 @@ guard_accept(struct watcher *self, uint64_t seen_hash)
     if (seen_hash == 0 || seen_hash != guard_hash_held(self))
         return;
     visit_held(self, add_job, &accepted);
+    if (self->excluded)
+        excluded_confirm(self);
     for (; accepted; job_drop(&accepted, accepted)) {
         job_drop(&self->guarded, job_find(self->guarded, accepted->path));
         job_drop(&self->absences.paths, job_find(self->absences.paths, accepted->path));

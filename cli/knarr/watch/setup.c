@@ -15,8 +15,10 @@
 #include "base/system/nofollow.h"
 #include "cli/knarr/config/revision.h"
 #include "cli/knarr/copy/copy_plan.h"
+#include "cli/knarr/copy/exclude_options.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/local.h"
+#include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
 
 #include <errno.h>
@@ -33,14 +35,13 @@
 
 #define KEY_FOLDERS KEY_KNARR ".folders"
 
-static char **excludes; /* the options */
-static int is_external;
+static int is_external; /* the option */
 
 const struct poptOption add_folder_options[] = {
-    { "exclude", 0, POPT_ARG_ARGV, &excludes, 0,
-        "leave out matching files and directories; may be repeated", "PATTERN" },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) exclude_options, 0, NULL, NULL },
     { "external", 0, POPT_ARG_NONE, &is_external, 0,
         "the server does not read the folder; you run knarr folder watch", NULL },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "let the excluded files leave the copy", NULL },
     POPT_TABLEEND,
 };
 
@@ -104,7 +105,7 @@ become(uid_t user)
 
 /* Walk the directory in a child process, with the rights of the watcher's user. */
 static struct contents
-count_as(uid_t user, char *directory, char **patterns)
+count_as(uid_t user, char *directory, char *const *patterns)
 {
     struct contents *shared =
         mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -183,14 +184,14 @@ check_space(const struct conf *conf, uint64_t bytes)
         size_text(folder_free_bytes(&space), available), FOLDER_FREE_PERCENT);
 }
 
-static bool
-has_folder(const struct conf *conf, const struct conf_folder *folder)
+const struct conf_folder *
+watch_find_same(const struct conf *conf, const struct conf_folder *folder)
 {
     for (size_t i = 0; i < conf->folder_count; i++)
         if (strcmp(conf->folders[i].path, folder->path) == 0 &&
             strcmp(conf->folders[i].uri, folder->uri) == 0)
-            return true;
-    return false;
+            return &conf->folders[i];
+    return NULL;
 }
 
 enum exit_code
@@ -201,9 +202,10 @@ watch_check_new_folders(const struct revision *revision, const struct conf *old)
 
     for (size_t i = 0; i < conf->folder_count; i++) {
         const struct conf_folder *folder = &conf->folders[i];
+        const struct conf_folder *before = watch_find_same(old, folder);
         struct contents contents;
 
-        if (has_folder(old, folder))
+        if (before && !patterns_find_missing(before->excludes, folder->excludes))
             continue;
         contents = count_as(geteuid(), folder->path, folder->excludes);
         bytes += lacking_bytes(revision, &contents, folder->uri);
@@ -282,25 +284,36 @@ examine(struct revision *revision, struct new_folder *folder)
     folder->has_unit = !is_external && unit_is_available(conf) &&
         (top.st_uid != server_user(conf) || conf->cluster.name);
     folder->user = folder->has_unit ? top.st_uid : is_external ? geteuid() : server_user(conf);
-    folder->contents = count_as(folder->user, folder->directory, excludes);
+    folder->contents = count_as(folder->user, folder->directory, exclude_options_patterns());
     if (check_rights(&folder->contents, folder->directory, folder->user) != EXIT_DONE)
         return EXIT_FAILED;
     return check_space(conf, lacking_bytes(revision, &folder->contents, folder->uri));
 }
 
+/* NULL: a pattern is not UTF-8. */
+static json_t *
+excludes_as_json(void)
+{
+    json_t *list = json_array();
+
+    for (char *const *pattern = exclude_options_patterns(); pattern && *pattern; pattern++)
+        if (json_array_append_new(list, json_string(*pattern)) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    return list;
+}
+
 static json_t *
 settings_of(const struct new_folder *folder)
 {
-    json_t *settings = json_pack("{s:s, s:s}", "path", folder->directory, "uri", folder->uri);
-    json_t *patterns = json_array();
+    json_t *settings = json_pack("{s:s, s:s, s:o}", "path", folder->directory, "uri", folder->uri,
+        "exclude", excludes_as_json());
 
-    for (char **pattern = excludes; pattern && *pattern; pattern++)
-        json_array_append_new(patterns, json_string(*pattern));
-    if (excludes)
-        json_object_set(settings, "exclude", patterns);
+    if (!exclude_options_patterns())
+        json_object_del(settings, "exclude");
     if (is_external || folder->has_unit)
         json_object_set_new(settings, "external", json_true());
-    json_decref(patterns);
     return settings;
 }
 
@@ -323,6 +336,7 @@ print_added(const struct conf *conf, const struct new_folder *folder)
            "wait\n",
         text_count(folder->contents.files, files), folder->contents.files == 1 ? "" : "s",
         size_text(folder->contents.bytes, size));
+    puts("knarr does not keep owners, extended attributes or hard links.");
     if (is_external)
         text_line(stdout, "Now start its watcher: knarr folder watch %s", quoted);
     free(quoted);
@@ -341,54 +355,95 @@ watch_find_configured(const struct conf *conf, const char *directory)
     return NULL;
 }
 
-/* Handle a folder that ov.conf has. After a recovery, the new machine lacks the folder's unit. */
-static enum exit_code
-add_again(const struct conf *conf, const struct conf_folder *folder)
+/* Replace the excludes of a folder of `old`. With fewer excludes, more files need rights and space. */
+static void
+change_excludes(struct revision *revision, const struct conf *old, const struct conf_folder *before,
+    struct new_folder *folder)
 {
+    char key[sizeof KEY_FOLDERS + 32];
+
+    if (strcmp(folder->uri, before->uri) != 0 || (is_external && !before->is_external))
+        revision->code = call_failed("%s is watched already, as %s. Only its excludes can change; "
+                                     "for anything else, first run knarr folder remove",
+            before->path, before->uri);
+    is_external |= before->is_external && !unit_is_available(old);
+    if (revision->code == EXIT_DONE &&
+        patterns_find_missing(before->excludes, exclude_options_patterns()))
+        revision->code = examine(revision, folder);
+    snprintf(key, sizeof key, KEY_FOLDERS "[%td].exclude", before - old->folders);
+    revision_set(revision, key, excludes_as_json());
+    if (watch_apply(revision, old, before->path))
+        text_line(stdout, "Set the excludes of %s. To wait for the copy: knarr sync wait",
+            before->path);
+}
+
+/* Handle a folder that ov.conf has. After a recovery, the new machine lacks the folder's unit. */
+static void
+add_again(struct revision *revision, const struct conf *old, const struct conf_folder *before,
+    struct new_folder *folder)
+{
+    const bool has_unit = before->is_external && !is_external && unit_is_available(old);
     struct stat top;
 
-    if (!folder->is_external || !unit_is_available(conf))
-        return call_failed("%s is watched already, as %s", folder->path, folder->uri);
-    if (!stat_top(folder->path, &top) || unit_enable(folder->path, top.st_uid) != EXIT_DONE)
-        return EXIT_FAILED;
-    text_line(stdout, "The folder %s is %s, and its watcher runs.", folder->path, folder->uri);
-    return EXIT_DONE;
+    if (exclude_options_are_given())
+        change_excludes(revision, old, before, folder);
+    else if (!has_unit)
+        revision->code = call_failed("%s is watched already, as %s. To change its excludes, give "
+                                     "the whole new list with --exclude or --exclude-from",
+            before->path, before->uri);
+    if (!has_unit || revision->code != EXIT_DONE)
+        return;
+    if (stat_top(before->path, &top) && unit_enable(before->path, top.st_uid) == EXIT_DONE)
+        text_line(stdout, "The folder %s is %s, and its watcher runs.", before->path, before->uri);
+    else
+        revision->code = EXIT_FAILED;
 }
 
 static void
-add_new(struct revision *revision, struct new_folder *folder)
+add_new(struct revision *revision, const struct conf *old, struct new_folder *folder)
 {
     revision->code = examine(revision, folder);
     revision_set(revision, KEY_FOLDERS "[]", settings_of(folder));
-    if (!revision_apply(revision))
+    if (!watch_apply(revision, old, NULL))
         return;
     print_added(revision->conf, folder);
-    if (folder->has_unit)
-        revision->code = unit_enable(folder->directory, folder->user);
+    if (folder->has_unit && unit_enable(folder->directory, folder->user) != EXIT_DONE)
+        revision->code = EXIT_FAILED;
+}
+
+/* Return the URI that the user has given; else that of the configured folder; else the default. */
+static char *
+choose_uri(const struct call *call, const struct conf_folder *configured, const char *name)
+{
+    return arguments_uri(call->count > 1 ? call->arguments[1]
+            : configured                 ? configured->uri
+                                         : name);
 }
 
 enum exit_code
 run_add_folder(struct call *call)
 {
-    struct new_folder folder = {
-        .directory = *call->arguments[0] ? places_absolute(call->arguments[0]) : NULL
-    };
+    struct new_folder folder = { .directory = NULL };
     struct revision revision;
     char *name;
 
+    if (!exclude_options_read())
+        return EXIT_USAGE;
+    folder.directory = *call->arguments[0] ? places_absolute(call->arguments[0]) : NULL;
     if (!folder.directory)
         return call_usage(call, "'%s' is not a path of a directory", call->arguments[0]);
     name = uri_escape(view_of(local_name(folder.directory)), ESCAPE_TO_WRITE);
-    folder.uri = arguments_uri(call->count > 1 ? call->arguments[1] : name);
     resolve_links(&folder.directory);
     if (revision_begin(&revision)) {
-        const struct conf_folder *configured =
-            watch_find_configured(revision.conf, folder.directory);
+        struct conf *old = conf_hold(revision.conf);
+        const struct conf_folder *configured = watch_find_configured(old, folder.directory);
 
-        if (configured)
-            revision.code = add_again(revision.conf, configured);
+        folder.uri = choose_uri(call, configured, name);
+        if (!configured)
+            add_new(&revision, old, &folder);
         else
-            add_new(&revision, &folder);
+            add_again(&revision, old, configured, &folder);
+        conf_free(&old);
     }
     free(name);
     free(folder.directory);

@@ -73,6 +73,17 @@ write_drop_in(const char *directory, const char *file, uid_t user)
     return EXIT_DONE;
 }
 
+bool
+unit_exists(const char *directory)
+{
+    char *name = unit_name(directory), *file = memory_print(UNITS "%s.d/user.conf", name);
+    const bool exists = access(file, F_OK) == 0;
+
+    free(file);
+    free(name);
+    return exists;
+}
+
 enum exit_code
 unit_enable(const char *directory, uid_t user)
 {
@@ -96,7 +107,7 @@ unit_disable(const char *directory)
     char *name = unit_name(directory), *drop_ins = memory_print(UNITS "%s.d", name);
     char *file = memory_print("%s/user.conf", drop_ins);
     const enum exit_code code =
-        access(file, F_OK) == 0 ? systemctl("disable", "--now", name) : EXIT_DONE;
+        unit_exists(directory) ? systemctl("disable", "--now", name) : EXIT_DONE;
 
     if (code == EXIT_DONE && unlink(file) == 0)
         rmdir(drop_ins);

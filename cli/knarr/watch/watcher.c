@@ -191,21 +191,29 @@ describe(const struct watcher *self, const struct message_folder_report *m,
 {
     const struct watch_job *first = NULL;
     const size_t failed = count_failed(self, &first);
+    const uint64_t excluded = HASH_COUNT(excluded_held(self)), differing = m->held - excluded;
 
     if (*self->unusable.text) {
         snprintf(text, FOLDER_TROUBLE_BYTES, "%s", self->unusable.text);
         return HEALTH_FOLDER_UNREADABLE;
     }
-    if (m->held > 0) {
+    if (differing > 0) {
         snprintf(text, FOLDER_TROUBLE_BYTES,
             "%.300s %s. The server keeps %" PRIu64
             " %s that the folder lacks or has with other content, such as %.*s",
             self->top,
             self->guarded ? "is new, restored or without its disk"
                           : "has lost many files while nobody watched",
-            m->held, m->held == 1 ? "path" : "paths",
+            differing, differing == 1 ? "path" : "paths",
             (int) MIN(strcspn(m->held_paths.at, "\n"), 200), m->held_paths.at);
         return HEALTH_FOLDER_DIFFERS;
+    }
+    if (excluded > 0) {
+        snprintf(text, FOLDER_TROUBLE_BYTES,
+            "the excludes have changed, and %" PRIu64
+            " excluded %s held in the copy, such as %.200s",
+            excluded, excluded == 1 ? "path is" : "paths are", self->excluded->path);
+        return HEALTH_FOLDER_EXCLUDES_CHANGED;
     }
     if (first) {
         snprintf(text, FOLDER_TROUBLE_BYTES, "%zu %s not sent: %s", failed,
@@ -240,14 +248,6 @@ log_state(struct watcher *self, enum health_code code, const char *trouble)
     free(remedy);
 }
 
-static const char *
-find_missing(char *const *patterns, char *const *others)
-{
-    while (*patterns && patterns_have(others, *patterns))
-        patterns++;
-    return *patterns;
-}
-
 /*
  * Compare the server's settings with those of the start. The watcher of an external folder may read
  * more than the server's user, so it ends rather than read more than before.
@@ -256,9 +256,9 @@ static void
 follow_settings(struct watcher *self, const struct folder *folder)
 {
     const struct folder *started = self->started.at;
-    const char *dropped = find_missing(started->excludes, folder->excludes);
+    const char *dropped = patterns_find_missing(started->excludes, folder->excludes);
 
-    if (dropped || find_missing(folder->excludes, started->excludes) ||
+    if (dropped || patterns_find_missing(folder->excludes, started->excludes) ||
         strcmp(folder->directory, self->top) != 0 ||
         folder->state.is_external != started->state.is_external)
         self->course = WATCH_IS_RECONFIGURED;
@@ -284,9 +284,12 @@ take_answer(struct watcher *self, const struct folder *folder)
         self->flushes = self->flushed = self->report_ms = 0;
         self->has_new_server = true;
         self->has_compared = self->has_ever_compared = false;
+        self->are_excludes_confirmed = false;
         self->accepts = m->accepts;
         sources_take_baseline(self, folder->baseline);
     }
+    if (m->confirmed == patterns_digest(self->plan.excludes))
+        excluded_confirm(self);
     if (m->accepts != self->accepts) {
         guard_accept(self, m->accepted_hash);
         self->report_ms = 0;
@@ -314,6 +317,7 @@ report(struct watcher *self, bool ends)
         .is_current = is_current(self),
         .flushed = self->flushed,
         .accepted = self->accepts,
+        .confirmed = self->are_excludes_confirmed ? patterns_digest(self->plan.excludes) : 0,
         .baseline = view_of(baseline ? baseline : "") };
     struct folders answer = { NULL, 0 };
     struct knarr_result result;
@@ -413,6 +417,8 @@ step(struct watcher *self)
     sources_review(self);
     review_ms = absences_step(self);
     schedule_comparison(self);
+    if (is_current(self) && !self->excluded)
+        excluded_confirm(self);
     if (is_idle(self) && count_failed(self, &first) == HASH_COUNT(self->failed))
         end_flush(self);
     return work_is_ready(self) ? 0 : MIN(due_ms, review_ms);
@@ -472,13 +478,8 @@ watcher_fini(struct watcher *self)
 void
 watch_add_excludes(struct local_settings *self, char *const *excludes)
 {
-    for (; excludes && *excludes; excludes++) {
-        if (patterns_have(self->excludes, *excludes))
-            continue;
-        self->excludes = memory_resize(self->excludes, (self->count + 2) * sizeof *self->excludes);
-        self->excludes[self->count++] = memory_print("%s", *excludes);
-        self->excludes[self->count] = NULL;
-    }
+    for (; excludes && *excludes; excludes++)
+        patterns_add(&self->excludes, *excludes);
 }
 
 /* Ask the server for the settings of the folder. */

@@ -13,12 +13,13 @@
  * tree is the path "", and has its own queues, so events do not wait behind the comparison.
  *
  * A removal that the watcher sees follows at once, because the backups' versions protect the files,
- * and the server raises an alarm if many are lost (actors/journal/rows/census.h). Three parts deal
+ * and the server raises an alarm if many are lost (actors/journal/rows/census.h). Four parts deal
  * with the differences that nobody has seen happen:
  *
  *     sources.c    notices that the top or a mount is not the directory that the copy belongs to
  *     guard.c      removes and replaces nothing there until `accept`
  *     absences.c   holds the removals if a comparison misses a large part of the files
+ *     excluded.c   holds the files that an unconfirmed exclude would take out of the copy
  *
  * watcher.c has the loop, and reports to the server. The same thread reads the directory, so a hung
  * disk ends the reports, and the server notices the silence.
@@ -83,7 +84,6 @@ struct absences {
 struct local_settings {
     char *directory; /* NULL: the server has started the watcher */
     char **excludes; /* only grow; end with NULL. Or NULL */
-    size_t count;
 };
 
 struct watcher {
@@ -135,6 +135,10 @@ struct watcher {
 
     /* guard.c */
     struct watch_job *guarded; /* the server may have the only copy at or below these paths */
+
+    /* excluded.c */
+    struct watch_job *excluded; /* entries of the copy */
+    bool are_excludes_confirmed;
 
     struct absences absences;
 };
@@ -195,7 +199,7 @@ void guard_note(struct watcher *, const char *path, struct guard_look);
 void guard_pass_to_parent(struct watcher *, const char *path); /* the local parent has gone */
 void guard_follow_rename(struct watcher *, const char *from, const char *to); /* of a directory */
 bool guard_allows_removal(struct watcher *, const struct copy_item *stored);
-/* These three also cover the held absences. */
+/* These three also cover the held absences and the held excluded entries. */
 uint64_t guard_hash_held(const struct watcher *); /* 0 during a first comparison */
 void guard_accept(struct watcher *, uint64_t seen_hash);
 uint64_t guard_list_held(const struct watcher *, char list[FOLDER_LIST_BYTES]); /* returns all */
@@ -209,6 +213,15 @@ void sources_follow_mounts(struct watcher *);              /* cheap if no mount 
 bool sources_have_within(const struct watcher *, const char *directory);
 void sources_review(struct watcher *); /* queues the changed ones, and updates the baseline */
 void sources_close(struct watcher *);
+
+/* excluded.c */
+bool excluded_take(struct watcher *,
+    const struct copy_item *stored);                               /* false: it is not excluded */
+void excluded_look_again(struct watcher *, const char *directory); /* it may have left the copy */
+void excluded_confirm(struct watcher *);
+const struct watch_job *excluded_held(const struct watcher *);
+/* Remove the excluded entry at the path, if there is one. False: it is held, or an error. */
+bool excluded_clear_path(struct watcher *, char *path);
 
 /* absences.c */
 void absences_add(struct watcher *, const struct copy_item *stored);

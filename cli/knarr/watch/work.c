@@ -362,6 +362,8 @@ remove_stored(struct watcher *self, const struct copy_item *stored)
     uri = copy_uri(&self->plan, stored);
     knarr_remove(self->plan.knarr, uri, stored->is_directory, &watch_write_options, &result);
     free(uri);
+    if (stored->is_directory)
+        excluded_look_again(self, stored->path);
     return copy_check_result(&self->plan, &result);
 }
 
@@ -421,6 +423,8 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     struct copy_item item = { .path = job->path };
     bool exists, is_clear;
 
+    if (!excluded_clear_path(self, job->path))
+        return true;
     if (*job->path && patterns_match(self->plan.excludes, job->path, false)) {
         guard_note(self, job->path, (struct guard_look){ .local = NULL });
         return true;
@@ -490,6 +494,8 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
     const struct listing *listing = context;
     struct watcher *self = listing->watcher;
 
+    if (is_extra && excluded_take(self, item))
+        return;
     if (is_extra && !guard_covers(self, item->path) &&
         (listing->priority == BACKGROUND || job_covering(self->absences.paths, item->path))) {
         absences_add(self, item);
@@ -580,6 +586,7 @@ work_close(struct watcher *self)
     }
     jobs_clear(&self->failed);
     jobs_clear(&self->guarded);
+    jobs_clear(&self->excluded);
     absences_clear(self);
     pace_close(self);
 }

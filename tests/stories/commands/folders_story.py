@@ -281,7 +281,7 @@ def external(site):
     mirrored(site)
     same(children(site), [])
     has(site.refused("folder", "watch", "source"), "another watcher")
-    site.knarr("config", "set", "knarr.folders[0].exclude", '["*.tmp"]')
+    site.knarr("config", "set", "knarr.folders[0].exclude", '["*.tmp"]', "--yes")
     site.in_sync()
     site.stop()
     site.start()
@@ -506,16 +506,6 @@ def loss_is_undone(site):
     site.knarr(*shlex.split(re.search(r"knarr (get -r .*?)\. Then", check(site))[1]))
     same(tree(top), before)
     until(lambda: "removed or replaced" not in check(site), "the alarm ends")
-
-
-def later_exclude(site):
-    watching(site, {**MANY, **{"mine/%d" % number: b"mine %d" % number for number in range(5)}})
-    site.configure([keeping(site)], knarr=folder(site, exclude=["d?/"]))
-    with stopped(site):
-        pass
-    is_exact(site)
-    remove(site, "mine")
-    await_finding(site, "5 files were removed or replaced, in mine")
 
 
 def census_of_many(site):
@@ -1073,7 +1063,6 @@ stories = [
     ("moves are no loss, seen or not", tidying),
     ("the loss of all five files is an alarm", small_folder_is_lost),
     ("the printed command undoes a loss, and the alarm ends", loss_is_undone),
-    ("a new exclude loses no file", later_exclude),
     ("each rule that can match in the folder needs versions", versions_for_each_rule),
     ("a file that an earlier rule has redirected needs versions, too", versions_after_a_rule),
     ("the watcher and import leave knarr's secrets out, also later ones", secrets_stay),

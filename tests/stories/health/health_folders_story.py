@@ -31,6 +31,12 @@ def troubles(site):
     has(expect(site, "folder_unreadable", URI), "mount the folder's disk")
     os.rename(site.path("unmounted"), site.path("source"))
     ends_ok(site)
+    make(site, {"a.tmp": b"t"})
+    site.in_sync()
+    site.configure([keeping(site)], knarr=folder(site, exclude=["*.tmp"]))
+    site.knarr("reload")
+    follow(site, expect(site, "folder_excludes_changed", URI, "a.tmp"), "knarr accept " + URI, "--yes")
+    ends_ok(site)
     for name in "d0", "d1", "d2":
         shutil.rmtree(site.path("source", name))
     follow(site, expect(site, "folder_lost_files", URI, "d0"), "knarr accept " + URI, "--yes")
@@ -104,7 +110,7 @@ def snapshots(site):
 
 
 main([
-    ("a refused name, a missing folder and lost files are problems", troubles),
+    ("a refused name, a missing folder, a new exclude and lost files are problems", troubles),
     ("a watcher that hangs or was killed is a problem", silent_watchers),
     ("a folder is not well before its first comparison", comparing),
     ("a lack of watches is a problem until the limit is higher", few_watches),
