@@ -1,8 +1,17 @@
-/* changes - the versions of one path, from the lists of several backups. */
+/* changes - the versions of each path, from the lists of several backups. */
 #include "actors/past/past.h"
 
+#include <stdio.h>
 #include <sys/param.h>
 
+/* One backup's page. */
+struct list {
+    struct view rest;
+    struct item head; /* no path: the page has ended */
+    const char *end;
+};
+
+/* Of one path. */
 struct changes {
     struct past_change *at;
     size_t count;
@@ -32,26 +41,26 @@ add(struct changes *self, struct item *take, uint64_t backup_bit)
     item_fini(take);
 }
 
-/* Add a backup's list, and return the time of its last row. A change counts from its first form. */
+/* Take the path's rows, and return the time of the last one. A change counts from its first form. */
 static uint64_t
-add_list(struct changes *self, struct view rest, const char *path, uint64_t backup_bit)
+add_list(struct changes *self, struct list *list, const char *path, uint64_t backup_bit)
 {
-    struct item newer = { .path = NULL }, older = { .path = NULL };
+    struct item newer = { .path = NULL }, *older = &list->head;
     uint64_t last_ns = 0;
 
-    while (item_next(&rest, &older) && strcmp(older.path, path) == 0) {
-        if (newer.path && !history_is_same_change(&newer.row, &older.row))
+    while (older->path && strcmp(older->path, path) == 0) {
+        if (newer.path && !history_is_same_change(&newer.row, &older->row))
             add(self, &newer, backup_bit);
         else if (newer.path && newer.row.state == ITEM_APPLIED)
-            older.row.state = ITEM_APPLIED;
+            older->row.state = ITEM_APPLIED;
         item_fini(&newer);
-        newer = older;
-        older.path = NULL;
+        newer = *older;
+        older->path = NULL;
+        item_next(&list->rest, older);
         last_ns = history_since_ns(&newer.row);
     }
     if (newer.path)
         add(self, &newer, backup_bit);
-    item_fini(&older);
     return last_ns;
 }
 
@@ -64,17 +73,19 @@ newest_first(const void *one, const void *other)
     return (one_ns < other_ns) - (one_ns > other_ns);
 }
 
-uint64_t
-past_merge_changes(const struct history_page *pages, size_t count, const char *path,
-    bool (*visit)(void *context, const struct past_change *), void *context)
+/* Visit the changes of one path. Returns the time from which older ones remain; or 0. */
+static uint64_t
+merge_path(struct list *lists, size_t count, const char *path, past_change_visitor *visit,
+    void *context)
 {
     struct changes all = { NULL, 0 };
     uint64_t next_ns = 0;
 
     for (size_t i = 0; i < count; i++) {
-        const uint64_t last_ns = add_list(&all, bytes_view(&pages[i].rows), path, UINT64_C(1) << i);
+        const uint64_t last_ns = add_list(&all, &lists[i], path, UINT64_C(1) << i);
 
-        next_ns = pages[i].end ? MAX(next_ns, last_ns) : next_ns;
+        if (lists[i].end && strcmp(lists[i].end, path) == 0)
+            next_ns = MAX(next_ns, last_ns);
     }
     if (all.count > 0)
         qsort(all.at, all.count, sizeof *all.at, newest_first);
@@ -87,4 +98,53 @@ past_merge_changes(const struct history_page *pages, size_t count, const char *p
         item_fini(&all.at[i].item);
     free(all.at);
     return next_ns;
+}
+
+/* Return the lowest path that has a row or ends a page; or NULL. A hostile worker may send any path. */
+static const char *
+next_path(struct list *lists, size_t count, const struct history_query *query, bool *ends_page)
+{
+    const char *path = NULL, *end = NULL;
+
+    for (struct list *list = lists; list < lists + count; list++) {
+        while (list->head.path && !history_query_has(query, list->head.row.path))
+            item_next(&list->rest, &list->head);
+        path = past_lower(path, list->head.path);
+        end = past_lower(end, list->end);
+    }
+    *ends_page = end && past_lower(end, path) == end;
+    return *ends_page ? end : path;
+}
+
+/*
+ * A path that ends a page may be incomplete, so it begins the next page. We split a path only if it
+ * fills a page alone.
+ */
+bool
+past_merge_changes(const struct history_page *pages, size_t count,
+    const struct history_query *query, past_change_visitor *visit, void *context,
+    struct past_position *next)
+{
+    struct list *lists = memory_new((count + 1) * sizeof *lists);
+    bool ends_page = false;
+
+    for (size_t i = 0; i < count; i++) {
+        lists[i] = (struct list){ bytes_view(&pages[i].rows), .end = pages[i].end };
+        item_next(&lists[i].rest, &lists[i].head);
+    }
+    next->until_ns = 0;
+    for (bool is_first = true; !ends_page && next->until_ns == 0; is_first = false) {
+        const char *path = next_path(lists, count, query, &ends_page);
+
+        if (!path)
+            break;
+        snprintf(next->path, sizeof next->path, "%s", path);
+        next->until_ns = ends_page && !is_first
+            ? UINT64_MAX
+            : merge_path(lists, count, next->path, visit, context);
+    }
+    for (size_t i = 0; i < count; i++)
+        item_fini(&lists[i].head);
+    free(lists);
+    return ends_page || next->until_ns > 0;
 }

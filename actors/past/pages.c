@@ -34,10 +34,10 @@ past_is_covered(const struct history_page *pages, size_t count, const struct his
  * has ended before the point means an absence, and needs no MAC.
  */
 bool
-past_is_authentic(const struct history_page *page, const struct history_query *query, bool is_list,
+past_is_authentic(const struct history_page *page, const struct history_query *query,
     struct keys *keys, uint64_t plain_ns)
 {
-    const bool has_one_time = !is_list && query->scope != SCOPE_REMOVED;
+    const bool is_list = query->rows == ROWS_ALL, has_one_time = query->rows == ROWS_AT_TIME;
     struct view rest = bytes_view(&page->rows);
     struct item item = { .path = NULL };
     bool is_authentic = true;
@@ -64,8 +64,8 @@ advance(struct cursor *self, const struct history_query *query, const char *afte
     item_fini(&self->last);
 }
 
-static const char *
-lower(const char *one, const char *other)
+const char *
+past_lower(const char *one, const char *other)
 {
     return !one || (other && strcmp(other, one) < 0) ? other : one;
 }
@@ -90,15 +90,15 @@ past_merge_pages(const struct history_page *pages, size_t count, const struct hi
     for (size_t i = 0; i < count; i++) {
         cursors[i].rest = bytes_view(&pages[i].rows);
         advance(&cursors[i], query, after);
-        end = lower(end, pages[i].end);
+        end = past_lower(end, pages[i].end);
     }
     for (;;) {
         struct past_version version;
         const char *path = NULL;
 
         for (size_t i = 0; i < count; i++)
-            path = lower(path, cursors[i].last.path);
-        if (!path || lower(path, end) != path)
+            path = past_lower(path, cursors[i].last.path);
+        if (!path || past_lower(path, end) != path)
             break;
         for (size_t i = 0; i < count; i++)
             rows[i] = (struct past_rows){ &pages[i].span, row_at(&cursors[i].last, path),

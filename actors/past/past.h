@@ -46,8 +46,11 @@ bool past_has_ended(const struct message_item *, const struct history_span *);
  * Return true if each file of the page has a right MAC (actors/encryption/mac.h). A file needs no
  * MAC for a time before `plain_ns`.
  */
-bool past_is_authentic(const struct history_page *, const struct history_query *, bool is_list,
-    struct keys *, uint64_t plain_ns);
+bool past_is_authentic(const struct history_page *, const struct history_query *, struct keys *,
+    uint64_t plain_ns);
+
+/* Return the lower of two paths; `one` if they are equal. NULL comes after every path. */
+const char *past_lower(const char *one, const char *other);
 
 /* Receives a path that existed or has a gap. False: stop before this path. */
 typedef bool past_visitor(void *context, const char *path, const struct past_version *);
@@ -67,11 +70,19 @@ struct past_change {
     bool has_gap;              /* no backup has the next change */
 };
 
+/* Where a listing of changes goes on: with the changes of `path` up to that time. */
+struct past_position {
+    char path[PATH_BYTES_MAX + 1];
+    uint64_t until_ns;
+};
+
+typedef bool past_change_visitor(void *context, const struct past_change *);
+
 /*
- * Merge lists of one path's rows, the newest first. A row with content has the state ITEM_APPLIED.
- * Returns the latest time for the next lists; or 0 at the end.
+ * Merge the answers to a query with ROWS_ALL: in path order, and each path's newest change first. A
+ * row with content has the state ITEM_APPLIED. True: more changes follow, from `next` on.
  */
-uint64_t past_merge_changes(const struct history_page *, size_t count, const char *path,
-    bool (*visit)(void *context, const struct past_change *), void *context);
+bool past_merge_changes(const struct history_page *, size_t count, const struct history_query *,
+    past_change_visitor *, void *context, struct past_position *next);
 
 #endif

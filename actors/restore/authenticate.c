@@ -87,7 +87,7 @@ bool
 authenticate_page(struct restore_run *self, struct restore_source *source,
     const struct history_page *page, const struct history_query *query)
 {
-    if (!mac_is_required(self->conf) || past_is_authentic(page, query, false, self->conf->keys, 0))
+    if (!mac_is_required(self->conf) || past_is_authentic(page, query, self->conf->keys, 0))
         return true;
     source->has_forged_past = true;
     if (!source->guard_refusal.text[0]) /* else the backup has an intruder's key, and is named */

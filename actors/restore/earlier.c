@@ -140,7 +140,7 @@ static struct history_query
 query_of(const struct restore_time *time, const char *path, enum history_scope scope)
 {
     return (struct history_query){ path, NULL, scope, time->at_ns,
-        time->is_whole || path_is_in_snapshot(view_of(path)) };
+        .is_whole = time->is_whole || path_is_in_snapshot(view_of(path)) };
 }
 
 struct history_span

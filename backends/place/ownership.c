@@ -14,9 +14,9 @@ print_time(uint64_t seconds, char text[TIME_BYTES])
     struct tm parts;
 
     if (seconds == 0 || !localtime_r(&time, &parts) ||
-        strftime(text, TIME_BYTES, "%e %b %Y %H:%M", &parts) == 0)
+        strftime(text, TIME_BYTES, "%Y-%m-%d %H:%M", &parts) == 0)
         return "at an unknown time";
-    return text + (*text == ' ');
+    return text;
 }
 
 static enum ownership

@@ -10,62 +10,148 @@
 
 enum { LAST_YEAR = 2200 };
 
-static bool
-parse_age(const char *text, uint64_t now_ns, uint64_t *at_ns)
+uint64_t
+moment_unit_seconds(char unit)
 {
-    static const char units[] = "smhd";
-    static const uint64_t seconds[] = { 1, 60, 3600, 86400 };
+    switch (unit) {
+    case 's': return 1;
+    case 'm': return 60;
+    case 'h': return 3600;
+    case 'd': return 86400;
+    case 'w': return 7 * 86400;
+    default: return 0;
+    }
+}
+
+static bool
+parse_age(const char *text, uint64_t now_ns, struct period *period)
+{
     char *end;
     const uint64_t count = strtoull(text, &end, 10);
-    const char *unit = *end && !end[1] ? strchr(units, *end) : NULL;
+    const uint64_t unit_ns = *end && !end[1] ? moment_unit_seconds(*end) * NS_PER_S : 0;
 
-    if (!unit || count >= now_ns / (seconds[unit - units] * NS_PER_S))
+    if (!isdigit((unsigned char) *text) || unit_ns == 0 || count >= now_ns / unit_ns)
         return false;
-    *at_ns = now_ns - count * seconds[unit - units] * NS_PER_S;
+    period->first_ns = period->last_ns = now_ns - count * unit_ns;
     return true;
 }
 
-/* Parse HH:MM[:SS[.FRACTION]]. Returns the rest of the text, or NULL. */
-static const char *
-parse_clock(const char *text, struct tm *parts, uint64_t *ns)
+/* The number of digits tells the unit, for all times since 2001. */
+static bool
+parse_epoch(const char *text, struct period *period)
 {
-    uint64_t unit = NS_PER_S / 10;
+    const size_t digits = strspn(text, "0123456789");
+    const uint64_t unit_ns = digits == 10 ? NS_PER_S : digits == 13 ? 1000000 : digits == 19;
 
+    if (unit_ns == 0 || text[digits] || *text == '0' || *text > '6')
+        return false;
+    period->first_ns = strtoull(text, NULL, 10) * unit_ns;
+    period->last_ns = period->first_ns + unit_ns - 1;
+    return true;
+}
+
+/* Parse a date, or the name of a day. Returns the rest of the text, or NULL. */
+static const char *
+parse_day(const char *text, uint64_t now_ns, struct tm *day)
+{
+    static const char *const names[] = { "today", "yesterday" };
+    struct tm date = { 0 };
+    const char *rest = isdigit((unsigned char) *text) ? strptime(text, "%Y-%m-%d", &date) : NULL;
+
+    for (int days_ago = 0; days_ago < 2 && !rest; days_ago++)
+        if (strncmp(text, names[days_ago], strlen(names[days_ago])) == 0) {
+            rest = text + strlen(names[days_ago]);
+            localtime_r(&(time_t){ (time_t) (now_ns / NS_PER_S) }, &date);
+            date.tm_mday -= days_ago;
+            timegm(&date);
+        }
+    *day = (struct tm){ .tm_year = date.tm_year,
+        .tm_mon = date.tm_mon,
+        .tm_mday = date.tm_mday,
+        .tm_isdst = -1 };
+    timegm(&date);
+    return date.tm_mday == day->tm_mday ? rest : NULL; /* there is no 30 February */
+}
+
+/* Parse HH:MM[:SS[.FRACTION]], and note its last unit. Returns the rest of the text, or NULL. */
+static const char *
+parse_clock(const char *text, struct tm *parts, uint64_t *fraction_ns, uint64_t *unit_ns)
+{
+    *unit_ns = 60 * NS_PER_S;
     text = strptime(text, "%H:%M", parts);
     if (!text || *text != ':')
         return text;
+    *unit_ns = NS_PER_S;
     text = strptime(text, ":%S", parts);
     if (!text || *text != '.')
         return text;
-    for (text++; isdigit((unsigned char) *text); text++, unit /= 10)
-        *ns += (uint64_t) (*text - '0') * unit;
+    for (text++; isdigit((unsigned char) *text); text++)
+        if (*unit_ns > 1) {
+            *unit_ns /= 10;
+            *fraction_ns += (uint64_t) (*text - '0') * *unit_ns;
+        }
     return text;
+}
+
+/* `zone` NULL: local time. */
+static time_t
+seconds_of(struct tm parts, const struct tm *zone)
+{
+    return zone ? timegm(&parts) - zone->tm_gmtoff : mktime(&parts);
+}
+
+static bool
+parse_date(const char *text, uint64_t now_ns, struct period *period)
+{
+    struct tm parts, offset = { 0 };
+    const char *rest = parse_day(text, now_ns, &parts);
+    uint64_t fraction_ns = 0, unit_ns = 0;
+    const struct tm *zone;
+    time_t seconds;
+
+    if (rest && (*rest == ' ' || *rest == 'T'))
+        rest = parse_clock(rest + 1, &parts, &fraction_ns, &unit_ns);
+    zone = rest && *rest ? &offset : NULL;
+    if (zone)
+        rest = strptime(rest, "%z", &offset);
+    if (!rest || *rest || parts.tm_year + 1900 > LAST_YEAR)
+        return false;
+    seconds = seconds_of(parts, zone);
+    parts.tm_mday++;
+    if (unit_ns == 0) /* a day may have 23 or 25 hours */
+        unit_ns = (uint64_t) (seconds_of(parts, zone) - seconds) * NS_PER_S;
+    period->first_ns = (uint64_t) seconds * NS_PER_S + fraction_ns;
+    period->last_ns = period->first_ns + unit_ns - 1;
+    return seconds > 0;
+}
+
+bool
+moment_parse_period(const char *text, uint64_t now_ns, struct period *period)
+{
+    return parse_age(text, now_ns, period) || parse_epoch(text, period) ||
+        parse_date(text, now_ns, period);
 }
 
 bool
 moment_parse(const char *text, uint64_t now_ns, uint64_t *at_ns)
 {
-    struct tm parts = { .tm_isdst = -1 }, zone = { 0 };
-    const char *rest = strptime(text, "%Y-%m-%d", &parts);
-    const int day = parts.tm_mday;
-    uint64_t ns = 0;
-    time_t seconds;
-    bool has_zone;
+    struct period period;
 
-    if (!isdigit((unsigned char) *text))
+    if (!moment_parse_period(text, now_ns, &period))
         return false;
-    if (!rest)
-        return parse_age(text, now_ns, at_ns);
-    if (*rest == ' ' || *rest == 'T')
-        rest = parse_clock(rest + 1, &parts, &ns);
-    has_zone = rest && *rest;
-    if (has_zone)
-        rest = strptime(rest, "%z", &zone);
-    if (!rest || *rest || parts.tm_year + 1900 > LAST_YEAR)
+    *at_ns = period.first_ns;
+    return true;
+}
+
+bool
+moment_parse_at(const char *text, uint64_t now_ns, uint64_t *at_ns)
+{
+    struct period period;
+
+    if (!moment_parse_period(text, now_ns, &period) || period.first_ns > now_ns)
         return false;
-    seconds = has_zone ? timegm(&parts) - zone.tm_gmtoff : mktime(&parts);
-    *at_ns = (uint64_t) seconds * NS_PER_S + ns;
-    return seconds > 0 && parts.tm_mday == day; /* there is no 30 February */
+    *at_ns = period.last_ns < now_ns ? period.last_ns : now_ns;
+    return true;
 }
 
 const char *

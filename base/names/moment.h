@@ -2,19 +2,38 @@
 #define BASE_NAMES_MOMENT_H
 
 /*
- * moment - reads a point in time from the command line.
+ * moment - reads a time from the command line.
  *
- *     2026-05-12                       the start of the day, in local time
- *     2026-05-12 10:02[:03[.25]]       local time; 'T' may replace the space
+ *     2026-05-12  today  yesterday     a day in local time
+ *     2026-05-12 10:02[:03[.25]]       any of these days with a time; 'T' may replace the space
  *     2026-05-12T10:02:03Z             UTC, or with an offset such as +02:00 (RFC 3339)
- *     45s  90m  2h  3d                 so long before `now_ns`
+ *     45s  90m  2h  3d  1w             so long before `now_ns`
+ *     1778572923                       seconds, ms or ns since 1970, as in our JSON
+ *
+ * A time is as long as its last unit: 10:02 is a whole minute. "Since" and "before" refer to its
+ * start. "At" refers to its end, because a change that we show as 10:02 happened within that minute.
+ *
+ * All numbers are ns since 1970. The parsers return false for any other text, and outside the years
+ * 1970 to 2200.
  */
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Times are ns since 1970. False for any other text, and outside the years 1970 to 2200. */
+#define MOMENT_EXAMPLES "'2026-05-12 10:02', yesterday, 90m, 2h, 3d, 1w"
+
+struct period {
+    uint64_t first_ns, last_ns;
+};
+
+bool moment_parse_period(const char *text, uint64_t now_ns, struct period *);
+/* Give the start of the period. */
 bool moment_parse(const char *text, uint64_t now_ns, uint64_t *at_ns);
+/* Give the end of the period, or now if it has not ended. False if it has not begun, either. */
+bool moment_parse_at(const char *text, uint64_t now_ns, uint64_t *at_ns);
+
+/* Return the seconds in one of the units s, m, h, d and w; or 0. */
+uint64_t moment_unit_seconds(char unit);
 
 enum { MOMENT_BYTES = 48 };
 

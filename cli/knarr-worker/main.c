@@ -192,7 +192,7 @@ prune(const struct conf_backend *backup, const char *uri, const char *time, bool
 
     if (!moment_parse(time, clock_wall_ns(), &scope.before_ns) ||
         scope.before_ns > clock_wall_ns()) {
-        fprintf(stderr, "knarr-worker: '%s' is not a past time. Examples: '2026-05-12 10:02', 3d\n",
+        fprintf(stderr, "knarr-worker: '%s' is not a past time. Examples: " MOMENT_EXAMPLES "\n",
             time);
         return EXIT_USAGE;
     }

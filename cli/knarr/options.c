@@ -1,7 +1,6 @@
 #include "cli/knarr/options.h"
 
 #include "base/clock.h"
-#include "base/names/moment.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -79,18 +78,6 @@ option_number(const struct call *call, const char *name, const char *text, uint6
     return false;
 }
 
-static double
-unit_seconds(char unit)
-{
-    switch (unit) {
-    case 's': return 1;
-    case 'm': return 60;
-    case 'h': return 3600;
-    case 'd': return 86400;
-    default: return 0; /* unknown: the caller refuses 0 seconds */
-    }
-}
-
 bool
 option_seconds(const struct call *call, const char *name, const char *text, uint64_t *value_ms)
 {
@@ -103,7 +90,7 @@ option_seconds(const struct call *call, const char *name, const char *text, uint
         return true;
     seconds = strtod(text, &end);
     if (*end != '\0' && end > text && end[1] == '\0')
-        seconds *= unit_seconds(*end++);
+        seconds *= (double) moment_unit_seconds(*end++);
     if (*text == '\0' || *end != '\0' || !(seconds > 0 && seconds <= most)) {
         call_usage(call, "%s: '%s' is not a number of seconds above 0", name, text);
         return false;
@@ -165,13 +152,18 @@ options_for_read(const struct call *call, struct knarr_read_options *read_option
 }
 
 bool
-option_moment(const struct call *call, const char *text, uint64_t *at_ns)
+option_period(const struct call *call, const char *text, struct period *period)
 {
-    if (!moment_parse(text, clock_wall_ns(), at_ns))
-        call_usage(call, "'%s' is not a time. Examples: '2026-05-12 10:02', 90m, 2h, 3d", text);
-    else if (*at_ns > clock_wall_ns())
+    const uint64_t now_ns = clock_wall_ns();
+
+    if (!moment_parse_period(text, now_ns, period)) {
+        call_usage(call, "'%s' is not a time. Examples: " MOMENT_EXAMPLES, text);
+        return false;
+    }
+    if (period->first_ns > now_ns) {
         call_usage(call, "'%s' is in the future", text);
-    else
-        return true;
-    return false;
+        return false;
+    }
+    period->last_ns = period->last_ns < now_ns ? period->last_ns : now_ns;
+    return true;
 }

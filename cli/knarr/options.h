@@ -7,6 +7,7 @@
  * Numbers stay text until a command parses them with a function below.
  */
 
+#include "base/names/moment.h"
 #include "cli/knarr/call.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -22,9 +23,9 @@ struct options {
     char *timeout, *acks;
     char *content, *from_file, *mode, *offset, *limit, *depth, *size;
     char *consistency, *min_seq;
-    int append, recursive, all, is_long, parents, ignore_case, whole;
+    int append, recursive, all, is_long, parents, ignore_case, whole, deleted;
     char *uri, *on;
-    const char *at, *from, *versions_before;
+    const char *at, *since, *from, *versions_before;
     int check, parent;
     char *max_lag;
 };
@@ -40,8 +41,8 @@ bool option_number(const struct call *, const char *name, const char *text, uint
     uint64_t *value);
 /* Parse a duration such as 1.5, 60s, 5m or 1d into milliseconds; 0 if `text` is NULL. */
 bool option_seconds(const struct call *, const char *name, const char *text, uint64_t *value_ms);
-bool option_moment(const struct call *, const char *text,
-    uint64_t *at_ns); /* base/names/moment.h */
+/* Parse a time that is not in the future. The period ends now at the latest. */
+bool option_period(const struct call *, const char *text, struct period *);
 bool option_mode(const struct call *, const char *text, uint32_t *mode);
 
 /* Parse the common options of changes, and of reads. */

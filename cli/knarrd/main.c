@@ -279,7 +279,7 @@ take_restore_options(struct run *run)
         return !options->path && !options->overwrites;
     if (options->path && path_flaw(view_of(options->path)))
         return false;
-    return moment_parse(options->at, now_ns, &run->at_ns) && run->at_ns > 0 && run->at_ns <= now_ns;
+    return moment_parse_at(options->at, now_ns, &run->at_ns);
 }
 
 static int

@@ -73,6 +73,7 @@ earlier_list(struct knarr *session, struct earlier_listing *listing, struct knar
             .list_past = { .path = view_of(listing->path),
                 .backup = view_of(time->backup ? time->backup : ""),
                 .scope = listing->scope,
+                .rows = listing->rows,
                 .at_ns = time->at_ns,
                 .is_whole = time->is_whole,
                 .hash = listing->hash } },

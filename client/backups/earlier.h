@@ -40,6 +40,7 @@ struct earlier_listing {
     void (*on_backup)(void *context, const struct earlier_backup *); /* for each page; or NULL */
     void *context;
     struct view hash; /* for `has_hash` */
+    enum history_rows rows;
 
     bool
         is_uncertain; /* a result: no history covers the time, so paths may be missing or outdated */
@@ -47,6 +48,13 @@ struct earlier_listing {
 
 /* The callbacks may use the connection. */
 enum knarr_outcome earlier_list(struct knarr *, struct earlier_listing *, struct knarr_result *);
+
+/*
+ * List the last version of each path that the primary does not have now, even if no backup has heard
+ * of the removal yet. `time` must be the present; `rows` is ignored. Skips paths without a URI.
+ */
+enum knarr_outcome earlier_list_deleted(struct knarr *, struct earlier_listing *,
+    struct knarr_result *);
 
 /* Like knarr_get, from any backup or from the named backup. An offset at the end only verifies. */
 enum knarr_outcome earlier_get(struct knarr *, const struct earlier_entry *, const char *backup,

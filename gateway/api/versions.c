@@ -12,7 +12,6 @@
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"
-#include "gateway/server/presence.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
 
@@ -74,7 +73,7 @@ is_watched(const struct past *self)
 }
 
 static void
-answer_list(struct request *request, enum history_scope scope,
+answer_list(struct request *request, enum history_rows rows,
     bool (*add)(void *, const struct earlier_entry *), size_t limit)
 {
     struct past self;
@@ -83,14 +82,16 @@ answer_list(struct request *request, enum history_scope scope,
         return;
     self.list = json_array();
     self.problems = json_object();
-    self.listing.scope = scope;
+    self.listing.scope = rows == ROWS_ALL ? SCOPE_PATH : SCOPE_CHILDREN;
+    self.listing.rows = rows;
     self.listing.on_entry = add;
     self.listing.on_backup = add_problem;
-    earlier_list(request->knarr, &self.listing, &self.result);
+    (rows == ROWS_ALL ? earlier_list : earlier_list_deleted)(request->knarr, &self.listing,
+        &self.result);
     answer_outcome(request, &self.result, self.uri,
         json_pack("{s:o, s:b, s:o, s:b}", "entries", self.list, "has_more",
             json_array_size(self.list) == limit, "unseen", self.problems, "watched",
-            scope == SCOPE_VERSIONS && is_watched(&self)));
+            rows == ROWS_ALL && is_watched(&self)));
 }
 
 static bool
@@ -108,28 +109,25 @@ add_version(void *context, const struct earlier_entry *found)
 void
 fs_versions(struct request *request)
 {
-    answer_list(request, SCOPE_VERSIONS, add_version, VERSIONS_MAX);
+    answer_list(request, ROWS_ALL, add_version, VERSIONS_MAX);
 }
 
 static bool
 add_deleted(void *context, const struct earlier_entry *found)
 {
     struct past *self = context;
-    struct knarr_result result = { .outcome = KNARR_DONE };
     const char *uri = found->entry.uri;
 
-    if (*uri && access_shows(self->request, uri) &&
-        presence_of(self->request->knarr, uri, &result) == IS_ABSENT)
+    if (access_shows(self->request, uri))
         json_array_append_new(self->list,
             json_pack("{s:o, s:b}", "uri", text_json(uri), "isDir", found->entry.is_directory));
-    knarr_result_clear(&result);
     return json_array_size(self->list) < NAMES_MAX;
 }
 
 void
 fs_deleted(struct request *request)
 {
-    answer_list(request, SCOPE_REMOVED, add_deleted, NAMES_MAX);
+    answer_list(request, ROWS_LAST, add_deleted, NAMES_MAX);
 }
 
 /* ---- one version --------------------------------------------------------------------------- */

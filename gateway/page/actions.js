@@ -4,7 +4,7 @@ import { versionedBackups } from "./backups.js";
 import { open, option, options, text } from "./dialog.js";
 import { fetchRaw, fetchResult, headers, HttpError, key, reason } from "./server.js";
 import { folderOf, inside, nameOf, webdavOf } from "./uris.js";
-import { bytes, count, fullTime, make, showToast } from "./words.js";
+import { bytes, count, fullTime, make, showToast, versionTime } from "./words.js";
 
 const commands = (...lines) => make("pre", {}, make("code", {}, lines.join("\n")));
 const field = (label, attributes) => make("label", { class: "field" }, label,
@@ -88,8 +88,9 @@ export async function versions({ uri, isDeleted }) {
     const problems = Object.entries(unseen).map(([name, reason]) => make("p", { class: "problem" }, `${name} was not seen: ${reason}`));
     const all = entries.filter((version) => version.backups);
     const stored = all.filter((version) => !version.removed), likely = stored[isDeleted ? 0 : 1];
-    const line = (version, i) => (version.removed ? make("p", { class: "option note" }, `Deleted on ${fullTime(version.since_ns / 1e6)}`)
-        : option(i, fullTime(version.since_ns / 1e6), `${bytes(version.size)} on ${version.backups}${i === 0 ? " · newest" : ""}`, version === likely));
+    const when = (version) => versionTime(version.since_ns, entries[entries.indexOf(version) - 1]?.since_ns);
+    const line = (version, i) => (version.removed ? make("p", { class: "option note" }, `Deleted on ${when(version)}`)
+        : option(i, when(version), `${bytes(version.size)} on ${version.backups}${i === 0 ? " · newest" : ""}`, version === likely));
     const restore = ({ since_ns }) => fetchResult("POST", "api/v1/fs/restore", null, { uri, since_ns });
 
     if (stored.length === 0)

@@ -4,7 +4,7 @@ import * as actions from "./actions.js";
 import { versionedBackups } from "./backups.js";
 import { fetchResult } from "./server.js";
 import { addressOf, buckets, currentFolder, first, folderOf, inside, nameOf, rootOf, top } from "./uris.js";
-import { byId, bytes, count, icon, make, numberFormat, setText, shortTime, showToast } from "./words.js";
+import { byId, bytes, count, fileTime, icon, make, numberFormat, setText, showToast } from "./words.js";
 
 const maxEntries = 1000;
 const collator = new Intl.Collator([], { numeric: true });
@@ -69,7 +69,7 @@ function row(entry) {
             change: (event) => { entry.isSelected = event.target.checked; showSelection(); } })),
         cell(icon(isDir ? "folder" : "file"), link,
             query ? make("small", {}, make("a", { href: addressOf(folderOf(uri)) }, folderOf(uri))) : null),
-        cell(isDeleted ? "deleted" : isDir ? "" : bytes(entry.size)), cell(shortTime(entry.modTime)), cell(...buttons(entry)));
+        cell(isDeleted ? "deleted" : isDir ? "" : bytes(entry.size)), cell(fileTime(entry.modTime)), cell(...buttons(entry)));
 }
 
 function showRows() {
@@ -113,7 +113,7 @@ async function list(uri) {
 
     return [[...found, ...gone.entries.map((entry) => ({ ...entry, isDeleted: true }))],
         `The backups keep ${count(gone.entries.length, "deleted item")} of this folder.`
-        + (gone.has_more ? " The folder is too large to find all. Run: knarr ls --at TIME" : ` ${limit(found)}`)];
+        + (gone.has_more ? " The folder is too large to find all. Run: knarr ls --deleted" : ` ${limit(found)}`)];
 }
 
 export async function show() {

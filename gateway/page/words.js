@@ -36,13 +36,16 @@ export function ago(then_s) {
     return then_s === 0 ? "not yet" : seconds < 60 ? "just now" : `${duration(seconds)} ago`;
 }
 
-export function shortTime(text) {
-    const date = new Date(text);
-    const isToday = date.toDateString() === new Date().toDateString();
+/* The times of files have a form that --at takes. */
+const localTime = (date) => new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, 19).replace("T", " ");
 
-    if (isNaN(date))
-        return "";
-    return isToday ? time(date) : date.toLocaleDateString([], { day: "numeric", month: "short", year: "numeric" });
+export const fileTime = (text) => (isNaN(new Date(text)) ? "" : localTime(new Date(text)));
+
+/* Both times are texts of nanoseconds. Show more than milliseconds only if the next version came within the same one. */
+export function versionTime(since_ns, next_ns = "") {
+    const date = new Date(since_ns.slice(0, -9) * 1000), digits = next_ns.startsWith(since_ns.slice(0, -6)) ? 9 : 3;
+
+    return `${localTime(date)}.${since_ns.slice(-9).slice(0, digits)}${date.toTimeString().match(/[-+]\d{4}/)[0]}`;
 }
 
 export const byId = (id) => document.getElementById(id);

@@ -178,7 +178,7 @@ read_past(struct manifest *manifest, uint64_t at_ns, bool is_whole)
 {
     struct history history = { .manifest = manifest };
     char after[PATH_BYTES_MAX + 1] = "";
-    const struct history_query query = { "/", after, SCOPE_TREE, at_ns, is_whole };
+    const struct history_query query = { "/", after, SCOPE_TREE, at_ns, .is_whole = is_whole };
     struct history_page page = { .end = NULL };
 
     do

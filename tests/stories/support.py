@@ -272,9 +272,9 @@ class Site:
             self.workers.start()
         try:
             return subprocess.run(
-                [os.path.join(self.programs, name), *words], cwd=self.directory, input=stdin,
+                [os.path.join(self.programs, name), *words], input=stdin,
                 stdin=subprocess.DEVNULL if stdin is None else None, capture_output=True,
-                timeout=timeout, env=self.environment(), **more)
+                timeout=timeout, **{"cwd": self.directory, "env": self.environment(), **more})
         finally:
             if is_alone:
                 self.workers.stop()

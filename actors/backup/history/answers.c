@@ -11,7 +11,7 @@
 
 #include <sys/param.h>
 
-enum { LINGER_MS = 1000, POLL_MS = 20, VERSIONS_BYTES = 64 << 10 };
+enum { LINGER_MS = 1000, POLL_MS = 20 };
 
 /* ---- the manifest of a closed place --------------------------------------------------------- */
 
@@ -103,37 +103,6 @@ pack_page(const struct backup *self, const struct message_segment *head,
     bytes_add(body, bytes_view(&page->rows));
 }
 
-static bool
-has_content(struct manifest *manifest, const struct message_item *row)
-{
-    struct bytes found = { NULL, 0, 0 };
-
-    if (row->kind != PUT)
-        return true;
-    history_find_content(manifest, row, 1, &found);
-    free(found.at);
-    return found.length > 0;
-}
-
-/* Replace the page's rows with the path's rows up to a time, the newest first. */
-static void
-list_versions(const struct history *history, const char *path, uint64_t until_ns,
-    struct history_page *page)
-{
-    struct item item = { .path = NULL };
-
-    page->rows.length = 0;
-    while (!page->end && history_previous(history, path, &item)) {
-        if (history_since_ns(&item.row) > until_ns)
-            continue;
-        item.row.state = has_content(history->manifest, &item.row) ? ITEM_APPLIED : ITEM_FAILED;
-        item_pack(&(struct item){ .row = item.row }, &page->rows);
-        if (page->rows.length >= VERSIONS_BYTES)
-            page->end = view_dup(view_of(path));
-    }
-    item_fini(&item);
-}
-
 static void
 answer_listing(const struct backup *self, const struct history *history,
     const struct message_list_past *m, struct bytes *body)
@@ -143,8 +112,6 @@ answer_listing(const struct backup *self, const struct history *history,
     struct history_page page = { .end = NULL };
 
     history_page(history, &query, &page);
-    if (m->scope == SCOPE_VERSIONS)
-        list_versions(history, path, *after ? strtoull(after, NULL, 10) : UINT64_MAX, &page);
     pack_page(self, &history->manifest->head, &page, body);
     history_page_fini(&page);
     free(path);

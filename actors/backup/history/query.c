@@ -6,14 +6,23 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-enum { PAGE_STEPS = 512, PAGE_BYTES = 256 << 10, SOURCES_MAX = 4, FORMS_MAX = 4 };
+enum { PAGE_STEPS = 512, PAGE_BYTES = 256 << 10, CHANGES_BYTES = 64 << 10 };
+enum { SOURCES_MAX = 4, FORMS_MAX = 4 };
 
 struct history_query
 history_query_of(const struct message_list_past *m, const char *path, const char *after)
 {
-    return (struct history_query){ path, after,
-        m->scope < SCOPE_VERSIONS ? (enum history_scope) m->scope : SCOPE_PATH, m->at_ns,
-        m->is_whole || path_is_in_snapshot(view_of(path)) };
+    struct history_query query = { path, after,
+        m->scope <= SCOPE_TREE ? (enum history_scope) m->scope : SCOPE_PATH, m->at_ns,
+        m->is_whole || path_is_in_snapshot(view_of(path)),
+        m->rows <= ROWS_ALL ? (enum history_rows) m->rows : ROWS_AT_TIME, UINT64_MAX };
+    char *rest;
+
+    if (query.rows == ROWS_ALL && *after) {
+        query.until_ns = strtoull(after, &rest, 10);
+        query.after = rest;
+    }
+    return query;
 }
 
 bool
@@ -214,14 +223,12 @@ find_rows_around(const struct history *self, const struct history_query *query, 
         move_item(last, next);
 }
 
-/* Find the last version of a path, if that version has ended. */
+/* Find the last file or directory of a path, whether or not it has ended. */
 static void
-find_removed_row(const struct history *self, const char *path, struct item *last)
+find_last_row(const struct history *self, const char *path, struct item *last)
 {
     while (history_previous(self, path, last) && last->row.kind == REMOVE)
         ;
-    if (last->row.end_arrival == 0)
-        item_fini(last);
 }
 
 /*
@@ -253,13 +260,13 @@ choose_form(const struct history *self, const char *path, struct message_item *r
 }
 
 static void
-add_rows(const struct history *self, const struct history_query *query, const char *path,
+add_pair(const struct history *self, const struct history_query *query, const char *path,
     struct history_page *page)
 {
     struct item last = { .path = NULL }, next = { .row.kind = NO_ROW }, earlier = { .path = NULL };
 
-    if (query->scope == SCOPE_REMOVED)
-        find_removed_row(self, path, &last);
+    if (query->rows == ROWS_LAST)
+        find_last_row(self, path, &last);
     else
         find_rows_around(self, query, path, &page->span.point, &last, &next);
     if (last.path)
@@ -272,6 +279,46 @@ add_rows(const struct history *self, const struct history_query *query, const ch
     item_fini(&earlier);
     item_fini(&last);
     item_fini(&next);
+}
+
+static bool
+has_content(struct manifest *manifest, const struct message_item *row)
+{
+    struct bytes found = { NULL, 0, 0 };
+
+    if (row->kind != PUT)
+        return true;
+    history_find_content(manifest, row, 1, &found);
+    free(found.at);
+    return found.length > 0;
+}
+
+/* Add the path's rows up to a time, the newest first. A full page ends within the path. */
+static void
+add_changes(const struct history *self, const char *path, uint64_t until_ns,
+    struct history_page *page)
+{
+    struct item item = { .path = NULL };
+
+    while (!page->end && history_previous(self, path, &item)) {
+        if (history_since_ns(&item.row) > until_ns)
+            continue;
+        item.row.state = has_content(self->manifest, &item.row) ? ITEM_APPLIED : ITEM_FAILED;
+        item_pack(&(struct item){ .row = item.row }, &page->rows);
+        if (page->rows.length >= CHANGES_BYTES)
+            page->end = view_dup(view_of(path));
+    }
+    item_fini(&item);
+}
+
+static void
+add_rows(const struct history *self, const struct history_query *query, const char *path,
+    struct history_page *page)
+{
+    if (query->rows == ROWS_ALL)
+        add_changes(self, path, UINT64_MAX, page);
+    else
+        add_pair(self, query, path, page);
 }
 
 /* ---- pages ---------------------------------------------------------------------------------- */
@@ -321,14 +368,18 @@ void
 history_page(const struct history *self, const struct history_query *query,
     struct history_page *page)
 {
+    const bool resumes_path =
+        query->rows == ROWS_ALL && query->after && history_query_has(query, view_of(query->after));
     char path[PATH_BYTES_MAX + 1];
 
     history_page_fini(page);
     page->span = span_at(self->manifest, query);
-    if (query->scope == SCOPE_PATH) {
+    if (resumes_path)
+        add_changes(self, query->after, query->until_ns, page);
+    else if (query->scope == SCOPE_PATH)
         add_rows(self, query, query->path, page);
+    if (query->scope == SCOPE_PATH || page->end)
         return;
-    }
     snprintf(path, sizeof path, "%s/", query->path[1] ? query->path : "");
     if (query->after && strcmp(query->after, path) > 0)
         snprintf(path, sizeof path, "%s", query->after);
@@ -339,6 +390,8 @@ history_page(const struct history *self, const struct history_query *query,
             add_rows(self, query, path, page);
         else
             skip_tree(query, path);
+        if (page->end)
+            return;
     }
     page->end = view_dup(view_of(path));
 }

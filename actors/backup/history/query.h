@@ -19,6 +19,8 @@ struct history_query {
     enum history_scope scope;
     uint64_t at_ns;
     bool is_whole; /* only the newest kept point counts, without later rows */
+    enum history_rows rows;
+    uint64_t until_ns; /* ROWS_ALL goes on with the changes of `after` up to this time */
 };
 
 struct history_point {
@@ -36,7 +38,10 @@ struct history_span {
 
 struct history_page {
     struct history_span span;
-    /* For each path two packed items: the last row up to the time, and the next row; or NO_ROW. */
+    /*
+     * For each path two packed items: the last row up to the time, and the next row; or NO_ROW.
+     * ROWS_ALL has any number of items for a path, and may lack older rows of the path `end`.
+     */
     struct bytes rows;
     char *end; /* the page has all paths up to this text; NULL: no page follows */
 };
@@ -51,7 +56,7 @@ struct history {
     void *context;
 };
 
-/* The texts are copies of the message's fields. A list of versions has the query of its path. */
+/* The texts are copies of the message's fields. For ROWS_ALL, `after` begins with `until_ns`. */
 struct history_query history_query_of(const struct message_list_past *, const char *path,
     const char *after);
 bool history_query_has(const struct history_query *, struct view path);

@@ -32,7 +32,7 @@ struct past_listing {
 
     struct bytes body;
     uint64_t count;
-    char after[PATH_BYTES_MAX + 1];
+    char after[PATH_BYTES_MAX + sizeof "18446744073709551615"];
 };
 
 /* ---- the backups' answers ------------------------------------------------------------------- */
@@ -70,8 +70,8 @@ static void
 check_macs(struct past_listing *self, size_t index)
 {
     if (self->plain_ns == UINT64_MAX ||
-        past_is_authentic(&self->pages[index], &self->query, self->asked->scope == SCOPE_VERSIONS,
-            self->archive->conf->keys, self->plain_ns))
+        past_is_authentic(&self->pages[index], &self->query, self->archive->conf->keys,
+            self->plain_ns))
         return;
     history_page_fini(&self->pages[index]);
     self->spans[index] = (struct message_span){ .keep_days = self->spans[index].keep_days };
@@ -79,6 +79,15 @@ check_macs(struct past_listing *self, size_t index)
         "a version has no right MAC, so it is forged, older than the encryption, or from a removed "
         "key. If you trust this backup, add --from %s",
         self->archive->backups[index].conf->name);
+}
+
+/* Return true if a page with this end advances the listing. Changes may go on within a path. */
+static bool
+is_ahead(const struct history_query *query, struct view end)
+{
+    const int order = view_compare(end, view_of(query->after));
+
+    return order > 0 || (order == 0 && query->rows == ROWS_ALL);
 }
 
 /* Unpack an answer. False: the answer is malformed, or would not advance the listing. */
@@ -92,8 +101,7 @@ take_page(struct past_listing *self, size_t index, struct view answer)
     if (!message_next(&answer, &message) || message.tag != SPAN || m->end.length > PATH_BYTES_MAX ||
         m->point_ns > self->query.at_ns)
         return false;
-    if (m->end.length > 0 && self->query.scope != SCOPE_PATH &&
-        view_compare(m->end, self->asked->after) <= 0)
+    if (m->end.length > 0 && !is_ahead(&self->query, m->end))
         return false;
     self->spans[index] = *m;
     page->span =
@@ -258,14 +266,16 @@ static bool
 add_entries(struct past_listing *self)
 {
     const size_t count = self->archive->count;
-    uint64_t next_ns;
 
-    if (self->asked->scope == SCOPE_VERSIONS) {
-        next_ns = past_merge_changes(self->pages, count, self->query.path, add_change, self);
-        snprintf(self->after, sizeof self->after, "%" PRIu64, next_ns);
-        return next_ns > 0;
+    if (self->query.rows == ROWS_ALL) {
+        struct past_position next = { .path = "" };
+        const bool has_more =
+            past_merge_changes(self->pages, count, &self->query, add_change, self, &next);
+
+        snprintf(self->after, sizeof self->after, "%" PRIu64 "%s", next.until_ns, next.path);
+        return has_more;
     }
-    for (size_t i = 0; i < count && self->query.scope == SCOPE_REMOVED; i++)
+    for (size_t i = 0; i < count && self->query.rows == ROWS_LAST; i++)
         self->pages[i].span = (struct history_span){ .reached_ns = 0 }; /* no point hides a row */
     return past_merge_pages(self->pages, count, &self->query, add_path, self, self->after);
 }
@@ -290,20 +300,22 @@ listing_job(struct fiber *fiber, void *archive, void *take_envelope, struct repo
     struct envelope *envelope = take_envelope;
     const struct message_list_past *m = &envelope_message(envelope)->list_past;
     struct past_listing *self = memory_new(sizeof *self);
-    char *path = view_dup(m->path);
+    const size_t after_max = m->rows == ROWS_ALL ? sizeof self->after - 1 : PATH_BYTES_MAX;
+    char *path = view_dup(m->path),
+         *after = memory_print("%.*s", (int) MIN(m->after.length, after_max), m->after.at);
     enum outcome outcome = DONE;
 
     self->archive = archive;
     self->asked = m;
     self->reaches = body_view(envelope_body(envelope));
     self->plain_ns = plain_ns_of(self);
-    snprintf(self->after, sizeof self->after, "%.*s", VIEW(m->after));
-    self->query = history_query_of(m, path, self->after);
+    self->query = history_query_of(m, path, after);
     /* An encrypted backup must not learn the plain hash. */
     message_append(&(struct message){ .tag = LIST_PAST,
                        .list_past = { .path = m->path,
-                           .after = view_of(self->after),
+                           .after = m->after,
                            .scope = m->scope,
+                           .rows = m->rows,
                            .at_ns = m->at_ns,
                            .is_whole = m->is_whole } },
         &self->question);
@@ -317,6 +329,7 @@ listing_job(struct fiber *fiber, void *archive, void *take_envelope, struct repo
         history_page_fini(&self->pages[i]);
     bytes_free(&self->question);
     envelope_close(&envelope);
+    free(after);
     free(path);
     free(self);
     return outcome;

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cli/knarr/commands/past.h"
+#include "cli/knarr/commands/versions.h"
 #include "cli/knarr/line/several.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
@@ -23,11 +24,13 @@ static bool
 print_entry(void *context, const struct knarr_entry *entry)
 {
     struct listing *listing = context;
+    char time[TEXT_FIELD_BYTES];
 
     if (options.json)
         entry_json(&listing->json, NULL, entry);
-    else if (options.is_long)
-        entry_line(entry, listing->base, options.is_human);
+    else if (options.is_long) /* the next version may have followed within the same second */
+        entry_line(entry, listing->base, options.is_human,
+            (options.at ? text_moment : text_time)(entry->mtime_ns, time));
     else
         entry_name(entry, listing->base);
     return true;
@@ -64,6 +67,8 @@ run_ls(struct call *call)
     struct listing listing = { .json = { stdout, false } };
     struct knarr_result result;
 
+    if (options.deleted)
+        return versions_list_deleted(call, uri);
     if (!past_connect(call, uri))
         return call->status;
     if (options.has_several && !options.json && several_is_directory(call, uri))
@@ -225,6 +230,8 @@ static const struct poptOption ls_options[] = {
     { "all", 'a', POPT_ARG_NONE, &options.all, 0, "also names that begin with a dot", NULL },
     { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "also list all subdirectories",
         NULL },
+    { "deleted", 0, POPT_ARG_NONE, &options.deleted, 0,
+        "the deleted files instead; -l adds the time for --at", NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) past_options, 0, NULL, NULL },
     POPT_TABLEEND,
@@ -242,8 +249,8 @@ const struct command list_commands[] = {
     { "tree", "[URI]", "Print a directory with its subdirectories.", tree_options, 0, 1, run_tree },
     { "stat", "URI...", "Print the attributes of files or directories.", json_option, 1, MANY,
         run_stat },
-    { "versions", "URI", "Print the versions of a file, the newest first.", versions_options, 1, 1,
-        run_versions },
+    { "versions", "URI", "Print the versions of a file, or with -r the changes in a directory.",
+        versions_options, 1, 1, run_versions },
     { "du", "[URI...]", "Print the size and the number of the files below a directory.", du_options,
         0, MANY, run_du },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },

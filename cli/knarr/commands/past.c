@@ -4,9 +4,8 @@
 #include "base/clock.h"
 #include "base/content_hash.h"
 #include "base/memory.h"
-#include "base/names/moment.h"
+#include "base/mtime.h"
 #include "cli/knarr/options.h"
-#include "cli/knarr/output/entry.h"
 #include "cli/knarr/output/text.h"
 
 #include <inttypes.h>
@@ -127,19 +126,72 @@ check_backups(struct knarr *knarr)
     return true;
 }
 
+/* ---- the time -------------------------------------------------------------------------------- */
+
+struct modified {
+    struct period period;
+    uint64_t mtime_ns, since_ns; /* of the last version that was modified in the period; or 0 */
+};
+
+/* The oldest of several versions with one mtime wins, because ransomware may keep a file's time. */
 static bool
-begin(struct call *call, const char *uri, uint64_t at_ns)
+note_modified(void *context, const struct earlier_entry *found)
+{
+    struct modified *self = context;
+    const uint64_t mtime_ns = found->entry.mtime_ns;
+
+    if (found->exists && !found->entry.is_directory && self->period.first_ns <= mtime_ns &&
+        mtime_ns <= self->period.last_ns && mtime_ns >= self->mtime_ns) {
+        self->mtime_ns = mtime_ns;
+        self->since_ns = found->since_ns;
+    }
+    return found->since_ns > self->period.last_ns;
+}
+
+/*
+ * Return the time to read a path at. ls and stat show when a file was modified, but its version counts
+ * from when it reached us: seconds later in a watched folder, or years later after an import. So if
+ * you name the second in which this file was modified, you get that version.
+ */
+static uint64_t
+choose_time(struct knarr *knarr, const char *path, struct period period)
+{
+    struct modified found = { period, .since_ns = 0 };
+    struct earlier_listing listing = { { period.last_ns, .backup = options.from }, path, SCOPE_PATH,
+        note_modified, .context = &found, .rows = ROWS_ALL };
+    struct knarr_result result;
+    char time[MOMENT_BYTES];
+
+    if (!*path || options.whole || options.has_several ||
+        period.last_ns - period.first_ns >= MTIME_SECOND)
+        return period.last_ns;
+    earlier_list(knarr, &listing, &result);
+    knarr_result_clear(&result);
+    if (found.since_ns <= period.last_ns)
+        return period.last_ns;
+    call_notice("the file was modified at that time; knarr has had this version since %s",
+        moment_print(found.since_ns, time));
+    return found.since_ns;
+}
+
+/* `period` NULL: now. */
+static bool
+begin(struct call *call, const char *uri, const struct period *period)
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
-    char path[PATH_BYTES_MAX + 1];
+    char path[PATH_BYTES_MAX + 1] = "";
 
     if (!call_connect(call))
         return false;
-    past.time = (struct earlier_time){ at_ns, options.whole, options.from };
     if (uri)
         find_path(uri, path, &result);
-    if (call_end(&result) == EXIT_DONE && check_backups(call->knarr))
-        return true;
+    if (call_end(&result) == EXIT_DONE) {
+        past.time = (struct earlier_time){ period ? choose_time(call->knarr, path, *period)
+                                                  : clock_wall_ns(),
+            options.whole, options.from };
+        if (check_backups(call->knarr))
+            return true;
+    }
     past.time.at_ns = 0;
     call->status = EXIT_FAILED;
     return false;
@@ -148,17 +200,24 @@ begin(struct call *call, const char *uri, uint64_t at_ns)
 bool
 past_connect(struct call *call, const char *uri)
 {
-    uint64_t at_ns;
+    struct period period;
 
     if (!options.at && (options.from || options.whole))
         call->status = call_usage(call, "%s needs --at", options.from ? "--from" : "--whole");
     else if (!options.at || past.time.at_ns > 0) /* a command may connect several times */
         return call_connect(call);
-    else if (!option_moment(call, options.at, &at_ns))
+    else if (!option_period(call, options.at, &period))
         call->status = EXIT_USAGE;
     else
-        return begin(call, uri, at_ns);
+        return begin(call, uri, &period);
     return false;
+}
+
+bool
+past_connect_now(struct call *call, const char *uri, char path[PATH_BYTES_MAX + 1])
+{
+    return begin(call, uri, NULL) &&
+        call_path(uri, path, &(struct report){ CAUSE_NONE, "" }) == DONE;
 }
 
 enum exit_code
@@ -219,6 +278,19 @@ past_visit(struct knarr *knarr, const char *path, enum history_scope scope,
     return result->outcome;
 }
 
+enum knarr_outcome
+past_visit_rows(struct knarr *knarr, const char *path, enum history_scope scope,
+    enum history_rows rows, bool (*visit)(void *context, const struct earlier_entry *),
+    void *context, struct knarr_result *result)
+{
+    struct earlier_listing listing = { past.time, path, scope, visit, note_failure, context,
+        .rows = rows };
+
+    (rows == ROWS_LAST ? earlier_list_deleted : earlier_list)(knarr, &listing, result);
+    note_uncertainty(&listing, result);
+    return result->outcome;
+}
+
 static enum knarr_outcome
 refuse_absent(const char *uri, struct knarr_result *result)
 {
@@ -226,7 +298,7 @@ refuse_absent(const char *uri, struct knarr_result *result)
     struct report report;
 
     report_set(&report, REFUSED, CAUSE_NOT_FOUND, "the history has no file of %s at %.300s",
-        text_time(past.time.at_ns, time), uri);
+        text_moment(past.time.at_ns, time), uri);
     return refuse(result, &report);
 }
 
@@ -346,84 +418,11 @@ past_get(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
     return result->outcome;
 }
 
-/* ---- knarr versions -------------------------------------------------------------------------- */
-
-struct version_list {
-    struct json json;
-    size_t files;
-};
-
-static bool
-print_version(void *context, const struct earlier_entry *found)
-{
-    struct version_list *self = context;
-    const bool is_file = found->exists && !found->entry.is_directory;
-    char since[MOMENT_BYTES], size[TEXT_FIELD_BYTES];
-
-    self->files += is_file;
-    moment_print(found->since_ns, since);
-    snprintf(size, sizeof size, "%" PRIu64, found->entry.size);
-    if (!options.json) {
-        text_line(stdout, "%s %12s  %s%s", since,
-            is_file             ? size
-                : found->exists ? "directory"
-                                : "removed",
-            *found->backups ? found->backups : "no backup has the content",
-            found->has_gap ? "; the backups have missed the next change" : "");
-        return true;
-    }
-    json_open(&self->json, NULL, '{');
-    json_text(&self->json, "since", since);
-    json_number(&self->json, "since_ns", found->since_ns);
-    json_flag(&self->json, "removed", !is_file);
-    json_number(&self->json, "size", found->entry.size);
-    json_text(&self->json, "backup", found->backups);
-    json_flag(&self->json, "missed_next", found->has_gap);
-    json_close(&self->json, '}');
-    return true;
-}
-
-enum exit_code
-run_versions(struct call *call)
-{
-    const char *uri = call->arguments[0];
-    struct version_list list = { .json = { stdout, false } };
-    char path[PATH_BYTES_MAX + 1];
-    struct earlier_listing listing = { .path = path,
-        SCOPE_VERSIONS,
-        print_version,
-        note_failure,
-        .context = &list };
-    struct knarr_result result;
-
-    if (!begin(call, uri, clock_wall_ns()) || !find_path(uri, path, &result))
-        return call->status;
-    listing.time = past.time;
-    if (options.json)
-        json_open(&list.json, NULL, '[');
-    earlier_list(call->knarr, &listing, &result);
-    if (options.json) {
-        json_close(&list.json, ']');
-        json_end(&list.json);
-    }
-    note_uncertainty(&listing, &result);
-    if (result.outcome == KNARR_DONE && list.files == 0)
-        return call_failed("no version of a file %s was found. For a directory, use knarr ls --at",
-            uri);
-    return call_end(&result);
-}
-
 const struct poptOption past_options[] = {
-    { "at", 0, POPT_ARG_STRING, &options.at, 0,
-        "the files of this time or age: '2026-05-12 10:02', 90m, 3d", "TIME" },
+    { "at", 0, POPT_ARG_STRING, &options.at, 0, "the files of this time or age: " MOMENT_EXAMPLES,
+        "TIME" },
     { "whole", 0, POPT_ARG_NONE, &options.whole, 0,
         "with --at: the last whole point before that time", NULL },
     { "from", 0, POPT_ARG_STRING, &options.from, 0, "only the versions of this backup", "BACKUP" },
-    POPT_TABLEEND,
-};
-
-const struct poptOption versions_options[] = {
-    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) (past_options + 2), 0, NULL, NULL },
-    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     POPT_TABLEEND,
 };

@@ -2,7 +2,7 @@
 #define CLI_KNARR_COMMANDS_PAST_H
 
 /*
- * past - the files of an earlier time, for `versions` and for every command with --at.
+ * past - the files of an earlier time, for every command with --at, and for versions.h.
  *
  * The server merges the rows of all backups (client/backups/earlier.h). These functions print every
  * doubt about the answer, and the command then ends with 1.
@@ -13,10 +13,12 @@
 #include "cli/knarr/call.h"
 #include "client/backups/earlier.h"
 
-extern const struct poptOption past_options[], versions_options[];
+extern const struct poptOption past_options[];
 
 /* Connect, and check that a backup keeps versions. The URI may be NULL. */
 bool past_connect(struct call *, const char *uri);
+/* The same for a command that looks back from now. Gives the path of the URI. */
+bool past_connect_now(struct call *, const char *uri, char path[PATH_BYTES_MAX + 1]);
 /* Return EXIT_FAILED instead of EXIT_DONE after a doubt. */
 enum exit_code past_exit_code(enum exit_code);
 
@@ -33,9 +35,11 @@ enum knarr_outcome past_get(struct knarr *, const char *uri, uint64_t offset, ui
 enum knarr_outcome past_visit(struct knarr *, const char *path, enum history_scope,
     bool (*visit)(void *context, const struct earlier_entry *), void *context,
     struct knarr_result *);
+/* Visit all changes; or with ROWS_LAST, the last versions of the paths that are deleted now. */
+enum knarr_outcome past_visit_rows(struct knarr *, const char *path, enum history_scope,
+    enum history_rows, bool (*visit)(void *context, const struct earlier_entry *), void *context,
+    struct knarr_result *);
 struct earlier_time past_chosen_time(void);
-
-enum exit_code run_versions(struct call *);
 
 /* restore_at.c: detect and run `restore --at TIME`. */
 bool restore_has_time(const struct call *);

@@ -160,14 +160,14 @@ prune_versions(struct call *call, const char *name)
 {
     char size[TEXT_FIELD_BYTES], time[TEXT_FIELD_BYTES];
     struct knarr_result result;
-    uint64_t before_ns;
+    struct period before;
 
-    if (!option_moment(call, options.versions_before, &before_ns))
+    if (!option_period(call, options.versions_before, &before))
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
     if (knarr_prune_versions(call->knarr, name, call->count > 1 ? call->arguments[1] : NULL,
-            before_ns, !options.yes, &result) != KNARR_DONE)
+            before.first_ns, !options.yes, &result) != KNARR_DONE)
         return call_end(&result);
     if (options.json)
         printf("{\"bytes\":%" PRIu64 ",\"removed\":%s}\n", result.count,
@@ -175,7 +175,7 @@ prune_versions(struct call *call, const char *name)
     else
         text_line(stdout, "%s %s of versions that ended before %s from '%s'%s",
             options.yes ? "removed" : "would remove", size_text(result.count, size),
-            text_time(before_ns, time), name, options.yes ? "" : "; add --yes");
+            text_time(before.first_ns, time), name, options.yes ? "" : "; add --yes");
     return call_end(&result);
 }
 

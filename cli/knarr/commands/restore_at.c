@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "cli/knarr/call.h"
 #include "cli/knarr/commands/past.h"
-#include "cli/knarr/line/arguments.h"
+#include "cli/knarr/line/watched_path.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
 #include "client/backups/rollback.h"
@@ -182,7 +182,7 @@ print_summary(const struct restore *self, const char *uri)
 
     if (self->skipped_access)
         puts("Access keys and bucket settings stay as they are now. See restore in knarr(1)");
-    text_time(self->rollback.time.at_ns, time);
+    text_moment(self->rollback.time.at_ns, time);
     if (self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0)
         return call_failed("the history has no file of %s%s%s", time, uri ? " at " : "",
             uri ? uri : "");
@@ -282,7 +282,7 @@ read_arguments(struct restore *self, const struct call *call)
             self->word = word;
         }
     }
-    return option_moment(call, options.at, &(uint64_t){ 0 }) ? EXIT_DONE : EXIT_USAGE;
+    return option_period(call, options.at, &(struct period){ 0, 0 }) ? EXIT_DONE : EXIT_USAGE;
 }
 
 /*
@@ -307,7 +307,7 @@ try_name(void *context, const struct knarr_backup_status *status)
 
 /* Hand the command to the server's program, which reads the backups itself. */
 static enum exit_code
-restore_without_server(struct restore *self, const struct call *call)
+restore_without_server(struct restore *self, struct call *call)
 {
     const char *words[10] = { "--at", options.at };
     struct call offline = { call->command, words, .count = 2 };
@@ -320,9 +320,12 @@ restore_without_server(struct restore *self, const struct call *call)
     if (self->rollback.is_dry)
         return call_usage(call, "--dry-run needs a running server");
     if (self->word) {
-        char *uri = arguments_uri(self->word);
-        const enum outcome outcome = call_path(uri, self->top, &report);
+        char *uri = watched_path_uri(call, self->word);
+        enum outcome outcome;
 
+        if (!uri)
+            return EXIT_FAILED;
+        outcome = call_path(uri, self->top, &report);
         free(uri);
         if (outcome != DONE)
             return call_usage(call, "%s", report.text);
@@ -358,8 +361,8 @@ restore_at(struct call *call)
         return code != EXIT_DONE ? code : call->status;
     if (knarr_status(call->knarr, NULL, NULL, try_name, NULL, &self, &result) != KNARR_DONE)
         return call_end(&result);
-    uri = self.word ? arguments_uri(self.word) : NULL;
-    code = restore_unwatched(&self, uri);
+    uri = self.word ? watched_path_uri(call, self.word) : NULL;
+    code = self.word && !uri ? EXIT_FAILED : restore_unwatched(&self, uri);
     knarr_close(&self.reader.knarr);
     free(uri);
     return code;

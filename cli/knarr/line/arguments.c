@@ -5,6 +5,7 @@
 #include "cli/knarr/call.h"
 #include "cli/knarr/line/several.h"
 #include "cli/knarr/line/usage.h"
+#include "cli/knarr/line/watched_path.h"
 #include "cli/knarr/options.h"
 #include "conf/conf.h"
 #include "conf/places.h"
@@ -79,20 +80,20 @@ arguments_uri(const char *word)
     return memory_print(RESOURCES "%s", strcmp(word, ".") == 0 ? "" : word);
 }
 
-/*
- * Return true if the command's short paths need escapes.  Other commands keep the typed signs,
- * because listings have these signs, too.
- */
+/* `names` ends with NULL. */
 static bool
-writes_files(const struct command *command)
+is_one_of(const struct command *command, const char *const *names)
 {
-    static const char *const names[] = { "write", "put", "import", "truncate", "mv" };
-
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (strcmp(command->name, names[i]) == 0)
-            return true;
-    return false;
+    while (*names && strcmp(command->name, *names) != 0)
+        names++;
+    return *names;
 }
+
+/* Their short paths need escapes. Other commands keep the typed signs, as listings do. */
+static const char *const writers[] = { "write", "put", "import", "truncate", "mv", NULL };
+/* They take local paths, too. */
+static const char *const readers[] = { "ls", "tree", "stat", "du", "versions", "get", "read", "cat",
+    NULL };
 
 /*
  * Return the URI of the watched folder that the word names, on the heap; or NULL. An absolute path may
@@ -224,13 +225,29 @@ put_mode_first(const struct usage *usage, const char **words, int count)
     words[1] = first;
 }
 
+/* Return the word as the command gets it, on the heap. NULL: the mistake is printed. */
+static char *
+prepare(struct call *call, const char *placeholder, const char *given)
+{
+    char *word, *escaped;
+
+    if (is_one_of(call->command, readers) && usage_role(placeholder) == ROLE_URI)
+        return watched_path_uri(call, given);
+    word = expand(placeholder, given);
+    if (!is_one_of(call->command, writers) || strcmp(word, given) == 0)
+        return word;
+    escaped = arguments_writable(word);
+    free(word);
+    return escaped;
+}
+
 enum exit_code
 arguments_run(struct call *call)
 {
     const char **given = call->arguments;
     const int count = call->count;
     struct usage usage;
-    enum exit_code code;
+    enum exit_code code = EXIT_DONE;
     char **words;
 
     usage_read(&usage, call->command);
@@ -241,16 +258,14 @@ arguments_run(struct call *call)
     put_mode_first(&usage, given, count);
     expand_options(&usage);
     words = memory_new(((size_t) count + 1) * sizeof *words);
-    for (int i = 0; i < count; i++) {
-        char *word = expand(usage_slot(&usage, i, count), given[i]);
-        const bool is_short_path = strcmp(word, given[i]) != 0;
-
-        words[i] = is_short_path && writes_files(call->command) ? arguments_writable(word)
-                                                                : memory_print("%s", word);
-        free(word);
+    for (int i = 0; i < count && code == EXIT_DONE; i++) {
+        words[i] = prepare(call, usage_slot(&usage, i, count), given[i]);
+        if (!words[i])
+            code = call->status == EXIT_DONE ? EXIT_FAILED : call->status;
     }
     call->arguments = (const char **) words;
-    code = several_run(call, &usage);
+    if (code == EXIT_DONE)
+        code = several_run(call, &usage);
     if (code == EXIT_FAILED && count > 0)
         hint(usage.slots[0], given[0]);
     if (code == EXIT_FAILED && options.on)

@@ -1,5 +1,6 @@
 #include "cli/knarr/line/usage.h"
 
+#include "base/names/moment.h"
 #include "cli/knarr/options.h"
 
 #include <assert.h>
@@ -8,7 +9,7 @@
 
 /* Options that knarrd does not know, of commands that otherwise go to knarrd.  Only for texts. */
 static const struct poptOption client_options[] = {
-    { .longName = "at", .descrip = "the files of this time or age: '2026-05-12 10:02', 90m, 3d" },
+    { .longName = "at", .descrip = "the files of this time or age: " MOMENT_EXAMPLES },
     { .longName = "overwrite", .descrip = "with --at: also replace files that have changed" },
     { .longName = "dry-run", .descrip = "with --at: list the files, and change nothing" },
     POPT_TABLEEND,

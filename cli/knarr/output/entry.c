@@ -46,13 +46,13 @@ mode_text(const struct knarr_entry *entry, char into[11])
 }
 
 void
-entry_line(const struct knarr_entry *entry, const char *base, bool has_units)
+entry_line(const struct knarr_entry *entry, const char *base, bool has_units, const char *time)
 {
-    char mode[11], size[TEXT_FIELD_BYTES], when[TEXT_FIELD_BYTES];
+    char mode[11], size[TEXT_FIELD_BYTES];
 
     snprintf(size, sizeof size, "%" PRIu64, entry->size);
     printf("%s %12s  %s  ", mode_text(entry, mode), has_units ? size_text(entry->size, size) : size,
-        text_time(entry->mtime_ns, when));
+        time);
     entry_name(entry, base);
 }
 
@@ -104,11 +104,10 @@ iso_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES])
 }
 
 void
-entry_json(struct json *json, const char *key, const struct knarr_entry *entry)
+entry_json_members(struct json *json, const struct knarr_entry *entry)
 {
     char when[TEXT_FIELD_BYTES];
 
-    json_open(json, key, '{');
     json_text(json, "name", local_name(entry->uri));
     json_number(json, "size", entry->size);
     json_number(json, "mode", entry->mode);
@@ -121,6 +120,13 @@ entry_json(struct json *json, const char *key, const struct knarr_entry *entry)
         print_attributes(json, entry->attributes);
         json_close(json, '}');
     }
+}
+
+void
+entry_json(struct json *json, const char *key, const struct knarr_entry *entry)
+{
+    json_open(json, key, '{');
+    entry_json_members(json, entry);
     json_close(json, '}');
 }
 

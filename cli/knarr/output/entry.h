@@ -12,9 +12,11 @@
 #include "client/knarr.h"
 
 void entry_name(const struct knarr_entry *, const char *base);
-void entry_line(const struct knarr_entry *, const char *base, bool has_units); /* "1.5 GiB" */
+/* `has_units`: "1.5 GiB". */
+void entry_line(const struct knarr_entry *, const char *base, bool has_units, const char *time);
 void entry_details(const struct knarr_entry *);
 void entry_json(struct json *, const char *key, const struct knarr_entry *);
+void entry_json_members(struct json *, const struct knarr_entry *); /* into an open object */
 
 /*
  * Return the part of the URI after `base`, without the leading slash: "" for the base itself, and

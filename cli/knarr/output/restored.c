@@ -64,9 +64,9 @@ print_result(const struct restored *self, const json_t *result)
                                      : "a restore would bring",
         json_object_get(result, "found"));
     printf("as of %s",
-        moment_ns ? text_time(whole_ns ? whole_ns : moment_ns, text) : "an unknown time");
+        moment_ns ? text_moment(whole_ns ? whole_ns : moment_ns, text) : "an unknown time");
     if (whole_ns > 0 && whole_ns < moment_ns)
-        printf(", with some later writes up to %s", text_time(moment_ns, text));
+        printf(", with some later writes up to %s", text_moment(moment_ns, text));
     else if (whole_ns > 0 && self->is_ok && !may_differ_from_point)
         printf(", a whole point");
     putchar('\n');

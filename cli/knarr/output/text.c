@@ -104,16 +104,52 @@ text_duration(uint64_t ms, char into[TEXT_FIELD_BYTES])
     return into;
 }
 
+/* Return true if the clocks go back, so that they show this local time twice. */
+static bool
+is_ambiguous(time_t seconds, const struct tm *parts)
+{
+    for (time_t day = -86400; day <= 86400; day += 2 * 86400) {
+        struct tm other = *parts;
+        long offset;
+
+        localtime_r(&(time_t){ seconds + day }, &other);
+        offset = other.tm_gmtoff;
+        localtime_r(&(time_t){ seconds + parts->tm_gmtoff - offset }, &other);
+        if (offset != parts->tm_gmtoff && other.tm_gmtoff == offset)
+            return true;
+    }
+    return false;
+}
+
+static const char *
+local_time(uint64_t wall_ns, const char *fraction, char into[TEXT_FIELD_BYTES])
+{
+    const time_t seconds = mtime_seconds(wall_ns);
+    char clock[sizeof "2026-11-22 19:30:01"], zone[sizeof "+0200"] = "";
+    struct tm parts;
+
+    if (!localtime_r(&seconds, &parts) || strftime(clock, sizeof clock, "%F %T", &parts) == 0)
+        return strcpy(into, "?");
+    if (is_ambiguous(seconds, &parts))
+        strftime(zone, sizeof zone, "%z", &parts);
+    snprintf(into, TEXT_FIELD_BYTES, "%s%.10s%s", clock, fraction, zone);
+    return into;
+}
+
 const char *
 text_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES])
 {
-    const time_t seconds = mtime_seconds(wall_ns);
-    struct tm parts;
+    return local_time(wall_ns, "", into);
+}
 
-    if (!localtime_r(&seconds, &parts) ||
-        strftime(into, TEXT_FIELD_BYTES, "%Y-%m-%d %H:%M:%S", &parts) == 0)
-        snprintf(into, TEXT_FIELD_BYTES, "?");
-    return into;
+const char *
+text_moment(uint64_t wall_ns, char into[TEXT_FIELD_BYTES])
+{
+    const long ns = mtime_timespec(wall_ns).tv_nsec;
+    char fraction[TEXT_FIELD_BYTES];
+
+    snprintf(fraction, sizeof fraction, ".%09ld", ns);
+    return local_time(wall_ns, ns == 999999999 ? "" : fraction, into);
 }
 
 /* ---- colours --------------------------------------------------------------------------------- */

@@ -26,7 +26,7 @@ void text_print_cut(FILE *, const char *, size_t characters);
 /* Return the text as one quoted word of a shell. The caller frees the word. */
 char *text_quote(const char *);
 
-enum { TEXT_FIELD_BYTES = SIZE_TEXT_BYTES };
+enum { TEXT_FIELD_BYTES = 40 };
 
 /* Write a count as "12,304", and return `into`. */
 const char *text_count(uint64_t, char into[TEXT_FIELD_BYTES]);
@@ -34,8 +34,10 @@ const char *text_count(uint64_t, char into[TEXT_FIELD_BYTES]);
 /* Write a duration as "1:35" or "2:01:35". */
 const char *text_duration(uint64_t ms, char into[TEXT_FIELD_BYTES]);
 
-/* Write a local time as "2026-11-22 19:30:01". */
+/* Write a local time as "2026-11-22 19:30:01"; with its offset in the hour that a year has twice. */
 const char *text_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);
+/* The same with the fraction that --at needs to arrive at exactly this time. */
+const char *text_moment(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);
 
 /*
  * colour - prints a state in green (good), yellow (in progress) or red (needs a person).

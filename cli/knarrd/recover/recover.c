@@ -243,9 +243,8 @@ usage_mistake(struct recovery *self, const char *surplus)
         return "--unlisted goes with neither --whole nor --at";
     if (self->overwrites && !self->at)
         return "--overwrite needs --at";
-    if (self->at &&
-        !(moment_parse(self->at, now_ns, &self->at_ns) && self->at_ns > 0 && self->at_ns <= now_ns))
-        return "--at needs a time in the past, such as '2026-05-12 10:00'";
+    if (self->at && !moment_parse_at(self->at, now_ns, &self->at_ns))
+        return "--at needs a time in the past, such as " MOMENT_EXAMPLES;
     return NULL;
 }
 

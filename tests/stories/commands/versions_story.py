@@ -61,6 +61,13 @@ def round_trip(site, name="b"):
     site.knarr("rm", ROOT + "short")
     after = moment(site)
     newer = files(site)
+    gone = deleted(site, ".")
+    for path in "removed", "empty", "moved", "tree/a b+c", "tree/deep/large", "old/inner":
+        same(site.run("cat", path, "--at", gone[path]).stdout, FILES[path], path)
+    assert not gone.keys() & newer.keys(), gone
+    found = changes(site, ".", "--since", before)
+    assert {("changed", "changed"), ("tree/deep/large", "removed"), ("new/inner", "added")} <= set(found), found
+    assert "same" not in dict(found), found
 
     has(site.knarr("restore", name, "--at", before, "--dry-run", "--overwrite"),
         "would restore " + ROOT + "removed", "would replace " + ROOT + "changed", "would restore 7 files")
@@ -81,6 +88,15 @@ def round_trip(site, name="b"):
 
 def versions(site, path, *more):
     return json.loads(site.knarr("versions", path, "--json", *more))
+
+
+def changes(site, path, *more):
+    return [(v["uri"][len(ROOT):], v["change"]) for v in versions(site, path, "-r", *more)]
+
+
+def deleted(site, path):
+    """Return the time of each deleted path."""
+    return {entry["uri"][len(ROOT):]: entry["at"] for entry in json.loads(site.knarr("ls", "--deleted", "-r", "--json", path))}
 
 
 def history(site, path, *more):
@@ -216,7 +232,9 @@ def redirected(site):
     before = moment(site)
     site.knarr("rm", ROOT + "a.zip", "--wait")
     site.knarr("verify")  # a scan waits for the review of redirected content
-    site.knarr("restore", "b", "--at", before)
+    same(changes(site, ".", "--since", before), [("a.zip", "removed")])
+    site.knarr("restore", "b", "--at", deleted(site, ".")["a.zip"])
+    same(deleted(site, "."), {})
     same(site.knarr("read", ROOT + "a.zip"), "only on the backup")
 
 

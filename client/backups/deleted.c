@@ -1,0 +1,88 @@
+/* deleted - subtracts the primary's listing from the paths that the backups know. */
+#include "client/backups/earlier.h"
+
+#include "base/memory.h"
+#include "base/names/uri.h"
+
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct subtraction {
+    const struct earlier_listing *asked;
+    char uri[URI_BYTES_MAX + 1];
+    void *present; /* a tsearch(3) tree of URIs */
+};
+
+static int
+compare_uris(const void *one, const void *other)
+{
+    return strcmp(one, other);
+}
+
+static bool
+add_present(void *context, const struct knarr_entry *entry)
+{
+    struct subtraction *self = context;
+
+    if (!tfind(entry->uri, &self->present, compare_uris))
+        tsearch(memory_print("%s", entry->uri), &self->present, compare_uris);
+    return true;
+}
+
+/* False: the primary has not answered. A missing directory is an answer. */
+static bool
+list_present(struct knarr *knarr, struct subtraction *self, struct knarr_result *result)
+{
+    const enum history_scope scope = self->asked->scope;
+
+    if (scope == SCOPE_PATH)
+        knarr_stat(knarr, self->uri, add_present, self, result);
+    else
+        knarr_list(knarr, self->uri, scope == SCOPE_TREE ? 0 : 1, true, add_present, self, result);
+    if (result->outcome != KNARR_DONE && strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) != 0 &&
+        strcmp(result->cause, cause_name(CAUSE_NOT_A_DIRECTORY)) != 0)
+        return false;
+    knarr_result_clear(result);
+    return true;
+}
+
+/*
+ * Absence from the primary's listing means nothing for a file that came after that listing, or for a
+ * bucket, which viking:// does not list.
+ */
+static bool
+pass_if_absent(void *context, const struct earlier_entry *found)
+{
+    const struct subtraction *self = context;
+    const char *uri = found->entry.uri;
+    const bool is_deleted = found->exists && found->since_ns <= self->asked->time.at_ns &&
+        view_begins(view_of(uri), self->uri) && !tfind(uri, &self->present, compare_uris);
+
+    return !is_deleted || self->asked->on_entry(self->asked->context, found);
+}
+
+static void
+pass_backup(void *context, const struct earlier_backup *backup)
+{
+    const struct earlier_listing *asked = ((const struct subtraction *) context)->asked;
+
+    if (asked->on_backup)
+        asked->on_backup(asked->context, backup);
+}
+
+enum knarr_outcome
+earlier_list_deleted(struct knarr *knarr, struct earlier_listing *listing,
+    struct knarr_result *result)
+{
+    struct subtraction self = { listing, .present = NULL };
+    struct earlier_listing last = { listing->time, listing->path, listing->scope, pass_if_absent,
+        pass_backup, &self, .rows = ROWS_LAST };
+
+    path_to_uri(view_of(listing->path), self.uri);
+    if (list_present(knarr, &self, result))
+        earlier_list(knarr, &last, result);
+    listing->is_uncertain = last.is_uncertain;
+    tdestroy(self.present, free);
+    return result->outcome;
+}

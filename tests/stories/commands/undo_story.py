@@ -1,0 +1,162 @@
+#!/usr/bin/python3
+"""A user finds a deleted file or a change, and gets it back with the path and the time that she sees."""
+
+import json
+import os
+import re
+import shutil
+
+import paths  # noqa: F401
+from folders_story import watching
+from import_story import URI
+from support import backup, content_of, has, main, replace, same, tree
+from versions_story import ROOT, changes, deleted, history, keeping, moment
+
+TIME = r"\d{4}-\d\d-\d\d[ T][\d:.]+(?:Z|[-+]\d{4})?"
+
+
+def said(site, *words, code=0, **more):
+    """Return both outputs. `more` may set the working directory or the environment."""
+    done = site.run(*words, **more)
+    same(done.returncode, code, done.stderr.decode())
+    return done.stdout.decode(), done.stderr.decode()
+
+
+def deleted_files(site):
+    site.configure([keeping(site), backup("c", site.path("c"), keep_days=7)])
+    site.start()
+    for name in "stays", "back", "late", "gone", ".hidden", "sub/stays", "sub/gone", "old/a", "old/deep/b":
+        site.write("d/" + name, name, "--wait")
+    site.knarr("mkdir", "s3://photos")
+    site.write("s3://photos/stays", "x", "--wait")
+    site.knarr("rm", "d/back", "d/gone", "d/.hidden", "d/sub/gone", "d/old/a", "d/old/deep/b", "--wait")
+    site.knarr("rm", "-r", "d/old", "--wait")
+    site.knarr("sync", "pause", "c")
+    site.write("d/back", "again")
+    same(site.knarr("ls", "--deleted", "d").split(), ["gone", "old/"])
+    same(site.knarr("ls", "--deleted", "-ra", "d").split(), [".hidden", "gone", "old/", "old/a", "old/deep/", "old/deep/b", "sub/gone"])
+    same(site.knarr("ls", "--deleted", "d/old", "d/gone", "d/stays").split(),
+         [ROOT + "d/old:", "a", "deep/", ROOT + "d/gone:", "gone", ROOT + "d/stays:"])
+    same(len(site.knarr("ls", "--deleted", "-r").split()), 6)
+    has(site.refused("ls", "--deleted", "d/never"), "NOT_FOUND")
+    has(site.refused("ls", "--deleted", "--at", "1h", code=2), "--at")
+
+    site.knarr("get", "-r", "d/old", "out", "--at", re.search(TIME, site.knarr("ls", "--deleted", "-l", "d").splitlines()[1])[0])
+    same(tree(site.path("out")), {b"a": b"old/a", b"deep": None, b"deep/b": b"old/deep/b"})
+
+    site.knarr("sync", "pause", "b")
+    site.knarr("rm", "d/late")
+    found, doubt = said(site, "ls", "--deleted", "d", code=1)
+    same(found.split(), ["gone", "late", "old/"])
+    has(doubt, "no backup reaches")
+
+
+def changes_since(site):
+    site.configure([keeping(site)])
+    site.start()
+    for name in "same", "changed", "sub/removed":
+        site.write("d/" + name, "1", "--wait")
+    before = moment(site)
+    site.write("d/changed", "22", "--wait")
+    site.write("d/new/added", "333", "--wait")
+    site.knarr("rm", "-r", "d/sub", "--wait")
+    same(changes(site, "d", "--since", before), [("d/changed", "changed"), ("d/new/added", "added"), ("d/sub/removed", "removed")])
+    same([line.split()[1:4] for line in site.knarr("versions", "-r", "d", "--since", before).splitlines()],
+         [["changed", "2", ROOT + "d/changed"], ["added", "3", ROOT + "d/new/added"], ["removed", ROOT + "d/sub/removed", "(b)"]])
+    for since in "yesterday", "2h", "1w":
+        same(len(changes(site, "d", "--since", since)), 6)
+    same(history(site, "d/changed", "--since", before), [b"22"])
+    same(changes(site, "d/changed", "--since", before), [("d/changed", "changed")])
+    same(site.knarr("versions", "d/same", "--since", before), "")
+    has(site.refused("versions", "d", "--since", before), "add -r")
+    has(site.refused("versions", "-r", "never"), "no version")
+    has(site.refused("versions", "-r", "d", "--since", "soon", code=2), "is not a time")
+
+
+def many_changes(site):
+    """The long name fills a page with few rows. Each backup ends its pages at other rows."""
+    top = "/".join(["x" * 200] * 12)
+    site.configure([keeping(site), backup("c", site.path("c"), keep_days=7, excludes=[{"type": "FileExtensionPolicy", "extensions": ["7$"]}])])
+    site.start()
+    os.mkdir(site.path("in"))
+    names = ["%02d" % number for number in range(60)]
+    for name in names:
+        replace(site.path("in", name), "")
+    site.knarr("import", site.path("in"), top, "--wait")
+    for size in range(40):
+        site.write(top + "/30", "a" * size, "--wait")
+    same([(path[-2:], change) for path, change in changes(site, ".")],
+         [(name, change) for name in names for change in ["changed"] * 40 * (name == "30") + ["added"]])
+
+
+def local_paths(site):
+    watching(site, {"a.jpg": b"one", "C#/b%41?.txt": b"signs", "sub/c": b"c", "twin": b"local"})
+    top = site.path("source")
+    os.symlink(top, site.path("link"))
+    os.symlink("source/sub/c", site.path("file"))
+    os.symlink("a.jpg", top + "/inner")
+    site.write("twin", "short path")
+    before = moment(site)
+    os.mkdir(top + "/here")
+    shutil.rmtree(top + "/sub")
+    site.in_sync()
+
+    for cwd, word in ((top, top + "/sub/c"), (top, "./sub/c"), (top, "sub/c"), (top + "/here", "../sub/c"), ("/", site.path("link/sub/c")),
+                      (site.path(), "file"), (site.path("link"), "./sub//c")):
+        same(said(site, "cat", word, "--at", before, cwd=cwd)[0], "c", word)
+        has(said(site, "versions", word, cwd=cwd)[0], "removed")
+    same(site.knarr("cat", top + "/C#/b%41?.txt"), "signs")
+    same(json.loads(site.knarr("stat", site.path("link/inner"), "--json"))["uri"], URI + "/inner")
+    same(said(site, "ls", "--deleted", "-r", ".", cwd=top)[0].split(), ["sub/", "sub/c"])
+    same(site.knarr("ls", "--deleted", site.path("link/sub/"), "--endpoint", site.endpoint()), "c\n")
+    has(site.refused("restore", top + "/sub", "--at", before), "knarr get -r", URI + "/sub")
+    site.knarr("get", "-r", top + "/sub/", top + "/sub", "--at", before)
+    same(content_of(top + "/sub/c"), b"c")
+
+    content, notice = said(site, "cat", "twin", cwd=top)
+    same(content, "short path")
+    has(notice, URI + "/twin", "./twin")
+    same(site.knarr("cat", "./twin", "/resources/twin"), "short path" * 2)
+    for word in site.path("b1"), top + "2/a.jpg", "../a.jpg":
+        has(site.refused("versions", word), "is not in a watched folder")
+
+
+def shown_times(site):
+    """The file's own times lie in the hour that Berlin has twice, long before its versions."""
+    berlin = {"env": {**site.environment(), "TZ": "CET-1CEST,M3.5.0,M10.5.0/3"}}
+    site.configure([keeping(site)])
+    site.start()
+    os.mkdir(site.path("in"))
+    shown = []
+
+    def look(content, *commands):
+        shown.extend((re.search(TIME, said(site, *words, **berlin)[0])[0], content) for words in commands)
+
+    for content, mtime in ("summer", 1761438600.5), ("winter", 1761442200.5):
+        replace(site.path("in/a"), content)
+        os.utime(site.path("in/a"), (mtime, mtime))
+        site.knarr("import", "in", "d", "--wait")
+        look(content, ("ls", "-l", "d"), ("stat", "d/a"), ("ls", "--json", "d"), ("versions", "d/a"))
+    for content in "123":
+        site.write("d/a", content, "--wait")
+        look(content, ("versions", "d/a"), ("versions", "-r", "d"), ("ls", "-l", "d", "--at", "0s"), ("restore", "d", "--at", "0s"))
+        shown.append((str(json.loads(site.knarr("stat", "d/a", "--json"))["mtime_ns"]), content))
+    look("3", ("ls", "-l", "d"), ("stat", "d/a"))
+    shown.append(("today", "3"))
+    for time, content in shown:
+        same(said(site, "cat", "d/a", "--at", time, **berlin)[0], content, time)
+    site.knarr("rm", "d/a", "--wait")
+    same(site.knarr("cat", "d/a", "--at", deleted(site, "d")["d/a"]), "3")
+    has(site.refused("cat", "d/a", "--at", site.knarr("versions", "d/a").split()[0]), "has no file")
+
+
+stories = [
+    ("ls --deleted finds files and directories, also if the backups lag", deleted_files),
+    ("versions -r --since tells what was added, changed and removed", changes_since),
+    ("a list of many changes has each change once", many_changes),
+    ("the commands that read take the local path of a watched folder", local_paths),
+    ("each time that knarr shows gives that version", shown_times),
+]
+
+if __name__ == "__main__":
+    main(stories)
