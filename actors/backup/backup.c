@@ -29,7 +29,8 @@ enum {
     READERS_MAX = 256,
     DOUBLINGS_MAX = 20,
     JITTER_PARTS = 8,
-    RETRY_MIN_MS = 20
+    RETRY_MIN_MS = 20,
+    LOOK_MS = 1000, /* between two looks for a paused disk */
 };
 
 const char *
@@ -290,6 +291,21 @@ try_reader(struct backup *self)
     self->down.text[0] = '\0';
 }
 
+/* Look for the paused disk, and report any news at once. */
+static void
+look_for_disk(struct backup *self)
+{
+    const uint64_t before = self->presence.sighting;
+
+    if (clock_ms() >= self->open_ms) {
+        presence_look(&self->presence, self->args.backend.place);
+        self->open_ms = clock_ms() + (self->presence.sighting == before ? LOOK_MS : RETRY_MIN_MS);
+    }
+    if (self->presence.sighting != before)
+        self->rounds.reported_ms = 0;
+    host_wake_at(self->host, self->open_ms);
+}
+
 static void
 begin_session(struct backup *self)
 {
@@ -313,6 +329,8 @@ on_assign(void *arg, struct envelope *envelope)
     self->assigned = *m;
     self->session = m->session;
     self->tune.paused = true;
+    self->tune.travels = false;
+    presence_forget(&self->presence);
     self->open_ms = self->outages = 0;
     self->down.text[0] = '\0';
     self->rounds.reported_ms = clock_ms();
@@ -329,8 +347,9 @@ on_tune(void *arg, struct envelope *envelope)
     const struct message_tune *m = &envelope_message(envelope)->tune;
     struct backup *self = arg;
 
-    if (self->tune.paused)
+    if (self->tune.paused || m->paused)
         self->open_ms = 0;
+    presence_forget(&self->presence);
     self->tune = *m;
     self->pulls.window_bytes = m->window_bytes;
     if (self->args.window_bytes > 0 && self->args.window_bytes < m->window_bytes)
@@ -456,6 +475,8 @@ backup_after_batch(void *arg)
     }
     if (may_open && self->phase == CLOSED)
         host_wake_at(self->host, self->open_ms);
+    if (self->tune.paused && self->tune.travels && self->args.kind->directory)
+        look_for_disk(self);
     if (self->claim)
         report_state(self);
 }
@@ -498,6 +519,7 @@ backup_close(void *arg)
     accesses_drop(self);
     manifest_close(&self->manifest);
     claim_free(&self->claim);
+    presence_forget(&self->presence);
     path_locks_free(&self->jobs.locks);
     self->args.kind->close(&self->memory_handle);
     backend_args_fini(&self->args.backend);

@@ -5,6 +5,7 @@
  *
  *     backup.c       the actor: a session begins and ends
  *     claim.c        the marker: is this place ours?
+ *     presence.c     has the disk of a paused backup left, or returned?
  *     kit.c          stores the recovery kit
  *     jobs.c         the rows under way, and their order
  *     rounds.c       segment, flush, PROGRESS
@@ -27,6 +28,7 @@
 #include "actors/backup/history/history.h"
 #include "actors/backup/history/thinning.h"
 #include "actors/backup/manifest.h"
+#include "actors/backup/presence.h"
 #include "actors/backup/redirect/target.h"
 #include "actors/backup/transfer/transfer.h"
 #include "backends/place/lifecycle_watch.h"
@@ -252,11 +254,12 @@ struct backup {
     struct backend *memory_handle; /* keeps a place in memory alive */
     struct backend *trial;         /* of a place that receives no changes; or NULL */
     struct file_watch marker_watch;
+    struct presence presence; /* during a pause */
     struct intake *intake;
     struct manifest manifest;
     unsigned index_faults; /* see open_manifest() */
     struct report down;    /* an empty text: the place is well */
-    uint64_t open_ms;      /* the time for the next attempt */
+    uint64_t open_ms;      /* the time for the next attempt, or during a pause the next look */
     unsigned outages;      /* attempts without a success */
     uint64_t number;       /* the last ticket or number of a change */
 

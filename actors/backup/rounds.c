@@ -83,6 +83,7 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .set_keep_days = self->args.backend.keep_days,
                 .versions_bytes = versions_bytes,
                 .largest = bytes_view(&largest),
+                .sighting = self->presence.sighting,
                 .kit_key = self->claim->kit.stored_key,
                 .promoted = self->claim && self->claim->is_promoted,
                 .expiry = view_of(self->claim->lifecycle.rules.expiry),

@@ -297,6 +297,10 @@ check_sources(const struct restore_run *self, struct report *report)
         if (source->has_rows && (has_manifest || !needs_manifest))
             return DONE;
     }
+    if (!first && self->summary.counts[NOTE_AWAY] > 0)
+        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+            "nothing can be restored now: '%.100s' is away, and no other backup has the files",
+            json_string_value(json_array_get(self->summary.names[NOTE_AWAY], 0)));
     if (has_own_files && first)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "nothing can be restored: %.280s. If that backup is lost, too: knarr backup remove "

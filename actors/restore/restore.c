@@ -37,6 +37,15 @@ run_check(struct restore_run *self, enum outcome outcome, const struct report *r
     return self->outcome == DONE;
 }
 
+bool
+drill_needs_catalog(const struct conf *conf, uint64_t key_copy)
+{
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (conf->backups[b].away_days > 0)
+            return true;
+    return key_copy != 0;
+}
+
 /* ---- jobs ---------------------------------------------------------------------------------- */
 
 static void

@@ -69,6 +69,9 @@ struct restore_args {
     const char *worker_failure;              /* why no worker can connect; or NULL */
 };
 
+/* Return true if the DRILL needs its DISK_KEYs: to test a key, or to excuse a disk that is away. */
+bool drill_needs_catalog(const struct conf *, uint64_t key_copy);
+
 extern const struct actor_kind restore_actor;
 
 #endif

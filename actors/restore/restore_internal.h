@@ -151,6 +151,7 @@ enum note_kind {
     NOTE_WITHHELD,
     NOTE_REKEYED,
     NOTE_UNSEEN,
+    NOTE_AWAY,
     NOTE_NO_POINT,
     NOTE_FOLDER,
     NOTE_KIT,

@@ -14,8 +14,10 @@
 #include "backends/place/walk.h"
 #include "base/names/uri.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define SEQ_MAX (UINT64_C(1) << 61) /* only a hostile place has a higher number */
 
@@ -127,6 +129,32 @@ source_read_stored(const struct restore_source *source, struct fiber *fiber,
     return blocking_read(source_place(source, fiber), reading, report);
 }
 
+static bool
+lacks_marker(const char *directory)
+{
+    char *path = memory_print("%s" PLACE_MARKER, directory);
+    const bool lacks = access(path, F_OK) != 0 && errno == ENOENT;
+
+    free(path);
+    return lacks;
+}
+
+/* Return true if a drill excuses the backup. A disk that is there and fails has no excuse. */
+static bool
+is_away(const struct restore_run *self, const struct restore_source *source, enum cause cause)
+{
+    struct view rest = bytes_view(&self->disk_keys);
+    bool may_be_away = false;
+
+    for (struct message m; message_next(&rest, &m) && m.tag == DISK_KEY;)
+        may_be_away |= m.disk_key.may_be_away && view_is(m.disk_key.backup, source->name);
+    if (!may_be_away || source == self->named || source->has_rows || source->backup->bucket)
+        return false;
+    return backup_has_worker(source->backup)
+        ? cause == CAUSE_NETWORK || cause == CAUSE_TIMEOUT || cause == CAUSE_NOT_FOUND
+        : lacks_marker(source->backup->place);
+}
+
 /* Stop asking a backup, and warn once. */
 static void
 give_up(struct restore_run *self, struct restore_source *source, const struct report *why)
@@ -140,7 +168,9 @@ give_up(struct restore_run *self, struct restore_source *source, const struct re
         source->has_rows ? "stopped answering" : "was not seen",
         why->text + (has_name ? length + 2 : 0));
 
-    if (source->answers)
+    if (source->answers && is_away(self, source, why->cause))
+        summary_note(self, NOTE_AWAY, NULL, source->name);
+    else if (source->answers)
         summary_note(self, may_be_lost ? NOTE_UNSEEN : NOTE_BACKUP, NULL, text);
     free(text);
     source->answers = false;

@@ -48,6 +48,7 @@ static const struct {
     [NOTE_REKEYED] = { "rekeyed",
         "these backups had another root key, and now take the configured key" },
     [NOTE_UNSEEN] = { "unseen", "these backups may have later changes" },
+    [NOTE_AWAY] = { "away", "these disks are within their away_days, and were not read" },
     [NOTE_NO_POINT] = { "unconfirmed", "no whole point shows that these backups list every file" },
     [NOTE_FOLDER] = { "folders", "the backups may lack changes of a watched folder" },
     [NOTE_KIT] = { "kit", "these backups lack the present settings. See knarr verify" },

@@ -5,6 +5,7 @@
 #include "actors/router/router_internal.h"
 
 #include "actors/backup/backup.h"
+#include "actors/restore/restore.h"
 #include "actors/runtime/sender.h"
 #include "base/health/health.h"
 #include "base/log.h"
@@ -293,7 +294,8 @@ on_wait_sync(void *arg, struct envelope *envelope)
                     .seq = m->seq,
                     .path = view_of(r->path ? r->path : ""),
                     .backup = m->backup,
-                    .timeout_ms = m->timeout_ms },
+                    .timeout_ms = m->timeout_ms,
+                    .excuses_away = m->excuses_away },
             },
             NULL);
 }
@@ -364,5 +366,7 @@ on_drill_request(void *arg, struct envelope *envelope)
     if (!r)
         return;
     message.drill.id = r->number;
-    host_post(self->host, message.drill.key != 0 ? "journal" : "supervisor", &message, NULL);
+    host_post(self->host,
+        drill_needs_catalog(self->conf, message.drill.key) ? "journal" : "supervisor", &message,
+        NULL);
 }

@@ -313,7 +313,7 @@ take_summary(struct offline_restore *self, struct envelope *envelope, char **aft
     return m->more;
 }
 
-/* Read the DISK_KEYs for a test of the key. A drill also works without a catalog. */
+/* Read the DISK_KEYs if the drill needs them. A drill also works without a catalog. */
 static void
 read_disk_keys(const struct offline_restore *self, struct body *body)
 {
@@ -321,7 +321,7 @@ read_disk_keys(const struct offline_restore *self, struct body *body)
     struct catalog *catalog = NULL;
     struct report ignored;
 
-    if (self->options->is_drill && self->options->key_copy != 0)
+    if (self->options->is_drill && drill_needs_catalog(self->server.conf, self->options->key_copy))
         catalog_open_read_only(&catalog, self->server.workspace.directory, &ignored);
     if (catalog)
         journal_pack_disk_keys(catalog, self->server.conf, &packed);

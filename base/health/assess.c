@@ -185,6 +185,9 @@ assess_paused(const struct health_facts *facts, const struct backup_facts *backu
     if (backup->is_of_cluster)
         add(health, HEALTH_LEFT_CLUSTER, backup->name, NULL,
             "%s is paused, because this server has left its cluster", backup->name);
+    else if (backup->awaits_end_of_alarm)
+        add(health, HEALTH_BACKUP_PAUSED, backup->name, NULL,
+            "%s is back, but stays paused until the folder's alarm ends", backup->name);
     else if (backup->unprotected.count > 0 && !may_wait)
         add_unprotected(health, HEALTH_PAUSE_UNSAFE, backup, backup->unprotected);
     else if (backup->moved.count > 0)

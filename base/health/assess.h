@@ -53,14 +53,15 @@ struct backup_facts {
     struct file_facts unprotected;
     /* The same, for files that had a backup before a rename. */
     struct file_facts moved;
-    const char *left_out; /* the URI of a file that has no backup because of "history": false */
-    bool blocks_writes;   /* without this backup, a pending file has too few acknowledgements */
-    bool is_paused;       /* also in the states down and away */
-    bool is_of_cluster;   /* paused, because the server has left its cluster */
-    bool is_promoted;     /* the backup has become the primary of a new server */
-    bool is_incomplete;   /* a backup that is not filled yet; a standby that cannot lead */
-    bool is_ahead;        /* a standby with acknowledged changes that the leader lacks */
-    bool shares_disk;     /* with the primary */
+    const char *left_out;     /* the URI of a file that has no backup because of "history": false */
+    bool blocks_writes;       /* without this backup, a pending file has too few acknowledgements */
+    bool is_paused;           /* also in the states down and away */
+    bool is_of_cluster;       /* paused, because the server has left its cluster */
+    bool awaits_end_of_alarm; /* paused, because the disk has returned during a folder's alarm */
+    bool is_promoted;         /* the backup has become the primary of a new server */
+    bool is_incomplete;       /* a backup that is not filled yet; a standby that cannot lead */
+    bool is_ahead;            /* a standby with acknowledged changes that the leader lacks */
+    bool shares_disk;         /* with the primary */
 };
 
 /* The results of scans and reads at the primary or at a backup. */

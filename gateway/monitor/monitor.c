@@ -240,7 +240,7 @@ is_paused(const struct monitor *self, const struct space *space)
 {
     for (size_t i = 0; i < self->view.count; i++)
         if (self->backups[i]->space == space)
-            return strcmp(self->backups[i]->status.state, "paused") == 0;
+            return self->backups[i]->status.is_paused;
     return false;
 }
 

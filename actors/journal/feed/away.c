@@ -6,6 +6,9 @@
  */
 #include "actors/journal/feed/feed_internal.h"
 
+#include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
+#include "actors/policy/rules.h"
 #include "base/clock.h"
 
 #include <time.h>
@@ -43,35 +46,120 @@ away_is_absent(struct journal *self, unsigned b)
 
     if (self->conf->backups[b].away_days == 0 || feed->record.seen_s == 0 || feed->session.is_open)
         return false;
-    return feed_down_reason(self, b) ? feed->down.cause == CAUSE_NOT_FOUND
-                                     : limits_is_paused(self, b);
+    return feed_down_reason(self, b)
+        ? feed->down.cause == CAUSE_NOT_FOUND
+        : limits_is_paused(self, b) && !limits_awaits_end_of_alarm(self, b);
 }
 
 static uint64_t
-due_s_of(const struct journal *self, unsigned b)
+due_s_of(const struct conf_backend *backup, const struct place_record *record)
 {
-    return self->feeds->at[b].record.seen_s + self->conf->backups[b].away_days * DAY_S;
+    return record->seen_s + backup->away_days * DAY_S;
 }
 
-/*
- * Return true if the away_days are over. A departure in the future comes from a wrong clock, and
- * must not excuse the disk for years.
- */
+/* A departure in the future comes from a wrong clock, and must not excuse the disk for years. */
 bool
-away_is_overdue(const struct journal *self, unsigned b)
+away_is_in_time(const struct conf_backend *backup, const struct place_record *record)
 {
     const uint64_t now_s = clock_wall_ns() / 1000000000;
 
-    return now_s >= due_s_of(self, b) || self->feeds->at[b].record.seen_s > now_s + DAY_S;
+    return backup->away_days > 0 && now_s < due_s_of(backup, record) &&
+        record->seen_s <= now_s + DAY_S;
+}
+
+const char *
+away_gap(struct journal *self, unsigned b)
+{
+    if (!self->backups[b].receives)
+        return "receives no writes";
+    if (feed_is_filling(self, b))
+        return "is not filled yet";
+    if (findings_have_wrong_copy(self, b))
+        return "has missing or wrong copies";
+    if (self->feeds->at[b].record.older_files > 0)
+        return "lacks older files (\"history\": false)";
+    return "";
+}
+
+bool
+away_is_excused(struct journal *self, unsigned b)
+{
+    return away_is_absent(self, b) &&
+        away_is_in_time(&self->conf->backups[b], &self->feeds->at[b].record) && !*away_gap(self, b);
 }
 
 const char *
 away_describe(const struct journal *self, unsigned b, struct report *report)
 {
+    const struct conf_backend *backup = &self->conf->backups[b];
+    const struct place_record *record = &self->feeds->at[b].record;
     char seen[DATE_BYTES], due[DATE_BYTES];
 
     report_set(report, RETRY, CAUSE_NONE, "away since %s, %s back by %s",
-        date_text(self->feeds->at[b].record.seen_s, seen),
-        away_is_overdue(self, b) ? "was due" : "due", date_text(due_s_of(self, b), due));
+        date_text(record->seen_s, seen), away_is_in_time(backup, record) ? "due" : "was due",
+        date_text(due_s_of(backup, record), due));
     return report->text;
+}
+
+/* ---- files that only absent disks get -------------------------------------------------------- */
+
+struct search {
+    struct journal *journal;
+    uint64_t away;
+    uint64_t *position; /* of the last row that was no such file */
+    char *uri;
+};
+
+static bool
+search_row(void *context, const struct catalog_row *row)
+{
+    const struct search *search = context;
+    struct journal *self = search->journal;
+    const uint64_t durable = row_is_file(row) ? conf_durable_receivers(self->conf) : 0;
+    uint64_t targets = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        targets |= (uint64_t) ((durable >> b & 1) && !feed_excludes(self, b, row)) << b;
+    if (targets != 0 && (targets & ~search->away) == 0)
+        path_to_uri_or_path(row->path, search->uri);
+    else
+        *search->position = row->position;
+    return !search->uri[0];
+}
+
+static bool
+has_other_full_backup(const struct journal *self, uint64_t away)
+{
+    const uint64_t others = conf_durable_receivers(self->conf) & ~away;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if ((others >> b & 1) && !rules_has_excludes(self->conf, b) &&
+            self->feeds->at[b].record.older_files == 0)
+            return true;
+    return false;
+}
+
+/* A change gives its row a new position, so each search goes on where the last one has ended. */
+bool
+away_find_sole_copy(struct journal *self, uint64_t away, const char *path,
+    char uri[URI_BYTES_MAX + 1])
+{
+    struct sole_copy_search *known = &self->feeds->sole_copies;
+    struct search search = { self, away, &known->position, uri };
+    struct catalog_row top;
+    uint64_t ignored;
+
+    uri[0] = '\0';
+    if (has_other_full_backup(self, away))
+        return false;
+    if (known->epoch != self->epoch || known->away != away)
+        *known = (struct sole_copy_search){ self->epoch, away, .position = 0 };
+    catalog_outline_after(self->catalog, known->position, search_row, &search);
+    if (!uri[0] || !path[1])
+        return uri[0];
+    uri[0] = '\0';
+    search.position = &ignored;
+    if (!catalog_row_get(self->catalog, path, &top) || search_row(&search, &top))
+        catalog_outline_below(self->catalog, path, known->position, search_row, &search);
+    return uri[0];
 }

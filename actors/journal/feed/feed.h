@@ -148,6 +148,8 @@ bool limits_is_paused(const struct journal *, unsigned backup);
  */
 void limits_leave_cluster(struct journal *);
 bool limits_is_paused_for_cluster(const struct journal *, unsigned backup);
+/* Return true if the paused disk has returned during a folder's alarm. */
+bool limits_awaits_end_of_alarm(const struct journal *, unsigned backup);
 /* Write and return why the limits delay changes; or "". */
 const char *limits_reason(const struct journal *, unsigned backup, struct report *);
 bool limits_are_unsaved(const struct journal *);
@@ -156,7 +158,9 @@ uint64_t limits_answer(struct journal *); /* returns the next due time */
 
 /* away.c */
 bool away_is_absent(struct journal *, unsigned backup); /* and has away_days */
-bool away_is_overdue(const struct journal *, unsigned backup);
+/* Return why the backup is no complete copy, such as "is not filled yet"; or "". */
+const char *away_gap(struct journal *, unsigned backup);
+bool away_is_excused(struct journal *, unsigned backup); /* absent, in time, and without a gap */
 /* Write and return "away since DATE, due back by DATE". */
 const char *away_describe(const struct journal *, unsigned backup, struct report *);
 

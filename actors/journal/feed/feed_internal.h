@@ -27,6 +27,9 @@ struct feeds {
     struct limit_request *limit_requests;
     bool has_new_limits;        /* since the last checkpoint */
     struct bytes early_changes; /* macs.c */
+    struct sole_copy_search {   /* away.c: up to the position, no file depends on this set */
+        uint64_t epoch, away, position;
+    } sole_copies;
     struct current_kit {
         struct bytes sealed;              /* empty: the server has no root key */
         uint8_t hash[CONTENT_HASH_BYTES]; /* of the plain kit */
@@ -62,7 +65,8 @@ void kits_assign(struct journal *, unsigned backup); /* between the ASSIGN and t
 void kits_watch(struct journal *);                   /* kits_renew(), but not too often */
 
 /* limits.c */
-void limits_load(struct journal *, unsigned backup);
+void limits_load(struct journal *, unsigned backup, bool is_added_again);
+void limits_take_sighting(struct journal *, unsigned backup, uint64_t sighting);
 void limits_save(struct journal *, unsigned backup);
 void limits_follow_clock(struct journal *, unsigned backup);
 void limits_close(struct journal *);
@@ -74,6 +78,10 @@ bool feed_is_counted(const struct journal *, unsigned backup, const struct catal
 
 /* away.c */
 void away_note_seen(struct journal *, unsigned backup, bool is_leaving);
+bool away_is_in_time(const struct conf_backend *, const struct place_record *);
+/* Find a file at or below the path that only backups of this set get. */
+bool away_find_sole_copy(struct journal *, uint64_t away, const char *path,
+    char uri[URI_BYTES_MAX + 1]);
 
 /* pins.c */
 uint64_t feed_whole_age_ms(struct journal *, unsigned backup); /* as in LAG */

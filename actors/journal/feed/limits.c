@@ -3,11 +3,19 @@
  *
  * The limits are numbers in the catalog, by the id of the backup. So the limits survive a restart,
  * a reload and a new name. A client gets its answer after the checkpoint that saves the limits.
- * The answer to a pause also waits a moment for the place to close, so that `umount` may follow.
+ * The answer to a pause also waits for the place to close, so that `umount` may follow.
+ *
+ * An operator's pause of a disk with away_days ends when the disk has left and returned:
+ *
+ *     paused ──▶ the disk's stamp ──▶ gone ──▶ back ──no folder has an alarm──▶ not paused
+ *                       └────── another stamp ──▶──┘
+ *
+ * During an alarm the disk may have the last good copy, so you can read from it, but it gets nothing.
  */
 
 #include "actors/journal/feed/feed_internal.h"
 
+#include "actors/backup/presence.h"
 #include "actors/journal/core/numbers.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -20,12 +28,20 @@
 #include <time.h>
 #include <utlist.h>
 
-enum { CLOSING_MS = 3000, NAME_BYTES = 48, RATE_TEXT_BYTES = 32 };
+enum {
+    CLOSING_MS = 3000,
+    EJECTING_MS = 25000, /* a slow USB disk needs this for its last flush; clients wait for 30 s */
+    NAME_BYTES = 48,
+    RATE_TEXT_BYTES = 32,
+};
 
-enum { PAUSED = 1, PAUSED_FOR_CLUSTER = 2 }; /* values of LIMIT_IS_PAUSED */
+/* Values of LIMIT_IS_PAUSED. A recovery sets the last one. */
+enum { PAUSED = 1, PAUSED_FOR_CLUSTER, PAUSED_UNTIL_RESUME };
 
-static const char *const number_names[LIMIT_NUMBERS] = { "paused", "rate", "timed_rate", "from",
-    "to" };
+enum { SIGHTING_BACK = SIGHTING_GONE + 1 };
+
+static const char *const number_names[LIMIT_NUMBERS] = { "paused", "sighting", "rate", "timed_rate",
+    "from", "to" };
 
 /* A client that waits for the next checkpoint. */
 struct limit_request {
@@ -55,7 +71,7 @@ order_pause(struct catalog *catalog, const char *backup, uint64_t pause)
 void
 journal_note_paused(struct catalog *catalog, const char *backup)
 {
-    order_pause(catalog, backup, PAUSED);
+    order_pause(catalog, backup, PAUSED_UNTIL_RESUME);
 }
 
 void
@@ -64,6 +80,13 @@ limits_leave_cluster(struct journal *self)
     for (unsigned b = 0; b < self->backup_count; b++)
         if (self->backups[b].receives && !self->backups[b].is_fresh)
             order_pause(self->catalog, self->backups[b].name, PAUSED_FOR_CLUSTER);
+}
+
+/* If there are two reasons for a pause, neither may end it. */
+static uint64_t
+add_pause(uint64_t present, uint64_t added)
+{
+    return present == 0 || present == added ? added : PAUSED_UNTIL_RESUME;
 }
 
 /*
@@ -79,7 +102,7 @@ take_ordered_pause(struct journal *self, unsigned b)
     const uint64_t before = *pause;
 
     if (ordered != 0) {
-        *pause = *pause == PAUSED ? PAUSED : ordered;
+        *pause = add_pause(*pause, ordered);
         catalog_note_number(self->catalog, name, 0);
     }
     if (self->leader && *pause == PAUSED_FOR_CLUSTER)
@@ -89,13 +112,20 @@ take_ordered_pause(struct journal *self, unsigned b)
     free(name);
 }
 
+/* If you add a removed disk again, its trip is over. */
 void
-limits_load(struct journal *self, unsigned b)
+limits_load(struct journal *self, unsigned b, bool is_added_again)
 {
+    uint64_t *limits = self->feeds->at[b].limits;
     char name[NAME_BYTES];
 
     for (size_t i = 0; i < LIMIT_NUMBERS; i++)
-        self->feeds->at[b].limits[i] = catalog_number(self->catalog, number_name(self, b, i, name));
+        limits[i] = catalog_number(self->catalog, number_name(self, b, i, name));
+    if (is_added_again && limits[LIMIT_IS_PAUSED] == PAUSED &&
+        limits[LIMIT_SIGHTING] != SIGHTING_NONE) {
+        limits[LIMIT_IS_PAUSED] = 0;
+        limits_save(self, b);
+    }
     take_ordered_pause(self, b);
 }
 
@@ -131,6 +161,49 @@ bool
 limits_is_paused_for_cluster(const struct journal *self, unsigned backup)
 {
     return self->feeds->at[backup].limits[LIMIT_IS_PAUSED] == PAUSED_FOR_CLUSTER;
+}
+
+/* ---- the pause of a disk that travels --------------------------------------------------- */
+
+static bool
+ends_with_return(const struct journal *self, unsigned b)
+{
+    return self->feeds->at[b].limits[LIMIT_IS_PAUSED] == PAUSED &&
+        self->conf->backups[b].away_days > 0 && !self->conf->backups[b].bucket;
+}
+
+bool
+limits_awaits_end_of_alarm(const struct journal *self, unsigned b)
+{
+    return ends_with_return(self, b) && self->feeds->at[b].limits[LIMIT_SIGHTING] == SIGHTING_BACK;
+}
+
+static uint64_t
+next_sighting(uint64_t last, uint64_t seen)
+{
+    if (seen == SIGHTING_GONE || last == SIGHTING_NONE)
+        return seen;
+    return last < SIGHTING_STAMP_MIN || presence_shows_trip(last, seen) ? SIGHTING_BACK : seen;
+}
+
+void
+limits_take_sighting(struct journal *self, unsigned b, uint64_t seen)
+{
+    uint64_t *limits = self->feeds->at[b].limits;
+    const uint64_t next = next_sighting(limits[LIMIT_SIGHTING], seen);
+    const bool ends = next == SIGHTING_BACK && !journal_has_folder_loss(self->catalog);
+
+    if (seen == SIGHTING_NONE || !ends_with_return(self, b) || self->is_finishing ||
+        (next == limits[LIMIT_SIGHTING] && !ends))
+        return;
+    limits[LIMIT_SIGHTING] = next;
+    if (ends) {
+        limits[LIMIT_IS_PAUSED] = 0;
+        LOG(INFO, "disk_returned", "backup=%s", self->backups[b].name);
+        limits_send(self, b);
+    }
+    limits_save(self, b);
+    journal_commit_soon(self);
 }
 
 /* ---- the rate of this moment ------------------------------------------------------------ */
@@ -174,6 +247,7 @@ limits_send(struct journal *self, unsigned b)
     feed_post(self, b,
         (struct message){ .tag = TUNE,
             .tune = { .paused = limits_is_paused(self, b),
+                .travels = ends_with_return(self, b),
                 .rate = self->feeds->at[b].rate,
                 .window_bytes = conf->settings.transfer_window_bytes,
                 .concurrency = conf->write_concurrency,
@@ -224,6 +298,15 @@ limits_reason(const struct journal *self, unsigned backup, struct report *report
         report_set(report, RETRY, CAUSE_NONE,
             "this server has left its cluster. If no other node will serve again: knarr sync "
             "resume %s",
+            self->backups[backup].name);
+    else if (limits_awaits_end_of_alarm(self, backup))
+        report_set(report, RETRY, CAUSE_NONE,
+            "the disk is back, but stays paused until the folder's alarm ends; to continue now: "
+            "knarr sync resume %s",
+            self->backups[backup].name);
+    else if (ends_with_return(self, backup))
+        report_set(report, RETRY, CAUSE_NONE,
+            "paused until the disk has left and returned; to continue now: knarr sync resume %s",
             self->backups[backup].name);
     else if (limits_is_paused(self, backup))
         report_set(report, RETRY, CAUSE_NONE, "to continue: knarr sync resume %s",
@@ -292,7 +375,9 @@ change(uint64_t numbers[LIMIT_NUMBERS], const struct message_limit *m)
         numbers[LIMIT_FROM] = m->from_minute;
         numbers[LIMIT_TO] = m->to_minute;
     } else {
-        numbers[LIMIT_IS_PAUSED] = m->action == LIMIT_PAUSE ? PAUSED : 0;
+        numbers[LIMIT_IS_PAUSED] =
+            m->action == LIMIT_PAUSE ? add_pause(numbers[LIMIT_IS_PAUSED], PAUSED) : 0;
+        numbers[LIMIT_SIGHTING] = SIGHTING_NONE;
     }
 }
 
@@ -318,7 +403,8 @@ limits_take_request(struct journal *self, const struct message_limit *m)
     asked = memory_new(sizeof *asked);
     *asked = (struct limit_request){ .request = m->id,
         .serial = self->conf->backups[backup].serial,
-        .until_ms = clock_ms() + CLOSING_MS,
+        .until_ms =
+            clock_ms() + (self->conf->backups[backup].away_days > 0 ? EJECTING_MS : CLOSING_MS),
         .answer = report };
     LL_APPEND(self->feeds->limit_requests, asked);
     journal_touch(self);
@@ -343,11 +429,18 @@ limits_answer(struct journal *self)
     while (self->feeds->limit_requests && !self->feeds->has_new_limits) {
         struct limit_request *asked = self->feeds->limit_requests;
         const unsigned b = conf_index_of(self->conf, asked->serial);
+        const bool is_closing = b < self->backup_count && limits_is_paused(self, b) &&
+            self->feeds->at[b].session.number > 0;
+        enum outcome outcome = DONE;
 
-        if (b < self->backup_count && limits_is_paused(self, b) &&
-            self->feeds->at[b].session.number > 0 && clock_ms() < asked->until_ms)
+        if (is_closing && clock_ms() < asked->until_ms)
             return asked->until_ms;
-        send_response(self, asked->request, DONE, &asked->answer);
+        if (is_closing && self->conf->backups[b].away_days > 0)
+            outcome = report_set(&asked->answer, RETRY, CAUSE_TIMEOUT,
+                "%s is paused, but its disk is still busy. Repeat the command before you unmount "
+                "it",
+                self->backups[b].name);
+        send_response(self, asked->request, outcome, &asked->answer);
         self->feeds->limit_requests = asked->next;
         free(asked);
     }

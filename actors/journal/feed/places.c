@@ -277,7 +277,7 @@ feed_load(struct journal *self, unsigned b, struct report *report)
         begin_cache(self, b);
     else if (!is_valid(self, b, record->series))
         begin_series(self, b);
-    limits_load(self, b);
+    limits_load(self, b, row.retired);
     row.retired = false;
     return catalog_backup_note(self->catalog, &row, report);
 }
@@ -362,7 +362,8 @@ is_long_gone(const struct place_record *record)
 
 struct disk_keys {
     struct catalog *catalog;
-    const char *backup;
+    const struct conf_backend *backup;
+    bool may_be_away; /* as far as a running server knows */
     struct bytes *packed;
 };
 
@@ -371,12 +372,15 @@ pack_disk_key(void *context, const struct catalog_backup *row)
 {
     const struct disk_keys *keys = context;
     const struct place_record record = load_record(keys->catalog, row->id);
-    const bool is_other = feed_is_disk_of(row, keys->backup);
+    const bool is_other = feed_is_disk_of(row, keys->backup->name);
+    const bool is_filled = record.cursor >= record.since && record.older_files == 0;
 
-    if (is_other || strcmp(row->name, keys->backup) == 0)
+    if (is_other || strcmp(row->name, keys->backup->name) == 0)
         message_append(&(struct message){ .tag = DISK_KEY,
-                           .disk_key = { view_of(keys->backup), record.kit_key, is_other,
-                               is_other && is_long_gone(&record) } },
+                           .disk_key = { view_of(keys->backup->name), record.kit_key, is_other,
+                               is_other && is_long_gone(&record),
+                               keys->may_be_away && !is_other && is_filled &&
+                                   away_is_in_time(keys->backup, &record) } },
             keys->packed);
 }
 
@@ -397,7 +401,7 @@ journal_pack_disk_keys(struct catalog *catalog, const struct conf *conf, struct 
 {
     for (size_t b = 0; b < conf->backup_count; b++)
         catalog_backups(catalog, pack_disk_key,
-            &(struct disk_keys){ catalog, conf->backups[b].name, packed });
+            &(struct disk_keys){ catalog, &conf->backups[b], true, packed });
 }
 
 void
@@ -408,7 +412,14 @@ on_drill_passing(void *arg, struct envelope *envelope)
     struct bytes packed = { NULL, 0, 0 };
     struct body body;
 
-    journal_pack_disk_keys(self->catalog, self->conf, &packed);
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        const bool is_excused = away_is_excused(self, b);
+
+        if (is_excused)
+            save_record(self, b); /* the disk may have left since the last checkpoint */
+        catalog_backups(self->catalog, pack_disk_key,
+            &(struct disk_keys){ self->catalog, &self->conf->backups[b], is_excused, &packed });
+    }
     body_take(&body, &packed);
     host_post(self->host, "supervisor", message, &body);
 }

@@ -69,7 +69,15 @@ struct feed_session {
     struct bytes pins;                    /* their paths, each with a NUL */
 };
 
-enum { LIMIT_IS_PAUSED, LIMIT_BYTES, LIMIT_TIMED_BYTES, LIMIT_FROM, LIMIT_TO, LIMIT_NUMBERS };
+enum {
+    LIMIT_IS_PAUSED,
+    LIMIT_SIGHTING, /* of a disk that travels, during its pause */
+    LIMIT_BYTES,
+    LIMIT_TIMED_BYTES,
+    LIMIT_FROM,
+    LIMIT_TO,
+    LIMIT_NUMBERS
+};
 
 struct version_usage {
     bool is_known; /* the backup has reported since the start */

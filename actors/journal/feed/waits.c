@@ -11,15 +11,27 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
-enum { NARROW_ROWS = 64, TREES_MAX = 16 };
+enum {
+    NARROW_ROWS = 64,
+    TREES_MAX = 16,
+    LOOKING_MS = 300, /* for an absent backup to notice that its disk has just returned */
+};
 
 struct awaited_path {
     struct awaited_path *next;
     uint64_t position;
     uint64_t pending; /* backups */
     char path[];
+};
+
+/* The disks that travel, for an AWAIT. */
+struct absences {
+    bool are_excusable;
+    uint64_t absent, away; /* sets of backups; `away` has those that are excusable and in time */
+    uint64_t looking_until_ms;
 };
 
 struct wait {
@@ -29,6 +41,7 @@ struct wait {
     uint64_t awaited;                              /* the targets that count for `required` */
     uint64_t whole_seq;                            /* OF_TREE: the last change before the wait */
     uint64_t required, deadline_ms, held_until_ms;
+    struct absences absences;
     uint64_t unconfirmed; /* the last row, until the standbys have the change; else 0 */
     char *file;           /* after the change, for the policies; or NULL */
     uint64_t size;
@@ -264,6 +277,66 @@ follow_rename(struct journal *self, const struct op *op)
         }
 }
 
+/* ---- disks that travel --------------------------------------------------------------------- */
+
+/* Return the awaited backups that count as copies. */
+static uint64_t
+acknowledging(const struct wait *wait)
+{
+    return wait->awaited & ~wait->pending & ~(wait->absences.absent & ~wait->absences.away);
+}
+
+/*
+ * Follow the disks that leave or return during an AWAIT. An absent disk does not count, even if it
+ * has the files. Only a plain `sync wait` accepts a disk within its away_days: if the disk lacks
+ * nothing, or if other backups get all its files.
+ */
+static void
+follow_absences(struct journal *self, struct wait *wait)
+{
+    uint64_t absent = 0, away = 0;
+    char uri[URI_BYTES_MAX + 1];
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        absent |= (uint64_t) ((wait->targets >> b & 1) && away_is_absent(self, b)) << b;
+        away |= (uint64_t) (wait->absences.are_excusable && (absent >> b & 1) &&
+                    away_is_excused(self, b))
+            << b;
+    }
+    wait->absences.absent = absent;
+    if (away == wait->absences.away)
+        return;
+    wait->absences.away = away;
+    wait->awaited = wait->targets;
+    if ((conf_durable_receivers(self->conf) & ~away) &&
+        !away_find_sole_copy(self, away, wait->trees->path, uri))
+        wait->awaited &= ~away;
+    wait->required = count_of(wait->awaited);
+}
+
+/* You may have plugged a disk in just before the command, so let its backup look first. */
+static void
+look_for_absent(struct journal *self, struct wait *wait)
+{
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if ((wait->targets >> b & 1) && away_is_absent(self, b)) {
+            feed_post(self, b, (struct message){ .tag = RETRY_NOW }, NULL);
+            wait->absences.looking_until_ms = MIN(clock_ms() + LOOKING_MS, wait->deadline_ms);
+        }
+}
+
+static void
+describe_away(struct journal *self, const struct wait *wait, unsigned b, struct report *report)
+{
+    char uri[URI_BYTES_MAX + 1];
+    struct report dates;
+    const bool is_needed = ((wait->awaited & wait->pending) >> b & 1) &&
+        away_find_sole_copy(self, wait->absences.away, wait->trees->path, uri);
+
+    report_set(report, RETRY, CAUSE_NONE, "%s%s%.300s", away_describe(self, b, &dates),
+        is_needed ? ", and no other backup gets " : "", is_needed ? uri : "");
+}
+
 /* ---- answers ------------------------------------------------------------------------------- */
 
 static const char *
@@ -277,7 +350,11 @@ describe_copy(struct journal *self, const struct wait *wait, unsigned b, struct 
         report_set(report, DONE, CAUSE_NONE, "%s", rule ? rule : "a rule before the last reload");
         return "excluded";
     }
-    if (!(wait->pending >> b & 1))
+    if (wait->absences.away >> b & 1) {
+        describe_away(self, wait, b, report);
+        return "away";
+    }
+    if (!((wait->pending | wait->absences.absent) >> b & 1))
         return self->conf->backups[b].is_volatile ? "cached" : "acked";
     if (limits_is_paused(self, b)) {
         limits_reason(self, b, report);
@@ -304,7 +381,7 @@ static void
 send_answer(struct journal *self, const struct wait *wait)
 {
     const uint64_t cached = count_cached(self, wait);
-    const uint64_t acked = count_of(wait->awaited & ~wait->pending) - cached;
+    const uint64_t acked = count_of(acknowledging(wait)) - cached;
     const uint64_t required = wait->required - cached;
     const bool is_late = acked < required;
     struct bytes copies = { NULL, 0, 0 };
@@ -384,10 +461,17 @@ confirm(struct journal *self, struct wait *wait)
     return true;
 }
 
-/*
- * Answer each wait that has succeeded, cannot succeed, or has timed out. A pause may last for days,
- * so no client waits for a paused backup.
- */
+/* A pause or a trip may last for days, so no client waits for a paused backup, nor `sync wait` for a trip. */
+static bool
+is_undecided(const struct wait *wait, uint64_t paused)
+{
+    const uint64_t hopeless = wait->refusing | paused | wait->absences.away;
+    const uint64_t possible = acknowledging(wait) | (wait->awaited & ~hopeless);
+
+    return count_of(acknowledging(wait)) < wait->required && count_of(possible) >= wait->required;
+}
+
+/* Answer each wait that has succeeded, cannot succeed, or has timed out. */
 uint64_t
 waits_answer(struct journal *self)
 {
@@ -398,16 +482,17 @@ waits_answer(struct journal *self)
         paused |= (uint64_t) limits_is_paused(self, b) << b;
     DL_FOREACH_SAFE(self->feeds->waits, wait, next)
     {
-        const uint64_t possible = wait->awaited & ~(wait->pending & (wait->refusing | paused));
+        const uint64_t earliest_ms = MAX(wait->held_until_ms, wait->absences.looking_until_ms);
 
         if (wait->unconfirmed > 0 && !confirm(self, wait))
             continue;
-        if (now < wait->held_until_ms) {
-            due = wait->held_until_ms < due ? wait->held_until_ms : due;
+        if (now < earliest_ms) {
+            due = MIN(due, earliest_ms);
             continue;
         }
-        if (count_of(wait->awaited & ~wait->pending) < wait->required &&
-            count_of(possible) >= wait->required && now < wait->deadline_ms) {
+        if (wait->kind != OF_CHANGE)
+            follow_absences(self, wait);
+        if (is_undecided(wait, paused) && now < wait->deadline_ms) {
             due = wait->deadline_ms < due ? wait->deadline_ms : due;
             continue;
         }
@@ -613,6 +698,7 @@ on_await(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     uint64_t set = named(self, m->backup);
     struct report report;
+    struct wait *wait;
     char *path;
 
     if (view_is(m->backup, "primary")) {
@@ -633,7 +719,11 @@ on_await(void *arg, struct envelope *envelope)
         return;
     }
     path = view_dup(m->seq == 0 && m->path.length > 0 ? m->path : view_of("/"));
-    await_path(self, wait_new(self, m->request, m->seq, set, m->timeout_ms), path);
+    wait = wait_new(self, m->request, m->seq, set, m->timeout_ms);
+    wait->absences.are_excusable = m->excuses_away && m->backup.length == 0;
+    if (m->excuses_away || m->backup.length > 0)
+        look_for_absent(self, wait);
+    await_path(self, wait, path);
     free(path);
 }
 
@@ -664,6 +754,8 @@ waits_renumber(struct journal *self, const unsigned old_index[])
         wait->excluded = journal_renumber(self, old_index, wait->excluded);
         wait->pending = journal_renumber(self, old_index, wait->pending);
         wait->refusing = journal_renumber(self, old_index, wait->refusing);
+        if (wait->absences.away)
+            wait->absences.away = UINT64_MAX; /* judge again, by the new rules */
         for (struct awaited_path *row = wait->rows; row; row = row->next)
             row->pending = journal_renumber(self, old_index, row->pending);
         for (unsigned b = 0; b < self->backup_count && wait->file; b++)

@@ -32,25 +32,11 @@ status_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
     return 1 + (now_ns - backlog->oldest_ns) / 1000000;
 }
 
-const char *
-status_gap(struct journal *self, unsigned b)
-{
-    if (!self->backups[b].receives)
-        return "receives no writes";
-    if (feed_is_filling(self, b))
-        return "is not filled yet";
-    if (findings_have_wrong_copy(self, b))
-        return "has missing or wrong copies";
-    if (feed_of(self, b)->record.older_files > 0)
-        return "lacks older files (\"history\": false)";
-    return "";
-}
-
 /* Return the state of an absent disk with away_days. */
 static enum backup_state
 absent_state(struct journal *self, unsigned b, struct report *reason)
 {
-    const char *gap = status_gap(self, b);
+    const char *gap = away_gap(self, b);
     struct report dates, limited;
     const char *cause =
         limits_is_paused(self, b) ? limits_reason(self, b, &limited) : feed_of(self, b)->down.text;
@@ -61,7 +47,7 @@ absent_state(struct journal *self, unsigned b, struct report *reason)
             "away_days do not count, because the backup %s; %s; %s", gap, dates.text, cause);
     else
         report_set(reason, RETRY, CAUSE_NONE, "%s; %s", dates.text, cause);
-    return *gap || away_is_overdue(self, b) ? STATE_DOWN : STATE_AWAY;
+    return away_is_excused(self, b) ? STATE_AWAY : STATE_DOWN;
 }
 
 /* Return the state of a backup that is neither down nor paused. */

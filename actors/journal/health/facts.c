@@ -69,6 +69,7 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     backup->blocks_writes = backlog->blocks_writes;
     backup->is_paused = limits_is_paused(self, b);
     backup->is_of_cluster = limits_is_paused_for_cluster(self, b);
+    backup->awaits_end_of_alarm = limits_awaits_end_of_alarm(self, b);
     backup->is_promoted = feed_is_promoted(self, b);
     backup->is_incomplete = feed_is_filling(self, b) || leader_lacks(self, b);
     backup->is_ahead = leader_is_behind(self, b);

@@ -37,7 +37,6 @@ void assessments_free(struct journal *);
 enum backup_state status_state(struct journal *, unsigned backup, const struct backlog *,
     struct report *reason);
 uint64_t status_lag_ms(struct journal *, unsigned backup, const struct backlog *);
-const char *status_gap(struct journal *, unsigned backup); /* as in LAG */
 
 /* coverage.c */
 /* Find a file that every backup excludes. */

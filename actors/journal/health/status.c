@@ -99,7 +99,7 @@ pack_lag(struct packing *p, unsigned b)
             .read_failures = reads.failures,
             .read_stale = reads.stale,
             .read_rested = reads.skipped,
-            .gap = view_of(status_gap(self, b)),
+            .gap = view_of(away_gap(self, b)),
             .is_paused = limits_is_paused(self, b) } };
     struct bytes largest = { NULL, 0, 0 };
 

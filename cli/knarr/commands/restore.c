@@ -120,14 +120,16 @@ run_restore(struct call *call)
     return repair(call, backup, uri ? uri : "");
 }
 
-/*
- * Warn of a backup whose pending changes are stuck; the manifests cannot show such changes.  Set
- * the context, a bool, if a durable backup is not stuck.
- */
+struct drilled_backups {
+    bool has_stuck,
+        has_working; /* a disk that is away does not work, because the drill cannot read it */
+};
+
+/* Warn of a backup whose pending changes are stuck; the manifests cannot show such changes. */
 static bool
 warn_if_stuck(void *context, const struct knarr_backup_status *status)
 {
-    bool *has_working_backup = context;
+    struct drilled_backups *backups = context;
     const bool is_stuck = status->pending > 0 &&
         (strcmp(status->state, "paused") == 0 || strcmp(status->state, "down") == 0 ||
             lag_is_away(status));
@@ -135,7 +137,9 @@ warn_if_stuck(void *context, const struct knarr_backup_status *status)
     if (is_stuck)
         call_notice("'%s' is %s, and lacks the last changes of %" PRIu64 " path%s", status->backup,
             status->state, status->pending, status->pending == 1 ? "" : "s");
-    *has_working_backup |= !is_stuck && strcmp(status->kind, "memory") != 0;
+    backups->has_stuck |= is_stuck;
+    backups->has_working |=
+        !is_stuck && !lag_is_away(status) && strcmp(status->kind, "memory") != 0;
     return true;
 }
 
@@ -179,7 +183,7 @@ run_drill(struct call *call)
     struct restored restored = { .wants_json = options.json };
     const char *words[5] = { call->count > 0 ? call->arguments[0] : NULL };
     struct call offline = { call->command, words, .count = call->count };
-    bool has_working_backup = false;
+    struct drilled_backups backups = { false, false };
     uint64_t key_id = 0;
     enum exit_code flushed;
     struct knarr_result result;
@@ -199,10 +203,10 @@ run_drill(struct call *call)
     if (!call_connect(call))
         return call->status;
     flushed = watch_flush(call->knarr, NULL, 0);
-    knarr_status(call->knarr, NULL, NULL, warn_if_stuck, NULL, &has_working_backup, &result);
+    knarr_status(call->knarr, NULL, NULL, warn_if_stuck, NULL, &backups, &result);
     if (call_end(&result) != EXIT_DONE)
         return EXIT_FAILED;
-    restored.lacks_changes = !has_working_backup || flushed != EXIT_DONE;
+    restored.lacks_changes = (backups.has_stuck && !backups.has_working) || flushed != EXIT_DONE;
     knarr_drill(call->knarr, call->count > 0 ? words[0] : NULL, options.all, key_id, restored_show,
         &restored, &result);
     progress_end(&restored.progress);

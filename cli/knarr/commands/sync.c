@@ -311,6 +311,25 @@ run_retry(struct call *call)
     return call_end(&result);
 }
 
+/* Like knarr_sync_wait(), but a disk that is away need not hold us up. */
+static void
+wait_and_name_away(struct knarr *knarr, const struct delay *what, uint64_t timeout_ms,
+    struct knarr_result *result)
+{
+    const struct message message = { .tag = WAIT_SYNC,
+        .wait_sync = { .seq = what->seq,
+            .uri = view_of(what->uri ? what->uri : ""),
+            .backup = view_of(what->backup ? what->backup : ""),
+            .timeout_ms = timeout_ms,
+            .excuses_away = true } };
+
+    pages_ask(knarr, &message, result);
+    delay_end();
+    for (size_t i = 0; i < result->copy_count && result->outcome == KNARR_DONE; i++)
+        if (strcmp(result->copies[i].state, "away") == 0)
+            call_notice("'%s' is %s", result->copies[i].backup, result->copies[i].reason);
+}
+
 static enum exit_code
 run_wait(struct call *call)
 {
@@ -336,8 +355,7 @@ run_wait(struct call *call)
     flushed = is_seq ? EXIT_DONE : watch_flush(call->knarr, what, timeout_ms);
     if (timeout_ms > 0)
         timeout_ms -= MIN(clock_ms() - began_ms, timeout_ms - 1);
-    knarr_sync_wait(call->knarr, seq, is_seq ? NULL : what, options.on, timeout_ms, &result);
-    delay_end();
+    wait_and_name_away(call->knarr, &call->delay, timeout_ms, &result);
     code = receipt_end(what ? what : "", &result);
     return code == EXIT_DONE ? flushed : code;
 }
@@ -375,7 +393,8 @@ const struct command sync_commands[] = {
         run_retry },
     { "sync wait", "[SEQ|URI|DIR]", "Return when the backups have a change, or all so far.",
         wait_options, 0, 1, run_wait },
-    { "sync pause", "NAME", "Send nothing to a backup until sync resume, also after a restart.",
+    { "sync pause", "NAME",
+        "Send nothing to a backup until sync resume, or until a disk with away_days returns.",
         pause_options, 1, 1, run_pause },
     { "sync resume", "NAME", "End the pause of a backup.", pause_options, 1, 1, run_resume },
     { "sync limit", "NAME [RATE|off]", "Set or print the rate of a backup, in bytes a second: 10M.",

@@ -177,8 +177,9 @@ def travels(pauses):
             'state="away"} 1', 'state="down"} 0', "knarr_ok 1", 'knarr_place_well{place="b1"} 1')), "the metrics")
         clock_story.set_clock(site, "+8d")
         has(site.knarr("sync", "status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
+        site.refused("sync", "wait", "--timeout", "0.5")
+        has(site.refused("drill"), "'b1' was not seen")
         os.rename(site.path("bag"), site.path("usb"))
-        site.knarr("sync", "resume", "b1")
         becomes(site, "idle")
     return story
 

@@ -1,0 +1,262 @@
+#!/usr/bin/python3
+"""A disk with away_days needs one command before it is pulled, and none when it returns."""
+
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+import paths  # noqa: F401
+from folders_story import MANY, URI, folder, make
+from health_support import ends_ok, expect
+from image import Image, reason_against_images
+from new_machine_story import burn, configure, copy_key, recover
+from support import LeftOut, backup, has, main, needs_no_worker, same, tree, until
+
+ZIP = [{"type": "FileExtensionPolicy", "extensions": ["zip"]}]
+
+
+def usb(site, directory="usb", **more):
+    return backup("usb", site.path(directory), away_days=7, **more)
+
+
+def home(site, **more):
+    return backup("home", site.path("home"), **more)
+
+
+def begin(site, *items, **more):
+    site.configure(list(items), **more)
+    site.start()
+    site.write("old", "old")
+    site.in_sync()
+
+
+def pull(site):
+    site.knarr("sync", "pause", "usb")
+    os.rename(site.path("usb"), site.path("bag"))
+
+
+def plug_in(site):
+    os.rename(site.path("bag"), site.path("usb"))
+
+
+def wait(site, *words, code=0):
+    done = site.run("sync", "wait", *words)
+    said = (done.stdout + done.stderr).decode()
+    same(done.returncode, code, said)
+    return said
+
+
+def stays_paused(site):
+    """`sync wait` lets the backup look for its disk first."""
+    has(wait(site, "--on", "usb", code=1), "usb: paused")
+
+
+def catches_up(site, name, directory="usb"):
+    until(lambda: b"default/resources/" + name.encode() in tree(site.path(directory)), "the disk gets " + name)
+    site.knarr("sync", "wait", "--on", "usb")
+
+
+def real_disk(site):
+    needs_no_worker("mounts disks")
+    reason = reason_against_images("ext4")
+    if reason:
+        raise LeftOut(reason)
+    return Image("ext4", site.path("usb"), 64 << 20)
+
+
+def eject(site):
+    site.knarr("sync", "pause", "usb")
+    subprocess.run(["umount", site.path("usb")], check=True)
+
+
+def trips(site):
+    disk = real_disk(site)
+    begin(site, usb(site, "usb/knarr"))
+    eject(site)
+    site.write("first", "x")
+    disk.mount()
+    catches_up(site, "first", "usb/knarr")
+
+    eject(site)
+    site.write("second", "x")
+    stays_paused(site)
+    site.stop(signal.SIGKILL)
+    site.start()
+    stays_paused(site)
+    same(site.stop(), 0)
+    disk.mount()
+    site.start()
+    catches_up(site, "second", "usb/knarr")
+
+    site.knarr("sync", "pause", "usb")
+    site.write("third", "x")
+    same(site.stop(), 0)
+    site.start()
+    stays_paused(site)
+    if os.path.exists("/sys/block/loop0/diskseq"):
+        same(site.stop(), 0)
+        disk.remount()
+        site.start()
+        catches_up(site, "third", "usb/knarr")
+
+
+def two_disks(site):
+    needs_no_worker("exchanges the disk")
+    begin(site, usb(site))
+    pull(site)
+    os.mkdir(site.path("usb"))
+    site.knarr("accept", "usb")
+    catches_up(site, "old")
+    for name, restarts in ("first", False), ("second", True):
+        site.knarr("sync", "pause", "usb")
+        site.write(name, "x")
+        if restarts:
+            same(site.stop(), 0)
+        os.rename(site.path("usb"), site.path("hand"))
+        plug_in(site)
+        os.rename(site.path("hand"), site.path("bag"))
+        if restarts:
+            site.start()
+        catches_up(site, name)
+    ends_ok(site)
+
+
+def without_away_days(site):
+    begin(site, backup("usb", site.path("usb")))
+    pull(site)
+    site.write("new", "x")
+    stays_paused(site)
+    plug_in(site)
+    site.knarr("config", "set", "backup.usb.away_days", "7")
+    stays_paused(site)
+
+
+def after_a_recovery(site):
+    needs_no_worker("recovers on a new machine")
+    configure(site, backup("a", site.path("a")), usb(site))
+    site.start()
+    site.write("old", "old")
+    site.in_sync()
+    key = copy_key(site)
+    burn(site)
+    recover(site, "--key", key)
+    site.start()
+    site.write("new", "x")
+    pull(site)
+    stays_paused(site)
+    plug_in(site)
+    stays_paused(site)
+    site.knarr("sync", "resume", "usb")
+    catches_up(site, "new")
+
+
+def during_an_alarm(site):
+    make(site, MANY)
+    begin(site, usb(site, keep_days=30), knarr=folder(site))
+    pull(site)
+    before = tree(site.path("bag"))
+    for name in "d0", "d1", "d2":
+        shutil.rmtree(site.path("source", name))
+    site.write("new", "x")
+    expect(site, "folder_lost_files", URI)
+    plug_in(site)
+    has(expect(site, "backup_paused", "usb", "is back", "alarm"), "knarr sync resume usb")
+    same(site.stop(), 0)
+    site.start()
+    stays_paused(site)
+    same(tree(site.path("usb")), before)
+    site.knarr("accept", URI, "--yes")
+    catches_up(site, "new")
+
+
+def others_have_everything(site):
+    begin(site, home(site), usb(site))
+    pull(site)
+    has(wait(site), "'usb' is away since")
+    wait(site, "--on", "usb", code=1)
+    site.write("new", "x")
+    has(wait(site), "'usb' is away since")
+    receipt = json.loads(site.knarr("sync", "wait", "new", "--json"))
+    same([(copy["name"], copy["state"]) for copy in receipt["backups"]], [("home", "acked"), ("usb", "away")])
+    has(site.knarr("drill"), "away (1)", "    usb\n")
+    site.refused("drill", "usb")
+    site.refused("write", "waits", "--content", "x", "--wait")
+    site.refused("write", "acks", "--content", "x", "--acks", "2")
+    site.knarr("sync", "pause", "home")
+    site.write("newer", "x")
+    wait(site, code=1)
+    site.refused("drill")
+    same(site.stop(), 0)
+    has(site.knarr("drill"), "away (1)")
+    site.start()
+    site.knarr("sync", "resume", "home")
+    plug_in(site)
+    assert "away" not in wait(site)
+    same(tree(site.path("usb")), tree(site.path("home")))
+
+
+def without_a_pause(site):
+    begin(site, home(site), usb(site))
+    os.rename(site.path("usb"), site.path("bag"))
+    site.write("new", "x")
+    until(lambda: site.status("usb")["state"] == "away", "the disk is missed")
+    has(wait(site), "'usb' is away since")
+    wait(site, "--on", "usb", "--timeout", "0.1", code=1)
+    plug_in(site)
+    catches_up(site, "new")
+
+
+def only_backup(site):
+    begin(site, usb(site))
+    pull(site)
+    site.write("new", "x")
+    has(wait(site, code=1), "usb: away", "no other backup gets viking://resources/old")
+    has(site.refused("drill"), "'usb' is away")
+
+
+def sole_copy(site, items, **more):
+    begin(site, *items, **more)
+    site.write("d/film.zip", "film")
+    site.in_sync()
+    pull(site)
+    site.write("notes/new", "x")
+    for words in (), ("notes/new",), ("notes",):
+        has(wait(site, *words, code=0 if words else 1), "away", "" if words else "no other backup gets viking://resources/d/film.zip")
+    has(site.knarr("drill", code=1), "missing (1)", "film.zip")
+    site.knarr("rm", "d/film.zip")
+    wait(site)
+    site.knarr("drill")
+
+
+def added_again(site):
+    needs_no_worker("adds a backup by its directory")
+    begin(site, home(site), usb(site, keep_days=30))
+    site.write("renamed", "x")
+    site.in_sync()
+    pull(site)
+    site.knarr("backup", "remove", "usb", "--force")
+    site.knarr("rm", "old")
+    site.knarr("mv", "renamed", "new")
+    plug_in(site)
+    site.knarr("backup", "add", "disk", "usb", site.path("usb"))
+    catches_up(site, "new")
+    ends_ok(site)
+
+
+if __name__ == "__main__":
+    main([
+        ("after a pause the disk can be unmounted, and its return ends the pause, also across restarts", trips),
+        ("two disks take turns with one command", two_disks),
+        ("without away_days, a trip ends no pause", without_away_days),
+        ("the pause of a recovery never ends by itself", after_a_recovery),
+        ("a disk that returns during a folder's alarm gets nothing until the alarm ends", during_an_alarm),
+        ("sync wait and drill name the disk, and succeed if other backups have every file", others_have_everything),
+        ("the same for a disk that has left without a pause", without_a_pause),
+        ("they fail if the disk is the only backup", only_backup),
+        ("they fail for a file that the others exclude", lambda site: sole_copy(site, [home(site, excludes=ZIP), usb(site)])),
+        ("they fail for a file that is redirected to the disk",
+         lambda site: sole_copy(site, [home(site), usb(site)], agfs={"redirects": [{**ZIP[0], "target": ["usb"]}]})),
+        ("a disk that is removed and added again raises no alarm", added_again),
+    ])
