@@ -45,13 +45,9 @@ install_filled(packaging/knarr-worker@.service.in ${unit_directory})
 install_filled(packaging/knarr-folder@.service.in ${unit_directory})
 install_filled(packaging/knarr.conf.in ${sysusers_directory})
 
-# Only a package installs the configuration, because only dpkg protects an edited file.
-install(CODE "
-  if(CMAKE_INSTALL_PREFIX STREQUAL \"/usr\")
-    file(INSTALL \"${CMAKE_SOURCE_DIR}/packaging/ov.conf\" DESTINATION /etc/openviking)
-    file(MAKE_DIRECTORY \"\$ENV{DESTDIR}/etc/knarr\")
-  endif()
-")
+# The package's postinst and packaging/install copy this file to /etc/openviking. It is not below
+# share/doc, which small systems leave out.
+install(FILES packaging/ov.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/knarr)
 
 # The builder of a package is its maintainer, as with Debian's own tools.
 execute_process(COMMAND sh -c [[
@@ -74,7 +70,6 @@ install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN generators EX
 install(DIRECTORY docs/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 if(KNARR_STATIC)
-  install(FILES packaging/ov.conf DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples) # for packaging/install
   return() # the archive has no client libraries
 endif()
 
@@ -122,5 +117,5 @@ set(CPACK_DEBIAN_PACKAGE_DEPENDS "systemd-standalone-sysusers | systemd")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/packaging/postinst
     ${CMAKE_SOURCE_DIR}/packaging/prerm ${CMAKE_SOURCE_DIR}/packaging/postrm
-    ${CMAKE_SOURCE_DIR}/packaging/conffiles ${CMAKE_SOURCE_DIR}/packaging/triggers)
+    ${CMAKE_SOURCE_DIR}/packaging/triggers)
 include(CPack)

@@ -56,9 +56,10 @@ env PATH=/nowhere "$(command -v cmake)" -P "$sources/packaging/finish.cmake" 2>&
 package=$(echo "$prefix"/deb/knarr_*.deb)
 dpkg-deb --field "$package" Depends | grep -q libczmq4
 dpkg-deb --ctrl-tarfile "$package" | tar -t | grep -q postinst
+[ -z "$(dpkg-deb --contents "$package" | grep " \./etc/")" ] # a conffile would stop an upgrade with a question
 dpkg-deb --extract "$package" "$prefix/root"
 for file in bin/knarr bin/knarrd bin/knarr-worker bin/knarr-gateway lib/systemd/system/knarr-worker@.service lib/systemd/system/knarr-folder@.service bin/openviking bin/openviking-server lib/systemd/system/knarr.service \
-    lib/sysusers.d/knarr.conf lib/pkgconfig/knarr.pc share/man/man8/knarrd.8.gz \
+    share/knarr/ov.conf lib/sysusers.d/knarr.conf lib/pkgconfig/knarr.pc share/man/man8/knarrd.8.gz \
     share/doc/knarr/examples/python_client.py; do
     [ -s "$prefix/root/usr/$file" ]
 done

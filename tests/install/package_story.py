@@ -43,7 +43,7 @@ unplug() { sudo umount -l /mnt/$1; }
 burn() { # leaves a new installation, the disks, and the workers
     sudo systemctl kill -s KILL knarr; sudo systemctl stop knarr
     sudo rm -rf /var/lib/knarr /etc/knarr/root/master.key /etc/knarr/workers
-    dpkg --fsys-tarfile /knarr.deb | sudo tar -x -C / ./etc/openviking/ov.conf && sudo systemctl start knarr
+    sudo install -m 644 /usr/share/knarr/ov.conf /etc/openviking/ && sudo systemctl start knarr
 }"""
 
 # Every command of `knarr --help`, in an order that works.  A command with "sudo" must ask for sudo.

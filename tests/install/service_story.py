@@ -158,8 +158,11 @@ def guides_example_works(machine):
 
 
 def upgrade_restarts(machine):
+    """The new package has another default configuration, and nobody is there to answer a question."""
+    machine.output_of("sh", "-euc", """dpkg-deb -R /knarr.deb /next
+        find /next -name ov.conf -exec sed -i '1i // changed' {} +; dpkg-deb -Znone -b /next /next.deb""")
     before = [process(machine, unit) for unit in ("knarr", "knarr-worker@far")]
-    machine.output_of("dpkg", "--install", "/knarr.deb")
+    machine.output_of("sh", "-c", "dpkg --install /next.deb </dev/null")
     after = [process(machine, unit) for unit in ("knarr", "knarr-worker@far")]
     assert "0" not in after and not set(before) & set(after), (before, after)
     has(machine.output_of("cat", "/etc/openviking/ov.conf"), "for a test")
@@ -172,6 +175,7 @@ def removal_keeps_data(machine):
     for place in ("/var/lib/knarr/viking", "/srv/far"):
         same(machine.output_of("cat", place + "/default/resources/seventh"), "seventh")
     machine.output_of("dpkg", "--install", "/knarr.deb")
+    has(machine.output_of("cat", "/etc/openviking/ov.conf"), "for a test")
     write(machine, "eighth", *WAIT)
 
 
