@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/system/program.h"
 #include "gateway/gateway.h"
+#include "gateway/metrics/s3_requests.h"
 #include "gateway/upload.h"
 #include "gateway/users/user_key.h"
 
@@ -32,8 +33,8 @@ enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 struct options {
     char *config, *account;
     int is_admin, is_s3;
-    int has_excerpt;    /* on standard input: conf/gateway/excerpt.h */
-    int socket, server; /* given by the server; 0: started by a user */
+    int has_excerpt;              /* on standard input: conf/gateway/excerpt.h */
+    int socket, counters, server; /* given by the server; 0: started by a user */
 };
 
 static struct conf *
@@ -138,6 +139,8 @@ serve(const struct options *options)
         upload_encrypt_all();
     }
     log_setup((enum log_level) conf->log_level, conf->log_json);
+    if (options->counters)
+        s3_requests_open(options->counters);
     if (!listener)
         listener = open_listener(conf, options->is_s3, &report);
     if (listener < 0 ||
@@ -257,6 +260,7 @@ main(int argc, char **argv)
         { "excerpt", 0, POPT_ARG_NONE | POPT_ARGFLAG_DOC_HIDDEN, &options.has_excerpt, 0, NULL,
             NULL },
         { "socket", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.socket, 0, NULL, NULL },
+        { "counters", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.counters, 0, NULL, NULL },
         { "server", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.server, 0, NULL, NULL },
         { "version", 0, POPT_ARG_NONE, &wants_version, 0, "print the version", NULL },
         POPT_AUTOHELP POPT_TABLEEND,

@@ -12,6 +12,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/inotify.h>
+#include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -33,8 +34,9 @@ enum {
 void
 gateways_init(struct gateway_process all[GATEWAYS])
 {
-    all[GATEWAY_API] = (struct gateway_process){ .listener = -1, .users_watch = -1 };
-    all[GATEWAY_S3] = (struct gateway_process){ .listener = -1, .users_watch = -1, .is_s3 = true };
+    for (int i = 0; i < GATEWAYS; i++)
+        all[i] = (struct gateway_process){ i == GATEWAY_S3, .listener = -1, .counters = -1,
+            .users_watch = -1 };
 }
 
 /* Return the shorter of two waits; -1: no limit. */
@@ -198,16 +200,32 @@ follow_files(struct gateway_process *self, const struct conf *conf)
 
 /* ---- the process --------------------------------------------------------------------------- */
 
+/* Create the memory in which S3 requests are counted. The seals keep a gateway from cutting it short. */
+static int
+counters_open(void)
+{
+    const int fd = memfd_create("counters", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    const bool is_sealed = fd >= 0 && ftruncate(fd, GATEWAY_COUNTERS_BYTES) == 0 &&
+        fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == 0;
+    const int moved = is_sealed ? fcntl(fd, F_DUPFD_CLOEXEC, PROGRAM_MEMORY) : -1;
+
+    if (fd >= 0)
+        close(fd);
+    return moved;
+}
+
 static enum outcome
 spawn(struct gateway_process *self, const struct conf *conf, struct report *report)
 {
     char *program = program_beside("knarr-gateway"),
          *socket = memory_print("--socket=%d", PROGRAM_SOCKET);
     char *server = memory_print("--server=%d", (int) getpid());
+    char *counters = memory_print("--counters=%d", self->counters >= 0 ? PROGRAM_MEMORY : 0);
     char *const arguments[] = { "knarr-gateway", "--config", conf->file, "--excerpt", socket,
-        server, self->is_s3 ? "--s3" : NULL, NULL };
+        server, counters, self->is_s3 ? "--s3" : NULL, NULL };
     const struct inheritance gets = { .environment = excerpt_environment(),
         .socket = self->listener,
+        .memory = self->counters,
         .input = excerpt_write(conf, self->is_s3, curve_gateway_key()) };
     const int error = gets.input < 0 ? errno : program_spawn(&self->pid, program, arguments, gets);
 
@@ -218,6 +236,7 @@ spawn(struct gateway_process *self, const struct conf *conf, struct report *repo
     if (gets.input >= 0)
         close(gets.input);
     free(gets.environment);
+    free(counters);
     free(server);
     free(socket);
     free(program);
@@ -345,8 +364,11 @@ supervise(struct gateway_process *self, const struct conf *conf)
 int
 gateways_supervise(struct gateway_process all[GATEWAYS], const struct conf *conf)
 {
-    const int api_ms = supervise(&all[GATEWAY_API], conf);
+    int api_ms;
 
+    if (conf->s3.is_on && all[GATEWAY_S3].counters < 0)
+        all[GATEWAY_API].counters = all[GATEWAY_S3].counters = counters_open();
+    api_ms = supervise(&all[GATEWAY_API], conf);
     return sooner(api_ms, supervise(&all[GATEWAY_S3], conf));
 }
 
@@ -469,5 +491,7 @@ gateways_stop(struct gateway_process all[GATEWAYS], uint64_t by_ms)
         if (self->users_watch >= 0)
             close(self->users_watch);
     }
+    if (all[GATEWAY_S3].counters >= 0)
+        close(all[GATEWAY_S3].counters);
     gateways_init(all);
 }

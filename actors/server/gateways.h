@@ -28,6 +28,7 @@ struct gateway_files {
 struct gateway_process {
     bool is_s3;
     int listener; /* or -1 */
+    int counters; /* shared memory, the same for all gateways; or -1 */
     char *host;   /* address of the listener */
     uint64_t port;
     pid_t pid;      /* or 0 */

@@ -42,7 +42,10 @@ program_spawn(pid_t *child, const char *program, char *const arguments[], struct
         posix_spawn_file_actions_adddup2(&files, gets.input, STDIN_FILENO);
     if (gets.socket >= 0)
         posix_spawn_file_actions_adddup2(&files, gets.socket, PROGRAM_SOCKET);
-    posix_spawn_file_actions_addclosefrom_np(&files, PROGRAM_SOCKET + (gets.socket >= 0));
+    if (gets.memory >= 0)
+        posix_spawn_file_actions_adddup2(&files, gets.memory, PROGRAM_MEMORY);
+    posix_spawn_file_actions_addclosefrom_np(&files,
+        PROGRAM_SOCKET + (gets.socket >= 0) + (gets.memory >= 0));
     error = posix_spawnp(child, program, &files, &how, arguments, gets.environment);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&how);

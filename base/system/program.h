@@ -7,7 +7,7 @@
 
 #include <sys/types.h>
 
-enum { PROGRAM_SOCKET = 3 };
+enum { PROGRAM_SOCKET = 3, PROGRAM_MEMORY };
 
 /* The path of `name` beside the running program; the file may be missing. The caller frees it. */
 char *program_beside(const char *name);
@@ -16,6 +16,7 @@ char *program_beside(const char *name);
 struct inheritance {
     int input;  /* becomes standard input */
     int socket; /* becomes PROGRAM_SOCKET */
+    int memory; /* becomes PROGRAM_MEMORY, and is no lower; needs a socket */
     char **environment;
 };
 

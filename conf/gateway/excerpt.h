@@ -14,6 +14,9 @@
 
 #include "conf/conf.h"
 
+/* Beside the excerpt, gateways get shared memory of this size, for gateway/metrics/s3_requests.h. */
+enum { GATEWAY_COUNTERS_BYTES = 512 << 10 };
+
 /* For a server with curve_dir, in Z85.  Otherwise the texts are empty. */
 struct client_key {
     char server[CURVE_TEXT_BYTES], public[CURVE_TEXT_BYTES], secret[CURVE_TEXT_BYTES];

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "gateway/http/conditions.h"
 #include "gateway/http/exchange.h"
+#include "gateway/metrics/traffic.h"
 #include "gateway/users/identity.h"
 #include "gateway/users/origin.h"
 
@@ -111,10 +112,25 @@ finish(struct request *request)
         answer_header(request, "Cross-Origin-Resource-Policy", "same-origin");
 }
 
+static void
+count_begin(struct request *request)
+{
+    traffic_begin(request->exchange->route);
+}
+
+static void
+count_end(struct request *request)
+{
+    const struct exchange *self = request->exchange;
+
+    traffic_end(self->route, self->status, clock_ns() - self->began_ns);
+}
+
 const struct protocol api_protocol = {
     .parse = target_parse,
     .admit = admit,
     .lookup = identity_lookup,
     .finish = finish,
-    .has_metrics = true,
+    .count_begin = count_begin,
+    .count_end = count_end,
 };

@@ -59,14 +59,15 @@ ready(struct request *request)
     struct knarr *knarr =
         session_take(sessions, conf->default_account, conf->default_user, &result);
     struct monitor *monitor = request->gateway->monitor;
-    const bool is_single = !conf->cluster.name; /* without its leader, a cluster serves nobody */
+    /* Without its leader, a cluster serves nobody. The S3 port has no monitor, and speaks for itself. */
+    const bool is_strict = monitor && !conf->cluster.name;
     char reason[REPORT_TEXT_BYTES];
 
     if (!knarr || knarr_ping(knarr, &result) != KNARR_DONE)
         answer_ready(request, false, result.reason, "error");
-    else if (is_single && monitor_has_dead_api(monitor, reason))
+    else if (is_strict && monitor_has_dead_api(monitor, reason))
         answer_ready(request, false, reason, "ok");
-    else if (is_single && monitor_is_late(monitor, reason))
+    else if (is_strict && monitor_is_late(monitor, reason))
         answer_ready(request, false, "ok", reason);
     else
         answer_ready(request, true, "ok", conf->backup_count > 0 ? "ok" : "not_supported");

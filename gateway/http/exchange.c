@@ -3,7 +3,6 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "gateway/json_weight.h"
-#include "gateway/metrics/traffic.h"
 #include "gateway/users/access.h"
 #include "gateway/users/identity.h"
 
@@ -79,8 +78,8 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
         audit_request(self);
     atomic_fetch_sub(&((struct gateway *) gateway)->requests, 1);
     http_client_end_request(self->client);
-    if (self->has_begun && self->protocol->has_metrics)
-        traffic_end(self->route, self->status, clock_ns() - self->began_ns);
+    if (self->has_begun)
+        self->protocol->count_end(&self->request);
     exchange_drop(self);
     *exchange = NULL;
 }
@@ -335,8 +334,8 @@ begin(struct exchange *self, const char *method, const char *version)
     if (!is_unauthenticated(self))
         http_client_admit(self->client, !self->is_anonymous);
     self->request.upload.expected = framing_length(self->connection);
-    if (self->protocol->has_metrics)
-        traffic_begin(self->route);
+    if (self->protocol->count_begin)
+        self->protocol->count_begin(&self->request);
     self->is_answered = self->answer.status != 0;
     if (problem || (self->is_answered && !self->drains && framing_has_body(self->connection)))
         return respond(self);

@@ -35,7 +35,9 @@ struct protocol {
     void (*finish)(struct request *);
     /* Free request->state, after the last job.  Or NULL. */
     void (*end)(struct request *);
-    bool has_metrics; /* gateway/metrics/traffic.h counts the requests */
+    /* Count a request for the metrics: after `admit` (may be NULL), and when it has ended. */
+    void (*count_begin)(struct request *);
+    void (*count_end)(struct request *);
 };
 
 extern const struct protocol api_protocol, s3_protocol;

@@ -10,6 +10,7 @@
 #include "gateway/gateway.h"
 #include "gateway/metrics/exposition.h"
 #include "gateway/metrics/process.h"
+#include "gateway/metrics/s3_requests.h"
 #include "gateway/metrics/traffic.h"
 #include "gateway/routes.h"
 
@@ -283,6 +284,7 @@ print_gateway(struct bytes *out, bool is_up)
     exposition_metric(out, storage, "gauge", "1: the server answers.");
     exposition_sample(out, storage, is_up, "probe", "agfs", NULL);
     traffic_print(out);
+    s3_requests_print(out);
     process_print(out);
 }
 

@@ -11,8 +11,6 @@ enum {
 #include "gateway/routes.def"
 };
 
-enum { STATUS_FIRST = 100, STATUS_COUNT = 500, CLIENT_LEFT = 499 };
-
 static const double bounds_s[] = { 0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 60 };
 enum { BOUND_COUNT = sizeof bounds_s / sizeof *bounds_s };
 

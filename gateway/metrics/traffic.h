@@ -11,6 +11,8 @@
 #include "base/bytes.h"
 #include "gateway/routes.h"
 
+enum { STATUS_FIRST = 100, STATUS_COUNT = 500, CLIENT_LEFT = 499 };
+
 /* Count the start of a request.  Call after the headers have arrived.  The route may be NULL. */
 void traffic_begin(const struct route *);
 /* Count the end of a request.  Status 0: the client left before the answer. */

@@ -50,6 +50,7 @@ struct call {
     struct request *request;
     struct s3_service *service;
     const struct operation *operation;
+    const struct operation *counts_as; /* known before the signature is checked; or NULL */
     struct head head;
     struct signature signature;
     struct payload payload;
@@ -73,6 +74,7 @@ struct call {
     struct reply reply;
     struct refusal refusal;
     bool is_checked, is_received;
+    bool is_probe;   /* a health check, and no S3 request */
     bool is_waiting; /* counts in the gateway's `waits` */
 };
 

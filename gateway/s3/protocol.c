@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/names/object.h"
 #include "gateway/http/exchange.h"
+#include "gateway/metrics/s3_requests.h"
 #include "gateway/s3/dispatch/dispatch.h"
 #include "gateway/s3/relay.h"
 #include "gateway/s3/web/form.h"
@@ -225,18 +226,35 @@ handle(struct request *request)
         call_answer(self);
 }
 
-/*
- * Return true for the health check of a cluster.  A load balancer has no key.  A signed request for
- * this path means the bucket "ready".
- */
-static bool
-is_probe(const struct call *self)
+static void
+answer_live(struct request *request)
 {
-    const bool gets_ready = strcmp(self->request->path, "/ready") == 0 &&
-        strcmp(self->head.method, "GET") == 0 && self->head.target->count == 0;
+    answer_empty(request, 200);
+}
 
-    return self->service->gateway->conf->cluster.name && gets_ready &&
-        !call_header(self, "authorization");
+/*
+ * Return the route of a health check, or NULL. `mc ready` and the probes that were written for MinIO
+ * have no key, and neither has a cluster's load balancer. With a signature, or with a bucket in the
+ * host name, these paths have their usual meaning.
+ */
+static const struct route *
+find_probe(const struct call *self)
+{
+    static const struct route live = { .handle = answer_live, .flags = NO_SESSION };
+    static const struct route serves = { .handle = ready, .flags = NO_SESSION };
+    const char *path = self->request->path;
+
+    if (!is_among(self->head.method, "GET HEAD") || !signature_is_absent(&self->head) ||
+        self->head.host_bucket.length > 0)
+        return NULL;
+    if (strcmp(path, "/ready") == 0)
+        return self->service->gateway->conf->cluster.name && self->head.target->count == 0 ? &serves
+                                                                                           : NULL;
+    if (strcmp(path, "/minio/health/live") == 0)
+        return &live;
+    return is_among(path, "/minio/health/ready /minio/health/cluster /minio/health/cluster/read")
+        ? &serves
+        : NULL;
 }
 
 static void
@@ -264,7 +282,7 @@ find_settings(struct call *self)
 
     if (!are_needed || self->settings)
         return true;
-    return is_probe(self) || bucket_name_flaw(bucket) || settings_load_quickly(self, bucket);
+    return find_probe(self) || bucket_name_flaw(bucket) || settings_load_quickly(self, bucket);
 }
 
 /* Accept or refuse a CORS preflight.  Return false, because the answer needs no operation. */
@@ -336,12 +354,12 @@ route_call(struct call *self)
 {
     static const struct route with_session = { .handle = handle, .flags = FILE_BODY };
     static const struct route quick = { .handle = handle, .flags = FILE_BODY | QUICK };
-    static const struct route probe = { .handle = ready, .flags = NO_SESSION };
     static const struct route own_session = { .handle = handle, .flags = FILE_BODY | NO_SESSION };
     struct exchange *exchange = self->request->exchange;
     const struct view bucket = split_address(self);
     int flags;
 
+    self->counts_as = dispatch_find(self, bucket.at);
     if (*settings_get(self, "cors") && call_header(self, "origin"))
         cors_read(settings_get(self, "cors"), &self->head, &self->cors,
             &(struct refusal){ S3_NO_ERROR });
@@ -352,10 +370,10 @@ route_call(struct call *self)
         exchange->has_key_in_body = true;
         return true;
     }
-    if (is_probe(self)) {
-        exchange->route = &probe;
+    exchange->route = find_probe(self);
+    self->is_probe = exchange->route;
+    if (self->is_probe)
         return true;
-    }
     if (!authorize(self, bucket))
         return false;
     flags = self->operation->flags;
@@ -446,6 +464,15 @@ finish(struct request *request)
     answer_header(request, "x-amz-request-id", "%" PRIX64, request->exchange->began_ns);
 }
 
+static void
+count_end(struct request *request)
+{
+    const struct call *self = call_of(request);
+
+    if (!self->is_probe)
+        s3_requests_count(self->counts_as, request->exchange->status);
+}
+
 const struct protocol s3_protocol = {
     .parse = target_parse_literal,
     .admit = admit,
@@ -454,4 +481,5 @@ const struct protocol s3_protocol = {
     .fail = fail,
     .finish = finish,
     .end = end,
+    .count_end = count_end,
 };

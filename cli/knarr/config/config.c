@@ -76,7 +76,8 @@ check_backup(struct revision *revision, const char *name)
     pid_t child;
 
     if (dprintf(input, "%s", revision->text) < 0 ||
-        program_spawn(&child, program, words, (struct inheritance){ input, -1, environ }) != 0 ||
+        program_spawn(&child, program, words, (struct inheritance){ input, -1, -1, environ }) !=
+            0 ||
         waitpid(child, &status, 0) < 0 || !WIFEXITED(status))
         revision->code = call_failed("%s could not check the backup", program);
     else if (WEXITSTATUS(status) != EXIT_DONE)

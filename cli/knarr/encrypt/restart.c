@@ -25,7 +25,7 @@ spawn(const struct conversion *self, const char *verb, char *argument, int socke
         argument, NULL };
     pid_t child = 0;
     const int error =
-        program_spawn(&child, program, words, (struct inheritance){ -1, socket, environ });
+        program_spawn(&child, program, words, (struct inheritance){ -1, socket, -1, environ });
 
     if (error != 0)
         call_failed("%s cannot be started: %s", program, strerror(error));

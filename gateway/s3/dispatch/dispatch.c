@@ -4,13 +4,11 @@
 
 #include <strings.h>
 
-static const struct operation operations[] = {
+const struct operation operations[] = {
 #define OPERATION(names, method, level, resource, function, flags) \
     { names, method, level, resource, function, flags },
 #include "gateway/s3/dispatch/operations.def"
 };
-
-enum { OPERATIONS = sizeof operations / sizeof *operations };
 
 /* The sub-resources of S3 that can be read, and have no row. */
 static const char unsupported_resources[] =
@@ -210,9 +208,19 @@ check_headers(struct call *call)
 
 /* ---- the row --------------------------------------------------------------------------------- */
 
-static const struct operation *
-find_row(const struct head *head, enum level level, const char *resource)
+static enum level
+level_of(const struct call *call, bool has_bucket)
 {
+    return *call->key ? OBJECT : has_bucket ? BUCKET : SERVICE;
+}
+
+const struct operation *
+dispatch_find(const struct call *call, bool has_bucket)
+{
+    const struct head *head = &call->head;
+    const enum level level = level_of(call, has_bucket);
+    const char *resource = find_resource(head, NULL);
+
     for (const struct operation *row = operations; row < operations + OPERATIONS; row++) {
         if (row->level != level || strcmp(row->method, head->method) != 0)
             continue;
@@ -235,14 +243,13 @@ bool
 dispatch(struct call *call, bool has_bucket)
 {
     static const char *const levels[] = { "the service", "a bucket", "an object" };
-    const enum level level = *call->key ? OBJECT : has_bucket ? BUCKET : SERVICE;
     const char *resource = find_resource(&call->head, NULL), *method = call->head.method;
 
-    call->operation = find_row(&call->head, level, resource);
+    call->operation = dispatch_find(call, has_bucket);
     if (!call->operation)
         return refuse(&call->refusal,
             resource || strcmp(method, "POST") == 0 ? S3_NOT_IMPLEMENTED : S3_METHOD_NOT_ALLOWED,
             "knarr has no operation %s%s%.80s for %s.", method, resource ? " ?" : "",
-            resource ? resource : "", levels[level]);
+            resource ? resource : "", levels[level_of(call, has_bucket)]);
     return check_parameters(call) && (!(call->operation->flags & WRITES) || check_headers(call));
 }

@@ -11,6 +11,15 @@
 
 #include "gateway/s3/call.h"
 
+#define OPERATION(...) +1
+enum {
+    OPERATIONS = 0
+#include "gateway/s3/dispatch/operations.def"
+};
+extern const struct operation operations[OPERATIONS];
+
+/* Return the row that the request asks for, without any check; or NULL. */
+const struct operation *dispatch_find(const struct call *, bool has_bucket);
 /* Set the call's operation.  False: a refusal. */
 bool dispatch(struct call *, bool has_bucket);
 

@@ -58,7 +58,8 @@ def send_reads(api, s3):
             *(api.send("GET", "/api/v1/" + route, "uri=viking://resources/file")
               for route in ("content/read", "content/download", "fs/stat")),
             s3.send("GET", "/ready/file"), s3.send("HEAD", "/ready/file"), s3.send("GET", "/ready"), s3.send("GET", "/"),
-            api.send("GET", "/ready", has_key=False), s3.send("GET", "/ready", has_key=False)]
+            api.send("GET", "/ready", has_key=False), s3.send("GET", "/ready", has_key=False),
+            s3.send("GET", "/minio/health/cluster", has_key=False)]
 
 
 def status_of(connection):
@@ -95,7 +96,8 @@ def only_the_leader(rig):
     has(s3.expect(200, "GET", "/ready").body.decode(), "<Key>file</Key>")
     same(set(map(status_of, send_reads(api, s3))), {200, 207})
     other_api, other_s3 = gateways(rig, rig.others(leader)[0])
-    same(list(map(status_of, send_reads(other_api, other_s3))), [503] * 12)
+    same(list(map(status_of, send_reads(other_api, other_s3))), [503] * 13)
+    same(status_of(other_s3.send("GET", "/minio/health/live", has_key=False)), 200)
     other_api.expect(503, "PUT", DAV + "file", body=b"x")
     other_s3.expect(503, "DELETE", "/ready/absent")
     has(other_s3.expect(503, "PUT", "/ready/file", body=b"x").body.decode(), "ServiceUnavailable", "is the leader")

@@ -7,13 +7,14 @@ import shutil
 import subprocess
 
 import paths  # noqa: F401
-from http_support import addresses, ask, serve
+import s3_api_support
+from http_support import addresses, ask, await_gateway, serve
 from support import content_of, flaky, has, main, same, until
 
 A = "viking://resources/a.txt"
 HERE = os.path.dirname(os.path.abspath(__file__))
 MONITORING = os.path.join(HERE, "../../../docs/reference/monitoring")
-SAMPLE = re.compile(r'([a-z_]+)(?:\{((?:[a-z]+="(?:[^"\\\n]|\\.)*",?)*)\})? (\S+)')
+SAMPLE = re.compile(r'([a-z0-9_]+)(?:\{((?:[a-z]+="(?:[^"\\\n]|\\.)*",?)*)\})? (\S+)')
 
 
 def metrics(site):
@@ -115,6 +116,40 @@ def ready(site):
     until(lambda: ask(site, "GET", "/ready").status == 200, "ready again")
 
 
+def s3_requests(site):
+    def counted():
+        return {key[len("knarr_s3_requests_total"):]: value for key, value in metrics(site).items() if key.startswith("knarr_s3_")}
+
+    s3 = s3_api_support.serve(site, None, {"server": {"port": 0}}, knarr={"http": True})
+    await_gateway(site)
+    s3.do("PUT", "/photos")
+    s3.do("PUT", "/photos/a", b"a")
+    s3.ask("GET", "/photos/missing")
+    s3.ask("GET", "/photos/a", query={"torrent": ""})
+    s3.send("GET", "/minio/health/live")
+    s3_api_support.Client(s3.url, {**s3_api_support.ALL, "secret_key": "wrong"}).ask("PUT", "/photos/a", b"b")
+    site.knarr("reload")  # new gateways go on with the same counts
+    s3_api_support.Client(s3.url).do("PUT", "/photos/b", b"b")
+    expected = {'{operation="%s",status="%d"}' % (operation, status): count for operation, status, count in (
+        ("CreateBucket", 200, 1), ("PutObject", 200, 2), ("PutObject", 403, 1), ("GetObject", 404, 1), ("Other", 501, 1))}
+    until(lambda: counted() == expected, "the counts are %s" % expected)
+
+
+def s3_health(site):
+    paths = ["/minio/health/" + name for name in ("live", "ready", "cluster", "cluster/read")]
+    s3 = s3_api_support.serve(site, {"domains": ["s3.test"]})
+    s3.do("PUT", "/minio")
+    s3.do("PUT", "/minio/health/live", b"an object")
+    same({s3.send(method, path).status for method in ("GET", "HEAD") for path in paths}, {200})
+    same((s3.send("GET", paths[0]).body, s3.do("GET", paths[0]).body), (b"", b"an object"))
+    same(s3.send("GET", s3.link("GET", paths[0])).body, b"an object")
+    s3.send("GET", paths[1], headers={"Host": "minio.s3.test"}).fails(403, "AccessDenied")
+    alone = s3_api_support.Client(site.spawn("knarr-gateway", ["--s3"]).stdout.readline().split()[-1].decode())
+    site.servers[0].terminate()
+    site.servers[0].wait()
+    same([alone.send("GET", path).status for path in paths], [200, 503, 503, 503])
+
+
 def tables(site):
     """`ov status` reads numbers from the row TOTAL."""
     one_down(site)
@@ -188,6 +223,8 @@ stories = [
     ("a metric has the size of the versions", versions_size),
     ("metrics show the lag of a backup", lag),
     ("metrics count requests by route", requests),
+    ("metrics count S3 requests by operation and status", s3_requests),
+    ("the S3 port answers MinIO's health checks, and signed requests reach the bucket minio", s3_health),
     ("alerts and dashboard use metrics that exist", documents),
     ("the server is not ready while a backup lags too much", ready),
     ("ov status shows what the backups lack", tables),
