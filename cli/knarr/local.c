@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -51,14 +52,58 @@ local_set_mode(const char *path, uint32_t mode)
         ((found.st_mode & 0777) == mode || chmod(path, (found.st_mode & 07000) | mode) == 0);
 }
 
+static bool inherits_owners;
+
+void
+local_inherit_owners(bool inherits)
+{
+    inherits_owners = inherits;
+}
+
+static bool
+stat_parent(const char *path, struct stat *found)
+{
+    char *copy = memory_print("%s", path);
+    const bool exists = stat(dirname(copy), found) == 0;
+
+    free(copy);
+    return exists;
+}
+
+static void
+give_owner(int fd, const char *name, const struct stat *model)
+{
+    const int flags = AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW;
+
+    if (fchownat(fd, name, model->st_uid, model->st_gid, flags) != 0)
+        (void) !fchownat(fd, name, (uid_t) -1, model->st_gid, flags);
+}
+
 void
 local_keep_owner(int fd, const char *name, const char *replaced)
 {
-    const int flags = AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW;
-    struct stat old;
+    struct stat model;
 
-    if (lstat(replaced, &old) == 0 && fchownat(fd, name, old.st_uid, old.st_gid, flags) != 0)
-        (void) !fchownat(fd, name, (uid_t) -1, old.st_gid, flags);
+    if (lstat(replaced, &model) == 0 || (inherits_owners && stat_parent(replaced, &model)))
+        give_owner(fd, name, &model);
+}
+
+/* The owner comes from the real parent, because a user may swap a part of the path for a link. */
+bool
+local_make_directory(const char *path, mode_t mode)
+{
+    struct stat parent;
+    int fd;
+
+    if (mkdir(path, mode) != 0)
+        return false;
+    fd = inherits_owners ? open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+    if (fd < 0)
+        return true;
+    if (fstatat(fd, "..", &parent, 0) == 0)
+        give_owner(fd, "", &parent);
+    close(fd);
+    return true;
 }
 
 int

@@ -37,6 +37,9 @@ bool local_set_mode(const char *path, uint32_t mode);
  * may. `fd` and `name` are as for fchownat(); with the name "", `fd` is the new file.
  */
 void local_keep_owner(int fd, const char *name, const char *replaced);
+/* While this is set, an entry that replaces nothing gets the owner and the group of its directory. */
+void local_inherit_owners(bool);
+bool local_make_directory(const char *path, mode_t); /* false: see errno */
 /* Replace a file or a link by a symbolic link in one step.  Return 0 or an errno. */
 int local_make_link(const char *target, const char *path, uint64_t mtime_ns);
 

@@ -412,7 +412,7 @@ make_directory(const struct copy_item *item, const char *path, mode_t mode)
 {
     if (item->replaces_link && local_is_link(path) && unlink(path) != 0)
         return false;
-    return mkdir(path, mode) == 0 ||
+    return local_make_directory(path, mode) ||
         (errno == EEXIST && !local_is_link(path) && local_is_directory(path));
 }
 

@@ -15,11 +15,14 @@
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/copy/symlink.h"
 #include "cli/knarr/line/several.h"
+#include "conf/conf.h"
+#include "conf/places.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 /* Add the file's name to a URI that ends with a slash: "viking://dir/file". */
 static char *
@@ -151,6 +154,46 @@ get_file(struct call *call, const struct knarr_entry *entry, const char *file,
     return code;
 }
 
+static bool
+is_in_directory(const char *file, const char *directory)
+{
+    char *absolute = places_absolute(file);
+    struct resolved_path inner, outer;
+    enum relation relation;
+
+    if (!absolute)
+        return false;
+    resolved_path_init(&inner, absolute, directory);
+    resolved_path_init(&outer, directory, directory);
+    relation = resolved_path_compare(&inner, &outer);
+    resolved_path_fini(&inner);
+    resolved_path_fini(&outer);
+    free(absolute);
+    return relation == SAME || relation == INSIDE;
+}
+
+/*
+ * Return true if root fetches files back into the watched folder that they came from. As root's files
+ * they would be of no use to the folder's owner, and the watcher might be unable to read them.
+ */
+static bool
+returns_to_folder(const char *uri, const char *file)
+{
+    struct conf *conf = geteuid() == 0 ? call_conf(false) : NULL;
+    char path[PATH_BYTES_MAX + 1];
+    struct report report;
+    bool returns = false;
+
+    if (conf && conf->folder_count > 0 && call_path(uri, path, &report) == DONE)
+        for (const struct conf_folder *folder = conf->folders;
+             folder < conf->folders + conf->folder_count; folder++)
+            returns |= (strcmp(path, folder->target) == 0 ||
+                           path_is_under(view_of(path), view_of(folder->target))) &&
+                is_in_directory(file, folder->path);
+    conf_free(&conf);
+    return returns;
+}
+
 static enum exit_code
 get_found(struct call *call, const struct knarr_entry *found,
     const struct knarr_read_options *read_options)
@@ -161,6 +204,7 @@ get_found(struct call *call, const struct knarr_entry *found,
         return call_failed("%s: the server sent no attributes", call->arguments[0]);
     if (!found->is_directory && folder_has_options())
         return call_usage(call, "--ignore-existing, --exclude and --dry-run need a directory");
+    local_inherit_owners(returns_to_folder(found->uri, file));
     if (!found->is_directory)
         return get_file(call, found, file, read_options);
     if (!options.recursive)

@@ -336,7 +336,7 @@ print_added(const struct conf *conf, const struct new_folder *folder)
            "wait\n",
         text_count(folder->contents.files, files), folder->contents.files == 1 ? "" : "s",
         size_text(folder->contents.bytes, size));
-    puts("knarr does not keep owners, extended attributes or hard links.");
+    puts("Note that knarr does not keep owners, extended attributes or hard links.");
     if (is_external)
         text_line(stdout, "Now start its watcher: knarr folder watch %s", quoted);
     free(quoted);

@@ -111,6 +111,25 @@ def owners(site):
         same({(found.st_uid, found.st_gid) for found in (os.lstat(site.path("back", name)) for name in names)}, {(1234, 5678)})
 
 
+def owners_in_a_folder(site):
+    def owners_in(top):
+        return {os.lstat(os.path.join(os.fsencode(site.path(top)), name)).st_uid for name in [b".", *tree(site.path(top))]}
+
+    needs_root()
+    make(site, {"d/small": b"s", "large": os.urandom(MIB)})
+    os.symlink("large", site.path("source/link"))
+    os.mkdir(site.path("home"))
+    os.chown(site.path("home"), 1234, 5678)
+    serve(site)
+    site.knarr("import", "source", URI)
+    site.configure(knarr={"folders": [{"path": site.path("home/folder"), "uri": URI, "external": True}]})
+    for top in "home/folder/", "home/elsewhere":
+        site.knarr("get", "-r", URI, top)
+    os.remove(site.path("home/folder/d/small"))
+    site.knarr("get", URI + "/d/small", "home/folder/d")
+    same((owners_in("home/folder"), owners_in("home/elsewhere")), ({1234}, {0}))
+
+
 def exclude_and_dry_run(site):
     kept = ["a.c", "d/build/y", "d/cache", "d/x.o"]
     make(site, {name: b"x" for name in kept + ["a.tmp", "d/b.tmp", "build/x", "cache/x", "d/obj/x.o", "d/m/n/o"]})
@@ -515,6 +534,7 @@ stories = [
     ("files and directories keep their times and modes, there and back", times_and_modes),
     ("a second copy moves only the differences", only_differences),
     ("a download over an existing file keeps its owner and group", owners),
+    ("what root fetches back into a watched folder gets the owner of its directory", owners_in_a_folder),
     ("--exclude leaves files out, and --dry-run changes nothing", exclude_and_dry_run),
     ("a directory that cannot be made is one error, and its files are counted", failures),
     ("the same command continues after an interrupt, and waits for the earlier files, too", interrupt),
