@@ -116,6 +116,20 @@ def watches_a_folder(machine):
     machine.shell(f"rm {extra}/read.conf; systemctl daemon-reload")
 
 
+def changes_excludes(machine):
+    """The watcher is a unit, which ends if the server drops an exclude, and then reads ov.conf again."""
+    def copy_with(*excludes):
+        machine.output_of("knarr", "folder", "add", "/home/ann/mail", *excludes)
+        machine.output_of("knarr", "sync", "wait", "--timeout", "60")
+        return [name for name in ("a", "b") if machine.run("knarr", "stat", "mail/" + name).returncode == 0]
+
+    configure(machine, local("near", "/var/lib/knarr/near"))
+    machine.shell("systemctl restart knarr; install -d -m 700 -o ann /home/ann/mail; cd /home/ann/mail; echo a >a; echo b >b")
+    same(copy_with("--exclude", "a"), ["b"])
+    same(copy_with("--exclude", "b", "--yes"), ["a"])
+    machine.output_of("knarr", "folder", "remove", "/home/ann/mail")
+
+
 def serves_by_tcp(machine):
     configure(machine, endpoint="tcp://127.0.0.1:1934")
     has(machine.output_of("systemctl", "reload", "knarr", code=1), "")
@@ -194,6 +208,7 @@ SENTENCES = [
     ("a backup without write permission names the command that fixes the owner", names_the_owner),
     ("a disk that is mounted later is a backup", disk_comes_later),
     ("the service watches a folder", watches_a_folder),
+    ("the unit of a folder follows a change of its excludes", changes_excludes),
     ("the service listens on tcp", serves_by_tcp),
     ("a join starts the service of an invited worker", invites_a_worker),
     ("the guide's minimal configuration works as it is", guides_example_works),
