@@ -55,8 +55,8 @@ session_lost(struct knarr *self, const char *how, struct report *report)
     self->was_closed = self->is_lost;
     session_close(self);
     return report_set(report, RETRY, CAUSE_NETWORK,
-        "%s %s; is the server running? Start it with 'sudo systemctl start knarr' or "
-        "'openviking-server --config FILE'",
+        "%s %s; is the server running? If not, start the server. If it hangs or does not start: "
+        "knarr doctor",
         self->endpoint, how);
 }
 

@@ -356,7 +356,7 @@ find_usual(struct conf_reader *reader)
     }
     complain_line(reader, 0, NULL,
         "no configuration: neither --config nor $OPENVIKING_CONFIG_FILE names a file, and neither "
-        "%s nor %s exists; knarr init writes a configuration",
+        "%s nor %s exists. To write one: knarr init",
         usual_files[0], usual_files[1]);
     return NULL;
 }

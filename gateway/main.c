@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/program.h"
+#include "conf/service.h"
 #include "gateway/gateway.h"
 #include "gateway/metrics/s3_requests.h"
 #include "gateway/upload.h"
@@ -231,8 +232,10 @@ run(const struct options *options, poptContext words)
         fprintf(stderr, "usage: knarr-gateway [--config FILE] [--s3 | key USER]\n");
         return EXIT_USAGE;
     }
-    if (options->has_excerpt && options->config)
+    if (options->has_excerpt && options->config) {
+        service_set_reader(FOR_OPERATOR, options->config, NULL);
         return serve(options);
+    }
     conf = load(options->config);
     if (!conf)
         return EXIT_USAGE;

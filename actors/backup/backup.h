@@ -125,8 +125,7 @@ enum access_kind {
 
 enum { ACCESS_READ_MAX = 4 << 20 }; /* bytes of one ACCESS_READ */
 
-/* Advice for the places whose versions a server must not be able to destroy. */
-#define FREE_AT_WORKER "at the worker, run knarr-worker --config FILE --versions-before TIME"
+/* Advice for a bucket, whose versions a server must not be able to destroy. */
 #define FREE_IN_BUCKET "shorten the bucket's lifecycle rule and keep_days"
 
 #endif

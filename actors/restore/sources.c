@@ -205,9 +205,9 @@ static char *
 print_way_to(const struct conf_backend *backup)
 {
     if (backup_has_worker(backup))
-        return memory_print("set \"server\" in /etc/knarr/%s.conf on its worker's machine to the "
-                            "address of this machine, run 'sudo systemctl restart knarr-worker@%s' "
-                            "there",
+        return memory_print(
+            "set \"server\" in /etc/knarr/%s.conf on its worker's machine to the "
+            "address of this machine, and run there: sudo systemctl restart knarr-worker@%s",
             backup->name, backup->name);
     return memory_print(backup->bucket ? "check the address and the keys of %.200s in ov.conf"
                                        : "connect its disk at %.200s",

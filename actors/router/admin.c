@@ -9,6 +9,7 @@
 #include "actors/runtime/sender.h"
 #include "base/health/health.h"
 #include "base/log.h"
+#include "base/names/moment.h"
 #include "transport/folder.h"
 #include "transport/limit.h"
 
@@ -112,6 +113,7 @@ on_prune_versions(void *arg, struct envelope *envelope)
     struct request *r = request_new(self, envelope, m->id);
     const struct conf_backend *backup = self->conf->backups;
     char mailbox[MAILBOX_NAME_BYTES];
+    char time[MOMENT_BYTES];
     struct report report;
 
     if (!r || !is_backup(r, m->backup) || !request_optional_path(r, m->uri))
@@ -132,7 +134,9 @@ on_prune_versions(void *arg, struct envelope *envelope)
         return;
     }
     report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
-        "the server cannot remove the versions of '%s': %s", backup->name, FREE_AT_WORKER);
+        "the server cannot remove the versions of '%s'. At the worker, with its configuration, "
+        "run: knarr-worker --config FILE --versions-before %s%s",
+        backup->name, moment_print(m->before_ns, time), m->is_dry ? "" : " --yes");
     request_answer(r, REFUSED, &report);
 }
 

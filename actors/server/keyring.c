@@ -110,10 +110,10 @@ keyring_rotate(const struct conf *conf, struct report *report)
         printf("There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
                "To give %s the new key, %s.\n",
             name, conf->encrypts ? "all files" : "the recovery kits",
-            !conf->encrypts          ? "run `knarr reload`, or start the server"
+            !conf->encrypts          ? "run knarr reload, or start the server"
                 : conf->cluster.name ? "copy the key files, restart the standbys, run `knarr "
                                        "cluster switch NODE`, and then `knarr plan --apply --wait`"
-                                     : "run `knarr encrypt`");
+                                     : "run knarr encrypt");
     if (outcome == DONE)
         puts(OLD_KIT_WARNING);
     free(name);
@@ -140,7 +140,7 @@ keyring_check(const struct conf *conf, struct report *report)
     if (conf->cluster.name)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "the root key is missing, and all nodes need the same key. Copy the key from another "
-            "node; for a new cluster, run knarr key init once");
+            "node; for a new cluster, run once: knarr key init");
     return check_unencrypted(conf, false, report);
 }
 

@@ -20,6 +20,8 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/moment.h"
+#include "base/names/shell.h"
+#include "base/names/uri.h"
 
 #include <czmq.h>
 #include <sys/param.h>
@@ -72,11 +74,12 @@ open_catalog(struct offline_restore *self, struct report *report)
 static char *
 print_command(const struct restore_options *options)
 {
-    char time[MOMENT_BYTES];
+    char time[MOMENT_BYTES], uri[URI_BYTES_MAX + 1];
 
-    return memory_print("knarr restore%s%s%s%s%s%s%s%s%s", *options->backup ? " " : "",
-        options->backup, options->path ? " URI" : "", options->at_ns ? " --at " : "",
-        options->at_ns ? moment_print(options->at_ns, time) : "",
+    return memory_print("knarr restore%s%s%s%s%s%s%s%s%s%s", *options->backup ? " " : "",
+        options->backup, options->path ? " " : "",
+        options->path ? shell_word(path_to_uri_or_path(options->path, uri)).text : "",
+        options->at_ns ? " --at " : "", options->at_ns ? moment_print(options->at_ns, time) : "",
         options->overwrites ? " --overwrite" : "", options->is_whole ? " --whole" : "",
         options->takes_unlisted ? " --unlisted" : "",
         options->is_recovery ? " --pause-others" : "");

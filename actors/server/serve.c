@@ -173,12 +173,13 @@ server_receive(struct server *s, int timeout_ms, struct envelope **envelope, str
 static void
 log_health(const struct conf *conf)
 {
-    struct health health = preflight_assess(conf, NULL);
+    struct health plain = preflight_assess(conf, NULL), health = health_adapt(&plain);
 
     for (size_t i = 0; i < health.count; i++)
         LOG(INFO, "health", "code=%s text=%s remedy=%s", health.items[i].code,
             log_quote(health.items[i].text), log_quote(health.items[i].remedy));
     health_fini(&health);
+    health_fini(&plain);
 }
 
 /* Tell the journal what is wrong with the gateways and the notifier, if that has changed. */

@@ -89,7 +89,7 @@ key_changes_end(struct hub *self, const struct message_keys_shared *m)
         LOG(WARN, "join_undone", "file=%s reason=%s", log_quote(change->file), log_quote(reason));
         undo_join(change);
         session_send_admit(self, &change->peer, NULL,
-            "the cluster cannot give the key to all nodes now. See knarr status on a node, and "
+            "the cluster cannot give the key to all nodes now. On a node, see knarr status, and "
             "repeat this command with the same line");
         free(reason);
     }

@@ -1,5 +1,7 @@
 #include "backends/place/ownership.h"
 
+#include "base/names/shell.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -95,7 +97,7 @@ classify_unmarked(const struct candidate *self, bool has_others, struct report *
     if (has_others)
         return UNUSABLE(
             "there are files at %.200s that are not knarr's, such as photos. Choose an empty "
-            "directory, or run knarr accept %s: they stay, and %s is kept beside them",
+            "directory, or run knarr accept %s. They then stay, and %s is kept beside them",
             self->where, name, name);
     return PLACE_NEW;
 }
@@ -127,23 +129,23 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
         if (!self->backup->may_have_missing || !is_from_before_restore(self))
             return if_same;
         UNUSABLE("'%s' may have the files that the last restore reported as missing. To get them, "
-                 "stop the server and run: knarr restore. To give them up: knarr accept %s",
+                 "stop the server, run knarr restore, and start the server. To give them up: knarr "
+                 "accept %s",
             name, name);
         return PLACE_AHEAD;
     case BACKUP_IS_AHEAD:
         if (since < found->seq) /* without the journal, the number is unknown */
             snprintf(ours, sizeof ours, "only up to %" PRIu64, since);
-        UNUSABLE(
-            "'%s' has changes up to %" PRIu64
-            " (%s), this primary %s: it was set back. To get them, stop the server and run: knarr "
-            "restore %s. Give them up: knarr accept %s",
+        UNUSABLE("'%s' has changes up to %" PRIu64
+                 " (%s), this primary %s: it was set back. To get them, stop the server, run knarr "
+                 "restore %s, and start the server. To give them up: knarr accept %s",
             name, found->seq, print_time(found->used_s, time), ours, name, name);
         return PLACE_AHEAD;
     case FORKED: break;
     }
     return UNUSABLE(
         "another server wrote to '%s' since %s. Stop it, then run knarr accept %s. If this "
-        "primary was set back instead, first stop this server and run knarr restore %s",
+        "primary was set back instead, stop the server, run knarr restore %s, and start the server",
         name, print_time(found->used_s, time), name, name);
 }
 
@@ -302,10 +304,10 @@ ownership_refuse_unrecorded(const struct known_primary *known, const char *where
 
     if (is_node)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "this node's catalog is %s. To get the files from the leader again, run: mv '%.130s' "
-            "'%.130s.old' && knarr accept primary. If no other node has its catalog, rebuild it "
+            "this node's catalog is %s. To get the files from the leader again, run: mv %.130s "
+            "%.130s.old && knarr accept primary. If no other node has its catalog, rebuild it "
             "from the backups: knarr restore",
-            state, where, where);
+            state, shell_word(where).text, shell_word(where).text);
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "the catalog of %.200s is %s, so knarr cannot tell good files from damaged ones. Rebuild "
         "it from the backups, which also keeps the writes that they lack: knarr restore",

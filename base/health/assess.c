@@ -1,6 +1,8 @@
 #include "base/health/assess.h"
 
 #include "base/bytes.h"
+#include "base/health/remedy.h"
+#include "base/names/shell.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -20,21 +22,51 @@ backup_state_name(enum backup_state state)
 
 /* ---- sentences ----------------------------------------------------------------------------- */
 
+/*
+ * Add an item. If its text ends with advice, that advice knows the cause better than the table does,
+ * and so becomes the remedy.
+ */
+static void
+add_with_advice(struct health *health, struct health_item item)
+{
+    const char *end = remedy_find_advice(item.text);
+    char *cause = end
+        ? view_dup((struct view){ item.text, (size_t) (end - item.text) + (*end == '?') })
+        : NULL;
+
+    if (end) {
+        item.text = cause;
+        item.remedy = end + strlen(". ");
+    }
+    health_add(health, &item);
+    free(cause);
+}
+
+static bool
+has_many_causes(enum health_code code)
+{
+    return code == HEALTH_NO_ANSWER || code == HEALTH_START_REFUSED || code == HEALTH_NO_LEADER ||
+        code == HEALTH_BACKUP_DOWN;
+}
+
 /* Add an item, with the remedy of its code. `example` may be NULL. */
 __attribute__((format(printf, 5, 6))) static void
 add(struct health *health, enum health_code code, const char *subject, const char *example,
     const char *format, ...)
 {
     const struct health_kind *kind = &health_kinds[code];
-    char text[TEXT_BYTES], *remedy = health_remedy(code, subject);
+    char text[TEXT_BYTES], *remedy = health_remedy(code, subject, example);
+    const struct health_item item = { kind->is_problem, kind->code, subject, text,
+        example ? example : "", remedy };
     va_list arguments;
 
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    health_add(health,
-        &(struct health_item){ kind->is_problem, kind->code, subject, text, example ? example : "",
-            remedy });
+    if (has_many_causes(code))
+        add_with_advice(health, item);
+    else
+        health_add(health, &item);
     free(remedy);
 }
 
@@ -406,8 +438,8 @@ add_for_folder(struct health *health, const struct folder_facts *folder, enum he
         ? take_remedy
         : health_folder_remedy(code, folder->uri, folder->directory, folder->before_loss_ns);
 
-    health_add(health,
-        &(struct health_item){ kind->is_problem, kind->code, folder->uri, text, "", remedy });
+    add_with_advice(health,
+        (struct health_item){ kind->is_problem, kind->code, folder->uri, text, "", remedy });
     free(remedy);
     free(text);
     free(take_text);
@@ -425,6 +457,16 @@ remedy_for_versions(const struct folder_facts *folder)
     return memory_print("knarr config set backup.%s.keep_days 30", folder->backup);
 }
 
+/* Under systemd, `folder add` gives a new machine the unit. NULL: the remedy of the code. */
+static char *
+remedy_for_silence(const struct folder_facts *folder)
+{
+    if (!folder->is_external || !folder->is_packaged)
+        return NULL;
+    return *folder->unit ? memory_print("systemctl restart %s", shell_word(folder->unit).text)
+                         : memory_print("knarr folder add %s", shell_word(folder->directory).text);
+}
+
 static void
 assess_folder(const struct folder_facts *folder, struct health *health)
 {
@@ -433,7 +475,7 @@ assess_folder(const struct folder_facts *folder, struct health *health)
     if (folder->is_silent)
         add_for_folder(health, folder,
             folder->is_external ? HEALTH_WATCHER_MISSING : HEALTH_WATCHER_FAILED,
-            memory_print("the watcher has ended or hangs"), NULL);
+            memory_print("the watcher has ended or hangs"), remedy_for_silence(folder));
     else if (*folder->trouble)
         add_for_folder(health, folder, folder->code, memory_print("%s", folder->trouble), NULL);
     if (folder->lost > 0)

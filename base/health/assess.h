@@ -76,6 +76,8 @@ struct place_facts {
 struct folder_facts {
     const char *uri, *directory;
     bool is_external;
+    bool is_packaged;      /* the watcher is silent, and the server is the package's service */
+    const char *unit;      /* of systemd, for an external watcher; or "" */
     bool is_silent;        /* the watcher does not report */
     const char *trouble;   /* the last report; "": the folder is well */
     enum health_code code; /* of that report */

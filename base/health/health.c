@@ -1,7 +1,9 @@
 #include "base/health/health.h"
 
 #include "base/bytes.h"
+#include "base/health/remedy.h"
 #include "base/names/moment.h"
+#include "base/names/shell.h"
 #include "base/names/utf8.h"
 
 #include <inttypes.h>
@@ -24,50 +26,44 @@ health_code_find(struct view code)
     return found;
 }
 
-char *
-health_remedy(enum health_code code, const char *subject)
+struct fill {
+    const char *placeholder, *value; /* without a value, the placeholder stays */
+};
+
+static char *
+fill_remedy(enum health_code code, const struct fill *fills)
 {
     struct bytes text = { NULL, 0, 0 };
 
-    for (const char *at = health_kinds[code].remedy; *at; at++)
-        bytes_add(&text, *at == '@' ? view_of(subject) : (struct view){ at, 1 });
+    for (const char *at = health_kinds[code].remedy; *at;) {
+        const struct fill *fill = fills;
+
+        while (fill->placeholder && !(fill->value && view_begins(view_of(at), fill->placeholder)))
+            fill++;
+        if (fill->placeholder)
+            bytes_add_text(&text, shell_word(fill->value).text);
+        else
+            bytes_add(&text, (struct view){ at, 1 });
+        at += fill->placeholder ? strlen(fill->placeholder) : 1;
+    }
     return bytes_text(&text);
 }
 
-static void
-add_word(struct bytes *text, const char *word)
+char *
+health_remedy(enum health_code code, const char *subject, const char *example)
 {
-    const bool is_plain = !word[strspn(word,
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_")];
-
-    bytes_add_text(text, is_plain ? "" : "'");
-    for (; *word; word++)
-        bytes_add(text, *word == '\'' ? view_of("'\\''") : (struct view){ word, 1 });
-    bytes_add_text(text, is_plain ? "" : "'");
+    return fill_remedy(code,
+        (struct fill[]){ { "@", subject }, { "URI", example }, { NULL, NULL } });
 }
 
 char *
 health_folder_remedy(enum health_code code, const char *uri, const char *directory, uint64_t at_ns)
 {
     char time[MOMENT_BYTES];
-    const struct {
-        const char *placeholder, *word;
-    } fills[] = { { "@", uri }, { "DIRECTORY", directory }, { "TIME", moment_print(at_ns, time) },
-        { NULL, NULL } };
-    struct bytes text = { NULL, 0, 0 };
 
-    for (const char *at = health_kinds[code].remedy; *at;) {
-        size_t i = 0;
-
-        while (fills[i].placeholder && !view_begins(view_of(at), fills[i].placeholder))
-            i++;
-        if (fills[i].placeholder)
-            add_word(&text, fills[i].word);
-        else
-            bytes_add(&text, (struct view){ at, 1 });
-        at += fills[i].placeholder ? strlen(fills[i].placeholder) : 1;
-    }
-    return bytes_text(&text);
+    return fill_remedy(code,
+        (struct fill[]){ { "@", uri }, { "DIRECTORY", directory },
+            { "TIME", moment_print(at_ns, time) }, { NULL, NULL } });
 }
 
 /* ---- the list ------------------------------------------------------------------------------ */
@@ -134,7 +130,7 @@ add_redacted(struct health *self, const struct health_item *item, enum health_co
 {
     const struct health_kind *kind = &health_kinds[code];
     const char *subject = kind->scope == SCOPE_FOLDER ? "" : item->subject;
-    char *remedy = health_remedy(code, kind->scope == SCOPE_FOLDER ? "URI" : subject);
+    char *remedy = health_remedy(code, kind->scope == SCOPE_FOLDER ? "URI" : subject, NULL);
     char *text = memory_print("%s%s%.*s", subject, *subject ? ": " : "",
         (int) strlen(kind->meaning) - 1, kind->meaning);
 
@@ -160,6 +156,25 @@ health_redact(const struct health *self)
             health_add(&copy,
                 &(struct health_item){ item->is_problem, item->code, "", item->code, "",
                     "see knarr status" });
+    }
+    return copy;
+}
+
+struct health
+health_adapt(const struct health *self)
+{
+    struct health copy = { .backups = self->backups, .pending = self->pending };
+
+    for (size_t i = 0; i < self->count; i++) {
+        struct health_item item = self->items[i];
+        char *text = remedy_adapt(item.text, REMEDY_ONE_LINE);
+        char *remedy = remedy_adapt(item.remedy, REMEDY_ONE_LINE);
+
+        item.text = text;
+        item.remedy = remedy;
+        health_add(&copy, &item);
+        free(text);
+        free(remedy);
     }
     return copy;
 }
@@ -210,8 +225,9 @@ append_item(struct bytes *line, const struct health_item *item)
 {
     const char *separator = line->length > 0 ? "; " : "";
     char *sentence = health_sentence(item);
-    char *part = item->is_problem ? memory_print("%s%s (%s)", separator, sentence, item->remedy)
-                                  : memory_print("%snote: %s", separator, sentence);
+    char *part = item->is_problem
+        ? memory_print("%s%s; remedy: %s", separator, sentence, item->remedy)
+        : memory_print("%snote: %s", separator, sentence);
 
     bytes_add_text(line, part);
     free(part);
@@ -232,6 +248,7 @@ char *
 health_summary(const struct health *self)
 {
     struct bytes line = { NULL, 0, 0 };
+    char *summary;
 
     if (health_is_ok(self)) {
         char *counts = memory_print("%" PRIu64 " backup%s, %" PRIu64 " pending", self->backups,
@@ -242,5 +259,7 @@ health_summary(const struct health *self)
     }
     for (size_t i = 0; i < self->count; i++)
         append_item(&line, &self->items[i]);
-    return bytes_text(&line);
+    summary = remedy_adapt(bytes_text(&line), REMEDY_ONE_LINE);
+    bytes_free(&line);
+    return summary;
 }

@@ -59,8 +59,8 @@ extern const struct health_kind health_kinds[HEALTH_CODES];
 
 /* HEALTH_CODES: the code is unknown, for example from a newer server. */
 enum health_code health_code_find(struct view code);
-/* The remedy with the subject in place of each '@'. The caller frees the text. */
-char *health_remedy(enum health_code, const char *subject);
+/* The remedy with the subject for '@', and the example, if any, for URI. The caller frees it. */
+char *health_remedy(enum health_code, const char *subject, const char *example);
 /* The same for a folder: also fills in DIRECTORY and TIME, and quotes the words for a shell. */
 char *health_folder_remedy(enum health_code, const char *uri, const char *directory,
     uint64_t at_ns);
@@ -89,6 +89,8 @@ void health_fini(struct health *);
  * meanings instead of the sentences, and no folder's URI. The caller calls health_fini().
  */
 struct health health_redact(const struct health *);
+/* Copy the list, with the commands as this process's reader must type them (remedy.h). */
+struct health health_adapt(const struct health *);
 
 bool health_is_ok(const struct health *);
 bool health_has(const struct health *, enum health_code);
@@ -99,8 +101,8 @@ const char *health_word(const struct health *);
 
 /* The caller frees the following texts. */
 char *health_sentence(const struct health_item *); /* the text, with the example */
-char *health_problems_text(const struct health *); /* "SENTENCE (REMEDY); ..."; "" if OK */
-/* The whole verdict as a line, to follow the word: the problems or the counts, then the notes. */
+char *health_problems_text(const struct health *); /* "TEXT; remedy: ..."; "" if OK */
+/* The adapted verdict as a line, to follow the word: the problems or the counts, then the notes. */
 char *health_summary(const struct health *);
 
 #endif

@@ -1,17 +1,21 @@
 #include "base/bytes.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "cli/knarr/commands/client_keys.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
 #include "conf/conf.h"
+#include "conf/service.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -27,7 +31,7 @@ print_line(enum log_level level, const char *format, va_list args)
 
     vsnprintf(sentence, sizeof sentence, format, args);
     fflush(stdout);
-    text_line(stderr, "%sknarr: %s", log_priority(level), sentence);
+    text_advice(stderr, "%sknarr: %s", log_priority(level), sentence);
 }
 
 enum exit_code
@@ -102,7 +106,7 @@ call_refused(const struct knarr_result *result)
     for (size_t i = 0; i < result->copy_count; i++) {
         const struct knarr_copy *copy = &result->copies[i];
 
-        text_line(stderr, "  %s: %s%s%s", copy->backup, copy->state, *copy->reason ? ", " : "",
+        text_advice(stderr, "  %s: %s%s%s", copy->backup, copy->state, *copy->reason ? ", " : "",
             copy->reason);
     }
     return EXIT_FAILED;
@@ -154,6 +158,7 @@ call_path(const char *uri, char path[PATH_BYTES_MAX + 1], struct report *report)
 struct conf *
 call_conf(bool prints_problems)
 {
+    static bool knows_reader; /* the first call comes before any thread */
     struct conf_problems problems = { 0 };
     struct conf *conf = NULL;
 
@@ -165,6 +170,10 @@ call_conf(bool prints_problems)
         free(line);
     }
     conf_problems_free(&problems);
+    if (conf && !knows_reader) {
+        knows_reader = true;
+        service_set_reader(FOR_CALLER, conf->file, conf->workspace);
+    }
     return conf;
 }
 
@@ -296,12 +305,32 @@ call_explain_workspace(void)
     conf_free(&conf);
 }
 
+/* Let the commands in messages reach the server that --endpoint names. */
+static void
+repeat_connection(void)
+{
+    const char *const given[][2] = { { " --endpoint ", options.endpoint },
+        { " --server-key ", options.server_key }, { " --key ", options.key } };
+    struct bytes words = { NULL, 0, 0 };
+
+    for (size_t i = 0; i < sizeof given / sizeof *given; i++)
+        if (given[i][1]) {
+            bytes_add_text(&words, given[i][0]);
+            bytes_add_text(&words, shell_word(given[i][1]).text);
+        }
+    remedy_reader.connection = bytes_text(&words);
+}
+
 bool
 call_open(struct call *call, struct knarr_result *result)
 {
+    static atomic_bool has_opened;
     struct knarr_identity identity = { .client = "knarr " KNARR_VERSION };
     struct client_keys keys = { NULL, NULL };
 
+    if (options.endpoint && !has_opened)
+        repeat_connection();
+    has_opened = true;
     if (!options.endpoint)
         options.endpoint = configured_endpoint(call);
     if (!options.endpoint) {

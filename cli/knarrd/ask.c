@@ -87,7 +87,7 @@ ask_health(const struct conf *conf)
     if (!read_health(json, &health)) {
         health_fini(&health);
         health = health_assess(
-            &(struct health_facts){ .no_answer = "knarr status --check gave no result" });
+            &(struct health_facts){ .no_answer = "the client program gave no result" });
     }
     json_decref(json);
     return health;

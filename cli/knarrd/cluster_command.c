@@ -3,6 +3,7 @@
 #include "actors/cluster/cluster.h"
 #include "actors/cluster/etcd.h"
 #include "base/clock.h"
+#include "cli/knarr/output/text.h"
 #include "cli/knarrd/safeguards.h"
 
 #include <inttypes.h>
@@ -242,8 +243,8 @@ check_promotion(const struct run *self, struct report *report)
     if (action == PROMOTION_NOT_RUNNING)
         return REFUSE("'%s' does not run; start the node first", name);
     if (action == PROMOTION_EMPTY)
-        return REFUSE("'%s' is empty. Choose a node with files, or stop the node and run knarr "
-                      "restore there",
+        return REFUSE("'%s' is empty. Choose a node with files, or stop the node and run there: "
+                      "knarr restore",
             name);
     if (action == PROMOTION_ALLOWED)
         return DONE;
@@ -301,10 +302,10 @@ promote(struct run *self, struct report *report)
     if (check_promotion(self, report) != DONE)
         return REFUSED;
     if (!loses_nothing(cluster, self->node))
-        fputs("Changes since this node was last complete may be lost. Other nodes and backups set "
-              "such files aside. A worker that was revoked since then has access again: see knarr "
-              "worker list.\n",
-            stderr);
+        text_advice(stderr,
+            "Changes since this node was last complete may be lost. Other nodes and backups set "
+            "such files aside. A worker that was revoked since then has access again: see knarr "
+            "worker list");
     cluster->record.version = newest_version(cluster);
     cluster_keep_only(cluster, self->node);
     cluster->record.successor = self->node;

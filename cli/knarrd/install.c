@@ -7,6 +7,7 @@
 #include "cli/knarrd/init/draft.h"
 #include "cli/knarrd/owner.h"
 #include "conf/invitation.h"
+#include "conf/service.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -41,6 +42,7 @@ install_choose_file(const char *config, char **file, struct report *report)
         free(*file);
         *file = memory_print(SERVICE_CONF);
     }
+    service_set_reader(FOR_CALLER, *file, NULL);
     return DONE;
 }
 
@@ -88,14 +90,8 @@ install_server_runs(const char *workspace)
 }
 
 bool
-install_has_service(const char *file)
-{
-    return install_is_service(file) && access("/run/systemd/system", F_OK) == 0;
-}
-
-bool
 install_control_service(const char *file, const char *verb)
 {
-    return install_has_service(file) &&
+    return service_is_packaged(file) &&
         program_run((const char *[]){ "systemctl", verb, "knarr", NULL }) == 0;
 }

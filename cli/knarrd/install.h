@@ -14,7 +14,10 @@
 bool install_may_exist(const char *path); /* also true in a directory that this user cannot enter */
 /* Return the ov.conf that --config or the environment names; or NULL. */
 const char *install_named_file(const char *config);
-/* Give the absolute path of the ov.conf that all commands find, or of a user's new file. */
+/*
+ * Give the absolute path of the ov.conf that all commands find, or of a user's new file. From now on,
+ * the commands in messages are for that file.
+ */
 enum outcome install_choose_file(const char *config, char **file, struct report *);
 
 uid_t install_owner(const struct conf *); /* the user of the server */
@@ -26,8 +29,7 @@ enum outcome install_provide_root_key(const char *file, struct report *);
  */
 bool install_is_locked(const char *directory, const char *name);
 bool install_server_runs(const char *workspace);
-bool install_is_service(const char *file);  /* the file is the ov.conf of the package */
-bool install_has_service(const char *file); /* and systemd runs */
+bool install_is_service(const char *file); /* the file is the ov.conf of the package */
 /* Run `systemctl VERB knarr`. False after a failure, and without that service. */
 bool install_control_service(const char *file, const char *verb);
 

@@ -35,6 +35,7 @@
 #include "base/names/utf8.h"
 #include "base/system/program.h"
 #include "cli/knarr/output/restored.h"
+#include "cli/knarr/output/text.h"
 #include "cli/knarrd/cluster_command.h"
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/help.h"
@@ -50,6 +51,7 @@
 #include "cli/knarrd/recover/recover.h"
 #include "conf/key_copy.h"
 #include "conf/places.h"
+#include "conf/service.h"
 #include "conf/text/guess.h"
 
 #include <limits.h>
@@ -90,7 +92,7 @@ finish(enum outcome outcome, struct report *report)
     if (outcome == DONE)
         return EXIT_DONE;
     utf8_make_printable(report->text); /* may quote a backup's marker, manifest or kit */
-    fprintf(stderr, "%sknarrd: %s\n", log_priority(LEVEL_ERROR), report->text);
+    text_advice(stderr, "%sknarrd: %s", log_priority(LEVEL_ERROR), report->text);
     return EXIT_FAILED;
 }
 
@@ -160,7 +162,7 @@ do_accept(struct run *run)
     workers_close(&workers);
     workspace_close(&workspace);
     if (outcome == DONE)
-        printf("Accepted '%s'. Start the server now.\n", name);
+        text_advice(stdout, "Accepted '%s'. Now start the server", name);
     return finish(outcome, &run->report);
 }
 
@@ -422,6 +424,13 @@ run_as_user(const struct command *command, struct run *run)
     return outcome == DONE ? command->run(run) : finish(outcome, &run->report);
 }
 
+/* Return true if nobody has typed the command: its messages go to a log, or to notify_url. */
+static bool
+is_unattended(const struct command *command)
+{
+    return command->run == do_notify_run || (command->run == do_serve && !isatty(STDERR_FILENO));
+}
+
 static int
 run_command(const struct command *command, const struct options *options, const char **arguments)
 {
@@ -435,6 +444,8 @@ run_command(const struct command *command, const struct options *options, const 
     status = load(options->config, &run.conf,
         command->run != do_notify_test && command->run != do_notify_run);
     if (status == EXIT_DONE) {
+        service_set_reader(is_unattended(command) ? FOR_OPERATOR : FOR_CALLER, run.conf->file,
+            run.conf->workspace);
         log_setup((enum log_level) run.conf->log_level, run.conf->log_json);
         status = count >= command->least && count <= command->most ? run_as_user(command, &run)
                                                                    : SHOW_USAGE;

@@ -10,10 +10,9 @@
 #define CLI_KNARRD_OWNER_H
 
 #include "conf/conf.h"
+#include "conf/service.h"
 
 #include <sys/types.h>
-
-#define SERVICE_USER "knarr"
 
 /*
  * Switch from root to the server's user.  `may_be_new`: the user also gets a workspace that is

@@ -179,8 +179,9 @@ excerpt_read(int fd, const char *file, struct client_key *key)
 
 /* ---- the environment ------------------------------------------------------------------------- */
 
-static const char *const harmless[] = { "HOME=*", "TZ=*", "JOURNAL_STREAM=*", "LD_*", "GLIBC_*",
-    "MALLOC_*", "OPENSSL_CONF=*", "*SAN_OPTIONS=*", "KNARR_FAULT*" };
+static const char *const harmless[] = { "OPENVIKING_CONFIG_FILE=*", "HOME=*", "TZ=*",
+    "JOURNAL_STREAM=*", "LD_*", "GLIBC_*", "MALLOC_*", "OPENSSL_CONF=*", "*SAN_OPTIONS=*",
+    "KNARR_FAULT*" };
 
 char **
 excerpt_environment(void)

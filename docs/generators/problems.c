@@ -20,7 +20,7 @@ print_table(const char *title, bool of_problems)
     printf("\n## %s\n\n| code | meaning | remedy |\n|---|---|---|\n", title);
     for (enum health_code code = 0; code < HEALTH_CODES; code++) {
         const struct health_kind *kind = &health_kinds[code];
-        char *remedy = health_remedy(code, kind->scope == SCOPE_FOLDER ? "URI" : "NAME");
+        char *remedy = health_remedy(code, kind->scope == SCOPE_FOLDER ? "URI" : "NAME", NULL);
 
         if (kind->is_problem == of_problems)
             printf("| `%s` | %s | %s |\n", kind->code, kind->meaning, remedy);

@@ -74,8 +74,6 @@ backup_status_fini(struct knarr_backup_status *status)
     free((char *) status->oldest_uri);
     free((char *) status->reason);
     free((char *) status->gap);
-    for (size_t i = 0; i < status->largest_count; i++)
-        free((char *) status->largest[i].uri);
 }
 
 static bool
@@ -92,8 +90,7 @@ on_backup_status(void *context, const struct knarr_backup_status *status)
     copy->oldest_uri = copy_text(status->oldest_uri);
     copy->gap = copy_text(status->gap);
     copy->reason = copy_text(status->reason);
-    for (size_t i = 0; i < status->largest_count; i++)
-        copy->largest[i].uri = copy_text(status->largest[i].uri);
+    copy->largest_count = 0; /* the page does not show them */
     return ++answer->count < BACKUPS_MAX;
 }
 
@@ -219,8 +216,9 @@ refresh(struct monitor *self, struct knarr **knarr)
     health_fini(&self->ready_health);
     self->view.counters = answer.counters;
     self->folders = answer.folders;
-    self->view.health = answer.health;
+    self->view.health = health_adapt(&answer.health);
     self->view.redacted = health_redact(&answer.health);
+    health_fini(&answer.health);
     self->ready_health = answer.ready_health;
     self->view.is_up = *knarr && result.outcome == KNARR_DONE;
     if (self->view.is_up) {

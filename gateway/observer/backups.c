@@ -118,25 +118,6 @@ has_rules(const struct conf *conf)
     return conf->has_redirects || conf->has_excludes;
 }
 
-/* Return the files with the most bytes of versions, for each backup. */
-static json_t *
-largest_json(const struct monitor_view *view)
-{
-    json_t *json = json_object();
-
-    for (size_t b = 0; b < view->count; b++) {
-        const struct knarr_backup_status *status = &view->backups[b]->status;
-        json_t *files = json_array();
-
-        for (size_t i = 0; i < status->largest_count; i++)
-            json_array_append_new(files,
-                json_pack("{s:o, s:I}", "uri", text_json(status->largest[i].uri), "bytes",
-                    (json_int_t) status->largest[i].bytes));
-        json_object_set_new(json, status->backup, files);
-    }
-    return json;
-}
-
 static json_t *
 folders_json(const struct folders *folders)
 {
@@ -158,8 +139,8 @@ static json_t *
 admin_json(const struct conf *conf, const struct monitor_view *view)
 {
     json_t *addresses = json_pack("{s:o}", "primary", address_json(&conf->primary));
-    json_t *json = json_pack("{s:o, s:o, s:o, s:o}", "addresses", addresses, "largest_versions",
-        largest_json(view), "scan", page_scan_json(), "folders", folders_json(view->folders));
+    json_t *json = json_pack("{s:o, s:o, s:o}", "addresses", addresses, "scan", page_scan_json(),
+        "folders", folders_json(view->folders));
 
     for (size_t i = 0; i < conf->backup_count; i++)
         json_object_set_new(addresses, conf->backups[i].name, address_json(&conf->backups[i]));

@@ -116,7 +116,8 @@ components(const struct request *request, const struct monitor_view *view, json_
 
     for (size_t i = 0; i < health->count && health->items[i].is_problem; i++)
         json_array_append_new(errors,
-            take_as_json(memory_print("%s (%s)", health->items[i].text, health->items[i].remedy)));
+            take_as_json(
+                memory_print("%s; remedy: %s", health->items[i].text, health->items[i].remedy)));
     for (size_t i = 0; i < view->count; i++) {
         const struct knarr_backup_status *status = &view->backups[i]->status;
 

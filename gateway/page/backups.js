@@ -98,8 +98,7 @@ function row(backup, admin) {
             make("small", {}, admin?.addresses[name]?.replace(/^::ffff:/, "")),
             backup.read_hits + backup.read_misses > 0
                 ? make("small", {}, `Read hits: ${numberFormat.format(backup.read_hits)}, misses: ${numberFormat.format(backup.read_misses)}`) : null,
-            backup.keep_days > 0 ? make("small", {}, `${bytes(backup.versions_bytes)} of versions, ${count(backup.keep_days, "day")}`) : null,
-            ...(admin?.largest_versions?.[name] ?? []).map(file => make("small", {}, `${bytes(file.bytes)}: ${file.uri.replace("viking://", "")}`))),
+            backup.keep_days > 0 ? make("small", {}, `${bytes(backup.versions_bytes)} of versions, ${count(backup.keep_days, "day")}`) : null),
         cell("State", make("span", { class: "state" }, icon(tone === "busy" && !copying.includes(state) ? "paused" : tone), state), stateNote(backup)),
         backup.pending > 0 ? cell("Pending", pending(backup), bytes(backup.pending_bytes) + speed) : cell("Pending", null),
         cell("Whole point", whole_s === null ? "none" : whole_s === 0 ? "now" : `${duration(whole_s)} ago`),
@@ -136,10 +135,13 @@ function scanText({ is_busy, reason, locations, at_s }) {
 /* ---- problems and notes ------------------------------------------------------------------------ */
 
 const smallLine = (...parts) => make("span", { class: "note" }, ...parts);
-const withCommands = (text) => text.split(/(knarr .*?(?=[,;]|\. | names | again|$))/).map((part, i) => (i % 2 ? make("code", {}, part) : part));
 
-function listed(lines, command) {
-    const more = lines.length > failuresShown ? [smallLine("To list all, run: ", make("code", {}, command))] : [];
+/* The server ends each command with " ; ", or with the text: base/health/remedy.h. */
+const command = /(?<=^|: |; |[Rr]un |[Ss]ee |[Tt]hen )((?:sudo|knarrd?|systemctl|journalctl|sysctl)\b(?:'[^']*'|\\.|[^'])*?)(?: ; |$)/;
+const withCommands = (text) => text.split(command).flatMap((part, i, all) => (i % 2 ? [make("code", {}, part), all[i + 1] ? make("br") : null] : part));
+
+function listed(lines, listing) {
+    const more = lines.length > failuresShown ? [smallLine("To list all, run: ", make("code", {}, listing))] : [];
 
     return [...lines.slice(0, failuresShown).map((line) => smallLine(line)), ...more];
 }

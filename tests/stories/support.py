@@ -157,7 +157,7 @@ class Site:
         return os.path.join(self.directory, *parts)
 
     def environment(self):
-        return dict(os.environ, OPENVIKING_CONFIG_FILE=self.conf, HOME=self.directory, XDG_CACHE_HOME="",
+        return dict({name: value for name, value in os.environ.items() if name != "SUDO_UID"}, OPENVIKING_CONFIG_FILE=self.conf, HOME=self.directory, XDG_CACHE_HOME="",
                     PATH=self.programs + os.pathsep + os.environ["PATH"])
 
     def endpoint(self):

@@ -14,7 +14,7 @@ A document has three kinds of steps:
 
 After `knarrd ... &`, the next step begins when the server is ready.
 
-Two outputs are equal if they differ only in the parts that VARYING names, and in the number of blanks.  In a document, the
+Two outputs are equal if they differ only in the parts that VARYING names, in the number of blanks, and in the sudo of a remedy.  In a document, the
 line "..." stands for any lines, but not for an exit status.
 """
 
@@ -53,7 +53,7 @@ def steps_of(text):
 
 def is_equal(expected, found):
     def plain(text):
-        return re.sub(" +", " ", VARYING.sub("*", NEXT_PROBE.sub("", text)))
+        return re.sub(" +", " ", VARYING.sub("*", NEXT_PROBE.sub("", text).replace("sudo knarr", "knarr")))
 
     lines = plain(expected).splitlines(keepends=True)
     return re.fullmatch("".join(ANY_LINES if line == "...\n" else re.escape(line) for line in lines), plain(found)) is not None

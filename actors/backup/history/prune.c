@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
+#include "base/names/shell.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -317,14 +318,23 @@ void
 prune_advise(const struct backup *self, struct report *report)
 {
     const struct report full = *report;
+    char *command;
 
     if (full.cause != CAUSE_NO_SPACE || !backup_keeps_versions(self))
         return;
-    if (self->args.relay || self->claim->lifecycle.rules.versioning == VERSIONING_ON)
-        report_set(report, RETRY, full.cause, "%.380s. To free the oldest versions: %s", full.text,
-            self->args.relay ? FREE_AT_WORKER : FREE_IN_BUCKET);
-    else
+    if (!self->args.relay && self->claim->lifecycle.rules.versioning == VERSIONING_ON) {
         report_set(report, RETRY, full.cause,
-            "%.310s. To free the oldest versions: knarr prune %s --versions-before TIME", full.text,
-            self->args.backend.name);
+            "%.380s. To free the oldest versions: " FREE_IN_BUCKET, full.text);
+        return;
+    }
+    command = self->args.relay
+        ? memory_print(" at the worker: knarr-worker --config %s",
+              shell_word(self->args.config ? self->args.config : "FILE").text)
+        : memory_print(": knarr prune %s", self->args.backend.name);
+    report_set(report, RETRY, full.cause,
+        "%.240s. To see how much its versions take, run%s --versions-before 1s. To free the "
+        "oldest, "
+        "choose an age, and add --yes",
+        full.text, command);
+    free(command);
 }

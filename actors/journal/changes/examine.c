@@ -146,7 +146,7 @@ refuse_damaged(struct journal *self, struct step *step, const char *how)
 {
     journal_repair_primary(self, step->path);
     return report_set(&step->report, REFUSED, CAUSE_DAMAGED,
-        "primary: %.400s is %s. Try again after knarr verify --repair", step->path, how);
+        "primary: %.400s is %s. Run knarr verify --repair, and try again", step->path, how);
 }
 
 /*
@@ -177,8 +177,8 @@ examine_base(struct journal *self, struct step *step, const struct op *op)
         return refuse_damaged(self, step, "damaged");
     finding_note(self, 0, op->path, FINDING_CHANGED, step->entry.size);
     return report_set(&step->report, REFUSED, CAUSE_INVALID_OPERATION,
-        "Another program has changed the file on the primary. Write the whole file, or run knarr "
-        "adopt: %.400s",
+        "Another program has changed the file on the primary. Write the whole file, or run `knarr "
+        "adopt`: %.400s",
         op->path);
 }
 

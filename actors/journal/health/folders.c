@@ -24,6 +24,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/patterns.h"
+#include "conf/service.h"
 #include "transport/folder.h"
 
 #include <inttypes.h>
@@ -65,6 +66,7 @@ struct watched_folder {
     enum health_code code;
     char trouble[FOLDER_TROUBLE_BYTES], held_paths[FOLDER_LIST_BYTES];
     char lost_text[FOLDER_LIST_BYTES]; /* for the facts */
+    char unit[UNIT_NAME_BYTES];
 };
 
 static struct watched_folder *
@@ -651,6 +653,9 @@ facts_of(struct journal *self, struct watched_folder *folder)
         facts.lost_in = describe_loss(folder);
         facts.before_loss_ns = census_time_before_loss(self, folder->census);
     }
+    facts.is_packaged = facts.is_silent && service_is_packaged(self->conf->file);
+    if (facts.is_packaged)
+        facts.unit = service_find_folder_unit(facts.directory, folder->unit);
     if (version_gap_find(self, folder->conf, gap))
         facts.without_versions = gap->files;
     if (facts.without_versions && gap->backups) {

@@ -138,7 +138,7 @@ send_answer(struct journal *self, uint64_t request)
     if (is_partial && migration->denied == 0)
         report_set(&report, REFUSED, CAUSE_CONFLICT,
             "%" PRIu64 " files stay as they are, because they differ from their recorded versions. "
-            "knarr verify --repair names these files",
+            "To find and repair them: knarr verify --repair",
             migration->edited);
     else if (is_partial)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,

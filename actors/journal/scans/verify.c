@@ -14,14 +14,13 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/moment.h"
+#include "base/names/shell.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-
-#define SHELL_SAFE "/._-+@0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
 enum {
     CATCH_UP_MS = 10000,
@@ -137,8 +136,7 @@ plain_until_ns(struct journal *self)
 
 /*
  * Advise how to remove unencrypted versions. These versions are no fault: they are right, and may
- * be the only copies of their content. A worker's path is a part of the command only if it is
- * harmless in a shell, because the worker may be hostile.
+ * be the only copies of their content.
  */
 static void
 describe_plain_versions(struct journal *self, unsigned place, struct report *advice)
@@ -150,9 +148,9 @@ describe_plain_versions(struct journal *self, unsigned place, struct report *adv
 
     if (asked->plain_versions == 0)
         return;
-    command = has_worker ? memory_print("knarr-worker --config %s",
-                               *file == '/' && !file[strspn(file, SHELL_SAFE)] ? file : "FILE")
-                         : memory_print("knarr prune %s", place_name(self, place));
+    command = has_worker
+        ? memory_print("knarr-worker --config %s", *file == '/' ? shell_word(file).text : "FILE")
+        : memory_print("knarr prune %s", place_name(self, place));
     report_set(advice, REFUSED, CAUSE_NONE,
         "%" PRIu64 " kept version%s not encrypted. To give up all versions from before the "
         "encryption, run%s: %s --versions-before %s --yes",

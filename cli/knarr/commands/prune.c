@@ -22,7 +22,7 @@ find_down(void *context, const struct knarr_backup_status *status)
     if (strcmp(status->backup, call->arguments[0]) != 0 ||
         (strcmp(status->state, "down") != 0 && !lag_is_away(status)))
         return true;
-    text_line(stdout, "'%s' is down, so its present files are unknown: %s", call->arguments[0],
+    text_advice(stdout, "'%s' is down, so its present files are unknown: %s", call->arguments[0],
         status->reason);
     return true;
 }
@@ -76,25 +76,26 @@ static void
 print_sum(const struct extras *self, const char *name)
 {
     if (self->set_aside > 0)
-        printf("%" PRIu64
-               " set aside by a repair or a restore: damaged, edited by another program, "
-               "removed by a client, or left out. To remove them: knarr prune %s --yes\n",
+        text_advice(stdout,
+            "%" PRIu64 " set aside by a repair or a restore: damaged, edited by another program, "
+            "removed by a client, or left out. To remove them: knarr prune %s --yes",
             self->set_aside, name);
     if (self->held > 0)
-        printf("%" PRIu64
-               " held: the primary never had them.  To remove them: knarr prune %s --yes\n",
+        text_advice(stdout,
+            "%" PRIu64 " held: the primary never had them.  To remove them: knarr prune %s --yes",
             self->held, name);
     if (self->lost > 0)
-        printf("%" PRIu64
-               " missing on the primary, and no removal is recorded.  See knarr sync status\n",
+        text_advice(stdout,
+            "%" PRIu64
+            " missing on the primary, and no removal is recorded.  See knarr sync status",
             self->lost);
     if (self->versions > 0)
-        printf("%" PRIu64
-               " damaged among the kept versions.  To give them up: knarr prune %s --yes\n",
+        text_advice(stdout,
+            "%" PRIu64 " damaged among the kept versions.  To give them up: knarr prune %s --yes",
             self->versions, name);
     if (self->versions + self->held + self->lost + self->set_aside == 0)
         printf("'%s' has no file to prune.\n", name);
-    puts("This list is from the last scan.  For a new scan: knarr verify");
+    text_advice(stdout, "This list is from the last scan.  For a new scan: knarr verify");
 }
 
 static enum exit_code

@@ -7,6 +7,7 @@
  */
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "cli/knarr/call.h"
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/line/watched_path.h"
@@ -103,12 +104,14 @@ advise_get(const struct folder *folder, const char *uri, const char *path)
     const bool is_inside = uri &&
         call_path(folder->uri, target, &(struct report){ CAUSE_NONE, "" }) == DONE &&
         path_is_under(view_of(path), view_of(target));
+    char *local = memory_print("%s%s", folder->directory, is_inside ? path + strlen(target) : "");
+    const char *source = is_inside ? uri : folder->uri;
 
     call_failed(
         "%s is not restored, because it follows a watched folder. To put the earlier files into "
-        "that folder: knarr get -r '%s' '%s%s' --at '%s'",
-        is_inside ? uri : folder->uri, is_inside ? uri : folder->uri, folder->directory,
-        is_inside ? path + strlen(target) : "", options.at);
+        "that folder: knarr get -r %s %s --at %s",
+        source, shell_word(source).text, shell_word(local).text, shell_word(options.at).text);
+    free(local);
 }
 
 static bool

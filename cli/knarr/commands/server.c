@@ -207,7 +207,7 @@ exec_server(struct call *call)
     for (int i = 0; i < call->count; i++)
         arguments[count++] = (char *) (uintptr_t) call->arguments[i];
     execvp(server, arguments);
-    call_failed("%s cannot be started: %s", server, strerror(errno));
+    call_failed("the program %s cannot be started: %s", server, strerror(errno));
     free(server);
     free(name);
     free(arguments);
@@ -245,8 +245,8 @@ accept_backup(struct knarr *knarr, const char *name, bool is_forced)
     struct knarr_result result;
 
     if (knarr_accept(knarr, name, is_forced, &result) == KNARR_DONE)
-        text_line(stdout,
-            "Accepted '%s'. The backup now gets the files that it lacks; see knarr status.", name);
+        text_advice(stdout,
+            "Accepted '%s'. The backup now gets the files that it lacks; see knarr status", name);
     return call_end(&result);
 }
 
@@ -291,7 +291,7 @@ print_arranged(const struct knarr_result *result)
 
     if (!options.json) {
         if (result->is_busy) /* the first answer comes before the server has checked any file */
-            puts(
+            text_advice(stdout,
                 "files and copies are moved in the background; to wait: knarr plan --apply --wait");
         else
             printf("%" PRIu64

@@ -8,6 +8,7 @@
 #include "base/bucket/sigv4.h"
 #include "base/clock.h"
 #include "base/names/object.h"
+#include "base/names/shell.h"
 #include "base/names/uri.h"
 #include "cli/knarr/commands/access.h"
 #include "cli/knarr/options.h"
@@ -23,10 +24,10 @@ struct sharing {
     struct conf *conf;
     const char *account;
     char path[PATH_BYTES_MAX + 1];
-    struct listed_key listed; /* the key of --access-key, if the list has that key */
-    bool has_bucket;
-    const struct conf_s3_key *key; /* the best key so far, or NULL */
-    struct bytes object;           /* "/BUCKET/KEY", for that key */
+    struct listed_key listed;        /* the key of --access-key, if the list has that key */
+    char bucket[NAME_BYTES_MAX + 1]; /* one that has the file; or "" */
+    const struct conf_s3_key *key;   /* the best key so far, or NULL */
+    struct bytes object;             /* "/BUCKET/KEY", for that key */
 };
 
 static bool
@@ -59,7 +60,7 @@ try_bucket(struct sharing *self, const char *bucket, struct view key)
 {
     const struct conf_s3 *s3 = &self->conf->s3;
 
-    self->has_bucket = true;
+    snprintf(self->bucket, sizeof self->bucket, "%s", bucket);
     for (const struct conf_s3_key *at = s3->keys; at < s3->keys + s3->key_count; at++) {
         const bool may_sign = strcmp(at->account, self->account) == 0 &&
             conf_s3_key_allows(at, bucket) && is_chosen(self, at, bucket);
@@ -156,22 +157,25 @@ share_file(struct sharing *self, const char *uri, uint64_t seconds)
     const bool is_object = path_is_in_buckets(view_of(self->path));
     enum exit_code code;
     char *url;
+    char directory[URI_BYTES_MAX + 1];
 
     if (!self->conf->s3.is_on &&
         access_set_up_s3(&self->conf, self->account,
             view_begins(view_of(uri), "viking://resources/")) != EXIT_DONE)
         return EXIT_FAILED;
     (is_object ? try_own_bucket : try_mapped_buckets)(self);
-    if (!self->has_bucket && is_object)
+    snprintf(directory, sizeof directory, "%.*s", (int) (strrchr(uri, '/') - uri), uri);
+    if (!*self->bucket && is_object)
         return call_failed("%s is not an object that S3 clients can read", uri);
-    if (!self->has_bucket)
+    if (!*self->bucket)
         return call_failed("%s is in no bucket. Make its directory a bucket, which every key for "
-                           "all buckets can use: knarr config set s3_api.buckets.shared-%zu '%.*s'",
-            uri, self->conf->s3.bucket_count + 1, (int) (strrchr(uri, '/') - uri), uri);
+                           "all buckets can use: knarr config set s3_api.buckets.shared-%zu %s",
+            uri, self->conf->s3.bucket_count + 1, shell_word(directory).text);
     if (!self->key)
         return call_failed("there is no key%s%s of the account '%s' for the bucket of %s; run: "
-                           "knarr access add ID --bucket BUCKET --read-only",
-            access_key ? " " : "", access_key ? access_key : "", self->account, uri);
+                           "knarr access add %s --bucket %s --read-only",
+            access_key ? " " : "", access_key ? access_key : "", self->account, uri,
+            access_key ? shell_word(access_key).text : "links", self->bucket);
     url = conf_s3_url(&self->conf->s3);
     code = url ? print_link(self, url, seconds)
                : call_failed("s3_api.listen has the port 0; set a port, or s3_api.public_url");

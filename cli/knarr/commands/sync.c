@@ -104,7 +104,7 @@ send_limit(struct call *call, struct message_limit limit)
     limit.backup = view_of(call->arguments[0]);
     if (pages_ask(call->knarr, &(struct message){ .tag = LIMIT, .limit = limit }, &result) ==
         KNARR_DONE)
-        text_line(stdout, "%s", result.reason);
+        text_advice(stdout, "%s", result.reason);
     return call_end(&result);
 }
 

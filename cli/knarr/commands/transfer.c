@@ -102,7 +102,7 @@ run_import(struct call *call)
     if (stat(directory, &about) != 0)
         return call_failed("%s cannot be read: %s", directory, strerror(errno));
     if (!S_ISDIR(about.st_mode))
-        return call_failed("%s is not a directory; send a file with knarr put", directory);
+        return call_failed("%s is not a directory; send a file with `knarr put`", directory);
     options.recursive = true;
     return run_put(call);
 }

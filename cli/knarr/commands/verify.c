@@ -226,13 +226,13 @@ print_place(struct verify *self, const struct message_verified *m)
         return;
     }
     if (m->findings.length > 0)
-        text_line(stdout, "%.*s", VIEW(m->findings));
+        text_advice(stdout, "%.*s", VIEW(m->findings));
     if (m->advice.length > 0)
-        text_line(stdout, "%.*s: %.*s", VIEW(m->place), VIEW(m->advice));
+        text_advice(stdout, "%.*s: %.*s", VIEW(m->place), VIEW(m->advice));
     if (m->skipped.length > 0)
-        text_line(stdout, "%.*s: not scanned: %.*s", VIEW(m->place), VIEW(m->skipped));
+        text_advice(stdout, "%.*s: not scanned: %.*s", VIEW(m->place), VIEW(m->skipped));
     if (m->unseen.length > 0)
-        text_line(stdout, "%.*s: not seen: %.*s", VIEW(m->place), VIEW(m->unseen));
+        text_advice(stdout, "%.*s: not seen: %.*s", VIEW(m->place), VIEW(m->unseen));
     else if (m->findings.length == 0 && (m->files > 0 || m->skipped.length == 0))
         text_line(stdout, "%.*s: %" PRIu64 " file%s, no findings", VIEW(m->place), m->files,
             m->files == 1 ? "" : "s");

@@ -79,7 +79,7 @@ check_backup(struct revision *revision, const char *name)
         program_spawn(&child, program, words, (struct inheritance){ input, -1, -1, environ }) !=
             0 ||
         waitpid(child, &status, 0) < 0 || !WIFEXITED(status))
-        revision->code = call_failed("%s could not check the backup", program);
+        revision->code = call_failed("the program %s could not check the backup", program);
     else if (WEXITSTATUS(status) != EXIT_DONE)
         revision->code = EXIT_FAILED;
     close(input);
@@ -269,7 +269,8 @@ run_list_backups(struct call *call)
     if (options.json)
         json_open(&json, NULL, '[');
     else if (conf->backup_count == 0)
-        puts("There is no backup. To add a backup: knarr backup add disk NAME DIRECTORY");
+        text_advice(stdout,
+            "There is no backup. To add a backup: knarr backup add disk NAME DIRECTORY");
     else
         puts("BACKUP       BACKEND  KEEP DAYS  ENCRYPTED  PLACE");
     for (size_t b = 0; b < conf->backup_count; b++)

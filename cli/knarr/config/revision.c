@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/names/path.h"
+#include "base/names/shell.h"
 #include "cli/knarr/options.h"
 #include "client/backups/operate.h"
 #include "conf/changes.h"
@@ -196,7 +197,7 @@ advise_other_nodes(const struct conf_cluster *cluster)
         bytes_add_text(&names, cluster->nodes[node].name);
     }
     call_notice("each node has its own ov.conf: run this command once on each of the nodes %s. "
-                "knarr status names a node with other backups, rules or keys",
+                "To find a node with other backups, rules or keys: knarr status",
         bytes_text(&names));
     bytes_free(&names);
 }
@@ -215,8 +216,8 @@ revision_apply(struct revision *self)
     if (self->conf->cluster.name)
         advise_other_nodes(&self->conf->cluster);
     if (conf_exposes_secrets(self->conf))
-        call_notice("warning: every user can read the secrets in %s; run: chmod o-r '%s'",
-            self->conf->file, self->conf->file);
+        call_notice("warning: every user can read the secrets in %s; run: chmod o-r %s",
+            self->conf->file, shell_word(self->conf->file).text);
     return true;
 }
 

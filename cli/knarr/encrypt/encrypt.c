@@ -58,7 +58,8 @@ print_key(const struct conf *conf, const char *which)
             conf->key_file);
     else
         printf("The %s is in Vault. Without Vault's storage, the files are lost.\n", which);
-    puts(conf->key_provider == KEY_LOCAL
+    text_advice(stdout,
+        conf->key_provider == KEY_LOCAL
             ? "Keep a copy on another machine, and verify the copy: knarr drill --key COPY"
             : "Keep a copy of that storage on another machine.");
     fflush(stdout);
@@ -71,9 +72,9 @@ print_places(const struct conversion *self, const struct audit *audit)
     char *rest = audit->text;
 
     for (const char *line; (line = strsep(&rest, "\n")) && *line;)
-        text_line(stdout, "%s", line);
+        text_advice(stdout, "%s", line);
     if (has_commands && self->is_stopped)
-        puts("Start the server before you run these commands.");
+        text_advice(stdout, "Before you run these commands, start the server");
 }
 
 static enum exit_code
@@ -86,7 +87,7 @@ print_end(const struct conversion *self, bool is_complete)
     if (self->conf->allows_plain)
         return call_failed("not finished: new files are encrypted, but the server still accepts "
                            "plain files. Resume or attach each backup, or follow its advice above, "
-                           "and run knarr encrypt again%s",
+                           "and run again: knarr encrypt%s",
             is_forced ? "" : ". If a disk is gone for good, add --force");
     if (self->is_rotation) { /* the new key is in use; `key audit` decides about the old key */
         call_notice("some places still have the old key, so keep that key. When these places are "
@@ -94,7 +95,7 @@ print_end(const struct conversion *self, bool is_complete)
         return EXIT_DONE;
     }
     call_notice("the server accepts only encrypted files, but some places are not finished. When "
-                "these places are back, run knarr encrypt again");
+                "these places are back, run again: knarr encrypt");
     return is_forced ? EXIT_DONE : EXIT_FAILED;
 }
 
@@ -106,11 +107,12 @@ convert_and_finish(struct conversion *self)
     struct audit audit;
     bool is_complete, may_finish;
 
-    puts("Converting the existing files. After an interruption, run knarr encrypt to go on.");
+    text_advice(stdout,
+        "Converting the existing files. To go on after an interruption: knarr encrypt");
     fflush(stdout);
     converted = conversion_convert(self);
     if (converted == CONVERT_FAILED)
-        return call_failed("not finished; remove the cause, and run knarr encrypt again");
+        return call_failed("not finished; remove the cause, and run again: knarr encrypt");
     if (conversion_audit(self, &audit))
         print_places(self, &audit);
     free(audit.text);
@@ -118,7 +120,7 @@ convert_and_finish(struct conversion *self)
     /* The server would close a backup with plain files, and then no prune could remove them. */
     may_finish = is_complete || (is_forced && !audit.has_open_plain);
     if (self->conf->allows_plain && may_finish && !change_settings(self, false))
-        return call_failed("not finished; remove the cause, and run knarr encrypt again");
+        return call_failed("not finished; remove the cause, and run again: knarr encrypt");
     return print_end(self, is_complete);
 }
 
@@ -159,7 +161,7 @@ is_possible(const struct conf *conf)
     if (options.endpoint && strcmp(options.endpoint, conf->endpoint) != 0)
         call_failed("run this command on the server's machine, without --endpoint");
     else if (conf->cluster.name)
-        call_failed("knarr encrypt cannot change a cluster, because each node has its own ov.conf "
+        call_failed("this command cannot change a cluster, because each node has its own ov.conf "
                     "and key file. Encrypt the single server before you form the cluster");
     else
         return true;

@@ -9,6 +9,7 @@
 #include "base/bucket/bucket.h"
 #include "base/memory.h"
 #include "base/names/object.h"
+#include "base/names/shell.h"
 #include "cli/knarr/output/text.h"
 #include "transport/message.h"
 
@@ -39,14 +40,12 @@ name_noncurrent_objects(const struct bucket *bucket, const char *place, struct b
 {
     char *remote = memory_print(":s3,provider=Other,env_auth,region=%s,endpoint=\"%s\":%s/%s",
         bucket->region, bucket->server, bucket->name, bucket->prefix);
-    char *word = text_quote(remote);
 
     audit_add_line(text, place,
         "if the bucket has or had versioning, its noncurrent objects are plain. To remove them "
         "all, put keys that may delete versions in $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, "
         "and run last: rclone backend cleanup-hidden %s",
-        word);
-    free(word);
+        shell_word(remote).text);
     free(remote);
 }
 

@@ -123,7 +123,8 @@ request_restart(struct conversion *self, bool is_trial)
         if (outcome == KNARR_DONE)
             asked_ms = clock_ms();
         if (clock_ms() > asked_ms + EXEC_MS && !call_workspace_is_locked(self->conf)) {
-            call_failed("the server has ended; see its log. Start it, and run knarr encrypt");
+            call_failed("the server has ended; see the server's log. Start the server, and run "
+                        "knarr encrypt");
             return RESTART_FAILED;
         }
     }

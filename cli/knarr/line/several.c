@@ -85,8 +85,8 @@ several_lacks_bucket(struct call *call, const char *uri)
 enum exit_code
 several_refuse_bucket(const char *uri)
 {
-    return call_failed("there is no bucket %.*s; knarr mkdir creates a bucket",
-        VIEW(bucket_of(uri)));
+    return call_failed("there is no bucket %.*s. To create it: knarr mkdir %.*s",
+        VIEW(bucket_of(uri)), VIEW(bucket_of(uri)));
 }
 
 void

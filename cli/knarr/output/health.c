@@ -23,16 +23,18 @@ health_print_list(const struct health *health)
         const struct health_item *item = &health->items[i];
         char *sentence = health_sentence(item);
 
-        text_line(stdout, "  %s: %s [%s]", item->is_problem ? "problem" : "note", sentence,
+        text_advice(stdout, "  %s: %s [%s]", item->is_problem ? "problem" : "note", sentence,
             item->code);
-        text_line(stdout, "    remedy: %s", item->remedy);
+        text_advice(stdout, "    remedy: %s", item->remedy);
         free(sentence);
     }
 }
 
 void
-health_print_json(const struct health *health, struct json *json, const char *key)
+health_print_json(const struct health *plain, struct json *json, const char *key)
 {
+    struct health adapted = health_adapt(plain), *health = &adapted;
+
     json_open(json, key, '{');
     json_flag(json, "ok", health_is_ok(health));
     json_number(json, "backups", health->backups);
@@ -52,4 +54,5 @@ health_print_json(const struct health *health, struct json *json, const char *ke
     }
     json_close(json, ']');
     json_close(json, '}');
+    health_fini(&adapted);
 }

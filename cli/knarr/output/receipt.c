@@ -78,7 +78,8 @@ print_plain(const struct knarr_result *result)
         text_print(stdout, result->copies[i].backup);
         printf("  ");
         colour_print(stdout, result->copies[i].state, 0);
-        text_line(stdout, "%s%s", *result->copies[i].reason ? ", " : "", result->copies[i].reason);
+        text_advice(stdout, "%s%s", *result->copies[i].reason ? ", " : "",
+            result->copies[i].reason);
     }
 }
 

@@ -32,10 +32,10 @@ print_note(const struct restored *self, const char *kind, const json_t *note)
     const uint64_t more = number(note, "count") - json_array_size(names);
     char count[TEXT_FIELD_BYTES];
 
-    text_line(stdout, "%s (%s): %s", kind, text_count(number(note, "count"), count),
+    text_advice(stdout, "%s (%s): %s", kind, text_count(number(note, "count"), count),
         string(json_object_get(note, "meaning")));
     for (size_t i = 0; i < json_array_size(names); i++)
-        text_line(stdout, "    %s", string(json_array_get(names, i)));
+        text_advice(stdout, "    %s", string(json_array_get(names, i)));
     if (more > 0 && self->workspace)
         text_line(stdout, "    and %s more: see %s/.knarr%srestore.log", text_count(more, count),
             self->workspace, self->is_only_files ? "-" : "/");

@@ -15,7 +15,7 @@ print_oldest(const struct knarr_backup_status *status)
     if (*status->oldest_uri && strcmp(status->oldest_uri, "/") != 0) /* "/": the whole first copy */
         text_line(stdout, "    oldest pending: %s", status->oldest_uri);
     if (*status->reason)
-        text_line(stdout, "    reason: %s", status->reason);
+        text_advice(stdout, "    reason: %s", status->reason);
     if (status->probe_ms > 0)
         printf("    next try in %.1f s\n", (double) status->probe_ms / 1000);
 }
@@ -45,11 +45,8 @@ print_versions(const struct knarr_backup_status *status)
         printf("    %s of versions, kept for %" PRIu64 " %s\n",
             size_text(status->versions_bytes, bytes), status->keep_days,
             status->keep_days == 1 ? "day" : "days");
-    for (size_t i = 0; i < status->largest_count; i++)
-        text_line(stdout, "    %12s  %s", size_text(status->largest[i].bytes, bytes),
-            status->largest[i].uri);
     if (status->set_keep_days < status->keep_days)
-        text_line(stdout,
+        text_advice(stdout,
             "    keep_days is lower than the recorded term. To shorten the term: %s %s "
             "--versions-before %" PRIu64 "d --yes",
             is_worker ? "knarr-worker" : "knarr prune",
@@ -129,7 +126,7 @@ status_path(void *context, const struct knarr_path_status *path_status)
     }
     if (!path_status->in_sync && path_status->failures > 0)
         printf(", failed rounds: %" PRIu64, path_status->failures);
-    text_line(stdout, "%s%s", *path_status->reason ? ": " : "", path_status->reason);
+    text_advice(stdout, "%s%s", *path_status->reason ? ": " : "", path_status->reason);
     return true;
 }
 

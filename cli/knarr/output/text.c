@@ -1,6 +1,6 @@
 #include "cli/knarr/output/text.h"
 
-#include "base/bytes.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/utf8.h"
@@ -63,16 +63,31 @@ text_line(FILE *out, const char *format, ...)
     free(line);
 }
 
-char *
-text_quote(const char *text)
+/* A name in the message is escaped first, so that only our own line breaks reach a terminal. */
+void
+text_advice(FILE *out, const char *format, ...)
 {
-    struct bytes word = { NULL, 0, 0 };
+    char *message, *escaped, *separator, *lines;
+    size_t length;
+    FILE *buffer = open_memstream(&escaped, &length);
+    va_list args;
 
-    bytes_add(&word, view_of("'"));
-    for (; *text; text++)
-        bytes_add(&word, *text == '\'' ? view_of("'\\''") : (struct view){ text, 1 });
-    bytes_add(&word, (struct view){ "'", 2 }); /* with the NUL */
-    return word.at;
+    va_start(args, format);
+    if (!buffer || vasprintf(&message, format, args) < 0)
+        memory_exhausted();
+    va_end(args);
+    if (text_is_terminal(out))
+        text_print_cut(buffer, message, SIZE_MAX);
+    else
+        fputs(message, buffer);
+    fclose(buffer);
+    separator = memory_print("\n%*s", (int) strspn(message, " ") + 2, "");
+    lines = remedy_adapt(escaped, separator);
+    fprintf(out, "%s\n", lines);
+    free(lines);
+    free(separator);
+    free(escaped);
+    free(message);
 }
 
 const char *

@@ -20,11 +20,10 @@ bool text_is_terminal(FILE *);
 void text_print(FILE *, const char *);
 /* Format a line, print the line like text_print(), and add a newline. */
 void text_line(FILE *, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The same for a message that may name commands: each fits the reader, and ends its line. */
+void text_advice(FILE *, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Print at most `characters` characters, always escaped; for a line that is redrawn. */
 void text_print_cut(FILE *, const char *, size_t characters);
-
-/* Return the text as one quoted word of a shell. The caller frees the word. */
-char *text_quote(const char *);
 
 enum { TEXT_FIELD_BYTES = 40 };
 

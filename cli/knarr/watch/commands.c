@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/folders.h"
@@ -48,7 +49,7 @@ run_list(struct call *call)
         folders_print_json(&folders, &json, NULL);
         json_end(&json);
     } else if (folders.count == 0) {
-        puts("No folder is watched. To add a folder: knarr folder add DIRECTORY");
+        text_advice(stdout, "No folder is watched. To add a folder: knarr folder add DIRECTORY");
     } else {
         folders_print(&folders);
     }
@@ -102,7 +103,7 @@ watch_external(struct call *call, const char *word, struct local_settings *local
     /* The process has the secrets of ov.conf and a client's access, which its user may lack. */
     prctl(PR_SET_DUMPABLE, 0);
     if (!*word || arguments_has_scheme(word))
-        return call_usage(call, "name the folder's directory; knarr folder list shows it");
+        return call_usage(call, "name the folder's directory; see knarr folder list");
     if (!call_connect(call))
         return call->status;
     folders_ask(call->knarr, NULL, FOLDER_LIST, &folders, &result);
@@ -110,8 +111,8 @@ watch_external(struct call *call, const char *word, struct local_settings *local
     read_local_settings(local, word, &folders);
     folder = local->directory ? find_directory(&folders, local->directory) : NULL;
     if (code == EXIT_DONE && !folder)
-        code = call_failed(
-            "%s is no watched folder. To add it: knarr folder add --external DIRECTORY", word);
+        code = call_failed("%s is no watched folder. To add it: knarr folder add --external %s",
+            word, shell_word(word).text);
     else if (code == EXIT_DONE)
         code = watch_run(call, folder->uri, local);
     folders_fini(&folders);

@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "base/names/patterns.h"
+#include "base/names/shell.h"
 #include "cli/knarr/config/revision.h"
 #include "cli/knarr/copy/copy_plan.h"
 #include "cli/knarr/options.h"
@@ -87,16 +88,13 @@ static void
 report_dropped(const struct conf *conf, const struct conf_folder *before,
     const struct conf_folder *folder)
 {
-    char *quoted = text_quote(folder->path);
-
     for (char **pattern = before->excludes; pattern && *pattern; pattern++)
         if (!patterns_have(folder->excludes, *pattern))
             text_line(stdout, "No longer excluded: %s", *pattern);
     if (folder->is_external && patterns_find_missing(before->excludes, folder->excludes) &&
         !(unit_is_available(conf) && unit_exists(folder->path)))
-        text_line(stdout, "So the folder's watcher ends. Start it again: knarr folder watch %s",
-            quoted);
-    free(quoted);
+        text_advice(stdout, "So the folder's watcher ends. Start it again: knarr folder watch %s",
+            shell_word(folder->path).text);
 }
 
 static bool

@@ -12,6 +12,7 @@
 
 #include "base/memory.h"
 #include "base/names/patterns.h"
+#include "base/names/shell.h"
 #include "base/system/nofollow.h"
 #include "cli/knarr/config/revision.h"
 #include "cli/knarr/copy/copy_plan.h"
@@ -329,17 +330,18 @@ may_keep_versions(const struct conf *conf)
 static void
 print_added(const struct conf *conf, const struct new_folder *folder)
 {
-    char files[TEXT_FIELD_BYTES], size[TEXT_FIELD_BYTES], *quoted = text_quote(folder->directory);
+    char files[TEXT_FIELD_BYTES], size[TEXT_FIELD_BYTES];
 
     text_line(stdout, "Added the folder %s as %s.", folder->directory, folder->uri);
-    printf("The primary holds a second copy: %s file%s, %s. To wait for the backups: knarr sync "
-           "wait\n",
+    text_advice(stdout,
+        "The primary holds a second copy: %s file%s, %s. To wait for the backups: knarr sync "
+        "wait",
         text_count(folder->contents.files, files), folder->contents.files == 1 ? "" : "s",
         size_text(folder->contents.bytes, size));
     puts("Note that knarr does not keep owners, extended attributes or hard links.");
     if (is_external)
-        text_line(stdout, "Now start its watcher: knarr folder watch %s", quoted);
-    free(quoted);
+        text_advice(stdout, "Now start its watcher: knarr folder watch %s",
+            shell_word(folder->directory).text);
     fflush(stdout);
     if (!may_keep_versions(conf))
         call_notice("warning: removals follow, and no backup keeps versions. Add a backup, or set "
@@ -465,11 +467,10 @@ check_loss(struct knarr *knarr, const struct conf_folder *folder)
     has_loss = found.count == 1 && found.at->state.lost > 0;
     knarr_result_clear(&result);
     folders_fini(&found);
-    return has_loss
-        ? call_failed(
-              "%s has lost many files, whose versions would expire. First see knarr accept %s",
-              folder->path, folder->uri)
-        : EXIT_DONE;
+    return has_loss ? call_failed("%s has lost many files, whose versions would expire. To list "
+                                  "them first: knarr accept %s",
+                          folder->path, shell_word(folder->uri).text)
+                    : EXIT_DONE;
 }
 
 enum exit_code

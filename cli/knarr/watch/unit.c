@@ -9,11 +9,11 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "base/system/program.h"
 #include "conf/conf.h"
-#include "conf/places.h"
+#include "conf/service.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <pwd.h>
 #include <stdlib.h>
@@ -21,39 +21,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define UNITS "/etc/systemd/system/"
-
 bool
 unit_is_available(const struct conf *conf)
 {
-    return geteuid() == 0 && strcmp(conf->file, SERVICE_CONF) == 0 &&
-        access("/run/systemd/system", F_OK) == 0;
-}
-
-/* Return the unit's name, with the directory as `systemd-escape --path` prints it. */
-static char *
-unit_name(const char *directory)
-{
-    char *escaped = memory_new(4 * strlen(directory) + 1), *end = escaped, *name;
-
-    for (const char *at = directory + 1; *at; at++)
-        if (*at == '/')
-            *end++ = '-';
-        else if (isalnum((unsigned char) *at) || strchr(end == escaped ? ":_" : ":_.", *at))
-            *end++ = *at;
-        else
-            end += sprintf(end, "\\x%02x", (unsigned char) *at);
-    name = memory_print("knarr-folder@%s.service", *escaped ? escaped : "-");
-    free(escaped);
-    return name;
+    return geteuid() == 0 && service_is_packaged(conf->file);
 }
 
 /* Run systemctl with up to three words. */
 static enum exit_code
-systemctl(const char *verb, const char *option, const char *unit)
+systemctl(const char *verb, const char *unit, const char *option)
 {
-    if (program_run((const char *[]){ "systemctl", "--quiet", verb, option, unit, NULL }) != 0)
-        return call_failed("systemctl %s %s has failed", verb, unit ? unit : "");
+    if (program_run((const char *[]){ "systemctl", "--quiet", verb, unit, option, NULL }) != 0)
+        return call_failed("`systemctl %s %s` has failed", verb, unit ? shell_word(unit).text : "");
     return EXIT_DONE;
 }
 
@@ -76,25 +55,25 @@ write_drop_in(const char *directory, const char *file, uid_t user)
 bool
 unit_exists(const char *directory)
 {
-    char *name = unit_name(directory), *file = memory_print(UNITS "%s.d/user.conf", name);
-    const bool exists = access(file, F_OK) == 0;
+    char name[UNIT_NAME_BYTES];
 
-    free(file);
-    free(name);
-    return exists;
+    return *service_find_folder_unit(directory, name);
 }
 
 enum exit_code
 unit_enable(const char *directory, uid_t user)
 {
-    char *name = unit_name(directory), *drop_ins = memory_print(UNITS "%s.d", name);
+    char *name = service_folder_unit(directory),
+         *drop_ins = memory_print(SYSTEM_UNITS "/%s.d", name);
     char *file = memory_print("%s/user.conf", drop_ins);
     enum exit_code code = write_drop_in(drop_ins, file, user);
 
     if (code == EXIT_DONE)
         code = systemctl("daemon-reload", NULL, NULL);
     if (code == EXIT_DONE)
-        code = systemctl("enable", "--now", name);
+        code = systemctl("enable", name, NULL);
+    if (code == EXIT_DONE) /* a watcher may be running with another user, or with old settings */
+        code = systemctl("restart", name, NULL);
     free(file);
     free(drop_ins);
     free(name);
@@ -104,10 +83,11 @@ unit_enable(const char *directory, uid_t user)
 enum exit_code
 unit_disable(const char *directory)
 {
-    char *name = unit_name(directory), *drop_ins = memory_print(UNITS "%s.d", name);
+    char *name = service_folder_unit(directory),
+         *drop_ins = memory_print(SYSTEM_UNITS "/%s.d", name);
     char *file = memory_print("%s/user.conf", drop_ins);
     const enum exit_code code =
-        unit_exists(directory) ? systemctl("disable", "--now", name) : EXIT_DONE;
+        unit_exists(directory) ? systemctl("disable", name, "--now") : EXIT_DONE;
 
     if (code == EXIT_DONE && unlink(file) == 0)
         rmdir(drop_ins);

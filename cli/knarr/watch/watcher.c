@@ -239,9 +239,10 @@ log_state(struct watcher *self, enum health_code code, const char *trouble)
     if (self->plan.is_aborted)
         state = memory_print("%s", self->error.text);
     else
-        state = is_well ? memory_print("watching") : memory_print("%s (%s)", trouble, remedy);
+        state =
+            is_well ? memory_print("watching") : memory_print("%s; remedy: %s", trouble, remedy);
     if (!self->last_logged || strcmp(state, self->last_logged) != 0)
-        text_line(stderr, "%sknarr: %s: %s", log_priority(is_well ? LEVEL_INFO : LEVEL_WARN),
+        text_advice(stderr, "%sknarr: %s: %s", log_priority(is_well ? LEVEL_INFO : LEVEL_WARN),
             self->plan.uri, state);
     free(self->last_logged);
     self->last_logged = state;

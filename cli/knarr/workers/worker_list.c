@@ -180,7 +180,7 @@ run_worker_list(struct call *call)
             json_close(&self.json, ']');
             json_end(&self.json);
         } else if (self.count == 0) {
-            fputs("knarr: no workers; to add a worker: knarr worker invite NAME\n", stderr);
+            call_notice("no workers; to add a worker: knarr worker invite NAME");
         }
     }
     zsock_destroy(&self.hub);

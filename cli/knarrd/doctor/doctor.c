@@ -4,10 +4,12 @@
 #include "actors/server/places/child.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "cli/knarrd/cluster_command.h"
 #include "cli/knarrd/doctor/doctor_checks.h"
 #include "cli/knarrd/owner.h"
 #include "conf/places.h"
+#include "conf/service.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -61,7 +63,7 @@ check_config(const char *named, struct checks *checks)
 static void
 check_secrets(const struct conf *conf, const char *label, struct checks *checks)
 {
-    char *remedy = memory_print("chmod o-r '%s'", conf->file);
+    char *remedy = memory_print("chmod o-r %s", shell_word(conf->file).text);
 
     if (conf_exposes_secrets(conf))
         checks_warn(checks, label, remedy, "every user can read %s, with the secrets in %s",
@@ -160,7 +162,7 @@ check_key(struct conf *conf, struct checks *checks)
 static void
 check_as_client(const struct conf *conf, struct checks *checks)
 {
-    checks_warn(checks, "Workspace", "for all checks, run: sudo knarr doctor",
+    checks_warn(checks, "Workspace", "for all checks, run: knarr doctor",
         "%s belongs to another user, so only the server's findings follow", conf->workspace);
     doctor_check_health(conf, checks);
 }
@@ -177,7 +179,7 @@ check_as_owner(struct conf *conf, struct checks *checks)
     if (places_has_other_owner(conf->workspace))
         check_as_client(conf, checks);
     else if (owner_become(conf, false, &report) != DONE)
-        checks_fail(checks, "Workspace", "run knarr doctor as the server's user", "%s",
+        checks_fail(checks, "Workspace", "as the server's user, run knarr doctor", "%s",
             report.text);
     else if (check_key(conf, checks))
         check_all(conf, checks);
@@ -203,8 +205,10 @@ doctor_run(const char *config, bool is_json)
 
     checks_begin(&checks, is_json);
     conf = check_config(config, &checks);
-    if (conf)
+    if (conf) {
+        service_set_reader(FOR_CALLER, conf->file, conf->workspace);
         check_secrets(conf, "Config mode", &checks);
+    }
     if (conf && conf->openviking_config)
         check_secrets_of_openviking(conf->openviking_config, &checks);
     if (conf && conf->cluster.name)

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "base/names/size.h"
 #include "base/system/rights.h"
 
@@ -115,10 +116,10 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
 static void
 report_unread(struct doctor *doctor, const char *place, const char *label, uint64_t count)
 {
-    char *remedy =
-        memory_print("the backups hold the files that these maps named: see knarr prune. "
-                     "Then remove the maps: find '%s' -name '" METAFILE_ASIDE "*'",
-            place);
+    char *remedy = memory_print(
+        "the backups hold the files that these maps named: list them with `knarr prune NAME`. "
+        "Then remove the maps: find %s -name '" METAFILE_ASIDE "*' -delete",
+        shell_word(place).text);
 
     checks_warn(doctor->checks, label, remedy, "unreadable metadata files of OpenViking: %" PRIu64,
         count);
@@ -128,11 +129,10 @@ report_unread(struct doctor *doctor, const char *place, const char *label, uint6
 static void
 report_lost(struct doctor *doctor, const char *place, const char *label, uint64_t count)
 {
-    char *remedy =
-        memory_print("the server's log names the files (redirect_lost). Configure and "
-                     "mount their targets, and start the server again. To give the files "
-                     "up, remove these lists: find '%s' -name " LOST_MAP_NAME,
-            place);
+    char *remedy = memory_print("the server's log names the files (redirect_lost). Configure and "
+                                "mount their targets, and restart the server. To give the files "
+                                "up, remove these lists: find %s -name " LOST_MAP_NAME " -delete",
+        shell_word(place).text);
 
     checks_fail(doctor->checks, label, remedy,
         "directories with redirected files whose content was not found: %" PRIu64, count);
@@ -167,10 +167,10 @@ check_leftovers(struct doctor *doctor, const struct conf_backend *backend, const
         checks_pass(doctor->checks, label, "none in %" PRIu64 " names%s", found.names, part);
         return;
     }
-    remedy = memory_print("start the server, which removes stages and deleted trees; temporaries "
-                          "can be removed while no server runs: find '%s' -name '" BACKEND_TEMPORARY
+    remedy = memory_print("to remove stages and deleted trees, start the server. Temporaries can "
+                          "be removed while no server runs: find %s -name '" BACKEND_TEMPORARY
                           "*' -prune -exec rm -rf {} +",
-        backend->place);
+        shell_word(backend->place).text);
     checks_warn(doctor->checks, label, remedy,
         "left by a crash%s: temporaries: %" PRIu64 ", stages: %" PRIu64, part, found.temporaries,
         found.stages);
@@ -258,17 +258,17 @@ check_access(struct tested *self)
     disk->close(directory);
     label_of(self, "access", label);
     if (found.st_mode & S_IWOTH) {
-        remedy = memory_print("chmod o-w '%s'", self->conf->place);
+        remedy = memory_print("chmod o-w %s", shell_word(self->conf->place).text);
         checks_warn(checks, label, remedy, "%s has mode %04o: everybody can change it",
             self->conf->place, (unsigned) found.st_mode & 07777);
     } else if (found.st_uid != geteuid()) {
         remedy = memory_print(
-            "if the server runs as that user: sudo -u '#%u' knarr doctor; else: chown %u '%s'",
-            (unsigned) found.st_uid, (unsigned) geteuid(), self->conf->place);
+            "if the server runs as that user: sudo -u '#%u' knarr doctor; else: chown %u %s",
+            (unsigned) found.st_uid, (unsigned) geteuid(), shell_word(self->conf->place).text);
         checks_warn(checks, label, remedy, "%s belongs to user %u, and this is user %u",
             self->conf->place, (unsigned) found.st_uid, (unsigned) geteuid());
     } else if (is_open_to_all(self->conf->place)) {
-        remedy = memory_print("chmod o-rx '%s'", self->conf->place);
+        remedy = memory_print("chmod o-rx %s", shell_word(self->conf->place).text);
         checks_warn(checks, label, remedy,
             "%s has mode %04o: every user of this machine can read the files", self->conf->place,
             (unsigned) found.st_mode & 07777);

@@ -2,6 +2,7 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "cli/knarr/output/text.h"
 #include "conf/text/plain_json.h"
@@ -33,11 +34,14 @@ print_lines(const char *text)
 static void
 print_check(const char *label, const char *status, const char *detail, const char *remedy)
 {
+    char *lines = remedy_adapt(detail, "\n");
+
     printf("  %s: %*s", label, LABEL_WIDTH - (int) strnlen(label, LABEL_WIDTH), "");
     colour_print(stdout, status, (int) strlen("PASS  "));
-    print_lines(detail);
+    print_lines(lines);
+    free(lines);
     if (remedy)
-        printf("      Fix: %s\n", remedy);
+        text_advice(stdout, "      Fix: %s", remedy);
     fflush(stdout);
 }
 
@@ -67,6 +71,16 @@ checks_on_line(void *checks, const char *line)
     json_decref(check);
 }
 
+static json_t *
+adapted_json(const char *text)
+{
+    char *adapted = remedy_adapt(text, REMEDY_ONE_LINE);
+    json_t *json = plain_json(adapted);
+
+    free(adapted);
+    return json;
+}
+
 static void
 add(struct checks *self, const char *label, enum check_status status, const char *remedy,
     const char *format, va_list arguments)
@@ -78,8 +92,8 @@ add(struct checks *self, const char *label, enum check_status status, const char
         memory_exhausted();
     json_object_set_new(check, "label", plain_json(label));
     json_object_set_new(check, "status", json_string(status_names[status]));
-    json_object_set_new(check, "detail", plain_json(detail));
-    json_object_set_new(check, "fix", remedy && *remedy ? plain_json(remedy) : json_null());
+    json_object_set_new(check, "detail", adapted_json(detail));
+    json_object_set_new(check, "fix", remedy && *remedy ? adapted_json(remedy) : json_null());
     if (self->is_child) {
         json_dumpf(check, stdout, JSON_COMPACT);
         putchar('\n');

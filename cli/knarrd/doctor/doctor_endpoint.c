@@ -95,8 +95,9 @@ try_http(struct doctor *doctor)
         checks_pass(doctor->checks, "HTTP", "%s://%s:%u answers", scheme, http->host,
             (unsigned) http->port);
     else if (doctor->is_running && fd >= 0 && http->port > 0)
-        checks_warn(doctor->checks, "HTTP", "see the server's log, at http_off and http_ended",
-            "nobody serves %s://%s:%u", scheme, http->host, (unsigned) http->port);
+        checks_warn(doctor->checks, "HTTP",
+            "look for http_off and http_ended: see the server's log", "nobody serves %s://%s:%u",
+            scheme, http->host, (unsigned) http->port);
     else if (fd >= 0)
         checks_pass(doctor->checks, "HTTP", "%s://%s:%u is free", scheme, http->host,
             (unsigned) http->port);

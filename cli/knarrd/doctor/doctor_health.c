@@ -115,7 +115,7 @@ doctor_check_start(struct doctor *self)
     children_receive(&child, 1, checks_on_line, self->checks);
     if (child.end == CHILD_TIMED_OUT)
         checks_warn(self->checks, "Server",
-            "start the server; the first start reads all existing files",
+            "start the server. The first start reads all existing files",
             "the checks of a start have not ended after %d s", START_MS / 1000);
     else if (child.end == CHILD_CRASHED)
         checks_fail(self->checks, "Server", "please report this", "the check crashed");

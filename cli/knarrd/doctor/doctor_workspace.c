@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "base/names/size.h"
 #include "base/wal/wal.h"
 #include "conf/roster.h"
@@ -196,7 +197,7 @@ check_state_directory(struct doctor *self, const struct stat *found)
             self->conf->workspace);
     if ((found->st_mode & OTHERS) == 0)
         return;
-    remedy = memory_print("chmod 710 '%s'", self->directory);
+    remedy = memory_print("chmod 710 %s", shell_word(self->directory).text);
     checks_warn(self->checks, "Workspace", remedy, "%s has mode %04o: others may look into it",
         self->directory, (unsigned) found->st_mode & 07777);
     free(remedy);
@@ -299,9 +300,9 @@ doctor_check_catalog(struct doctor *self)
             "see 'Messages of a start' in docs/users/troubleshooting.md", "%s", report.text);
     } else {
         self->has_catalog = false;
-        remedy = memory_print("set it aside: mv '%s/catalog.db' '%s/catalog.db.damaged', the same "
-                              "with catalog.db-wal; then %s",
-            self->directory, self->directory,
+        remedy = memory_print("set it aside: find %s -maxdepth 1 -name 'catalog.db*' ! -name "
+                              "'*.damaged' -exec mv {} {}.damaged ';'. Then %s",
+            shell_word(self->directory).text,
             conf_keeps_manifests(self->conf) ? "run: knarr restore" : "start the server");
         checks_fail(self->checks, "Catalog",
             report.cause == CAUSE_DAMAGED ? remedy : remedy_of(report.cause), "%s", report.text);

@@ -8,6 +8,8 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/path.h"
+#include "base/names/shell.h"
+#include "cli/knarr/output/text.h"
 #include "cli/knarrd/doctor/doctor_checks.h"
 #include "cli/knarrd/owner.h"
 #include "conf/changes.h"
@@ -121,7 +123,22 @@ draft_parse(const struct draft *self, struct conf **conf, struct report *report)
 
 /* ---- checks -------------------------------------------------------------------------------- */
 
-#define RESTORE_HINT ". For the backup of a lost server, see knarr restore --from"
+/* Refuse a used place, with the command that brings a lost server back. `bucket` may be NULL. */
+static enum outcome
+advise_restore(const char *place, const struct bucket *bucket, struct report *report)
+{
+    const struct report cause = *report;
+    char *service = bucket ? memory_print(" --region %s%s%s", bucket->region,
+                                 bucket->access_key ? " --access-key " : "",
+                                 bucket->access_key ? shell_word(bucket->access_key).text : "")
+                           : NULL;
+
+    report_set(report, REFUSED, CAUSE_CONFIG,
+        "%.260s. If it is the backup of a lost server: knarr restore --from %s%s --key -",
+        cause.text, shell_word(place).text, service ? service : "");
+    free(service);
+    return REFUSED;
+}
 
 static enum outcome
 check_empty(const char *path, struct report *report)
@@ -137,11 +154,13 @@ check_empty(const char *path, struct report *report)
         return errno == ENOENT ? DONE
                                : report_errno_at(report, errno, path, "cannot open %s", path);
     while (outcome == DONE && (more = disk->list(directory, &stream, &name, &type)) > 0)
-        if (name_shows_use(name))
-            outcome = report_set(report, REFUSED, CAUSE_CONFIG,
+        if (name_shows_use(name)) {
+            report_set(report, REFUSED, CAUSE_CONFIG,
                 "%.150s has files, such as '%.60s', and init imports no files. Choose a new or "
-                "empty directory, such as %.150s/knarr" RESTORE_HINT,
+                "empty directory, such as %.150s/knarr",
                 path, name, path);
+            outcome = advise_restore(path, NULL, report);
+        }
     if (more < 0)
         outcome = report_errno_at(report, errno, path, "cannot list %s", path);
     disk->list_end(&stream);
@@ -215,10 +234,11 @@ check_bucket(const struct conf *conf, const struct conf_backend *backup, struct 
         return outcome;
     if (place.is_empty && !place.marker.id[0])
         return check_lifecycle(conf, backup, report);
-    return report_set(report, REFUSED, CAUSE_CONFIG,
+    report_set(report, REFUSED, CAUSE_CONFIG,
         "%.200s has files, and init imports no files. Choose a new prefix, such as "
-        "%.100s/knarr" RESTORE_HINT,
+        "%.100s/knarr",
         backup->place, backup->bucket->name);
+    return advise_restore(backup->place, backup->bucket, report);
 }
 
 static enum outcome
@@ -272,10 +292,11 @@ check_unused(const struct conf *conf, const struct conf_backend *backup, struct 
     /* A standby's marker does not name the leader's workspace. The leader checks the owner. */
     if (conf->cluster.name && strcmp(place.marker.name, backup->name) == 0)
         return DONE;
-    if (primary.marker.id[0] && strcmp(place.marker.workspace, primary.marker.workspace) != 0)
-        return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%.200s has the files of another server: %.200s", backup->place, place.marker.used_by);
-    return DONE;
+    if (!primary.marker.id[0] || strcmp(place.marker.workspace, primary.marker.workspace) == 0)
+        return DONE;
+    report_set(report, REFUSED, CAUSE_CONFIG, "%.200s has the files of another server: %.200s",
+        backup->place, place.marker.used_by);
+    return advise_restore(backup->place, backup->bucket, report);
 }
 
 static enum outcome
@@ -337,7 +358,7 @@ draft_check_backup(const struct conf *conf, const char *name, bool is_forced)
                : check_removed(conf, next, is_forced, &report)) == DONE)
         status = EXIT_SUCCESS;
     else
-        fprintf(stderr, "knarr: %s\n", report.text);
+        text_advice(stderr, "knarr: %s", report.text);
     _exit(status); /* the probe of the place may still hang */
 }
 

@@ -7,8 +7,8 @@
 
 #include "base/outcome.h"
 #include "conf/conf.h"
+#include "conf/service.h"
 
-#define USER_CONF "~/.openviking/ov.conf"
 #define USER_WORKSPACE "~/knarr"
 #define SERVICE_WORKSPACE "/var/lib/knarr"
 #define SERVICE_FILES "/etc/knarr" /* the keys of the service */

@@ -81,6 +81,7 @@ choose_file(struct setup *self)
             "%.300s exists, and init replaces no configuration. Edit the file, or name a new file "
             "with --config",
             self->file);
+    service_set_reader(FOR_CALLER, self->file, NULL);
     return named ? DONE : check_service(self);
 }
 
@@ -176,36 +177,25 @@ take_options(struct setup *self)
 
 /* ---- the end ------------------------------------------------------------------------------- */
 
-/* Print a command with --config, if the command would not find the file by itself. */
-static void
-print_command(const struct setup *self, const char *program, const char *rest)
-{
-    char *file = text_quote(self->file);
-
-    printf("    %s%s%s %s\n", program, self->config ? " --config " : "", self->config ? file : "",
-        rest);
-    free(file);
-}
-
 static int
 finish(const struct setup *self)
 {
     printf("Wrote %s.\n", self->file);
     if (!doctor_run(self->file, false)) {
         printf("\nCorrect these problems or %s, and check again:\n\n", self->file);
-        print_command(self, "knarr", "doctor");
+        text_advice(stdout, "    knarr doctor");
         return EXIT_FAILED;
     }
     if (!self->draft.disk && !self->draft.bucket)
-        puts(
-            "\nThere is no backup yet, so each file has only a single copy. See knarr backup add.");
+        puts("\nThere is no backup yet, so each file has only a single copy. See knarr backup "
+             "--help");
     printf("\nKeep a copy of the root key %s on another machine.\nWith that key, a new machine "
            "gets all settings back from a backup.\n",
         self->draft.key_file);
     puts("\nNext, start the server, write a file, and look at the backups:\n");
-    print_command(self, "knarrd", "&");
-    print_command(self, "knarr", "write hello.txt --content hello --wait");
-    print_command(self, "knarr", "sync status");
+    text_advice(stdout, "    knarrd &");
+    text_advice(stdout, "    knarr write hello.txt --content hello --wait");
+    text_advice(stdout, "    knarr sync status");
     return EXIT_DONE;
 }
 
@@ -270,7 +260,7 @@ run(void *command, const char **words)
     if (outcome == DONE)
         return finish(self);
     fflush(stdout);
-    fprintf(stderr, "knarr init: %s\n", self->report.text);
+    text_advice(stderr, "knarr init: %s", self->report.text);
     return EXIT_FAILED;
 }
 

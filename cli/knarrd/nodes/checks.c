@@ -4,10 +4,12 @@
 #include "actors/cluster/etcd.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "base/system/listener.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/install.h"
 #include "conf/invitation.h"
+#include "conf/service.h"
 
 #include <poll.h>
 #include <unistd.h>
@@ -108,18 +110,14 @@ nodes_advise_group(const struct conf *conf)
         text_line(stderr,
             "Without sudo, commands work only while this node leads. To give the group knarr all "
             "rights on the cluster: sudo chmod g+r %s",
-            conf->cluster.key_file);
+            shell_word(conf->cluster.key_file).text);
 }
 
 void
-nodes_advise_start(const struct conf *conf, const char *config)
+nodes_advise_start(const struct conf *conf)
 {
-    char *file = text_quote(conf->file);
-
-    if (install_is_service(conf->file))
-        text_line(stderr, "Start the server: runuser -u knarr -- knarrd --config %s", file);
+    if (install_is_service(conf->file) && !service_is_packaged(conf->file))
+        text_line(stderr, "Start the server: runuser -u knarr -- knarrd --config " SERVICE_CONF);
     else
-        text_line(stderr, "Start the server: knarrd%s%s", config ? " --config " : "",
-            config ? file : "");
-    free(file);
+        text_advice(stderr, "Start the server");
 }

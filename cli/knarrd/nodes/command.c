@@ -6,6 +6,7 @@
 #include "cli/knarrd/init/draft.h"
 #include "cli/knarrd/prompt.h"
 #include "cli/knarrd/recover/recover.h"
+#include "conf/service.h"
 
 #include <czmq.h>
 
@@ -57,6 +58,7 @@ run_invite(const char **words, struct report *report)
     if (!words[0] || words[1])
         return MISTAKE("name one node");
     if (conf_load(&conf, given.config, &problems) == DONE) {
+        service_set_reader(FOR_CALLER, conf->file, conf->workspace);
         outcome = invite_command(conf, words[0], report);
     } else {
         conf_problems_print(&problems);
@@ -136,7 +138,7 @@ run(void *arg, const char **words)
     if (check_options(&report) == DONE && verb->run(words, &report) == DONE)
         return EXIT_DONE;
     fflush(stdout);
-    text_line(stderr, "knarr cluster %s: %s", verb->name, report.text);
+    text_advice(stderr, "knarr cluster %s: %s", verb->name, report.text);
     return report.cause == CAUSE_INVALID_ARGUMENT ? EXIT_USAGE : EXIT_FAILED;
 }
 

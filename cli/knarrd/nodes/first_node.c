@@ -22,6 +22,7 @@
 #include "cli/knarrd/install.h"
 #include "client/backups/operate.h"
 #include "conf/invitation.h"
+#include "conf/service.h"
 #include "conf/text/edit.h"
 
 #include <czmq.h>
@@ -208,7 +209,7 @@ check_etcd(struct first_node *self)
     bool is_taken;
 
     if (nodes_check_etcd(&given, true, &self->cluster, self->report) != DONE) {
-        text_line(stderr, "%s", self->report->text);
+        text_advice(stderr, "%s", self->report->text);
         return REFUSE("each member of etcd must answer. Check --etcd; for TLS also --etcd-ca, "
                       "--etcd-cert and --etcd-key. Nothing was changed");
     }
@@ -308,7 +309,7 @@ save_all(struct first_node *self)
         : invitation_save(self->file, self->text, install_is_service(self->file) ? 0640 : 0600,
               self->owner, self->report);
     if (outcome == DONE)
-        text_line(stderr, "%s %s.", self->old ? "Added the cluster to" : "Wrote", self->file);
+        text_advice(stderr, "%s %s.", self->old ? "Added the cluster to" : "Wrote", self->file);
     return outcome;
 }
 
@@ -373,7 +374,7 @@ await_lead(struct first_node *self)
     }
     etcd_free(&etcd);
     if (has_ended)
-        return REFUSE("the server does not start as a node; see its log");
+        return REFUSE("the server does not start as a node; see the server's log");
     if (cluster_is_set_back(&self->cluster))
         report_set(self->report, RETRY, CAUSE_NOT_LEADER,
             "this server was a node of another cluster, and serves nothing now. To go on with its "
@@ -388,13 +389,13 @@ undo(struct first_node *self)
     struct report report;
 
     if (conf_replace(self->file, self->old->text, &report) != DONE) {
-        text_line(stderr, "%s", report.text);
+        text_advice(stderr, "%s", report.text);
         return;
     }
     text_line(stderr, "%s is as before.", self->file);
     if (!install_control_service(self->file, "restart") &&
         !install_server_runs(self->conf->workspace))
-        nodes_advise_start(self->conf, self->options->config);
+        nodes_advise_start(self->conf);
 }
 
 static enum outcome
@@ -402,7 +403,7 @@ restart(struct first_node *self)
 {
     enum outcome outcome = DONE;
 
-    if (!install_has_service(self->file))
+    if (!service_is_packaged(self->file))
         outcome = request_restart(self);
     else if (!install_control_service(self->file, "restart"))
         outcome = REFUSE("the service does not start as a node; see journalctl -u knarr");
@@ -411,9 +412,9 @@ restart(struct first_node *self)
     if (outcome == REFUSED && self->old)
         undo(self);
     if (outcome == RETRY)
-        text_line(stderr,
-            "The server runs, but does not lead yet. When the server leads, run knarr "
-            "cluster invite NODE for each other node.");
+        text_advice(stderr,
+            "The server runs, but does not lead yet. When it leads, run for each other node: knarr "
+            "cluster invite NODE");
     if (outcome == DONE)
         text_line(stderr, "This machine is the node '%s', and leads.",
             self->conf->cluster.nodes[self->own].name);
@@ -444,10 +445,10 @@ first_node_init(const struct first_node_options *options, struct report *report)
     if (outcome == DONE)
         outcome = save_all(&self);
     if (outcome == DONE &&
-        (install_has_service(self.file) || install_server_runs(self.conf->workspace)))
+        (service_is_packaged(self.file) || install_server_runs(self.conf->workspace)))
         outcome = restart(&self);
     else if (outcome == DONE)
-        nodes_advise_start(self.conf, options->config);
+        nodes_advise_start(self.conf);
     if (outcome == DONE) {
         nodes_advise_group(self.conf);
         advise_workers(self.conf);

@@ -8,6 +8,7 @@
 #include "actors/runtime/curve.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/init/draft.h"
 #include "cli/knarrd/install.h"
@@ -23,7 +24,6 @@ invite_check(const struct conf *conf, struct report *report)
     char *directory = conf_node_invitations(conf);
     const bool is_too_long = strlen(directory) > INVITATIONS_BYTES_MAX;
 
-    free(directory);
     if (is_too_long)
         return REFUSE("the path of the workspace is too long for invitations; use a symbolic link");
     for (unsigned node = 0; node < conf->cluster.node_count; node++)
@@ -39,16 +39,14 @@ print_command(const struct conf *conf, const struct invitation *invitation)
 {
     const bool is_service = install_is_service(conf->file);
     char *usual = places_absolute(is_service ? SERVICE_WORKSPACE : USER_WORKSPACE);
-    char *line = invitation_print(invitation), *directory = text_quote(conf->workspace);
+    char *line = invitation_print(invitation);
     const bool is_usual = usual && strcmp(usual, conf->workspace) == 0;
-    const char *quote = strchr(line, '[') ? "'" : "";
 
-    printf("%sknarr cluster join %s%s%s%s%s\n", is_service ? "sudo " : "", quote, line, quote,
-        is_usual ? "" : " --dir ", is_usual ? "" : directory);
+    printf("%sknarr cluster join %s%s%s\n", is_service ? "sudo " : "", shell_word(line).text,
+        is_usual ? "" : " --dir ", is_usual ? "" : shell_word(conf->workspace).text);
     fflush(stdout);
     free(usual);
     free(line);
-    free(directory);
 }
 
 enum outcome

@@ -54,6 +54,6 @@ enum outcome nodes_check_ports(const struct conf_node *, struct report *);
 bool nodes_is_local(const char *host); /* an address of this machine; IPv6 may be in brackets */
 enum outcome nodes_save_name(const struct conf *, unsigned own, uid_t owner, struct report *);
 void nodes_advise_group(const struct conf *);
-void nodes_advise_start(const struct conf *, const char *config);
+void nodes_advise_start(const struct conf *);
 
 #endif

@@ -211,9 +211,9 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
         for (enum finding_kind kind = FINDING_LOST; kind <= FINDING_ASIDE; kind++)
             extras += catalog_finding_count(catalog, row.id, kind);
     if (extras > 0)
-        fprintf(stderr,
+        text_advice(stderr,
             "warning: '%s' has %" PRIu64 " file%s that the primary does not have. OpenViking 0.5.1 "
-            "or later can delete such files. `knarr prune %s` lists them.\n",
+            "or later can delete such files. `knarr prune %s` lists them.",
             backup->name, extras, extras == 1 ? "" : "s", backup->name);
     if (!backup->receives)
         fprintf(stderr,

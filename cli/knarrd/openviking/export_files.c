@@ -187,7 +187,7 @@ export_check_files(const struct conf *conf, const struct metafile_home *primary,
         return self.outcome;
     for (enum flaw flaw = NO_FLAW + 1; flaw < FLAWS; flaw++)
         if (self.counts[flaw] > 0)
-            fprintf(stderr, "For a file that %s: %s.\n", flaws[flaw].text, flaws[flaw].remedy);
+            text_advice(stderr, "For a file that %s: %s.", flaws[flaw].text, flaws[flaw].remedy);
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "OpenViking cannot read %" PRIu64 " files. Follow the steps above, stop knarr, and run "
         "`knarr export` again",

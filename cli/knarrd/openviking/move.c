@@ -2,6 +2,8 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/names/shell.h"
+#include "cli/knarr/output/text.h"
 #include "cli/knarrd/openviking/state.h"
 
 #include <errno.h>
@@ -120,8 +122,8 @@ wait_for_backups(struct move *self)
         knarr_status(self->knarr, NULL, NULL, count_failing, NULL, &failing, &result);
         stalls = result_is_done(&result, &ignored) && failing == 0 ? 0 : stalls + 1;
     }
-    return MOVE_FAIL(self, "a backup does not take the files; see knarr --config %s sync status",
-        self->knarr_file);
+    return MOVE_FAIL(self, "a backup does not take the files; see knarr sync status --config %s",
+        shell_word(self->knarr_file).text);
 }
 
 /* Remove or set aside the bucket of an earlier move. */
@@ -272,7 +274,7 @@ static bool
 print_if_failed(const struct move *self, bool is_done)
 {
     if (!is_done)
-        fprintf(stderr, "knarr init: %s\n", self->report.text);
+        text_advice(stderr, "knarr init: %s", self->report.text);
     return is_done;
 }
 

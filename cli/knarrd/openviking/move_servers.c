@@ -222,7 +222,7 @@ servers_stop_openviking(struct move *self)
     }
     self->launch.is_stopped = false;
     return MOVE_FAIL(self,
-        "OpenViking still runs, or port %u is in use. Stop the server, and repeat this command",
+        "OpenViking still runs, or port %u is in use. Stop that server, and repeat this command",
         (unsigned) conf->http.port);
 }
 

@@ -10,6 +10,7 @@
 #include "cli/knarrd/openviking/move.h"
 
 #include "base/system/program.h"
+#include "conf/service.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -23,8 +24,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SYSTEM_UNITS "/etc/systemd/system"
-#define UNIT_PREFIX "knarr-for-"
 #define PACKAGE_IS_ENABLED SYSTEM_UNITS "/multi-user.target.wants/knarr.service"
 
 enum { PACKAGE_PORT = 1933 };
@@ -261,7 +260,8 @@ find_in(struct move *self, const char *scope)
 {
     glob_t files = { 0 };
 
-    glob(move_text(self, "%s/" UNIT_PREFIX "*.service", units_of(self, scope)), 0, NULL, &files);
+    glob(move_text(self, "%s/" OPENVIKING_UNIT_PREFIX "*.service", units_of(self, scope)), 0, NULL,
+        &files);
     for (size_t i = 0; i < files.gl_pathc; i++)
         if (file_has(files.gl_pathv[i], config_option(self))) {
             const char *file = move_text(self, "%s", files.gl_pathv[i]);
@@ -337,7 +337,7 @@ service_install(struct move *self, bool *is_new)
 {
     const struct launch *how = &self->launch;
     const char *directory = units_of(self, how->scope);
-    char *name = memory_print(UNIT_PREFIX "%s", how->unit);
+    char *name = memory_print(OPENVIKING_UNIT_PREFIX "%s", how->unit);
     struct bytes text = { 0 }, old = { 0 };
     bool is_ok = make_unit(self, &text);
 

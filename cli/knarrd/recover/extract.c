@@ -16,6 +16,7 @@
 #include "actors/server/serve.h"
 #include "base/disk.h"
 #include "base/names/path.h"
+#include "base/names/shell.h"
 #include "cli/knarr/output/restored.h"
 #include "cli/knarr/output/text.h"
 #include "conf/changes.h"
@@ -277,14 +278,13 @@ static void
 advise_unread(const struct recovery *self, const struct conf_backend *backup)
 {
     const bool is_here = !backup_has_worker(backup);
-    char *place = is_here ? text_quote(backup->place) : memory_print("DIRECTORY");
 
     recovery_say(self,
         "The backup '%s' was not read, and may have acknowledged writes that '%s' lacks. If it is "
         "lost, go on with these files. Otherwise repeat the command%s with --from %s and another "
         "directory for --to.",
-        backup->name, self->draft.name, is_here ? "" : " on its worker's machine", place);
-    free(place);
+        backup->name, self->draft.name, is_here ? "" : " on its worker's machine",
+        is_here ? shell_word(backup->place).text : "DIRECTORY");
 }
 
 enum outcome

@@ -18,6 +18,7 @@
 #include "cli/knarrd/recover/recover_internal.h"
 #include "conf/invitation.h"
 #include "conf/named_files.h"
+#include "conf/service.h"
 
 #include <czmq.h>
 #include <net/if.h>
@@ -268,10 +269,10 @@ start(struct recovery *self, const char *name)
         self->conf->workspace);
     fflush(stdout);
     nodes_advise_group(self->conf);
-    if (!install_has_service(self->file))
-        nodes_advise_start(self->conf, self->config);
+    if (!service_is_packaged(self->file))
+        nodes_advise_start(self->conf);
     else if (install_control_service(self->file, "restart"))
-        puts("The service runs, and fetches the files. See sudo knarr cluster.");
+        text_advice(stdout, "The service runs, and fetches the files. See knarr cluster");
     else
         return recovery_refuse(self,
             "the join is complete, but the service does not start; see journalctl -u knarr");

@@ -49,7 +49,7 @@ check_unused(struct recovery *self)
         return DONE;
     return recovery_refuse(self,
         "the service has files in " SERVICE_WORKSPACE
-        ". Stop the service, move that directory away, "
+        ". Stop the server, move that directory away, "
         "and repeat the command%s",
         recovery_hint(self));
 }
@@ -60,7 +60,7 @@ remove_server(struct recovery *self)
     install_control_service(self->file, "stop");
     if (install_is_locked(SERVICE_STATE, "/lock"))
         return recovery_refuse(self,
-            "the empty server still runs. Stop it, and repeat the command");
+            "the empty server still runs. Stop the server, and repeat the command");
     if (check_unused(self) != DONE)
         return REFUSED;
     if (!files_remove_tree(SERVICE_STATE) || !files_remove_tree(SERVICE_PRIMARY))

@@ -4,12 +4,14 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/names/moment.h"
+#include "base/names/shell.h"
 #include "base/names/utf8.h"
 #include "base/system/program.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/recover/recover_internal.h"
 #include "conf/places.h"
+#include "conf/service.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -43,7 +45,7 @@ recovery_say(const struct recovery *self, const char *format, ...)
         memory_exhausted();
     va_end(arguments);
     utf8_make_printable(line);
-    fprintf(recovery_out(self), "%s\n", line);
+    text_advice(recovery_out(self), "%s", line);
     free(line);
 }
 
@@ -98,18 +100,13 @@ static void
 advise_start(const struct recovery *self)
 {
     const char *openviking_config = self->conf->openviking_config;
-    char *file = text_quote(openviking_config ? openviking_config : self->file);
 
     if (openviking_config)
         recovery_say(self,
-            "Bring back the search index, then start OpenViking: knarr init --openviking %s", file);
-    else if (self->is_service)
-        recovery_say(self, "Start the server: sudo systemctl start knarr");
-    else if (self->config)
-        recovery_say(self, "Start the server: knarrd --config %s", file);
+            "Bring back the search index, then start OpenViking: knarr init --openviking %s",
+            shell_word(openviking_config).text);
     else
-        recovery_say(self, "Start the server: knarrd");
-    free(file);
+        recovery_say(self, "Start the server");
 }
 
 static void
@@ -137,13 +134,12 @@ advise_folders(const struct recovery *self)
         recovery_say(self, "Put the files back into the watched folders:");
     for (size_t i = 0; i < self->conf->folder_count; i++) {
         const struct conf_folder *folder = &self->conf->folders[i];
-        char *uri = text_quote(folder->uri), *path = text_quote(folder->path);
 
-        recovery_say(self, "    knarr get -r %s %s --ignore-existing", uri, path);
-        if (folder->is_external && self->is_service)
-            recovery_say(self, "    sudo knarr folder add %s", path);
-        free(uri);
-        free(path);
+        recovery_say(self, "    knarr get -r %s %s --ignore-existing", shell_word(folder->uri).text,
+            shell_word(folder->path).text);
+        if (folder->is_external)
+            recovery_say(self, "    knarr folder %s %s",
+                service_is_packaged(self->file) ? "add" : "watch", shell_word(folder->path).text);
     }
 }
 
@@ -269,7 +265,7 @@ run(void *command, const char **words)
     fflush(stdout);
     utf8_make_printable(self->report.text);
     if (outcome != DONE)
-        fprintf(stderr, "knarr restore: %s\n", self->report.text);
+        text_advice(stderr, "knarr restore: %s", self->report.text);
     if (outcome != DONE || self->to)
         return outcome == DONE ? EXIT_DONE : EXIT_FAILED;
     could_start = can_start(self);

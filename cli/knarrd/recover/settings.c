@@ -14,6 +14,7 @@
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "base/names/path.h"
+#include "base/names/shell.h"
 #include "base/system/embed.h"
 #include "base/system/listener.h"
 #include "cli/knarr/output/text.h"
@@ -320,13 +321,17 @@ move_backup(struct recovery *self)
                                                 : replace_parameters(self, backup);
 }
 
-/* Return the workspace. The old path counts, unless the server changes to or from the service. */
+/*
+ * Return the workspace. The old path counts, unless the server changes to or from the service. Root
+ * would give the directory to the service, so it creates none just because a kit names it.
+ */
 static char *
 choose_workspace(const struct recovery *self)
 {
     if (self->draft.directory)
         return places_absolute(self->draft.directory);
-    if (self->kit.settings && self->is_service == (strcmp(self->kit.file, SERVICE_CONF) == 0))
+    if (self->kit.settings && self->is_service == (strcmp(self->kit.file, SERVICE_CONF) == 0) &&
+        (!self->is_service || places_exists(self->kit.workspace)))
         return memory_print("%s", self->kit.workspace);
     return places_absolute(self->is_service ? SERVICE_WORKSPACE : USER_WORKSPACE);
 }
@@ -412,9 +417,9 @@ make_text(struct recovery *self)
         return recovery_refuse(self, "the home directory is unknown; name a directory with --dir");
     if (self->is_service && !self->draft.directory && strcmp(workspace, SERVICE_WORKSPACE) != 0)
         outcome = recovery_refuse(self, /* root would give that directory to the service */
-            "the old server had its files in %.200s. Name that directory, or another one, with "
-            "--dir",
-            workspace);
+            "the old server had its files in %.150s. To use that directory, repeat the command "
+            "with --dir %.200s",
+            workspace, shell_word(workspace).text);
     else
         outcome = self->kit.settings ? adapt_kit(self, workspace) : write_minimal(self, workspace);
     free(workspace);

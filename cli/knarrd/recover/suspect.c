@@ -141,7 +141,6 @@ void
 suspect_advise(const struct recovery *self)
 {
     char *saved = memory_print("%s" SAVED_ENDING, self->file);
-    char *file = text_quote(self->file);
     json_t *json = self->suspect_text ? parse_bare(self->suspect_text) : NULL;
     size_t count = 0;
 
@@ -152,14 +151,11 @@ suspect_advise(const struct recovery *self)
     recovery_say(self,
         "An intruder knows every secret of the old server, also the keys of its workers. Replace:");
     if (self->keys)
-        recovery_say(self, "    the root key: %sknarr%s%s key rotate",
-            self->is_service ? "sudo " : "", self->config ? " --config " : "",
-            self->config ? file : "");
-    recovery_say(self, "    the access keys, which knarr access list shows once the server runs");
+        recovery_say(self, "    the root key: knarr key rotate");
+    recovery_say(self, "    the access keys. To list them once the server runs: knarr access list");
     if (self->draft.bucket)
         recovery_say(self, "    the keys of the bucket");
     list_secrets(self, json, memory_new(1), &count);
     json_decref(json);
-    free(file);
     free(saved);
 }

@@ -240,7 +240,7 @@ def lost_catalog(rig):
     replace(rig.file("c", "file"), "junk")
     files = rig.path("c/data/viking")
     has(rig.knarr("--node", "c", name="knarrd", at="c", code=1), "catalog is lost",
-        "mv '%s' '%s.old' && knarr accept primary" % (files, files), "knarr restore")
+        "mv %s %s.old && knarr accept primary" % (files, files), "knarr restore")
     os.rename(files, files + ".old")
     rig.knarr("accept", "primary", at="c")
     rig.start_node("c")

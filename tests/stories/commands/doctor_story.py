@@ -244,7 +244,7 @@ def damaged_catalog(site):
     site.configure()
     fill(site)
     change(site.path("data/.knarr/catalog.db"), 0, b"nothing that is a database")
-    has(finds(site, "Catalog", "FAIL", "damaged")["Catalog"]["fix"], "catalog.db.damaged")
+    has(finds(site, "Catalog", "FAIL", "damaged")["Catalog"]["fix"], "{}.damaged", "knarr restore")
 
 
 # ---- backends -----------------------------------------------------------------------------------
@@ -475,7 +475,7 @@ def stale_temporaries(site):
     checks = finds(site, "Primary leftovers", "WARN", "temporaries: 3", "stages: 1")
     same(checks["Backup b1 leftovers"]["status"], "PASS")
     fix = checks["Primary leftovers"]["fix"]
-    subprocess.run(fix[fix.index("find '"):], shell=True, check=True)
+    subprocess.run(fix[fix.index("find /"):], shell=True, check=True)
     finds(site, "Primary leftovers", "WARN", "temporaries: 0", "stages: 1")
     site.start()
     until(lambda: not os.path.exists(site.path("data/viking/.knarr-stage")), "stages are removed")

@@ -107,7 +107,7 @@ def reads(site):
     edit(at(site, PRIMARY, "b"), b"mine")
     site.refused("cat", ROOT + "a.tmp")
     same(site.knarr("cat", ROOT + "b"), "x")
-    await_check(site, "1 file missing (knarr verify --repair); primary: 1 file changed")
+    await_check(site, "1 file missing; remedy: knarr verify --repair ; primary: 1 file changed")
     put(site, "b", b"new")
     os.rename(site.path("away"), at(site, PRIMARY, "a.tmp"))
     assert "changed" not in check(site)

@@ -195,8 +195,8 @@ def only_the_watcher(site):
                   ("chmod", "600", URI + "/d/doc"), ("mv", URI, "elsewhere"), ("mv", "beside", URI + "/beside")):
         has(site.refused(*words), "is the copy of a watched folder")
     has(site.refused("restore", URI + "/d", "--at", before, "--overwrite"),
-        "knarr get -r '%s/d' '%s' --at '%s'" % (URI, site.path("source/d"), before))
-    has(site.refused("restore", "--at", before, "--overwrite"), "knarr get -r '%s' '%s'" % (URI, site.path("source")))
+        "knarr get -r %s/d %s --at " % (URI, site.path("source/d")), before)
+    has(site.refused("restore", "--at", before, "--overwrite"), "knarr get -r %s %s" % (URI, site.path("source")))
     same([site.knarr("cat", uri) for uri in ("beside", URI + "/d/doc")], ["good", "scrambled"])
     site.knarr("get", "-r", URI + "/d", site.path("source/d"), "--at", before)
     arrives(site, "d/doc", b"good")

@@ -590,7 +590,7 @@ def pruned(site):
         has(site.knarr("sync", "status"), "KiB of versions, kept for 7 days")
         disk.fill()
         site.knarr("put", "-", "a", stdin=LARGE[:100000])
-        until(lambda: "knarr prune b --versions-before TIME" in site.knarr("sync", "status"), "the remedy is named")
+        until(lambda: "knarr prune b --versions-before 1s" in site.knarr("sync", "status"), "the remedy is named")
         same(json.loads(site.knarr("prune", "b", "--versions-before", second, "--json")), {"bytes": 300000, "removed": False})
         assert site.run("cat", "a", "--at", first).stdout == LARGE[:300000]
         site.knarr("prune", "b", "--versions-before", second, "--yes")
@@ -615,7 +615,7 @@ def pruned_path(site):
     for path in contents:
         site.knarr("rm", path, "--wait")
     same(largest()[:2], [("d/busy", 4), ("other", 3)])
-    has(site.knarr("sync", "status"), ROOT + "d/busy")
+    assert "d/busy" not in site.knarr("sync", "status")
     site.refused("prune", "b", "d", "--yes", code=2)
     same(json.loads(site.knarr("prune", "b", "d", "--versions-before", "0s", "--yes", "--json"))["bytes"], 4)
     same(site.stop(), 0)
@@ -727,7 +727,7 @@ def full_worker(site):
             site.knarr("put", "-", "a", "--wait", stdin=content)
         disk.fill()
         site.knarr("put", "-", "a", stdin=LARGE[:100000])
-        until(lambda: "knarr-worker --config FILE --versions-before" in site.knarr("sync", "status"), "the remedy is named")
+        until(lambda: "knarr-worker --config %s --versions-before" % worker.conf in site.knarr("sync", "status"), "the remedy is named")
         site.knarr("--config", worker.conf, "--versions-before", "0s", "--yes", name="knarr-worker")
         until(lambda: site.status("far")["state"] == "idle", "the worker has space")
 

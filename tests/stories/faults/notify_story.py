@@ -84,7 +84,7 @@ def flickers(site, receiver):
     os.chmod(site.steer("bin/knarr", "#!/bin/sh\nhead -1 results; sed -i 1d results"), 0o755)
     site.programs = site.path("bin")
     start(site, receiver.url)
-    same([receiver.next().text for _ in range(3)], ["OK: 1 backup, 5 pending", "NOT WELL: 23 (wait)", "OK: 1 backup, 33 pending"])
+    same([receiver.next().text for _ in range(3)], ["OK: 1 backup, 5 pending", "NOT WELL: 23; remedy: wait", "OK: 1 backup, 33 pending"])
 
 
 @with_receiver

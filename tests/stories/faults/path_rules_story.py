@@ -126,7 +126,7 @@ def only_taker_is_paused(site):
     until(lambda: site.run("status", "--check").returncode == 0, "b has all files")
     move(site, "at-b", "once")
     await_placement(site, "once", "primary")  # the check may pass while b keeps the content
-    has(site.knarr("status", "--check", code=1), "lacks 2 files that no other backup has", "(knarr sync resume a)")
+    has(site.knarr("status", "--check", code=1), "lacks 2 files that no other backup has", "remedy: knarr sync resume a")
     site.knarr("sync", "resume", "a")
     await_placement(site, "once", WANTED["once"])
     until(lambda: site.run("status", "--check").returncode == 0, "all is well")

@@ -172,7 +172,8 @@ def tables(site):
 def only_a_cache(site):
     serve(site, items=[{"name": "cache", "backend": "memory"}])
     until(lambda: ask(site, "GET", "/api/v1/observer/system").result()["errors"] == [
-        "there is no backup: cache is only in memory (knarr backup add disk NAME DIRECTORY, or add s3, or add region)"], "the error")
+        "there is no backup: cache is only in memory; remedy: knarr backup add disk NAME DIRECTORY ; "
+        "For a bucket or another machine, see knarr backup --help"], "the error")
     same(metrics(site)["knarr_ok"], 0)
     same(ask(site, "GET", "/api/v1/observer/system").result()["is_healthy"], False)
     has(ask(site, "GET", "/api/v1/observer/backups").result()["health"]["items"][0]["text"], "is only in memory")

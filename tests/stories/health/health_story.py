@@ -69,7 +69,7 @@ def one_list(site):
     listed = verdict(site)
     until(lambda: ask(site, "GET", "/api/v1/observer/backups").result()["health"] == listed, "the page has the list")
     problems = [item for item in listed["items"] if item["is_problem"]]
-    same(ask(site, "GET", "/api/v1/observer/system").result()["errors"], ["%(text)s (%(remedy)s)" % item for item in problems])
+    same(ask(site, "GET", "/api/v1/observer/system").result()["errors"], ["%(text)s; remedy: %(remedy)s" % item for item in problems])
     samples = metrics_with(site, lambda found: found.get("knarr_ok") == 0, "the metrics")
     same([name for name in samples if name.startswith(("knarr_problem", "knarr_note"))],
          [("knarr_problem" if item in problems else "knarr_note") + '{code="%(code)s",subject="%(subject)s",remedy="%(remedy)s"}' % item
@@ -92,12 +92,13 @@ def expect_refusal(site, code, *words):
     before = tree(site.directory)
     (refusal,) = [check for check in doctor(site) if (check["label"], check["status"]) == ("Server", "FAIL")]
     same(tree(site.directory), before)
-    has(content_of(HERE + "/../../../docs/reference/problems.md").decode(), "`%s`" % code, refusal["fix"])
-    has(refusal["detail"], *words)
+    has(content_of(HERE + "/../../../docs/reference/problems.md").decode(), "`%s`" % code)
+    message = refusal["detail"] + " " + refusal["fix"]
+    has(message, *words)
     same(site.spawn().wait(TIMEOUT_SECONDS), 1)
     site.stop()
-    has(site.logged(), refusal["detail"])
-    return refusal["detail"]
+    has(site.logged(), *refusal["detail"].split(" ; "))
+    return message
 
 
 def refused_start(site):

@@ -46,7 +46,7 @@ def expect(site, code, subject="", *words):
     if item["is_problem"]:
         has(site.knarr("status", "--check", code=2 if code == "no_answer" else 1), item["remedy"], *words)
     if code not in ("no_answer", "no_leader"):
-        has(site.knarr("status"), "[%s]" % code, item["remedy"], *words)
+        has(site.knarr("status"), "[%s]" % code, *item["remedy"].split(" ; "), *words)
     if code != "no_answer":
         fails = item["is_problem"] and code != "no_backup"
         has([(check["status"], check["fix"]) for check in doctor(site)], ("FAIL" if fails else "WARN", item["remedy"]))

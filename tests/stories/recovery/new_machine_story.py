@@ -116,7 +116,7 @@ def all_settings(site, encrypts):
     other = everything(site.path("b"))
     said = recover(site, "--key", key)
     has(said, "a: %s, versions for 365 days\n" % site.path("a"), "; paused", "knarr sync resume b", "restored",
-        "knarr get -r 'viking://resources/photos'")
+        "knarr get -r viking://resources/photos ")
     same((content_of(site.conf), os.stat(site.conf).st_mode & 0o777), (text + b"\n", 0o600))
     has(recover(site, "--key", key), "stays as it is")
     site.start()
@@ -320,7 +320,7 @@ def acknowledged_elsewhere(site):
     site.write("x", "new")
     key = copy_key(site)
     burn(site)
-    has(recover(site, "--key", key, "--to", "out", code=1), "'b' was not read", "--from '%s'" % site.path("b"))
+    has(recover(site, "--key", key, "--to", "out", code=1), "'b' was not read", "--from %s " % site.path("b"))
     os.rename(site.path("b"), site.path("away"))
     has(recover(site, "--key", key, code=1), "'b' may have acknowledged", "connect its disk", "knarr backup remove b --force")
     shutil.copy(site.conf, site.path("without.conf"))

@@ -65,7 +65,7 @@ def workspace_is_away(site):
     with_one_write(site, b)
     os.rename(site.path("data"), site.path("away"))
     start_is_refused(site, "is new and empty, but backup 'b' has files of a workspace (last used ",
-                     "knarr restore.", "knarr accept primary")
+                     "knarr restore\n", "knarr accept primary")
     same(tree(site.path("b/default/resources")), {b"a": b"one"})
     same(os.listdir(site.path("data")), [])
     same(site.logged().count("new_workspace"), 1, "of the first start only")
@@ -172,7 +172,7 @@ def old_files(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/viking"))
     os.rename(site.path("older"), site.path("data/viking"))
-    start_is_refused(site, "are older than the journal", "knarr restore.")
+    start_is_refused(site, "are older than the journal", "knarr restore\n")
     has(site.refused("accept", "primary"), "knarr restore")
     same(tree(site.path("b/default/resources")), {b"a": b"newer"})
 
@@ -216,7 +216,7 @@ def old_files_of_the_same_run(site):
     with_a_copy_of_the_same_run(site, "data/viking")
     same(site.stop(), 0)
     put_back(site, "copy", "data/viking")
-    start_is_refused(site, "are older than the journal", "knarr restore.")
+    start_is_refused(site, "are older than the journal", "knarr restore\n")
     site.knarr("restore")
     site.start()
     site.in_sync()

@@ -1,0 +1,247 @@
+#include "base/health/remedy.h"
+
+#include "base/bytes.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+struct remedy_reader remedy_reader = { .rights = RIGHTS_ROOT };
+
+/* ---- commands ------------------------------------------------------------------------------ */
+
+/* The first row that fits counts. RIGHTS_NONE: the command is complete as it is written. */
+static const struct command {
+    const char *words;
+    enum rights needs;
+} commands[] = {
+    { "knarr --account", RIGHTS_CLIENT },
+    { "knarr backup --help", RIGHTS_NONE },
+    { "knarr backup list", RIGHTS_CLIENT },
+    { "knarr drill", RIGHTS_CLIENT },
+    { "knarr explain", RIGHTS_CLIENT },
+    { "knarr folder list", RIGHTS_CLIENT },
+    { "knarr folder watch", RIGHTS_CLIENT },
+    { "knarr adopt", RIGHTS_CLIENT },
+    { "knarr cp", RIGHTS_CLIENT },
+    { "knarr get", RIGHTS_CLIENT },
+    { "knarr ls", RIGHTS_CLIENT },
+    { "knarr mkdir", RIGHTS_CLIENT },
+    { "knarr mv", RIGHTS_CLIENT },
+    { "knarr plan --apply", RIGHTS_CLIENT },
+    { "knarr put", RIGHTS_CLIENT },
+    { "knarr reload", RIGHTS_CLIENT },
+    { "knarr rm", RIGHTS_CLIENT },
+    { "knarr status", RIGHTS_CLIENT },
+    { "knarr sync", RIGHTS_CLIENT },
+    { "knarr verify", RIGHTS_CLIENT },
+    { "knarr versions", RIGHTS_CLIENT },
+    { "knarr write", RIGHTS_CLIENT },
+    { "knarr accept", RIGHTS_OWNER },
+    { "knarr access", RIGHTS_OWNER },
+    { "knarr backup", RIGHTS_OWNER },
+    { "knarr cluster join", RIGHTS_NONE },
+    { "knarr cluster", RIGHTS_OWNER },
+    { "knarr config", RIGHTS_OWNER },
+    { "knarr doctor", RIGHTS_OWNER },
+    { "knarr encrypt", RIGHTS_OWNER },
+    { "knarr export", RIGHTS_OWNER },
+    { "knarr folder", RIGHTS_OWNER },
+    { "knarr key", RIGHTS_OWNER },
+    { "knarr notify", RIGHTS_OWNER },
+    { "knarr promote", RIGHTS_OWNER },
+    { "knarr prune", RIGHTS_OWNER },
+    { "knarr restore", RIGHTS_OWNER },
+    { "knarr worker", RIGHTS_OWNER },
+    { "knarrd --help", RIGHTS_NONE },
+    { "knarrd", RIGHTS_OWNER },
+    { "systemctl --user", RIGHTS_NONE },
+    { "systemctl", RIGHTS_ROOT },
+    { "journalctl --user", RIGHTS_NONE },
+    { "journalctl", RIGHTS_ROOT },
+    { "sysctl", RIGHTS_ROOT },
+    { "chmod", RIGHTS_OWNER },
+    { "chown", RIGHTS_ROOT },
+    { "mv", RIGHTS_OWNER },
+    { "find", RIGHTS_OWNER },
+    { "knarr init", RIGHTS_NONE },
+    { "knarr keygen", RIGHTS_NONE },
+    { "knarr --endpoint", RIGHTS_NONE },
+    { "knarr-worker", RIGHTS_NONE },
+    { "sudo", RIGHTS_NONE },
+};
+
+static bool
+is_end(const char *at)
+{
+    const bool is_punctuation = *at && strchr(".,;", *at) && (!at[1] || strchr(" \n", at[1]));
+
+    return is_punctuation || strchr("\n`)", *at) || (*at == ' ' && at[1] && strchr("([;&", at[1]));
+}
+
+static const char *
+find_end(const char *at)
+{
+    for (; !is_end(at); at++)
+        if (*at == '\\' && at[1])
+            at++;
+        else if (*at == '\'' && strchr(at + 1, '\''))
+            at = strchr(at + 1, '\'');
+    return at;
+}
+
+/* Return true if a command may follow the text. "so knarr cannot tell" names none. */
+static bool
+leads_to_command(struct view text)
+{
+    static const char *const endings[] = { ": ", "`", "&& ", "    ", "run ", "see ", "then " };
+
+    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+        const size_t length = strlen(endings[i]);
+
+        if (text.length >= length &&
+            strncasecmp(text.at + text.length - length, endings[i], length) == 0)
+            return true;
+    }
+    return text.length == 0;
+}
+
+/* Return the command that begins at this byte of the message, or NULL. */
+static const struct command *
+command_at(const char *message, const char *at)
+{
+    if (!leads_to_command((struct view){ message, (size_t) (at - message) }))
+        return NULL;
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+        const size_t length = strlen(commands[i].words);
+
+        if (strncmp(at, commands[i].words, length) == 0 &&
+            (at[length] == ' ' || is_end(at + length)))
+            return &commands[i];
+    }
+    return NULL;
+}
+
+static void
+add_command(struct bytes *out, const struct command *command, struct view text)
+{
+    const struct remedy_reader *reader = &remedy_reader;
+    const bool needs_sudo = reader->rights < command->needs;
+    const bool is_ours = command->needs != RIGHTS_NONE && view_begins(text, "knarr");
+    const char *config = needs_sudo ? reader->sudo_config : reader->config;
+    const size_t program = strcspn(command->words, " ");
+
+    bytes_add_text(out, needs_sudo ? "sudo " : "");
+    bytes_add(out, (struct view){ text.at, program });
+    if (is_ours && reader->connection && view_begins(text, "knarr "))
+        bytes_add_text(out, reader->connection);
+    bytes_add(out, (struct view){ text.at + program, text.length - program });
+    if (is_ours && config && !memmem(text.at, text.length, " --config", strlen(" --config"))) {
+        bytes_add_text(out, " --config ");
+        bytes_add_text(out, config);
+    }
+}
+
+/* Replace the punctuation after a command by the separator, and return the rest. */
+static const char *
+add_separator(struct bytes *out, const char *end, const char *separator)
+{
+    const char *rest = end + strspn(end, " .,;");
+
+    if (*rest && !strchr("\n`&", *rest))
+        bytes_add_text(out, separator);
+    return *rest == '&' ? end : rest;
+}
+
+/* ---- the server's service ------------------------------------------------------------------ */
+
+/* A clause that ends with one of these phrases gets the command that does it on this machine. */
+static const struct phrase {
+    const char *words, *program, *verb;
+} phrases[] = {
+    { "restart the server", "systemctl", "restart" },
+    { "start the server", "systemctl", "start" },
+    { "stop the server first", "systemctl", "stop" },
+    { "stop the server", "systemctl", "stop" },
+    { "see the server's log", "journalctl", "-u" },
+};
+
+static const struct phrase *
+phrase_at(const char *message, const char *at)
+{
+    if (at > message && isalpha((unsigned char) at[-1]))
+        return NULL;
+    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++)
+        if (strncasecmp(at, phrases[i].words, strlen(phrases[i].words)) == 0 &&
+            is_end(at + strlen(phrases[i].words)))
+            return &phrases[i];
+    return NULL;
+}
+
+/* Return the command with a colon before it. Without systemd, only the start is a command. */
+static char *
+command_for(const struct phrase *phrase)
+{
+    const struct remedy_reader *reader = &remedy_reader;
+
+    if (reader->unit)
+        return memory_print(": %s %s%s %s", phrase->program, reader->is_user_unit ? "--user " : "",
+            phrase->verb, reader->unit);
+    return memory_print("%s", strcmp(phrase->verb, "start") == 0 ? ": knarrd" : "");
+}
+
+static char *
+expand_phrases(const char *message)
+{
+    struct bytes out = { NULL, 0, 0 };
+
+    for (const char *at = message; *at;) {
+        const struct phrase *phrase = phrase_at(message, at);
+        const size_t length = phrase ? strlen(phrase->words) : 1;
+        char *command = phrase ? command_for(phrase) : NULL;
+
+        bytes_add(&out, (struct view){ at, length });
+        bytes_add_text(&out, command ? command : "");
+        free(command);
+        at += length;
+    }
+    return bytes_text(&out);
+}
+
+/* ---- a message ----------------------------------------------------------------------------- */
+
+const char *
+remedy_find_advice(const char *message)
+{
+    const char *sentence_end = NULL, *clause_end = NULL;
+
+    for (const char *at = message; *at; at++) {
+        if (command_at(message, at) || phrase_at(message, at))
+            return sentence_end ? sentence_end : clause_end;
+        if (!sentence_end && strchr(".?", *at) && at[1] == ' ')
+            sentence_end = at;
+        if (*at == ';' && at[1] == ' ')
+            clause_end = at;
+    }
+    return NULL;
+}
+
+char *
+remedy_adapt(const char *message, const char *separator)
+{
+    char *text = expand_phrases(message);
+    struct bytes out = { NULL, 0, 0 };
+
+    for (const char *at = text; *at;) {
+        const struct command *command = command_at(text, at);
+        const char *end = command ? find_end(at) : NULL;
+
+        if (command) {
+            add_command(&out, command, (struct view){ at, (size_t) (end - at) });
+            at = add_separator(&out, end, separator);
+        } else {
+            bytes_add(&out, (struct view){ at++, 1 });
+        }
+    }
+    free(text);
+    return bytes_text(&out);
+}
