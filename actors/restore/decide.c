@@ -114,7 +114,8 @@ restore_copy_may_exist(bool is_recorded, enum cause cause)
 bool
 restore_has_unknown_writes(const struct restore_destination *destination)
 {
-    return destination && !destination->is_described && destination->place.has_seq;
+    return destination && !destination->extraction && !destination->is_described &&
+        destination->place.has_seq;
 }
 
 /*

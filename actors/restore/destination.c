@@ -14,6 +14,7 @@
  */
 #include "actors/restore/restore_internal.h"
 
+#include "actors/encryption/form.h"
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
 #include "actors/restore/decide.h"
@@ -165,7 +166,7 @@ destination_make_way(struct restore_run *self, struct fiber *fiber, const char *
     struct lookup here = { .path = path };
     enum outcome outcome;
 
-    if (!lookup_primary(self, fiber, &here)) {
+    if (self->destination->extraction || !lookup_primary(self, fiber, &here)) {
         *report = self->report;
         return self->outcome;
     }
@@ -365,9 +366,39 @@ keeps_other_file(struct attempt *attempt, const struct lookup *here)
             .is_unchecked = outcome != DONE || first.is_unchecked });
 }
 
-/* Make the primary and its row equal to a version. False: no source has the content. */
-bool
-destination_put_file(struct attempt *attempt)
+/*
+ * Return true if the directory of --to needs no download for the version. It has the right file, or
+ * something that must stay. Only our own older version makes way.
+ */
+static bool
+keeps_present_file(struct attempt *attempt)
+{
+    struct restore_run *run = attempt->run;
+    const struct extraction *extraction = run->destination->extraction;
+    const struct message_item *version = attempt->version;
+    struct present_file present;
+    bool is_right;
+
+    if (!extraction ||
+        !extraction->find(extraction->context, attempt->fiber, attempt->path, &present))
+        return false;
+    is_right = version->hash.length > 0
+        ? form_recognizes(run->conf->keys, attempt->path, present.hash, version->hash)
+        : present.is_ours && present.seq == version->seq;
+    if (!is_right && present.is_ours && present.seq < version->seq)
+        return false;
+    attempt->row.size = present.size;
+    memcpy(attempt->row.hash, present.hash, CONTENT_HASH_BYTES);
+    run->summary.done.bytes += present.size;
+    if (is_right)
+        catalog_row_put(run->destination->catalog, &attempt->row);
+    else
+        summary_note(run, NOTE_OCCUPIED, attempt->path, NULL);
+    return true;
+}
+
+static bool
+put_on_primary(struct attempt *attempt)
 {
     struct attributes attributes = { .length = 0 };
     struct lookup here = { .path = attempt->path, .attributes = &attributes };
@@ -396,6 +427,13 @@ destination_put_file(struct attempt *attempt)
     return true;
 }
 
+/* Make the primary and its row equal to a version. False: no source has the content. */
+bool
+destination_put_file(struct attempt *attempt)
+{
+    return keeps_present_file(attempt) || put_on_primary(attempt);
+}
+
 /* Make a directory and its row. The directory gets its mode and time at the end. */
 void
 destination_put_directory(struct attempt *attempt)
@@ -415,7 +453,7 @@ destination_put_directory(struct attempt *attempt)
         summary_note(run, NOTE_MISSING, attempt->path, report.text);
     } else if (run_check(run, outcome, &report)) {
         catalog_row_put(run->destination->catalog, &attempt->row);
-        if (!run->destination->is_only_files)
+        if (!run->destination->extraction)
             inventory_add_later(run->inventory, attempt->path);
     }
 }
@@ -478,7 +516,7 @@ destination_put_missing(struct attempt *attempt)
     run->has_missed_copy |=
         attempt->may_have_copy || (action == MISSING_KEEP_ROW ? is_occupied : has_other_version);
     run->expected_count += action == MISSING_KEEP_ROW && is_expected_to_lack(attempt);
-    if (action == MISSING_DROP_ROW) {
+    if (action == MISSING_DROP_ROW || run->destination->extraction) {
         destination_remove_row(run, attempt->path);
         return;
     }
@@ -568,7 +606,7 @@ enum outcome
 destination_finish(struct restore_run *self, struct fiber *fiber, struct report *report)
 {
     struct restore_destination *destination = self->destination;
-    enum outcome outcome = destination->place.is_empty
+    enum outcome outcome = destination->place.is_empty || destination->extraction
         ? DONE
         : walk_primary(self, fiber, "/", handle_leftover, report);
     char path[PATH_BYTES_MAX + 1] = "";
@@ -587,6 +625,8 @@ destination_finish(struct restore_run *self, struct fiber *fiber, struct report 
         outcome = change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ },
             report);
     destination->is_complete = restore_is_complete(self->summary.counts);
+    if (destination->extraction)
+        destination->extraction->has_faults = summary_has_faults(&self->summary);
     history_conclude(self);
     note_backups(self);
     return outcome == DONE ? blocking_flush(primary_of(self, fiber), report) : outcome;

@@ -101,7 +101,8 @@ is_withheld(const struct earlier *self, const char *path, const struct message_i
 {
     bool has_changed = false;
 
-    if (self->time->path[1] || !path_is_under(view_of(path), view_of("/" GATEWAY_ACCOUNT)))
+    if (self->time->path[1] || run_scope(self->run)[1] ||
+        !path_is_under(view_of(path), view_of("/" GATEWAY_ACCOUNT)))
         return false;
     for (size_t i = 0; i < self->count; i++) {
         const struct history history = { .manifest = &self->backups[i].manifest };
@@ -121,7 +122,7 @@ add_version(void *earlier, const char *path, const struct past_version *version)
     struct earlier *self = earlier;
     const struct message_item *row = version->row;
 
-    if (version->has_gap && run_rewinds(self->run, path))
+    if (version->has_gap && run_rewinds(self->run, path) && run_covers(self->run, path))
         summary_note(self->run, NOTE_UNCERTAIN, path, NULL);
     if (!row)
         return true;
@@ -198,7 +199,8 @@ add_snapshot(struct earlier *self)
     add_versions(self, SNAPSHOT_DIRECTORY, SCOPE_TREE);
     if (self->row_count > 0)
         add_versions(self, SNAPSHOT_DIRECTORY, SCOPE_PATH);
-    else if (inventory_lists(self->run->inventory, SNAPSHOT_LIST))
+    else if (run_covers(self->run, SNAPSHOT_LIST) &&
+        inventory_lists(self->run->inventory, SNAPSHOT_LIST))
         summary_note(self->run, NOTE_MISSING, SNAPSHOT_LIST, NULL);
     self->row_count = 0;
 }

@@ -42,6 +42,7 @@ enum query {
     ADD = LOCATE_COPY + 3,
     LISTS,
     CANDIDATES,
+    WANTS,
     WANTS_BELOW,
     DROP_BELOW,
     ADD_LATER,
@@ -66,6 +67,7 @@ static const char *const queries[QUERIES] = {
     [CANDIDATES] = "SELECT packed, source, " RANK
                    " AS r FROM version WHERE path = ?1 AND r > 0 ORDER BY r DESC, seq DESC, source "
                    "> 0, kind = 2, presence DESC, source LIMIT 16384",
+    [WANTS] = "SELECT 1 FROM version WHERE path = ?1 AND " IS_WANTED,
     [WANTS_BELOW] = "SELECT 1 FROM version WHERE " BELOW " AND seq >= ?2 AND " IS_WANTED,
     [DROP_BELOW] = "UPDATE version SET role = 0 WHERE " BELOW,
     [ADD_LATER] = "INSERT OR IGNORE INTO later VALUES (?1)",
@@ -274,6 +276,12 @@ inventory_copies(struct inventory *self, enum search_scope scope, const struct a
 }
 
 bool
+inventory_wants(struct inventory *self, const char *path)
+{
+    return execute(self, begin(self, WANTS, view_of(path), 0));
+}
+
+bool
 inventory_wants_below(struct inventory *self, const char *path, uint64_t least_seq)
 {
     return execute(self, begin(self, WANTS_BELOW, view_of(path), least_seq));
@@ -309,9 +317,12 @@ inventory_measure(struct inventory *self, uint64_t *needed_bytes)
     sqlite3_stmt *statement = self->statements[SIZES];
     struct amount all = { 0, 0 };
 
-    for (*needed_bytes = 0; step(statement) && self->run->outcome == DONE; all.files++) {
+    for (*needed_bytes = 0; step(statement) && self->run->outcome == DONE;) {
         const uint64_t size = (uint64_t) sqlite3_column_int64(statement, 1);
 
+        if (!run_covers(self->run, column_text(statement, 0)))
+            continue;
+        all.files++;
         all.bytes += size;
         if (sqlite3_column_int(statement, 2) == COPY_RECORDED &&
             !rules_redirect_targets(self->run->conf, column_text(statement, 0), size))

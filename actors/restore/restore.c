@@ -2,6 +2,7 @@
 
 #include "actors/encryption/key_store.h"
 #include "actors/restore/decide.h"
+#include "base/names/uri.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -95,12 +96,14 @@ for_each_path(struct restore_run *self, enum path_list list)
     for (size_t n = 1;
          await_jobs(self, FILES_AT_ONCE - 1) && inventory_next_path(self->inventory, list, path);
          n++) {
+        if (n % TURN_PATHS == 0)
+            fiber_pause(self->waiter.fiber);
+        if (!run_covers(self, path))
+            continue;
         if (inventory_wants_below(self->inventory, path, 0))
             choice_make(self->waiter.fiber, self, view_dup(view_of(path)), &ignored);
         else
             start_job(self, choice_make, view_dup(view_of(path)));
-        if (n % TURN_PATHS == 0)
-            fiber_pause(self->waiter.fiber);
     }
     return await_jobs(self, 0);
 }
@@ -181,6 +184,20 @@ refuse_empty(const struct restore_run *self, struct report *report)
         "nothing can be restored: the backups that were seen have no file and no whole point");
 }
 
+static enum outcome
+check_scope(const struct restore_run *self, struct report *report)
+{
+    const char *path = run_scope(self);
+    char uri[URI_BYTES_MAX + 1];
+
+    if (!path[1] || inventory_wants(self->inventory, path) ||
+        inventory_wants_below(self->inventory, path, 0))
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_NOT_FOUND, "the backup lists nothing at %.300s%s",
+        path_to_uri_or_path(path, uri),
+        run_time(self) ? " at that time" : ". If it was removed, add --at TIME");
+}
+
 static void
 take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
 {
@@ -199,6 +216,8 @@ take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
         self->stride = sample_stride(self->summary.planned);
         self->summary.planned.bytes /= self->stride;
     }
+    if (self->summary.counts[NOTE_FORGED] == 0)
+        run_check(self, check_scope(self, report), report);
     if (!self->base && self->summary.planned.files == 0 &&
         (self->summary.counts[NOTE_FORGED] > 0 || !restore_has_unknown_writes(self->destination)))
         run_check(self, refuse_empty(self, report), report);

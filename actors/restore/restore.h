@@ -22,6 +22,8 @@
 
 #include "actors/runtime/actor.h"
 #include "backends/place/ownership.h"
+#include "base/content_hash.h"
+#include "base/names/path.h"
 
 struct conf;
 
@@ -32,6 +34,26 @@ struct restore_time {
     uint64_t at_ns;   /* 0: the newest state */
     const char *path; /* of the file or the tree that goes back; "/": all */
     bool is_whole;    /* only the newest kept point up to the time */
+};
+
+/* What the directory of --to has at a path. */
+struct present_file {
+    uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: no readable file */
+    uint64_t size;
+    bool is_ours; /* an earlier run has put these bytes here, */
+    uint64_t seq; /* from this change */
+};
+
+/*
+ * For --to. The primary then only collects the files that the directory lacks. They get no
+ * attributes, and directories stay open; the catalog has the rest.
+ */
+struct extraction {
+    char path[PATH_BYTES_MAX + 1]; /* of the wanted file or tree; "/": all */
+    /* Return true if the directory has anything at the path, or in its way. */
+    bool (*find)(void *context, struct fiber *, const char *path, struct present_file *);
+    void *context;
+    bool has_faults; /* a result */
 };
 
 /* The primary and its workspace. The supervisor leaves the struct alone while the actor runs. */
@@ -45,8 +67,7 @@ struct restore_destination {
     bool is_described;       /* the catalog is not older than the files of the primary */
     bool is_whole, takes_unlisted;
     bool is_recovery; /* on a new machine, from the named backup: the other backups may be lost */
-    /* For --to: files get no attributes, and directories stay open. The catalog has the rest. */
-    bool is_only_files;
+    struct extraction *extraction; /* or NULL */
     /* Has the changes from the intake log of the named backup, which must not change; or NULL. */
     const char *redone_directory;
     struct restore_time time; /* excludes `is_whole` and `takes_unlisted` */

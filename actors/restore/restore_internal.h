@@ -138,6 +138,7 @@ enum note_kind {
     NOTE_MISSING,
     NOTE_OLDER,
     NOTE_UNCERTAIN,
+    NOTE_OCCUPIED,
     NOTE_FAULTS, /* the kinds above fail the command */
     NOTE_DAMAGED = NOTE_FAULTS,
     NOTE_ARCHIVED,
@@ -249,7 +250,22 @@ run_wants_whole(const struct restore_run *self, struct view path)
 static inline struct view
 attempt_stored_attributes(const struct attempt *self)
 {
-    return self->run->destination->is_only_files ? view_of("") : self->row.attributes;
+    return self->run->destination->extraction ? view_of("") : self->row.attributes;
+}
+
+/* Return the path of the only file or tree that the run wants; "/": all. */
+static inline const char *
+run_scope(const struct restore_run *self)
+{
+    return self->destination && self->destination->extraction ? self->destination->extraction->path
+                                                              : "/";
+}
+
+/* Return true for the paths in that tree, and for its parents. */
+static inline bool
+run_covers(const struct restore_run *self, const char *path)
+{
+    return path_overlaps(view_of(path), view_of(run_scope(self)));
 }
 
 /* Return the time of --at, or NULL. */
@@ -341,6 +357,7 @@ void inventory_candidates(struct inventory *, const char *path, struct bytes *ca
 /* The best first. The caller frees each path. */
 size_t inventory_copies(struct inventory *, enum search_scope, const struct attempt *,
     struct copy_address found[COPIES_MAX]);
+bool inventory_wants(struct inventory *, const char *path);
 bool inventory_wants_below(struct inventory *, const char *path, uint64_t least_seq);
 void inventory_drop_below(struct inventory *, const char *path);
 void inventory_add_later(struct inventory *, const char *path);
@@ -374,6 +391,7 @@ enum outcome destination_finish(struct restore_run *, struct fiber *, struct rep
 void summary_note(struct restore_run *, enum note_kind, const char *path, const char *detail);
 void summary_warn(struct restore_run *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+bool summary_has_faults(const struct summary *);
 void summary_open_log(struct restore_run *);
 char *summary_print(const struct restore_run *); /* JSON; the caller frees the text */
 void summary_fini(struct summary *);

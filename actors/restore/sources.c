@@ -647,7 +647,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
     walk.fiber = fiber;
     walk.reports_denied = walk.reads_ahead = true;
     for (enum walk_step step = walk_next(&walk); step < WALK_OVER; step = walk_next(&walk)) {
-        if (step == WALK_DENIED || is_foreign(&walk))
+        if (step == WALK_DENIED || is_foreign(&walk) || !run_covers(self, walk.path))
             walk_prune(&walk);
         else if (!walk.entry.is_directory)
             has_left_out |= handle_file(run, source, walk.path);

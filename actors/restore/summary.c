@@ -29,6 +29,9 @@ static const struct {
     [NOTE_MISSING] = { "missing", "no backup that was seen has a right copy" },
     [NOTE_OLDER] = { "older", "only an older version has a right copy" },
     [NOTE_UNCERTAIN] = { "uncertain", "may have had a version at that time that no backup has" },
+    [NOTE_OCCUPIED] = { "occupied",
+        "the directory has something else here, which stays. To get the backup's version, move it "
+        "away and repeat the command" },
     [NOTE_DAMAGED] = { "damaged",
         "these copies are wrong or unreadable. See knarr verify --repair" },
     [NOTE_ARCHIVED] = { "archived",
@@ -124,6 +127,15 @@ summary_warn(struct restore_run *self, const char *format, ...)
     summary_note(self, NOTE_BACKUP, NULL, text);
 }
 
+bool
+summary_has_faults(const struct summary *self)
+{
+    for (size_t i = 0; i < NOTE_FAULTS; i++)
+        if (self->counts[i] > 0)
+            return true;
+    return false;
+}
+
 static json_t *
 json_amount(struct amount amount)
 {
@@ -151,10 +163,8 @@ json_result(const struct restore_run *run)
 {
     const struct summary *self = &run->summary;
     json_t *notes = json_object(), *read = json_array();
-    bool is_ok = true;
 
     for (size_t i = 0; i < NOTE_KINDS; i++) {
-        is_ok &= i >= NOTE_FAULTS || self->counts[i] == 0;
         if (self->counts[i] > 0)
             json_object_set_new(notes, kinds[i].name,
                 json_pack("{sI ss sO}", "count", (json_int_t) self->counts[i], "meaning",
@@ -163,7 +173,7 @@ json_result(const struct restore_run *run)
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count; i++)
         if (run->sources[i].has_supplied)
             json_array_append_new(read, json_string(run->sources[i].name));
-    return json_pack("{sb sb so sI sI so so sI sI so}", "ok", is_ok, "key_copy",
+    return json_pack("{sb sb so sI sI so so sI sI so}", "ok", !summary_has_faults(self), "key_copy",
         self->has_right_key_copy, "backups", read, "moment_ns", (json_int_t) self->moment_ns,
         "whole_ns", (json_int_t) self->whole_ns, "found", json_amount(self->found), "fetched",
         json_amount(self->fetched), "spent_ms", (json_int_t) (clock_ms() - self->began_ms),

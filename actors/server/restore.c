@@ -396,7 +396,7 @@ serve_restore(struct conf *conf, struct restore_options *options, struct report 
         .takes_unlisted = options->takes_unlisted,
         .redone_directory = options->redone_directory,
         .is_recovery = options->is_recovery,
-        .is_only_files = options->is_only_files,
+        .extraction = options->extraction,
         .begin = begin_changes };
     backend_args_of(conf, &conf->primary, &self->target.args);
     outcome = start(self, report);

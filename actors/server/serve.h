@@ -32,7 +32,7 @@ struct restore_options {
     uint64_t key_copy; /* as in DRILL */
     bool is_whole, takes_unlisted;
     bool is_recovery;                    /* as in struct restore_destination; needs `backup` */
-    bool is_only_files;                  /* as in struct restore_destination */
+    struct extraction *extraction;       /* as in struct restore_destination */
     const char *redone_directory;        /* as in struct restore_destination */
     uint64_t at_ns;                      /* an earlier time; or 0 */
     const char *path;                    /* that goes back to the time; or NULL */

@@ -366,7 +366,8 @@ const struct command server_commands[] = {
     { "restore",
         "[NAME] [URI] [--whole | --unlisted] [--unverified] [--pause-others] [--json] | [NAME] "
         "[URI] --at TIME [--overwrite] "
-        "[--dry-run] [--from BACKUP] | --from PLACE [--key FILE | --vault] [--to DIR | --dir "
+        "[--dry-run] [--from BACKUP] | --from PLACE [--key FILE | --vault] [--to DIR [PATH] | "
+        "--dir "
         "DIR] [--port PORT] [--s3-endpoint URL] [--region REGION] [--access-key ID] "
         "[--vault-settings JSON] [--trust-kit]",
         "Bring back lost files, the files of an earlier time, or a whole server on a new machine.",

@@ -1,9 +1,10 @@
 /*
- * extract - `restore --from PLACE --to DIR`: only the files, without a server.
+ * extract - `restore --from PLACE --to DIR [PATH]`: only the files, without a server.
  *
- * An ordinary restore runs with DIR as its workspace, and with a plain primary. At the end, the
- * accounts move up, tree.c makes links and directories as `knarr get -r` does, and the rest of the
- * workspace goes. So an interrupted command goes on, too.
+ * An ordinary restore runs in a hidden workspace inside DIR, with a plain primary, and tree.c then
+ * moves the files up. The workspace stays until nothing is missing, and allows the next run in DIR.
+ * That run begins with a new catalog, and fetches only what neither DIR nor the primary has. So it
+ * does not matter where the last run has stopped.
  *
  * No byte of the backup changes. After a crash, its last changes may be only in its intake log. A copy
  * of the log is then redone in the workspace, and the restore reads these files first.
@@ -17,6 +18,7 @@
 #include "base/disk.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
+#include "base/names/uri.h"
 #include "cli/knarr/output/restored.h"
 #include "cli/knarr/output/text.h"
 #include "conf/changes.h"
@@ -28,9 +30,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MARK "/" INTERNAL_PREFIX "-unfinished" /* in DIR until the end; holds the copy of the log */
-#define LOG_COPY MARK "/log"
-#define FILES MARK "/files" /* the primary, on its way up */
+#define WORKSPACE "/" INTERNAL_PREFIX "-unfinished" /* in DIR */
+#define LOG_COPY WORKSPACE "/log"
+#define RECORDS WORKSPACE "/delivered"
+#define STATE WORKSPACE "/" INTERNAL_PREFIX
 
 enum { COPY_BYTES = 1 << 20 };
 
@@ -147,21 +150,27 @@ is_unused_name(const char *name, const char *from, const char *to)
     return !name_shows_use(name);
 }
 
+/* Make or lock the workspace. The lock ends with the process. */
 static enum outcome
-begin_directory(struct recovery *self, const char *directory)
+begin_directory(struct recovery *self, const char *directory, const char *workspace)
 {
-    char *mark = memory_print("%s" MARK, directory);
-    enum outcome outcome = DONE;
+    enum outcome outcome;
+    int lock;
 
-    if (access(directory, F_OK) == 0 && access(mark, F_OK) != 0 &&
+    if (access(directory, F_OK) == 0 && access(workspace, F_OK) != 0 &&
         !for_each_entry(directory, directory, is_unused_name))
-        outcome = errno == ENOTEMPTY
+        return errno == ENOTEMPTY
             ? recovery_refuse(self, "%.200s has files. Name a new or empty directory", directory)
             : report_errno_at(&self->report, errno, directory, "cannot open %.200s", directory);
-    if (outcome == DONE)
-        outcome = invitation_make_directory(view_of(mark), self->owner, &self->report);
-    free(mark);
-    return outcome;
+    outcome = invitation_make_directory(view_of(workspace), self->owner, &self->report);
+    if (outcome != DONE)
+        return outcome;
+    lock = open(workspace, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (lock >= 0 && disk->lock(lock, LOCK_EX) != 0 && errno == EWOULDBLOCK)
+        return recovery_refuse(self, "another restore is writing to %.200s", directory);
+    return lock >= 0 && remove_below(directory, STATE)
+        ? DONE
+        : report_errno_at(&self->report, errno, workspace, "cannot write to %.200s", workspace);
 }
 
 /* Take the escaping of the bucket's keys from the old settings, if there are any. */
@@ -192,52 +201,43 @@ complete_settings(struct recovery *self, const struct conf *old)
 }
 
 static enum outcome
-make_settings(struct recovery *self, const struct conf *old, char *directory)
+make_settings(struct recovery *self, const struct conf *old, const char *directory)
 {
+    char *workspace = memory_print("%s" WORKSPACE, directory);
     struct draft draft = self->draft;
     enum outcome outcome = origin_check_kit(self, old);
 
-    draft.directory = directory;
+    draft.directory = workspace;
     draft.port = HTTP_PORT;
     draft.vault = NULL;
     if (outcome == DONE)
         outcome = draft_parse(&draft, &self->conf, &self->report); /* refuses an overlap */
     if (outcome == DONE)
-        outcome = begin_directory(self, directory);
+        outcome = begin_directory(self, directory, workspace);
     if (outcome == DONE)
         complete_settings(self, old);
+    free(workspace);
     return outcome;
 }
 
+/* Keep the log beside the files if it names a path. */
 static bool
-move_up(const char *name, const char *from, const char *to)
+keep_log(const char *directory)
 {
-    return place_is_own_name(name) || rename(from, to) == 0;
-}
-
-/* Leave only the files in the directory, and the log if it names a path. */
-static enum outcome
-finish_directory(struct recovery *self, const char *directory, bool *has_all_links)
-{
-    char *primary = memory_print("%s/viking", directory),
-         *files = memory_print("%s" FILES, directory);
-    char *log = memory_print("%s/" INTERNAL_PREFIX "/" RESTORE_LOG, directory);
-    char *kept_log = memory_print("%s/" INTERNAL_PREFIX "-" RESTORE_LOG, directory);
+    char *log = memory_print("%s" STATE "/" RESTORE_LOG, directory);
+    char *kept = memory_print("%s/" INTERNAL_PREFIX "-" RESTORE_LOG, directory);
     struct stat found;
-    const bool is_ok = (access(files, F_OK) == 0 || rename(primary, files) == 0) &&
-        (stat(log, &found) != 0 || found.st_size == 0 || rename(log, kept_log) == 0) &&
-        for_each_entry(files, directory, move_up) && tree_complete(directory, has_all_links) &&
-        remove_below(directory, "/" INTERNAL_PREFIX) && remove_below(directory, MARK);
+    const bool is_ok = stat(log, &found) == 0 && found.st_size > 0
+        ? rename(log, kept) == 0
+        : unlink(kept) == 0 || errno == ENOENT;
 
-    free(primary);
-    free(files);
     free(log);
-    free(kept_log);
-    return is_ok ? DONE : report_errno(&self->report, errno, "cannot complete %.200s", directory);
+    free(kept);
+    return is_ok;
 }
 
 static enum outcome
-restore_files(struct recovery *self, struct restored *restored)
+restore_files(struct recovery *self, struct extraction *extraction, struct restored *restored)
 {
     const bool has_log = self->draft.disk && has(self->probe->backups->place, "/" INTAKE_NAME);
     char *copy = has_log ? memory_print("%s" LOG_COPY, restored->workspace) : NULL;
@@ -247,7 +247,7 @@ restore_files(struct recovery *self, struct restored *restored)
         .takes_unlisted = self->takes_unlisted,
         .at_ns = self->at_ns,
         .overwrites = true,
-        .is_only_files = true,
+        .extraction = extraction,
         .show = restored_show,
         .context = restored };
     enum outcome outcome = copy ? redo_log(self, copy) : DONE;
@@ -262,6 +262,84 @@ restore_files(struct recovery *self, struct restored *restored)
         _exit(EXIT_FAILURE);
     }
     return outcome;
+}
+
+/* Fill the directory. `has_all` false: another run may bring more. */
+static enum outcome
+fill_directory(struct recovery *self, struct extraction *extraction, struct restored *restored,
+    bool *has_all)
+{
+    const char *directory = restored->workspace;
+    char *records = memory_print("%s" RECORDS, directory);
+    struct tree *tree;
+    enum outcome outcome = tree_open(&tree, directory, records, &self->report);
+
+    extraction->find = tree_find;
+    extraction->context = tree;
+    if (outcome == DONE)
+        outcome = restore_files(self, extraction, restored);
+    *has_all = !extraction->has_faults;
+    if (outcome == DONE)
+        outcome =
+            tree_deliver(tree, self->conf->workspace, extraction->path, has_all, &self->report);
+    tree_close(&tree);
+    free(records);
+    if (outcome == DONE &&
+        !(keep_log(directory) && remove_below(directory, *has_all ? WORKSPACE : STATE)))
+        outcome = report_errno(&self->report, errno, "cannot complete %.200s", directory);
+    return outcome;
+}
+
+/* ---- the command --------------------------------------------------------------------------- */
+
+/* Return the URI for the PATH, as the other commands read it. The caller frees the text. */
+static char *
+print_uri(const char *word, const struct conf *old)
+{
+    const char *name = view_begins(view_of(word), URI_S3) ? word + strlen(URI_S3) : "";
+    char *bucket = memory_copy(name, strcspn(name, "/"));
+    const char *mapping = old && *bucket ? conf_s3_mapping(&old->s3, bucket) : NULL;
+
+    free(bucket);
+    if (mapping)
+        return memory_print("%s%s", mapping, name + strcspn(name, "/"));
+    if (*word == '/' || strstr(word, ":/"))
+        return memory_print("%s", word);
+    word += strncmp(word, "./", 2) == 0 ? 2 : 0;
+    return memory_print("viking://resources/%s", strcmp(word, ".") == 0 ? "" : word);
+}
+
+/*
+ * Find the PATH in the backup. Apart from a URI, it may be a path of a watched folder on the old
+ * machine, or /ACCOUNT/... as in the backup itself.
+ */
+static enum outcome
+resolve_path(struct recovery *self, const struct conf *old, char path[PATH_BYTES_MAX + 1])
+{
+    struct view word = view_of(self->only ? self->only : "/");
+    const char *top = "";
+    enum outcome outcome = REFUSED;
+
+    word.length -= word.length > 1 && word.at[word.length - 1] == '/';
+    for (size_t i = 0; old && i < old->folder_count && !*top; i++)
+        if (view_is(word, old->folders[i].path) ||
+            path_is_under(word, view_of(old->folders[i].path))) {
+            top = old->folders[i].target;
+            word = view_after(word, strlen(old->folders[i].path));
+        }
+    if (!*top && !view_is(word, "/")) {
+        char *uri = print_uri(self->only, old);
+
+        outcome = uri_to_path(view_of(uri), view_of(old ? old->default_account : "default"),
+            view_of("default"), path, &self->report);
+        free(uri);
+        if (outcome == DONE || word.at[0] != '/')
+            return outcome;
+    }
+    if (snprintf(path, PATH_BYTES_MAX + 1, "%s%.*s", top, VIEW(word)) > PATH_BYTES_MAX ||
+        path_flaw(view_of(path)))
+        return recovery_refuse(self, "%.200s is no path of a backup", self->only);
+    return DONE;
 }
 
 /* Return the other backups of the old settings that may have acknowledged a write without this one. */
@@ -297,21 +375,22 @@ extract(struct recovery *self)
         .lacks_changes = unread != 0, .is_ok = unread == 0 };
     enum outcome outcome =
         directory ? DONE : recovery_refuse(self, "the home directory is unknown");
-    bool has_all_links = true;
+    struct extraction extraction = { .has_faults = false };
+    bool has_all = false;
 
     self->owner = geteuid();
-    if (outcome == DONE && !has(directory, FILES)) {
-        outcome = make_settings(self, old, directory);
-        if (outcome == DONE)
-            outcome = restore_files(self, &restored);
-    }
     if (outcome == DONE)
-        outcome = finish_directory(self, directory, &has_all_links);
+        outcome = resolve_path(self, old, extraction.path);
+    if (outcome == DONE)
+        outcome = make_settings(self, old, directory);
+    if (outcome == DONE)
+        outcome = fill_directory(self, &extraction, &restored, &has_all);
     for (size_t b = 0; b < BACKUPS_MAX && outcome == DONE; b++)
         if (unread >> b & 1)
             advise_unread(self, &old->backups[b]);
-    if (outcome == DONE && !(restored.is_ok && has_all_links))
-        outcome = recovery_refuse(self, "files may be missing or old");
+    if (outcome == DONE && !(restored.is_ok && has_all))
+        outcome = recovery_refuse(self, "files may be missing or old%s",
+            has_all ? "" : ". If you repeat the command, it fetches only the rest");
     conf_free(&old);
     free(directory);
     return outcome;

@@ -227,8 +227,10 @@ usage_mistake(struct recovery *self, const char *surplus)
             return "the value of an option is empty";
     if (!self->from)
         return "--to needs --from PLACE: the directory or the bucket of a backup";
-    if (surplus)
-        return "--from PLACE takes no name and no URI";
+    if (self->only && !self->to)
+        return "--from PLACE takes no name, and takes a PATH only with --to DIR";
+    if (surplus || (self->only && !*self->only))
+        return "--to takes at most one PATH, such as viking://resources/photos";
     if (self->to && (self->draft.directory || self->draft.port >= 0))
         return "--to sets up no server, and takes neither --dir nor --port";
     if (self->key && (self->uses_vault || self->vault_settings))
@@ -248,12 +250,13 @@ static int
 run(void *command, const char **words)
 {
     struct recovery *self = command;
-    const char *surplus = words[0];
-    const char *mistake = usage_mistake(self, surplus);
+    const char *mistake;
     enum outcome outcome;
     bool could_start;
     int status;
 
+    self->only = words[0];
+    mistake = usage_mistake(self, words[0] ? words[1] : NULL);
     if (mistake) {
         fprintf(stderr, "knarr restore: %s\n", mistake);
         return EXIT_USAGE;
@@ -305,7 +308,8 @@ static const struct poptOption table[] = {
     { "access-key", 0, POPT_ARG_STRING, &given.draft.access_key, 0,
         "the secret key follows on standard input; default: the keys of the AWS tools", "ID" },
     { "to", 0, POPT_ARG_STRING, &given.to, 0,
-        "only write the files into this new directory, and change nothing else", "DIR" },
+        "only write the files, or those at PATH, into this new directory; repeat to continue",
+        "DIR" },
     { "dir", 0, POPT_ARG_STRING, &given.draft.directory, 0,
         "the workspace of the new server; default: as before", "DIR" },
     { "port", 0, POPT_ARG_INT, &given.draft.port, 0, "of HTTP; default: as before", "PORT" },

@@ -11,11 +11,12 @@
  *     files.c      the root key and the other files that ov.conf names
  *     machine.c    the package's service, and the backup's directory
  *     extract.c    --to
- *     tree.c       the links and directories of --to
+ *     tree.c       the directory of --to
  *     join.c       `knarr cluster join`: the kit comes from a leader, and no backup takes part
  */
 
 #include "actors/encryption/kit.h"
+#include "actors/restore/restore.h"
 #include "backends/place/place.h"
 #include "base/memory.h"
 #include "cli/knarrd/init/draft.h"
@@ -34,6 +35,7 @@ struct recovery {
     char *from, *to, *key, *vault_settings, *config, *at;
     int uses_vault, is_whole, takes_unlisted, is_unverified, trusts_kit, overwrites, wants_json;
     uint64_t at_ns;
+    const char *only; /* the PATH of --to, as typed; or NULL */
 
     /* origin.c */
     struct conf *probe; /* has the place as its only backup; NULL in a join */
@@ -120,7 +122,14 @@ void recovery_fini(struct recovery *);
 /* extract.c */
 enum outcome extract(struct recovery *);
 
-/* tree.c. A link that cannot be made is named, and clears the flag. False: see errno. */
-bool tree_complete(const char *directory, bool *has_all_links);
+/* tree.c. `records` is a directory for what one run tells the next. */
+struct tree;
+
+enum outcome tree_open(struct tree **, const char *top, const char *records, struct report *);
+void tree_close(struct tree **); /* also after a failed open */
+bool tree_find(void *tree, struct fiber *, const char *path, struct present_file *);
+/* Move the files of a restored workspace into the tree. Each failure is named, and clears the flag. */
+enum outcome tree_deliver(struct tree *, const char *workspace, const char *path, bool *has_all,
+    struct report *);
 
 #endif

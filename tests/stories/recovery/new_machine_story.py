@@ -14,7 +14,7 @@ import subprocess
 import paths  # noqa: F401
 from envelope import decrypt, encrypt_v1, key_id
 from services import free_ports
-from support import backup, content_of, has, main, needs_root, replace, same, terminate_or_kill, tree, until
+from support import backup, content_of, has, main, needs_private_mounts, needs_root, replace, same, terminate_or_kill, tree, until
 from vault_server import VaultServer
 from versions_story import moment
 
@@ -520,6 +520,89 @@ def odd_tree(site):
     subprocess.run(["chmod", "-R", "u+w", site.path()], check=True)
 
 
+def one_path(site):
+    os.makedirs(site.path("photos/2024"))
+    replace(site.path("photos/2024/1.jpg"), "photo")
+    os.symlink("1.jpg", site.path("photos/2024/link"))
+    configure(site, encrypts=True, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["a"]}]},
+              knarr={"folders": [{"path": site.path("photos"), "uri": "viking://resources/photos"}]})
+    site.start()
+    for name in "d/sub/x", "d/sub/y.zip", "d/subway", "other":
+        site.write(name, name)
+    then, key = moment(site), copy_key(site)
+    site.knarr("rm", "-r", "d/sub")
+    site.write("d/sub/z", "z")
+    site.in_sync()
+    burn(site)
+    os.remove(site.path("a", RESOURCES, "other"))
+    for number, (words, files) in enumerate([
+            (("viking://resources/d/sub/",), ["d/sub/z"]), (("d/subway",), ["d/subway"]), (("d/sub", "--whole"), ["d/sub/z"]),
+            (("/default/resources/d",), ["d/sub/z", "d/subway"]), (("d/sub", "--at", then), ["d/sub/x", "d/sub/y.zip"]),
+            ((site.path("photos/2024"),), ["photos/2024/1.jpg", "photos/2024/link"])]):
+        has(recover(site, "--key", key, "--to", "out%d" % number, *words), "restored %d file" % len(files))
+        top = site.path("out%d" % number, RESOURCES)
+        same(sorted(os.path.relpath(os.path.join(here, name), top) for here, _, names in os.walk(top) for name in names), files)
+    same(os.readlink(os.path.join(top, "photos/2024/link")), "1.jpg")
+    has(recover(site, "--key", key, "--to", "none", "d/sub/x", code=1), "nothing at viking://resources/d/sub/x")
+    has(recover(site, "--key", key, "d", code=2), "only with --to")
+
+
+def continued(site, encrypts):
+    """At first the backup withholds two files. Then it withholds those that we have, and has a newer version of one."""
+    def hide(*names, back=False):
+        for name in names:
+            os.rename(*(site.path("a", RESOURCES, name), site.path(name + ".hidden"))[::-1 if back else 1])
+
+    configure(site, encrypts=encrypts)
+    site.start()
+    for name in "right", "edited", "changed", "removed", "late", "taken":
+        site.write(name, name)
+    site.in_sync()
+    words, out = ("--key", copy_key(site), "--to", "out"), site.path("out", RESOURCES)
+    hide("late", "taken")
+    has(recover(site, *words, code=1), "missing (2)", "repeat the command")
+    hide("late", "taken", back=True)
+    site.write("changed", "newer")
+    site.in_sync()
+    burn(site)
+    hide("right")
+    os.remove(os.path.join(out, "removed"))
+    for name in "edited", "taken", "mine":
+        replace(os.path.join(out, name), "by hand")
+    has(recover(site, *words, code=1), "restored 3 files", "occupied (2)")
+    same(tree(out), {b"right": b"right", b"changed": b"newer", b"removed": b"removed", b"late": b"late",
+                     b"edited": b"by hand", b"taken": b"by hand", b"mine": b"by hand"})
+    for name in "edited", "taken":
+        os.remove(os.path.join(out, name))
+    has(recover(site, *words), "restored 2 files", "the directory has 6 files")
+    same((os.listdir(site.path("out")), content_of(os.path.join(out, "mine"))), (["default"], b"by hand"))
+
+
+def full_disk(site):
+    """Only a first run checks the space beforehand, so a later one fails in the middle."""
+    needs_private_mounts()
+    configure(site)
+    site.start()
+    for number in range(4):
+        site.knarr("write", "f%d" % number, "-", stdin=os.urandom(1 << 20))
+    site.in_sync()
+    words, expected = ("--key", copy_key(site), "--to", "small/out"), tree(site.path("a", RESOURCES))
+    burn(site)
+    os.mkdir(site.path("small"))
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=3m", "tmpfs", site.path("small")], check=True)
+    try:
+        has(recover(site, *words, code=1), "the files need")
+        os.rename(site.path("a", RESOURCES, "f0"), site.path("f0"))
+        recover(site, *words, "f0", code=1)
+        os.rename(site.path("f0"), site.path("a", RESOURCES, "f0"))
+        has(recover(site, *words, code=1), "No space")
+        subprocess.run(["mount", "-o", "remount,size=32m", site.path("small")], check=True)
+        recover(site, *words)
+        same((os.listdir(site.path("small/out")), tree(site.path("small/out", RESOURCES))), (["default"], expected))
+    finally:
+        subprocess.run(["umount", "--lazy", site.path("small")], check=True)
+
+
 def as_another_user(site):
     """The disk comes from a machine on which the server's user had another number."""
     needs_root()
@@ -590,6 +673,10 @@ if __name__ == "__main__":
         ("--to writes only the files, and changes no byte of the backup", lambda site: only_files(site, False)),
         ("--to decrypts the files", lambda site: only_files(site, True)),
         ("--to gives the same tree as get -r", odd_tree),
+        ("--to fetches a single directory or file, and reads no other", one_path),
+        ("--to fetches only the rest at a second run, and keeps the user's files", lambda site: continued(site, False)),
+        ("--to goes on after a full disk", full_disk),
+        ("the same second run with encryption", lambda site: continued(site, True)),
         ("the backup gets the new machine's user", as_another_user),
         ("a drill tests the kits and the copy of the key", drill),
     ])
