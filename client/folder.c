@@ -88,6 +88,8 @@ folder_state_name(const struct folder *folder)
 {
     if (folder->state.watcher != WATCHER_ALIVE)
         return folder->state.watcher == WATCHER_STARTING ? "starting" : "stopped";
+    if (folder->state.lost > 0 && folder->state.held == 0)
+        return "alarm";
     if (!*folder->trouble || folder->code == HEALTH_FOLDER_POLLED)
         return "watching";
     if (folder->code == HEALTH_FOLDER_COMPARING)

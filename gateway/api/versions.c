@@ -1,12 +1,15 @@
 /*
- * versions - /api/v1/fs/versions, deleted, version and restore: the versions that the backups keep
- * (client/backups/earlier.h).
+ * versions - /api/v1/fs/versions, deleted, deletion, version and restore: the versions that the
+ * backups keep (client/backups/earlier.h). Also fs/watched, because only a watcher restores there.
  *
  * A version is named by its time in nanoseconds: as a text, because JavaScript would round a number.
  */
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/moment.h"
+#include "base/names/shell.h"
 #include "client/backups/rollback.h"
 #include "client/folder.h"
 #include "gateway/answer.h"
@@ -28,6 +31,8 @@ struct past {
     struct knarr_result result;
     json_t *list, *problems;
     struct rollback rollback;
+    uint64_t restored;           /* files of a directory */
+    struct knarr_result failure; /* of one of them */
     bool is_answered;
 };
 
@@ -128,6 +133,160 @@ void
 fs_deleted(struct request *request)
 {
     answer_list(request, ROWS_LAST, add_deleted, NAMES_MAX);
+}
+
+void
+fs_watched(struct request *request)
+{
+    struct folders folders = { NULL, 0 };
+    struct past self;
+
+    if (!past_init(&self, request))
+        return;
+    self.list = json_array();
+    folders_ask(request->knarr, self.uri, FOLDER_LIST, &folders, &self.result);
+    for (size_t i = 0; i < folders.count; i++) {
+        char *uri = request_canonical(request, folders.at[i].uri);
+
+        if (access_shows(request, uri))
+            json_array_append_new(self.list, text_json(uri));
+        free(uri);
+    }
+    folders_fini(&folders);
+    answer_outcome(request, &self.result, self.uri, self.list);
+}
+
+/* ---- a deleted directory ------------------------------------------------------------------- */
+
+enum { DELETION_PAUSE_MS = 2000 }; /* between two entries of one deletion, at most */
+
+struct removal {
+    uint64_t at_ns;
+    bool is_child; /* of the directory itself */
+};
+
+struct removals {
+    const char *directory;
+    struct bytes list;
+};
+
+static bool
+add_removal(void *context, const struct earlier_entry *found)
+{
+    struct removals *self = context;
+    const struct removal removal = { found->since_ns,
+        view_is(path_parent(view_of(found->path)), self->directory) };
+
+    if (!found->exists)
+        bytes_add(&self->list, (struct view){ (const char *) &removal, sizeof removal });
+    return true;
+}
+
+static int
+compare_newest_first(const void *one, const void *other)
+{
+    const struct removal *first = one, *second = other;
+
+    return (first->at_ns < second->at_ns) - (first->at_ns > second->at_ns);
+}
+
+/*
+ * Return when the deletion of a directory began. A watcher or a client of WebDAV deletes entry by
+ * entry, and the directory last, when it is empty already. So we go back until the removals pause.
+ * Only `rm -r` removes several children at the same instant, and then that is the whole deletion.
+ */
+static uint64_t
+start_of_deletion(uint64_t end_ns, struct removal *removals, size_t count)
+{
+    uint64_t start_ns = end_ns;
+    size_t children = 0; /* removed at start_ns */
+
+    if (count > 0)
+        qsort(removals, count, sizeof *removals, compare_newest_first);
+    for (size_t i = 0; i < count && children < 2; i++) {
+        if (removals[i].at_ns > end_ns)
+            continue;
+        if (start_ns - removals[i].at_ns > DELETION_PAUSE_MS * UINT64_C(1000000))
+            break;
+        children = (removals[i].at_ns == start_ns ? children : 0) + removals[i].is_child;
+        start_ns = removals[i].at_ns;
+    }
+    return start_ns;
+}
+
+static bool
+note_newest_removal(void *removed_ns, const struct earlier_entry *found)
+{
+    *(uint64_t *) removed_ns = found->exists ? 0 : found->since_ns;
+    return false;
+}
+
+/* Return a time just before the deletion; or the present, if no backup has heard of it yet. */
+static uint64_t
+time_before_deletion(struct past *self)
+{
+    struct earlier_listing listing = { self->listing.time, self->path, SCOPE_PATH,
+        note_newest_removal, .rows = ROWS_ALL };
+    struct removals removals = { .directory = self->path };
+    uint64_t removed_ns = 0;
+
+    listing.context = &removed_ns;
+    if (earlier_list(self->request->knarr, &listing, &self->result) != KNARR_DONE ||
+        removed_ns == 0)
+        return listing.time.at_ns;
+    knarr_result_clear(&self->result);
+    listing.scope = SCOPE_TREE;
+    listing.on_entry = add_removal;
+    listing.context = &removals;
+    earlier_list(self->request->knarr, &listing, &self->result);
+    removed_ns = start_of_deletion(removed_ns, (void *) removals.list.at,
+        removals.list.length / sizeof(struct removal));
+    bytes_free(&removals.list);
+    return removed_ns - 1;
+}
+
+/* Return the command that puts the directory back into its watched folder, or null. */
+static json_t *
+command_json(const struct past *self, uint64_t at_ns)
+{
+    const struct identity *who = &self->request->identity;
+    struct folders folders = { NULL, 0 };
+    char top[PATH_BYTES_MAX + 1], time[MOMENT_BYTES];
+    struct knarr_result result;
+    json_t *json = json_null();
+
+    folders_ask(self->request->knarr, self->uri, FOLDER_LIST, &folders, &result);
+    if (folders.count == 1 && who->role >= ROLE_ADMIN && /* a user is told no local paths */
+        uri_to_path(view_of(folders.at->uri), view_of(who->account), view_of(who->user), top,
+            &(struct report){ CAUSE_NONE, "" }) == DONE &&
+        strlen(top) <= strlen(self->path)) {
+        char *local = memory_print("%s%s", folders.at->directory, self->path + strlen(top));
+        char *plain = memory_print("knarr get -r %s %s --at %s --ignore-existing",
+            shell_word(self->uri).text, shell_word(local).text, moment_print(at_ns, time));
+        char *command = remedy_adapt(plain, REMEDY_ONE_LINE);
+
+        json = text_json(command);
+        free(command);
+        free(plain);
+        free(local);
+    }
+    knarr_result_clear(&result);
+    folders_fini(&folders);
+    return json;
+}
+
+void
+fs_deletion(struct request *request)
+{
+    struct past self;
+    uint64_t at_ns;
+
+    if (!past_init(&self, request))
+        return;
+    at_ns = time_before_deletion(&self);
+    answer_outcome(request, &self.result, self.uri,
+        json_pack("{s:o, s:o}", "since_ns", json_sprintf("%" PRIu64, at_ns), "command",
+            command_json(&self, at_ns)));
 }
 
 /* ---- one version --------------------------------------------------------------------------- */
@@ -241,6 +400,47 @@ fs_version(struct request *request)
 
 /* ---- restore ----------------------------------------------------------------------------- */
 
+/* Bring a path of a directory back, unless it exists. The first failure stays in `failure`. */
+static bool
+restore_missing(void *context, const struct earlier_entry *found)
+{
+    struct past *self = context;
+    struct knarr_result result;
+
+    if (!found->exists || !*found->entry.uri || !access_shows(self->request, found->entry.uri))
+        return true;
+    if (found->entry.is_directory)
+        rollback_directory(&self->rollback, found, &result);
+    else if (rollback_file(&self->rollback, found, &result) == ROLLBACK_CREATE)
+        self->restored += result.outcome == KNARR_DONE;
+    if (result.outcome != KNARR_DONE && self->failure.outcome == KNARR_DONE)
+        self->failure = result;
+    else
+        knarr_result_clear(&result);
+    return true;
+}
+
+/* Restore the missing files of a directory, and answer. */
+static void
+restore_directory(struct past *self, const struct earlier_entry *directory)
+{
+    struct earlier_listing tree = { self->listing.time, self->path, SCOPE_TREE, restore_missing,
+        .context = self };
+    struct knarr_result listed, ignored;
+
+    self->rollback.overwrites = false;
+    restore_missing(self, directory);
+    earlier_list(self->rollback.reader, &tree, &listed);
+    rollback_finish(&self->rollback, &ignored);
+    answer_outcome(self->request, listed.outcome == KNARR_DONE ? &self->failure : &listed,
+        self->uri,
+        json_pack("{s:o, s:I, s:b}", "uri", text_json(self->uri), "files",
+            (json_int_t) self->restored, "is_uncertain", tree.is_uncertain));
+    knarr_result_clear(&self->failure);
+    knarr_result_clear(&listed);
+    knarr_result_clear(&ignored);
+}
+
 /* Restore the version, and answer. The page sets no file aside: its user could not reach that file. */
 static bool
 restore_version(void *context, const struct earlier_entry *found)
@@ -249,10 +449,14 @@ restore_version(void *context, const struct earlier_entry *found)
     struct knarr_result result, ignored;
     enum rollback_action action;
 
-    if (!found->exists || found->entry.is_directory)
+    if (!found->exists)
         return true;
     self->is_answered = true;
     rollback_parents(&self->rollback, found->path);
+    if (found->entry.is_directory) {
+        restore_directory(self, found);
+        return true;
+    }
     action = rollback_file(&self->rollback, found, &result);
     rollback_finish(&self->rollback, &ignored);
     knarr_result_clear(&ignored);

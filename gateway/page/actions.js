@@ -1,6 +1,6 @@
 /* actions - what the user can do with files.  An action returns true if the folder may have changed. */
 
-import { versionedBackups } from "./backups.js";
+import { backupName, versionedBackups } from "./backups.js";
 import { open, option, options, text } from "./dialog.js";
 import { fetchRaw, fetchResult, headers, HttpError, key, reason } from "./server.js";
 import { folderOf, inside, nameOf, webdavOf } from "./uris.js";
@@ -79,7 +79,7 @@ export async function share({ uri }) {
 
 export const explainVersions = () => open("No versions are available", [
     text("No connected backup keeps versions. To keep replaced and deleted files for 30 days, run on the server:"),
-    commands("knarr config set backup.NAME.keep_days 30")]);
+    commands(`knarr config set backup.${backupName()}.keep_days 30`)]);
 
 export async function versions({ uri, isDeleted }) {
     if (versionedBackups().length === 0)
@@ -101,6 +101,21 @@ export async function versions({ uri, isDeleted }) {
         { verb: "Download", act: ({ choice }) => save("api/v1/fs/version", { uri, since_ns: all[choice].since_ns }) });
     return open(title, [isDeleted ? null : text("After a restore, the present content stays as a version."), options("Versions", all.map(line)), ...problems],
         { verb: "Restore", act: ({ choice }) => restore(all[choice]).then(() => showToast(`Restored ${nameOf(uri)}`)) });
+}
+
+export async function restoreFolder({ uri, isWatched }) {
+    const { since_ns, command } = await fetchResult("GET", "api/v1/fs/deletion", { uri }), title = `Restore ${nameOf(uri)}`;
+
+    if (isWatched)
+        return open(title, [text("This folder was part of a watched folder, so its files must go back to that disk."),
+            ...command ? [text("On that machine, run:"), commands(command)] : [],
+            text("You can also open the folder here, and download the versions of its files.")]);
+    return open(title, [text(`The folder comes back with its files as of ${versionTime(since_ns)}, just before it was deleted.`)],
+        { verb: "Restore", async act() {
+            const { files, is_uncertain } = await fetchResult("POST", "api/v1/fs/restore", null, { uri, since_ns });
+
+            showToast(`Restored ${nameOf(uri)} with ${count(files, "file")}${is_uncertain ? ". No backup was complete at that time, so files may be missing or older" : ""}`);
+        } });
 }
 
 /* ---- download and upload ---------------------------------------------------------------------- */

@@ -9,6 +9,7 @@ let shown = [];
 
 /* Return the backups with versions.  A backup that is paused or down may still answer. */
 export const versionedBackups = () => shown.filter((backup) => backup.keep_days > 0 && backup.state !== "away");
+export const backupName = () => shown.find((backup) => ["local", "s3"].includes(backup.kind))?.name ?? "NAME";
 
 const isFull = (space) => space !== null && space.free_bytes < space.total_bytes / 10;
 const refused = (backup) => backup.quarantined + backup.dead;

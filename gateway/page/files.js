@@ -14,6 +14,7 @@ const orders = {
     time: (one, other) => new Date(one.modTime ?? 0) - new Date(other.modTime ?? 0),
 };
 let entries = [], order = "name", direction = 1, query = "", showsDeleted = false;
+let watched = []; /* the URIs of the watched folders around the open one; only their watchers may change them */
 let lastRequest = 0; /* only the answer to the last request counts */
 let shownBuckets; /* unchanged rows stay, and keep the focus */
 let uploads = Promise.resolve(); /* one after the other, because each may open a dialog */
@@ -37,14 +38,19 @@ async function act(action, ...what) {
         await show();
 }
 
+const isWithin = (uri, folder) => `${uri}/`.startsWith(`${folder}/`);
+const isWatched = (uri) => watched.some((folder) => isWithin(uri, folder));
+const isRemovable = ({ uri, isDeleted }) => !isDeleted && !isWatched(uri) && !watched.some((folder) => isWithin(folder, uri));
+
 function buttons(entry) {
     const isThere = !entry.isDeleted && folderOf(entry.uri) !== top;
 
     return [
         ["Share", actions.share, isThere && !entry.isDir],
         ["Versions", actions.versions, !entry.isDir],
-        ["Rename", actions.rename, isThere && rootOf(entry.uri) === top],
-        ["Delete", actions.remove, isThere],
+        ["Restore", actions.restoreFolder, entry.isDeleted && entry.isDir],
+        ["Rename", actions.rename, isThere && isRemovable(entry) && rootOf(entry.uri) === top],
+        ["Delete", actions.remove, isThere && isRemovable(entry)],
     ].filter(([, , isPossible]) => isPossible).map(([word, action]) =>
         make("button", { class: "plain", "aria-label": `${word}: ${nameOf(entry.uri)}`, click: () => act(action, entry) }, word));
 }
@@ -54,7 +60,8 @@ const selected = () => entries.filter((entry) => entry.isSelected);
 function showSelection() {
     byId("remove").hidden = selected().length === 0;
     byId("remove").textContent = `Delete ${count(selected().length, "item")}`;
-    byId("all").checked = selected().length > 0 && entries.every((entry) => entry.isSelected || entry.isDeleted);
+    byId("all").checked = selected().length > 0 && entries.every((entry) => entry.isSelected || !isRemovable(entry));
+    byId("all").hidden = !entries.some(isRemovable);
 }
 
 function row(entry) {
@@ -65,7 +72,7 @@ function row(entry) {
                       click: (event) => actions.download(event, uri) }, name);
 
     return make("tr", { role: "row", class: isDeleted ? "deleted" : undefined },
-        cell(isDeleted ? null : make("input", { type: "checkbox", "aria-label": `Select ${name}`, checked: entry.isSelected ? "" : undefined,
+        cell(!isRemovable(entry) ? null : make("input", { type: "checkbox", "aria-label": `Select ${name}`, checked: entry.isSelected ? "" : undefined,
             change: (event) => { entry.isSelected = event.target.checked; showSelection(); } })),
         cell(icon(isDir ? "folder" : "file"), link,
             query ? make("small", {}, make("a", { href: addressOf(folderOf(uri)) }, folderOf(uri))) : null),
@@ -88,7 +95,7 @@ function showRows() {
 
 /* ---- requests: each gives entries and a note ------------------------------------------------ */
 
-const isWritable = (uri) => uri !== top && rootOf(uri) === top;
+const isWritable = (uri) => uri !== top && rootOf(uri) === top && !isWatched(uri);
 const limit = (found) => (found.length === maxEntries ? `Only the first ${numberFormat.format(maxEntries)} are shown. Search to find others.` : "");
 
 async function search(uri) {
@@ -118,16 +125,20 @@ async function list(uri) {
 
 export async function show() {
     const uri = currentFolder(), request = ++lastRequest;
+    const around = await fetchResult("GET", "api/v1/fs/watched", { uri }).catch(() => []);
+
+    if (request === lastRequest)
+        watched = around;
     const [found, note, isClosed] = await (query ? search : list)(uri).catch((error) => [[], error.message, error.status === 403]);
 
     if (request !== lastRequest)
         return;
-    entries = found;
+    entries = found.map((entry) => ({ ...entry, isWatched: isWatched(entry.uri) }));
     byId("files").hidden = false;
     byId("tools").hidden = byId("search").hidden = Boolean(isClosed);
     byId("upload").hidden = byId("new-folder").hidden = !isWritable(uri) || Boolean(isClosed);
     showRows();
-    setText("files-note", note);
+    setText("files-note", isWatched(uri) ? `This is the copy of a watched folder, so make your changes in that folder. ${note}` : note);
 }
 
 /* ---- buckets --------------------------------------------------------------------------------- */
@@ -199,7 +210,7 @@ for (const name in orders)
 
 byId("all").addEventListener("change", (event) => {
     for (const entry of entries)
-        entry.isSelected = event.target.checked && !entry.isDeleted;
+        entry.isSelected = event.target.checked && isRemovable(entry);
     showRows();
 });
 

@@ -179,7 +179,9 @@ static const struct {
     { YELLOW,
         { "filling", "syncing", "behind", "paused", "away", "pending", "starting", "comparing",
             "WARN" } },
-    { RED, { "stalled", "down", "failing", "failed", "held", "stopped", "NOT WELL", "FAIL" } },
+    { RED,
+        { "stalled", "down", "failing", "failed", "alarm", "held", "stopped", "NOT WELL",
+            "FAIL" } },
 };
 
 static enum colour

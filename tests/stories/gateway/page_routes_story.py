@@ -9,7 +9,7 @@ import urllib.parse
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
 from http_support import addresses, ask, await_gateway, serve
-from support import backup, has, main, same, until
+from support import backup, has, main, same, tree, until
 
 R, ROOT = "viking://resources/", "a root key for this story"
 ACTIONS = ("system/backend/pause", "system/backend/resume", "system/backend/scan")
@@ -63,6 +63,7 @@ def folders(site):
           [(site.path("photos"), R + "photos", "watching", True)], "the folder is complete")
     assert site.path("photos") not in str(state(site, ann))
     same([get(site, "fs/versions", ann, uri=R + name).result()["watched"] for name in ("photos/a", "a")], [True, False])
+    same([get(site, "fs/watched", ann, uri=uri).result() for uri in ("viking://", R + "photos/a", R + "a")], [[R + "photos"]] * 2 + [[]])
 
 
 def operating(site):
@@ -134,12 +135,34 @@ def versions(site):
     site.write(secret, "a", "--wait")
     site.knarr("rm", "-r", "viking://user/ann", "--wait")
     since_ns = get(site, "fs/versions", ann, uri=secret).result()["entries"][1]["since_ns"]
-    for send, route in ((get, "fs/versions"), (get, "fs/version"), (get, "fs/deleted"), (post, "fs/restore"), (post, "fs/share")):
+    for send, route in ((get, "fs/versions"), (get, "fs/version"), (get, "fs/deleted"), (get, "fs/deletion"), (post, "fs/restore"), (post, "fs/share")):
         for uri in (secret, "/user/ann/secret", R + "../user/ann/secret")[:2 if route == "fs/share" else 3]:
             same([send(site, route, key, uri=uri, since_ns=since_ns).status for key in ("", boss, ROOT)], [401, 403, 403])
     same(get(site, "fs/versions", other, uri=secret).result()["entries"], [])
     same([len(get(site, "fs/deleted", key, uri="viking://user").result()["entries"]) for key in (ann, boss, other)], [1, 0, 0])
     brings_back(site, "b1", ann)
+
+
+def directories(site):
+    """A directory is deleted in one change, or file by file."""
+    ann, boss, _ = with_keys(site, items=[backup("b1", site.path("b1"), keep_days=7)])
+
+    def restore(uri, key=ann):
+        return post(site, "fs/restore", key, uri=uri, since_ns=get(site, "fs/deletion", key, uri=uri).result()["since_ns"]).result()["files"]
+
+    for name, content in ("d/a", "old"), ("d/a", "new"), ("d/e/b", "b"), ("d/unwanted", "x"):
+        site.write(R + name, content, "--wait")
+    site.knarr("rm", R + "d/unwanted", "--wait")
+    for deletion in ["d"], ["d/a", "d/e/b", "d/e", "d"]:
+        site.knarr("rm", "-r", *deletion, "--wait")
+        same(restore(R + "d"), 2)
+        site.in_sync()
+        same(tree(site.path("b1/default/resources/d")), {b"a": b"new", b"e": None, b"e/b": b"b"})
+    site.write("viking://user/ann/secret", "a", "--wait")
+    site.knarr("rm", "-r", "viking://user/ann", "--wait")
+    since_ns = get(site, "fs/deletion", ann, uri="viking://user/ann").result()["since_ns"]
+    post(site, "fs/restore", boss, uri="viking://user", since_ns=since_ns)
+    site.refused("read", "viking://user/ann/secret")
 
 
 def encrypted(site, *items):
@@ -177,6 +200,7 @@ stories = [
     ("an administrator pauses and scans, and users see only their findings", operating),
     ("without keys, neither foreign pages nor links work", without_keys),
     ("a user brings back only own versions, and loses no content", versions),
+    ("a deleted directory comes back as it was just before its deletion", directories),
     ("encrypted versions come back, too", encrypted),
     ("a link opens one file until its end, or the end of its key", links),
 ]

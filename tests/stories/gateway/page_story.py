@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 import sys
 
 try:
@@ -178,6 +179,48 @@ def restores(site):
         same(ask(site, "GET", tab.switch_to.active_element.get_attribute("value")).body, b"old")
 
 
+def restores_folder(site):
+    serve(site, items=[backup("usb", site.path("usb"), keep_days=7)])
+    site.write("viking://resources/d/e/a", "1", "--wait")
+    site.knarr("rm", "-r", "d", "--wait")
+    with browser(site) as tab:
+        shows(tab, "#backups", "7 days")
+        click(tab, "#deleted")
+        click(tab, "[aria-label='Restore: d']")
+        shows(tab, "dialog", "just before it was deleted")
+        click(tab, ACT)
+        shows(tab, "#toast", "Restored d with 1 file")
+        same(site.knarr("read", "d/e/a"), "1")
+
+
+def watched(site):
+    def buttons():
+        return tab.execute_script("return [...document.querySelectorAll('#files :is(#tools, tbody) :is(button, .button), #files [type=checkbox]')]"
+                                  ".filter(one => one.checkVisibility()).map(one => one.ariaLabel ?? one.innerText)")
+
+    photos = site.path("my photos")
+    os.makedirs(photos + "/Rome")
+    for name in "a", *("Rome/%d" % number for number in range(25)):
+        site.steer("my photos/" + name, name)
+    serve(site, items=[backup("usb", site.path("usb"), keep_days=7)], knarr={"folders": [{"path": photos, "uri": "viking://resources/in/photos"}]})
+    site.knarr("sync", "wait")
+    shutil.rmtree(photos + "/Rome")
+    site.knarr("sync", "wait")
+    with browser(site) as tab:
+        lists(tab, "in")
+        same(buttons(), ["Show deleted", "New folder", "Upload"])
+        shows(tab, "#watched-rows .bad", "alarm")
+        shows(tab, "[data-code=folder_lost_files] code", "knarr get -r viking://resources/in/photos '%s' --at" % photos)
+        click(tab, "#deleted")
+        tab.execute_script("location.hash = 'viking://resources/in/photos'")
+        lists(tab, "Rome", "a")
+        same(buttons(), ["Show deleted", "Restore: Rome", "Share: a", "Versions: a"])
+        click(tab, "[aria-label='Restore: Rome']")
+        shows(tab, "dialog", "knarr get -r")
+        subprocess.run(text(tab, "dialog code"), shell=True, check=True, env=site.environment(), stdout=site.log)
+        same(len(os.listdir(photos + "/Rome")), 25)
+
+
 def down(site):
     control = site.steer("control", "")
     serve(site, items=[backup("usb", site.path("usb")), flaky("nas", site.path("nas"), control)])
@@ -327,6 +370,8 @@ stories = [
     ("a disk that may be away is no danger", away),
     ("files are renamed, sorted, found and selected", arranges),
     ("a deleted file comes back, and is shared", restores),
+    ("a deleted folder comes back", restores_folder),
+    ("a watched folder has no buttons that the server refuses, and shows its alarm", watched),
     ("the page reports backups that are down, also beside a cache", cache_is_no_backup),
     ("the page does not hide that rules keep files from a backup", with_rules),
     ("the page shows a backup that is down, and when it is back", down),
