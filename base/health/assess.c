@@ -22,14 +22,19 @@ backup_state_name(enum backup_state state)
 
 /* ---- sentences ----------------------------------------------------------------------------- */
 
-/*
- * Add an item. If its text ends with advice, that advice knows the cause better than the table does,
- * and so becomes the remedy.
- */
-static void
-add_with_advice(struct health *health, struct health_item item)
+/* Return true if the text may bring its own advice. It must not, if it names other people's files. */
+static bool
+has_many_causes(enum health_code code)
 {
-    const char *end = remedy_find_advice(item.text);
+    return code == HEALTH_NO_ANSWER || code == HEALTH_START_REFUSED || code == HEALTH_NO_LEADER ||
+        code == HEALTH_BACKUP_DOWN || code == HEALTH_FOLDER_UNREADABLE;
+}
+
+/* Advice at the end of the text knows the cause better than the table does, so it is the remedy. */
+static void
+add_item(struct health *health, enum health_code code, struct health_item item)
+{
+    const char *end = has_many_causes(code) ? remedy_find_advice(item.text) : NULL;
     char *cause = end
         ? view_dup((struct view){ item.text, (size_t) (end - item.text) + (*end == '?') })
         : NULL;
@@ -40,13 +45,6 @@ add_with_advice(struct health *health, struct health_item item)
     }
     health_add(health, &item);
     free(cause);
-}
-
-static bool
-has_many_causes(enum health_code code)
-{
-    return code == HEALTH_NO_ANSWER || code == HEALTH_START_REFUSED || code == HEALTH_NO_LEADER ||
-        code == HEALTH_BACKUP_DOWN;
 }
 
 /* Add an item, with the remedy of its code. `example` may be NULL. */
@@ -63,10 +61,7 @@ add(struct health *health, enum health_code code, const char *subject, const cha
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    if (has_many_causes(code))
-        add_with_advice(health, item);
-    else
-        health_add(health, &item);
+    add_item(health, code, item);
     free(remedy);
 }
 
@@ -438,7 +433,7 @@ add_for_folder(struct health *health, const struct folder_facts *folder, enum he
         ? take_remedy
         : health_folder_remedy(code, folder->uri, folder->directory, folder->before_loss_ns);
 
-    add_with_advice(health,
+    add_item(health, code,
         (struct health_item){ kind->is_problem, kind->code, folder->uri, text, "", remedy });
     free(remedy);
     free(text);

@@ -413,6 +413,44 @@ add_new(struct revision *revision, const struct conf *old, struct new_folder *fo
         revision->code = EXIT_FAILED;
 }
 
+/* Return the folder with this URI, if its directory is gone. */
+static const struct conf_folder *
+find_moved(const struct conf *conf, const char *uri)
+{
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (strcmp(conf->folders[i].uri, uri) == 0 && !places_exists(conf->folders[i].path) &&
+            errno == ENOENT)
+            return &conf->folders[i];
+    return NULL;
+}
+
+/* Give a folder its new directory. It keeps its copy, its history and its excludes. */
+static void
+add_moved(struct revision *revision, const struct conf *old, const struct conf_folder *before,
+    const char *directory)
+{
+    const bool has_unit = before->is_external && !is_external && unit_is_available(old);
+    char key[sizeof KEY_FOLDERS + 32];
+    struct stat top;
+
+    if (!stat_top(directory, &top)) {
+        revision->code = EXIT_FAILED;
+        return;
+    }
+    snprintf(key, sizeof key, KEY_FOLDERS "[%td].path", before - old->folders);
+    revision_set(revision, key, json_string(directory));
+    if (!revision_apply(revision))
+        return;
+    text_line(stdout, "The folder %s is now in %s.", before->uri, directory);
+    if (has_unit &&
+        (unit_disable(before->path) != EXIT_DONE ||
+            unit_enable(directory, top.st_uid) != EXIT_DONE))
+        revision->code = EXIT_FAILED;
+    if (before->is_external && !has_unit)
+        text_advice(stdout, "Now start its watcher: knarr folder watch %s",
+            shell_word(directory).text);
+}
+
 /* Return the URI that the user has given; else that of the configured folder; else the default. */
 static char *
 choose_uri(const struct call *call, const struct conf_folder *configured, const char *name)
@@ -441,10 +479,12 @@ run_add_folder(struct call *call)
         const struct conf_folder *configured = watch_find_configured(old, folder.directory);
 
         folder.uri = choose_uri(call, configured, name);
-        if (!configured)
-            add_new(&revision, old, &folder);
-        else
+        if (configured)
             add_again(&revision, old, configured, &folder);
+        else if (find_moved(old, folder.uri) && !exclude_options_are_given())
+            add_moved(&revision, old, find_moved(old, folder.uri), folder.directory);
+        else
+            add_new(&revision, old, &folder);
         conf_free(&old);
     }
     free(name);

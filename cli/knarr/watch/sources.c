@@ -10,6 +10,7 @@
 #include "base/system/nofollow.h"
 #include "cli/knarr/watch/watcher.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <mntent.h>
@@ -145,6 +146,28 @@ sources_follow_mounts(struct watcher *self)
 {
     if (poll(&(struct pollfd){ fileno(self->mount_table), POLLPRI, 0 }, 1, 0) > 0)
         sources_read(self, false);
+}
+
+char *
+sources_find_renamed_top(struct watcher *self)
+{
+    const uint64_t baseline = source_at(self, "")->baseline;
+    char *parent = view_dup(path_parent(view_of(self->top))), *found = NULL;
+    DIR *stream = baseline != 0 ? opendir(parent) : NULL;
+
+    for (const struct dirent *entry; stream && !found && (entry = readdir(stream));) {
+        const int fd =
+            openat(dirfd(stream), entry->d_name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+        if (fd >= 0 && keeps_inode_numbers(fd) && sources_identify(fd) == baseline)
+            found = memory_print("%s/%s", parent[1] ? parent : "", entry->d_name);
+        if (fd >= 0)
+            close(fd);
+    }
+    if (stream)
+        closedir(stream);
+    free(parent);
+    return found;
 }
 
 bool

@@ -1,9 +1,11 @@
 #include "cli/knarr/watch/watcher.h"
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/patterns.h"
+#include "base/names/shell.h"
 #include "base/system/nofollow.h"
 #include "base/system/thread.h"
 #include "cli/knarr/commands/folder.h"
@@ -49,15 +51,20 @@ static void
 report_top(struct watcher *self, int error)
 {
     char *real = realpath(self->top, NULL);
+    char *renamed = error == ENOENT ? sources_find_renamed_top(self) : NULL;
 
     errno = error;
-    if (error == ELOOP || (real && strcmp(real, self->top) != 0))
+    if (renamed)
+        self->plan.code = call_failed("%s was renamed. To follow it: knarr folder add %s %s",
+            self->top, shell_word(renamed).text, shell_word(self->plan.uri).text);
+    else if (error == ELOOP || (real && strcmp(real, self->top) != 0))
         self->plan.code =
             call_failed("%s leads through a symbolic link, and a watcher follows none "
                         "(remove the link, or watch the real directory)",
                 self->top);
     else
         copy_report_errno(&self->plan, self->top, "read");
+    free(renamed);
     free(real);
 }
 
@@ -238,6 +245,8 @@ log_state(struct watcher *self, enum health_code code, const char *trouble)
 
     if (self->plan.is_aborted)
         state = memory_print("%s", self->error.text);
+    else if (code == HEALTH_FOLDER_UNREADABLE && remedy_find_advice(trouble))
+        state = memory_print("%s", trouble);
     else
         state =
             is_well ? memory_print("watching") : memory_print("%s; remedy: %s", trouble, remedy);

@@ -210,6 +210,8 @@ void sources_take_baseline(struct watcher *, char *lines); /* as in FOLDER */
 char *sources_print_baseline(struct watcher *);            /* the caller frees the text */
 void sources_read(struct watcher *, bool begins);          /* guards those in doubt */
 void sources_follow_mounts(struct watcher *);              /* cheap if no mount has changed */
+char *sources_find_renamed_top(
+    struct watcher *); /* beside its old path; or NULL. The caller frees it */
 bool sources_have_within(const struct watcher *, const char *directory);
 void sources_review(struct watcher *); /* queues the changed ones, and updates the baseline */
 void sources_close(struct watcher *);

@@ -1,0 +1,71 @@
+#include "base/health/remedy.h"
+
+#include "base/names/shell.h"
+#include "tests/check.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static void
+a_word_is_quoted_only_if_a_shell_needs_that(void)
+{
+    static const char *const cases[][2] = {
+        { "viking://resources/a.txt", "viking://resources/a.txt" },
+        { "", "''" },
+        { "/a b/$c", "'/a b/$c'" },
+        { "Ann's", "'Ann'\\''s'" },
+        { "etc.", "'etc.'" },
+        { "a\nb'\xff", "$'a\\x0ab\\x27\\xff'" },
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        check(strcmp(shell_word(cases[i][0]).text, cases[i][1]) == 0);
+}
+
+static void
+each_reader_gets_commands_that_run(void)
+{
+    static const struct remedy_reader root = { .rights = RIGHTS_ROOT };
+    static const struct remedy_reader member = { RIGHTS_CLIENT, .unit = "knarr" };
+    static const struct remedy_reader sudoer = { RIGHTS_NONE, .sudo_config = "/a.conf" };
+    static const struct remedy_reader user = { RIGHTS_OWNER, "/a.conf", .unit = "u",
+        .is_user_unit = true };
+    static const struct {
+        const struct remedy_reader *reader;
+        const char *message, *expected;
+    } cases[] = {
+        { &root, "Run knarr verify. Or wait", "Run knarr verify ; Or wait" },
+        { &root, "see knarr status.", "see knarr status" },
+        { &root, "knarr get 'a. b' 'c, d', then wait", "knarr get 'a. b' 'c, d' ; then wait" },
+        { &root, "restart the server, or wait", "restart the server, or wait" },
+        { &member, "knarr verify, then knarr prune b", "knarr verify ; then sudo knarr prune b" },
+        { &member, "Stop the server, and wait",
+            "Stop the server: sudo systemctl stop knarr ; and wait" },
+        { &sudoer, "another knarr encrypt is running", "another knarr encrypt is running" },
+        { &sudoer, "run `knarr export` again", "run `sudo knarr export --config /a.conf` again" },
+        { &sudoer, "knarr reload && knarr drill",
+            "sudo knarr reload --config /a.conf && sudo knarr drill --config /a.conf" },
+        { &user, "see the server's log", "see the server's log: journalctl --user -u u" },
+        { &user, "Run knarr verify (DATA_LOSS)",
+            "Run knarr verify --config /a.conf ; (DATA_LOSS)" },
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char *once, *twice;
+
+        remedy_reader = *cases[i].reader;
+        once = remedy_adapt(cases[i].message, REMEDY_ONE_LINE);
+        twice = remedy_adapt(once, REMEDY_ONE_LINE);
+        check(strcmp(once, cases[i].expected) == 0);
+        check(strcmp(twice, once) == 0);
+        free(once);
+        free(twice);
+    }
+}
+
+static const struct test tests[] = {
+    { "a word is quoted only if a shell needs that", a_word_is_quoted_only_if_a_shell_needs_that },
+    { "each reader gets commands that run", each_reader_gets_commands_that_run },
+};
+
+TEST_MAIN(tests)
