@@ -102,14 +102,22 @@ leads_to_command(struct view text)
             strncasecmp(text.at + text.length - length, endings[i], length) == 0)
             return true;
     }
-    return text.length == 0;
+    return false;
+}
+
+/* Return true if the message begins with the name of its author, as in "knarr restore: ...". */
+static bool
+has_label(const char *message)
+{
+    return strncmp(message + strspn(message, "abcdefghijklmnopqrstuvwxyz "), ": ", 2) == 0;
 }
 
 /* Return the command that begins at this byte of the message, or NULL. */
 static const struct command *
 command_at(const char *message, const char *at)
 {
-    if (!leads_to_command((struct view){ message, (size_t) (at - message) }))
+    if (at == message ? has_label(message)
+                      : !leads_to_command((struct view){ message, (size_t) (at - message) }))
         return NULL;
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
         const size_t length = strlen(commands[i].words);

@@ -41,6 +41,7 @@ each_reader_gets_commands_that_run(void)
         { &member, "knarr verify, then knarr prune b", "knarr verify ; then sudo knarr prune b" },
         { &member, "Stop the server, and wait",
             "Stop the server: sudo systemctl stop knarr ; and wait" },
+        { &sudoer, "knarr restore: no key, no files", "knarr restore: no key, no files" },
         { &sudoer, "another knarr encrypt is running", "another knarr encrypt is running" },
         { &sudoer, "run `knarr export` again", "run `sudo knarr export --config /a.conf` again" },
         { &sudoer, "knarr reload && knarr drill",

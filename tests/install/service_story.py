@@ -68,7 +68,7 @@ def names_the_group(machine):
     until(lambda: http(machine, MEMBER) == "200", "HTTP for a member who has joined after the start")
     same(http(machine, NON_MEMBER), "403")
     output = machine.output_of("knarr", "ls", "viking://", code=2, user=NON_MEMBER)
-    command = re.search("run: sudo (usermod -aG knarr bob), and log in again", output)
+    command = re.search("run: sudo (usermod -aG knarr bob)\\s+and log in again", output)
     assert command, output
     output = machine.output_of("knarr", "--endpoint", "ipc:///var/lib/knarr/.knarr/knarr.sock", "ls", code=1, user=NON_MEMBER)
     has(output, command.group(1))

@@ -276,7 +276,7 @@ def configured(site):
 def external(site):
     make(site, {"a": b"a", "b.tmp": b"b"})
     serve(site, keeping(site))
-    has(site.knarr("folder", "add", "source", URI, "--external"), "knarr folder watch '%s'" % site.path("source"))
+    has(site.knarr("folder", "add", "source", URI, "--external"), "knarr folder watch %s" % site.path("source"))
     watcher = start_watcher(site)
     mirrored(site)
     same(children(site), [])
@@ -503,7 +503,7 @@ def loss_is_undone(site):
     site.in_sync()
     with stopped(site):
         site.knarr("key", "rotate")
-    site.knarr(*shlex.split(re.search(r"knarr (get -r .*?)\. Then", check(site))[1]))
+    site.knarr(*shlex.split(re.search(r"knarr (get -r .*?) ; Then", check(site))[1]))
     same(tree(top), before)
     until(lambda: "removed or replaced" not in check(site), "the alarm ends")
 

@@ -231,7 +231,7 @@ def lost_machine(make):
 
             has(installation.run("restore", "--from", site.path("b"), "--key", site.path("copy.key"), code=1), site.path("b/_knarr"))
             has(installation.run("restore", "--from", site.path("b/_knarr"), "--key", site.path("copy.key"), "--config", installation.conf),
-                "knarr init --openviking '%s'" % os.path.realpath(installation.conf))
+                "knarr init --openviking %s" % os.path.realpath(installation.conf))
             has(installation.init(), "search index")
             assert {path: content_of(path) for path in kept} == kept
             same(installation.knarr("read", "s3://openviking/_system/accounts.json"), "{}")
