@@ -31,7 +31,7 @@ a_missing_server_is_reported_with_advice(void)
     check(result.outcome == KNARR_RETRY);
     check(strcmp(result.cause, "network") == 0);
     check(strstr(result.reason, "ipc:///tmp/knarr-nobody-is-here"));
-    check(strstr(result.reason, "openviking-server"));
+    check(strstr(result.reason, "start the server"));
 }
 
 static void
