@@ -321,7 +321,7 @@ def links(site):
     has(site.knarr("share", "public/a", "--access-key", "writer"), "=writer%2F")
     same(site.knarr("cat", "s3://docs/a"), "x")
     has(site.refused("share", "public/a", "--for", "8d", code=2), "at most 7d")
-    has(site.refused("share", "private/a"), "knarr config set s3_api.buckets.", "'viking://resources/private'")
+    has(site.refused("share", "private/a"), "knarr config set s3_api.buckets.", "shared-2 viking://resources/private\n")
     has(site.refused("share", "s3://pics/none"), "not found")
     has(site.refused("share", "s3://pics"), "is a directory")
     has(site.refused("share", "s3://pics/%=a b", "--access-key", "reader"), "no key reader")
