@@ -224,7 +224,7 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     }
     manifest_get(&self->manifest, path, &item);
     expected->position = item.row.position;
-    expected->etag = item.copy.etag;
+    expected->etag = backup_is_bucket(self) ? item.copy.etag : 0; /* the disk may be a download */
     expected->is_explained = item_is_explained(&item, &self->manifest.head);
     if (path_is_internal(view_of(path)))
         expect_internal(self, fiber, view_of(path), &item, expected);

@@ -17,6 +17,7 @@
  */
 #include "actors/backup/backup_internal.h"
 
+#include "backends/place/unescape.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/disk.h"
@@ -186,8 +187,12 @@ take_place(struct backup *self, struct place *place, struct report *report)
     memcpy(wanted.name, claim->places.backups[claim->index].name, sizeof wanted.name);
     wanted.seq = found.marker.seq;
     wanted.used_s = clock_wall_ns() / 1000000000;
+    marker_set_escaped(&wanted, args.bucket ? bucket_escaped(args.bucket) : "");
     log_name(&found.marker, wanted.name);
     args.must_exist = found.marker.id[0] != '\0';
+    if (!args.bucket && found.marker.escaped[0] &&
+        place_unescape(self->args.kind, &args, found.marker.escaped, report) != DONE)
+        return RETRY;
     outcome = place_mark(self->args.kind, &args, &wanted, place, report);
     claim->lacks_run = outcome != DONE;
     if (outcome != DONE && wanted.id[0] && !is_new && report->cause == CAUSE_NO_SPACE) {

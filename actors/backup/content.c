@@ -73,6 +73,10 @@ content_verify(struct job *job, struct verification *verification, const struct 
         *found = *recorded;
     if (bucket && !bucket->loses_metadata) /* else the version may be only a time */
         found->etag = verification->entry.version;
+    if (!bucket) { /* a downloaded bucket has records of its objects */
+        found->etag = 0;
+        found->version_id.text[0] = '\0';
+    }
     if (copy_has(found, row->hash))
         return DONE;
     if (job->backup->args.backend.encrypted.holder && row->hash.length > 0 &&

@@ -5,11 +5,14 @@
  * That one key opens a disk if the disk has its kit, because the kit has the retired keys. A disk
  * that left before a rotation has only the kit of an earlier key. The drill cannot ask such a disk,
  * but the catalog remembers its last key.
+ *
+ * A bucket's settings are in its kit, so a new machine must open the bucket without them.
  */
 #include "actors/restore/restore_internal.h"
 
 #include "actors/encryption/kit.h"
 #include "actors/encryption/root_keys.h"
+#include "base/names/shell.h"
 
 static void
 note_kit(struct restore_run *self, const struct restore_source *source, const char *text)
@@ -18,6 +21,63 @@ note_kit(struct restore_run *self, const struct restore_source *source, const ch
 
     summary_note(self, NOTE_KIT, NULL, detail);
     free(detail);
+}
+
+/* Read the marker and the kit with no more than the options of `restore --from` can say. */
+static enum outcome
+open_as_new_machine(const struct restore_run *self, const struct restore_source *source,
+    struct fiber *fiber, struct report *report)
+{
+    struct backend_args args = { .name = source->name,
+        .pool = host_pool(self->host),
+        .is_reader = true,
+        .bucket = bucket_as_stranger(source->backup->bucket) };
+    struct blocking place = { backend_kind_find("s3"), NULL, fiber };
+    struct kit kit = { 0 };
+    enum outcome outcome = place.kind->open(&place.backend, &args, report);
+
+    if (outcome == DONE)
+        outcome = blocking_lookup(place, &(struct lookup){ .path = PLACE_MARKER }, report);
+    if (outcome == DONE)
+        outcome = kit_read(&kit, place, kit_keys(self->conf), report);
+    kit_fini(&kit);
+    place.kind->close(&place.backend);
+    bucket_free(&args.bucket);
+    return outcome;
+}
+
+/* Return the command for a new machine. The caller frees the text. */
+static char *
+print_way_back(const struct conf_backend *backup)
+{
+    const struct bucket *bucket = backup->bucket;
+
+    return memory_print("'%s': knarr restore --from %s --region %s%s --key COPY", backup->name,
+        shell_word(backup->place).text, shell_word(bucket->region).text,
+        bucket->access_key ? " --access-key ID" : "");
+}
+
+static void
+check_bucket(struct restore_run *self, const struct restore_source *source, struct fiber *fiber)
+{
+    const char *ca_file = source->backup->bucket->ca_file;
+    struct report report;
+    const bool opens = open_as_new_machine(self, source, fiber, &report) == DONE;
+    char *text;
+
+    if (opens)
+        text = print_way_back(source->backup);
+    else if (ca_file && report.cause == CAUSE_CONFIG)
+        text =
+            memory_print("%.200s. A new machine lacks the ca_file, so keep a copy of it with the "
+                         "root key. There and here, let the system trust it: sudo cp %s "
+                         "/usr/local/share/ca-certificates/knarr-%s.crt && sudo "
+                         "update-ca-certificates",
+                report.text, shell_word(ca_file).text, source->name);
+    else
+        text = memory_print("%s", report.text);
+    summary_note(self, opens ? NOTE_KEY_ADVICE : NOTE_UNREACHABLE, NULL, text);
+    free(text);
 }
 
 enum outcome
@@ -38,6 +98,8 @@ kits_read(struct fiber *fiber, void *run, void *arg, struct report *report)
     if (strcmp(kit.settings, self->conf->text) != 0)
         note_kit(self, source, "the kit has other settings than ov.conf");
     kit_fini(&kit);
+    if (self->key_copy != 0 && source->backup->bucket)
+        check_bucket(self, source, fiber);
     return DONE;
 }
 

@@ -135,6 +135,7 @@ enum note_kind {
     NOTE_KEY,
     NOTE_KEY_COPY,
     NOTE_NO_KIT,
+    NOTE_UNREACHABLE,
     NOTE_MISSING,
     NOTE_OLDER,
     NOTE_UNCERTAIN,

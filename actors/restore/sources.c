@@ -12,6 +12,7 @@
 #include "actors/restore/decide.h"
 #include "backends/place/aside.h"
 #include "backends/place/walk.h"
+#include "base/bucket/escaping.h"
 #include "base/names/uri.h"
 
 #include <errno.h>
@@ -120,12 +121,32 @@ sources_close(struct restore_run *self)
     }
 }
 
+/* Read a file of a downloaded bucket under its key. The first server there renames such files. */
+static enum outcome
+read_escaped(const struct restore_source *source, struct fiber *fiber, struct reading *reading,
+    struct report *report)
+{
+    const char *const path = reading->path;
+    char *key = escaping_write(source->marker.escaped, path);
+    enum outcome outcome;
+
+    reading->path = key;
+    outcome = blocking_read(source_place(source, fiber), reading, report);
+    reading->path = path;
+    if (strcmp(key, path) != 0 && outcome == REFUSED)
+        outcome = blocking_read(source_place(source, fiber), reading, report);
+    free(key);
+    return outcome;
+}
+
 enum outcome
 source_read_stored(const struct restore_source *source, struct fiber *fiber,
     struct reading *reading, struct report *report)
 {
     if (source->redone.backend && blocking_read(source->redone, reading, report) == DONE)
         return DONE;
+    if (source->backup && !source->backup->bucket && source->marker.escaped[0])
+        return read_escaped(source, fiber, reading, report);
     return blocking_read(source_place(source, fiber), reading, report);
 }
 
@@ -418,6 +439,7 @@ read_marker(struct restore_run *self, struct restore_source *source, struct fibe
     if (marker->seq > SEQ_MAX ||
         (marker->run_count > 0 && marker_last_run(marker)->since > SEQ_MAX))
         marker_parse(marker, view_of(""));
+    marker_apply_escaping(marker, source->backup->bucket);
     if (marker->id[0] ||
         (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_DAMAGED))
         return outcome;

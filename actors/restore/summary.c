@@ -25,6 +25,7 @@ static const struct {
         "before the encryption: knarr restore --unverified" },
     [NOTE_KEY_COPY] = { "key_copy", "this copy of the root key would not open every backup" },
     [NOTE_NO_KIT] = { "no_kit", "no backup that was seen has the settings for a new machine" },
+    [NOTE_UNREACHABLE] = { "unreachable", "a new machine could not open these buckets" },
     [NOTE_KEY] = { "key", "put your copy of the root key back before the server stops" },
     [NOTE_MISSING] = { "missing", "no backup that was seen has a right copy" },
     [NOTE_OLDER] = { "older", "only an older version has a right copy" },

@@ -63,6 +63,8 @@ take_line(struct marker *marker, const char *line)
         take_text(marker->workspace, sizeof marker->workspace, line + 10);
     else if (strncmp(line, role, sizeof role - 1) == 0)
         take_text(marker->name, sizeof marker->name, line + sizeof role - 1);
+    else if (strncmp(line, "escaped ", 8) == 0)
+        marker_set_escaped(marker, line + 8);
     else if (strncmp(line, "seq ", 4) == 0)
         marker->seq = strtoull(line + 4, NULL, 10);
     else if (strncmp(line, "promoted ", 9) == 0)
@@ -119,6 +121,9 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
         marker->id, MARKER_FORMAT, marker->workspace, marker->name[0] ? "backup " : "primary",
         marker->name, marker->seq, marker->used_s, marker->used_by);
 
+    if (marker->has_escaped)
+        length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length, "escaped %s\n",
+            marker->escaped);
     if (marker->promoted_s > 0)
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
             "promoted %" PRIu64 "\n", marker->promoted_s);
@@ -163,6 +168,25 @@ marker_write(const struct backend_kind *kind, struct backend *backend, const str
         .mode = 0600 };
 
     return backend_change(kind, backend, &change, text, report);
+}
+
+void
+marker_apply_escaping(const struct marker *marker, struct bucket *bucket)
+{
+    if (marker->has_escaped)
+        bucket_adopt_escaping(bucket, marker->escaped);
+}
+
+void
+marker_set_escaped(struct marker *marker, const char *escaped)
+{
+    size_t length = 0;
+
+    for (char character = ' '; character <= '~'; character++)
+        if (character != '/' && strchr(escaped, character))
+            marker->escaped[length++] = character;
+    marker->escaped[length] = '\0';
+    marker->has_escaped = true;
 }
 
 enum outcome

@@ -8,6 +8,7 @@
  *     format 1                                      of the marker, and of knarr's other files here
  *     workspace 2b7e1516-28ae-4d2a-abf7-158809cf4f3c
  *     role backup cold                              or: role primary
+ *     escaped #%+?@                                 in a backup: how its names are spelled
  *     seq 4711                                      the highest change that the place has
  *     used 1766440000 db1:/srv/knarr                when, and by which workspace
  *     promoted 1766430000                     the last `knarr promote`; only grows
@@ -26,6 +27,9 @@
  * file is not part of that state, a client has removed it, and a backup that still has the file
  * needs to raise no alarm. The markers carry this number from one restore to the next.
  *
+ * A bucket escapes some characters of its names (base/bucket/escaping.h), and a disk escapes none.
+ * People copy one into the other, so the marker says which spelling the files have.
+ *
  * A place in memory has only the id. A reader ignores unknown lines, but never touches a place in
  * a format that it does not know.
  */
@@ -39,6 +43,7 @@ enum {
     PLACE_ID_BYTES = 37, /* a uuid and the NUL */
     MARKER_NAME_BYTES = 129,
     MARKER_USER_BYTES = 256,
+    MARKER_ESCAPED_BYTES = 96, /* all printable ASCII characters */
     MARKER_TEXT_BYTES = 45056,
     MARKER_RUNS_MAX = 512,
 };
@@ -56,6 +61,8 @@ struct marker {
     char id[PLACE_ID_BYTES];        /* "": the place has no marker */
     char workspace[PLACE_ID_BYTES]; /* "": the place or its primary is in memory */
     char name[MARKER_NAME_BYTES];   /* of the backup; "": the primary */
+    bool has_escaped;
+    char escaped[MARKER_ESCAPED_BYTES];
     uint64_t seq;
     uint64_t promoted_s;                /* a server with a lower number is replaced */
     uint64_t plain_until_ns, plain_mac; /* the end of `knarr encrypt`; or 0 */
@@ -77,6 +84,10 @@ enum outcome marker_read(const struct backend_kind *, struct backend *, const ch
 /* Write the marker. The marker is durable after the next flush. */
 enum outcome marker_write(const struct backend_kind *, struct backend *, const struct marker *,
     struct report *);
+
+/* Let the bucket spell names as its marker says. `bucket` may be NULL. */
+void marker_apply_escaping(const struct marker *, struct bucket *);
+void marker_set_escaped(struct marker *, const char *escaped);
 
 enum outcome marker_make_id(char id[PLACE_ID_BYTES], struct report *);
 /* Append a run. A full list drops its oldest run. */

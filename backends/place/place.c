@@ -160,6 +160,7 @@ inspect(const struct backend_kind *kind, struct backend *backend, const struct b
 
     *place = (struct place){ .is_empty = true };
     outcome = marker_read(kind, backend, args->place, &place->marker, report);
+    marker_apply_escaping(&place->marker, args->bucket);
     if (outcome == DONE && args->is_primary)
         outcome = read_seq(kind, backend, place, report);
     if (outcome != DONE)
@@ -221,6 +222,7 @@ place_read_marker(const struct backend_kind *kind, const struct backend_args *ar
     if (outcome != DONE)
         return outcome;
     outcome = marker_read(kind, backend, args->place, marker, report);
+    marker_apply_escaping(marker, args->bucket);
     kind->close(&backend);
     return outcome;
 }
@@ -338,6 +340,16 @@ write_marks(const struct backend_kind *kind, struct backend *backend,
     return backend_flush(kind, backend, report);
 }
 
+static void
+take_all_but_escaping(struct marker *marker, const struct marker *wanted)
+{
+    char escaped[MARKER_ESCAPED_BYTES];
+
+    memcpy(escaped, marker->escaped, sizeof escaped);
+    *marker = *wanted;
+    marker_set_escaped(marker, escaped);
+}
+
 /*
  * Write the marker even if it is correct, because the last writer may have ended before the marker
  * was durable. Return no id unless the marker is durable: the next start would look for this id.
@@ -358,7 +370,9 @@ mark(const struct backend_kind *kind, struct backend *backend, const struct back
         return place_report_replaced(args, report);
     }
     memcpy(id, wanted && wanted->id[0] ? wanted->id : place->marker.id, sizeof id);
-    if (wanted)
+    if (wanted && !wanted->has_escaped && place->marker.has_escaped)
+        take_all_but_escaping(&place->marker, wanted);
+    else if (wanted)
         place->marker = *wanted;
     memcpy(place->marker.id, id, sizeof id);
     outcome = write_marks(kind, backend, args, place, report);

@@ -13,16 +13,6 @@
 
 enum { FIRST_WINDOW = 16, BACKGROUND_MAX = 64 };
 
-static char *
-host_of(const struct bucket *bucket)
-{
-    const char *host = strstr(bucket->server, "://");
-
-    host = host ? host + 3 : bucket->server;
-    return bucket->is_path_style ? memory_print("%s", host)
-                                 : memory_print("%s.%s", bucket->name, host);
-}
-
 static void s3_close(struct backend **);
 
 /* Open a handle. Only the first request shows that the service is reachable. */
@@ -38,7 +28,6 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->pool = args->pool ? args->pool : self->own_pool;
     self->background = (struct fibers){ .owner = self, .limit = BACKGROUND_MAX };
     self->bucket = bucket_hold(args->bucket);
-    self->host = host_of(self->bucket);
     self->idle = memory_new((size_t) self->bucket->connections * sizeof *self->idle);
     self->window = self->bucket->connections < FIRST_WINDOW ? (double) self->bucket->connections
                                                             : FIRST_WINDOW;
@@ -81,7 +70,6 @@ s3_close(struct backend **backend)
         http_free(&self->idle[--self->idle_count]);
     free(self->idle);
     bucket_free(&self->bucket);
-    free(self->host);
     free(self->name);
     free(self);
 }

@@ -12,6 +12,7 @@ struct s3_traits {
     bool has_conditions; /* refuses a PUT whose condition fails */
     bool checks_content; /* refuses damaged content */
     int64_t skew_s;      /* seconds that the service's clock is ahead */
+    struct report lack;  /* a feature that a backup can do without; or an empty text */
 };
 
 /*

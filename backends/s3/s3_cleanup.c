@@ -102,8 +102,11 @@ uploads_each(struct job *job, void (*found)(struct job *, const struct unfinishe
                 (char *) NULL));
         response = s3_take_response(job);
         page.has_more = false;
+        page.next.key[0] = page.upload.key[0] = '\0';
         if (outcome == DONE)
             xml_read(s3_response_body(&response), on_element, &page);
+        if (!*page.next.key)
+            page.next = page.upload; /* the last one, if the service names no other */
         s3_request_fini(&response);
     } while (page.has_more && *page.next.key && ++pages < PAGES_MAX);
     free(prefix);

@@ -101,7 +101,7 @@ add_source(const struct copying *self, struct s3_request *request)
     percent_encode(&source, view_of(self->copy->from), "/");
     s3_request_header(request, "x-amz-copy-source", "%.*s", (int) source.length, source.at);
     if (version_of(self->copy->tag) && !self->is_tag_confirmed)
-        s3_request_header(request, "x-amz-copy-source-if-match", "%s", self->copy->tag);
+        s3_request_condition(request, IF_SAME_SOURCE, self->copy->tag);
     bytes_free(&source);
 }
 

@@ -7,8 +7,12 @@
 #include "base/bucket/xml.h"
 #include "base/clock.h"
 
+#include <sys/param.h>
+
 #define PROBE ".knarr-doctor-object"
 #define ANOTHER_TAG "00000000000000000000000000000000"
+
+enum { PART_BYTES_MAX = 16 << 20 }; /* of the test, which must not take long */
 
 /* Open a handle, and run the job in the calling thread. */
 static enum outcome
@@ -29,19 +33,20 @@ run_alone(const struct backend_args *args, struct job *job, enum outcome (*run)(
 /* ---- features ------------------------------------------------------------------------------- */
 
 struct examination {
-    struct job job; /* must be first */
-    char *probe;    /* the key */
+    struct job job;       /* must be first */
+    char *probe, *second; /* the keys */
     struct s3_traits *traits;
 };
 
 /* Return true if the service refuses a PUT whose condition the existing probe does not meet. */
 static bool
-honours_condition(struct job *job, const char *probe, const char *condition, const char *value)
+honours_condition(struct job *job, const char *probe, enum s3_condition condition,
+    const char *value)
 {
     struct s3_request *request = s3_next_request(job);
 
     request->body = view_of("another");
-    s3_request_header(request, condition, "%s", value);
+    s3_request_condition(request, condition, value);
     return s3_send(job, HTTP_PUT, probe) != DONE && request->http.status == 412;
 }
 
@@ -55,29 +60,100 @@ refuses_damage(struct job *job, const char *probe)
     return s3_send(job, HTTP_PUT, probe) != DONE;
 }
 
-/* Upload a part, list the parts, and abort the upload. */
+/* Begin an upload, and send one part of this size. */
 static enum outcome
-try_upload(struct job *job, const char *probe)
+send_part(struct job *job, const char *probe, size_t size, char id[UPLOAD_ID_BYTES])
 {
-    char id[UPLOAD_ID_BYTES];
-    struct report first;
-    enum outcome outcome, ended;
+    char *bytes = memory_new(size);
+    enum outcome outcome;
 
     s3_next_request(job);
     outcome = upload_create(job, probe, id);
-    if (outcome != DONE)
-        return outcome;
-    s3_next_request(job)->body = view_of("a part");
-    job->request.query = query_of("partNumber", "1", "uploadId", id, (char *) NULL);
-    outcome = s3_send(job, HTTP_PUT, probe);
-    if (outcome == DONE)
-        outcome = s3_send_query(job, HTTP_GET, probe, query_of("uploadId", id, (char *) NULL));
-    first = job->report;
-    ended = s3_send_query(job, HTTP_DELETE, probe, query_of("uploadId", id, (char *) NULL));
-    if (outcome == DONE)
-        return ended;
-    job->report = first;
+    if (outcome == DONE) {
+        s3_next_request(job)->body = (struct view){ bytes, size };
+        job->request.query = query_of("partNumber", "1", "uploadId", id, (char *) NULL);
+        outcome = s3_send(job, HTTP_PUT, probe);
+    }
+    free(bytes);
     return outcome;
+}
+
+static enum outcome
+abort_upload(struct job *job, const char *probe, const char *id)
+{
+    return s3_send_query(job, HTTP_DELETE, probe, query_of("uploadId", id, (char *) NULL));
+}
+
+/* Upload a file in parts. The part has its real size, because a proxy may limit that. */
+static enum outcome
+try_upload(struct job *job, const char *probe)
+{
+    const size_t size = (size_t) MIN(job->place->bucket->part_bytes, PART_BYTES_MAX);
+    char id[UPLOAD_ID_BYTES] = "";
+    struct parts parts = { NULL };
+    enum outcome outcome = send_part(job, probe, size, id);
+
+    if (outcome == DONE) {
+        parts_set(&parts, 1, s3_response_etag(&job->request));
+        s3_next_request(job);
+        outcome = upload_join(job, probe, id, &parts, 1, size);
+    }
+    if (outcome != DONE && *id) {
+        const struct report first = job->report;
+
+        abort_upload(job, probe, id);
+        job->report = first;
+    }
+    free(parts.tags);
+    return outcome;
+}
+
+/* Remember the first feature that the service lacks, and that a backup can do without. */
+static void
+note_lack(struct job *job, enum outcome outcome, const char *consequence)
+{
+    struct report *lack = &((struct examination *) job)->traits->lack;
+
+    if (outcome != DONE && !lack->text[0])
+        report_set(lack, outcome, job->report.cause, "%s: %.400s", consequence, job->report.text);
+}
+
+static void
+try_resumption(struct job *job, const char *probe)
+{
+    char id[UPLOAD_ID_BYTES] = "";
+
+    if (send_part(job, probe, 1, id) == DONE)
+        note_lack(job, s3_send_query(job, HTTP_GET, probe, query_of("uploadId", id, (char *) NULL)),
+            "an interrupted upload starts again");
+    if (*id)
+        note_lack(job, abort_upload(job, probe, id), "abandoned parts stay, and cost money");
+}
+
+/* List the two probes on pages of one key. A backup needs several pages after 1,000 files. */
+static enum outcome
+try_pages(struct job *job, const char *probe)
+{
+    const struct list_query query = { .prefix = probe, .max_keys = "1" };
+    struct listed_page page = { 0 };
+    enum outcome outcome = listed_next(job, &query, &page);
+
+    if (outcome == DONE && page.has_more)
+        outcome = listed_next(job, &query, &page);
+    listed_free(&page);
+    return outcome;
+}
+
+/* Make a second probe, by a copy if possible, and list both. */
+static enum outcome
+try_second_object(struct job *job, const char *probe, const char *second)
+{
+    enum outcome outcome = object_copy(job, &(struct copy){ .from = probe, .to = second });
+
+    note_lack(job, outcome, "a rename and an old version cost an upload");
+    if (outcome != DONE)
+        outcome = s3_send_put(job, second, view_of("a probe"));
+    return outcome == DONE ? try_pages(job, probe) : outcome;
 }
 
 /* Write the probe with the configured storage class. Internal objects get no class otherwise. */
@@ -92,22 +168,40 @@ try_storage_class(struct job *job, const char *probe)
 }
 
 static enum outcome
-examine(struct job *job)
+try_features(struct job *job)
 {
     const struct examination *self = (struct examination *) job;
     enum outcome outcome = s3_send_put(job, self->probe, view_of("a probe"));
-    const char *date;
 
     if (outcome != DONE)
         return outcome;
-    self->traits->has_conditions = honours_condition(job, self->probe, "if-none-match", "*") &&
-        honours_condition(job, self->probe, "if-match", ANOTHER_TAG);
+    self->traits->has_conditions = honours_condition(job, self->probe, IF_ABSENT, "*") &&
+        honours_condition(job, self->probe, IF_SAME, ANOTHER_TAG);
     self->traits->checks_content = refuses_damage(job, self->probe);
-    outcome = try_upload(job, self->probe);
+    try_resumption(job, self->probe);
+    outcome = try_second_object(job, self->probe, self->second);
+    if (outcome == DONE)
+        outcome = try_upload(job, self->probe);
     if (outcome == DONE && job->place->bucket->storage_class)
         outcome = try_storage_class(job, self->probe);
+    return outcome;
+}
+
+static enum outcome
+examine(struct job *job)
+{
+    const struct examination *self = (struct examination *) job;
+    const enum outcome tried = try_features(job);
+    const struct report failure = job->report;
+    enum outcome outcome = s3_send_delete(job, self->second);
+    const char *date;
+
     if (outcome == DONE)
-        outcome = s3_send_query(job, HTTP_DELETE, self->probe, NULL);
+        outcome = s3_send_delete(job, self->probe);
+    if (tried != DONE) {
+        job->report = failure;
+        return tried;
+    }
     date = outcome == DONE ? http_header(&job->request.http, "Date") : NULL;
     if (date && http_date(date) >= 0)
         self->traits->skew_s = http_date(date) - (int64_t) (clock_wall_ns() / 1000000000);
@@ -123,7 +217,9 @@ s3_examine(const struct backend_args *args, struct s3_traits *traits, struct rep
     enum outcome outcome;
 
     *traits = (struct s3_traits){ .skew_s = 0 };
+    self.second = memory_print("%s-2", self.probe);
     outcome = run_alone(args, &self.job, examine, report);
+    free(self.second);
     free(self.probe);
     return outcome;
 }

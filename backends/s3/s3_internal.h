@@ -18,7 +18,7 @@
  *                   s3_examine.c     tests the features of the service
  *                   s3_cleanup.c     removes garbage
  *                   directory/       markers, listings, old versions, and changes of whole trees
- *                   request/         one request: credentials, signature, retries, HTTP
+ *                   request/         one request: credentials, signature, retries, fallbacks, HTTP
  *     objects       s3_key.c         maps paths to object keys
  *                   s3_describe.c    object metadata
  *                   s3_attributes.c  the attributes of a file, as headers
@@ -42,6 +42,7 @@
 #include "backends/s3/s3_job.h"
 #include "backends/s3/s3_object.h"
 #include "base/bucket/bucket.h"
+#include "base/bucket/escaping.h"
 #include "base/path_locks.h"
 
 enum {
@@ -58,7 +59,6 @@ struct identity {
 struct backend {
     char *name;
     struct bucket *bucket;
-    char *host;         /* for the Host header */
     uint64_t opened_ns; /* since the epoch */
     bool is_primary, renews_lease;
     bool is_encrypted;            /* all files are encrypted, by a higher layer */
@@ -93,8 +93,10 @@ struct backend {
     struct path_locks *locks; /* locks on the paths of changes */
     struct task *tasks;
     struct cached_directory *directories;
-    struct tag *tags; /* s3_tag.c */
-    bool is_unconditional, deletes_unconditionally;
+    struct tag *tags;                        /* s3_tag.c */
+    bool is_unconditional;                   /* the service's ETags are of no use in a condition */
+    unsigned condition_refusals[CONDITIONS]; /* in a row; s3_fallback.c */
+    bool refuses_batches;                    /* of deletions; s3_sweep.c */
     struct recent *recents;
     struct prefix_count *prefix_counts; /* s3_recent.c */
     struct etag_check *etag_checks;     /* s3_etag.c */
@@ -119,15 +121,12 @@ waiting_fiber(const struct backend *self, struct fiber *caller)
  * NULL, with a report, if S3 cannot store the key.
  */
 char *key_of(const struct backend *, const char *path, bool is_directory, struct report *);
-/* Decode a part of a key to a name. False if the name is illegal in a path. */
-bool key_name(const struct backend *, struct view part, char name[NAME_BYTES_MAX + 1]);
 /* The key of the parent directory: "a/" for "a/b" and "a/b/", and "" for "a". */
 struct view key_parent(const char *key);
 char *key_below(const char *key); /* the prefix of a directory's content; also the marker */
 /* Unescape control characters in place, as in OpenViking's keys. False if the key has none. */
 bool key_to_openviking(const struct backend *, char *key);
-bool key_fits_xml(const char *key); /* true for knarr's keys */
-void key_decode(char *key);         /* from a listing */
+void key_decode(char *key); /* from a listing */
 /* Encode "NAME=VALUE" pairs in the given order. A NULL name ends the list. Free the result. */
 char *query_of(const char *name, ...);
 

@@ -70,11 +70,7 @@ bool tag_may_exist(const struct backend *, const char *key);
 void tag_add_condition(const struct backend *, const char *key, struct s3_request *);
 void tag_add_delete_condition(const struct backend *, const char *key,
     struct s3_request *); /* if ETag is known */
-/*
- * Did the request fail because of the condition? Either a different object exists, and the caller
- * must record the ETag. Or the service does not support conditions, and the handle stops sending
- * conditions.
- */
+/* Did the request meet a different object than expected? The caller must then record its ETag. */
 bool tag_condition_failed(struct backend *, const struct s3_request *, enum outcome,
     const struct report *);
 void tags_free(struct backend *);

@@ -78,7 +78,7 @@ find_directory(struct job *job, const char *key, struct entry *entry)
 {
     struct below below = { false, false };
     /* With an unfit key, the response would not be valid XML. */
-    enum outcome outcome = key_fits_xml(key) ? listed_below(job, key, &below) : DONE;
+    enum outcome outcome = escaping_fits_xml(key) ? listed_below(job, key, &below) : DONE;
     bool has_marker = false;
 
     if (below.is_marked) {

@@ -10,7 +10,7 @@
  * again.
  *
  * The table never grows: an evicted key is assumed to have no object. A service without conditional
- * requests either refuses or ignores the conditions. The protection of s3_uncertain.c against late
+ * requests either refuses (s3_fallback.c) or ignores them. The protection of s3_uncertain.c against late
  * requests also works with such a service.
  */
 #include "backends/s3/s3_internal.h"
@@ -98,18 +98,9 @@ tag_add_condition(const struct backend *self, const char *key, struct s3_request
         return;
     tag = self->tags ? slot_of(self, key, &hash) : NULL;
     if (tag && tag->key == hash && *tag->text)
-        s3_request_header(request, "if-match", "%s", tag->text);
+        s3_request_condition(request, IF_SAME, tag->text);
     else
-        s3_request_header(request, "if-none-match", "*");
-}
-
-static bool
-has_condition(const struct s3_request *request)
-{
-    for (size_t i = 0; i < request->header_count; i++)
-        if (strncmp(request->headers[i].name, "if-", 3) == 0)
-            return true;
-    return false;
+        s3_request_condition(request, IF_ABSENT, "*");
 }
 
 void
@@ -118,8 +109,8 @@ tag_add_delete_condition(const struct backend *self, const char *key, struct s3_
     uint64_t hash;
     const struct tag *tag = self->tags ? slot_of(self, key, &hash) : NULL;
 
-    if (!self->deletes_unconditionally && tag && tag->key == hash && *tag->text)
-        s3_request_header(request, "if-match", "%s", tag->text);
+    if (tag && tag->key == hash && *tag->text)
+        s3_request_condition(request, IF_SAME_DELETE, tag->text);
 }
 
 static void
@@ -137,14 +128,11 @@ tag_condition_failed(struct backend *self, const struct s3_request *request, enu
     const struct report *report)
 {
     const int status = request->http.status;
-    bool *is_unconditional =
-        request->method == HTTP_DELETE ? &self->deletes_unconditionally : &self->is_unconditional;
 
-    if (outcome == DONE || !has_condition(request))
+    if (outcome == DONE || request->condition == NO_CONDITION)
         return false;
-    if (status != 412 && status != 501 && report->cause != CAUSE_NOT_FOUND)
+    if (status != 412 && report->cause != CAUSE_NOT_FOUND)
         return false;
-    *is_unconditional = *is_unconditional || status == 501;
     if (status == 412 && request->method != HTTP_DELETE)
         remember_refusal(self, request->key);
     return true;

@@ -299,6 +299,14 @@ check_earlier_upload(struct job *job, struct multipart *upload, bool has_record)
     return outcome;
 }
 
+/* Return true if the upload is gone, or the service will not list its parts. We then start again. */
+static bool
+ends_resumption(enum cause cause)
+{
+    return cause == CAUSE_CONFLICT || cause == CAUSE_NOT_FOUND || cause == CAUSE_UNSUPPORTED ||
+        cause == CAUSE_INVALID_ARGUMENT || cause == CAUSE_PERMISSION_DENIED;
+}
+
 enum outcome
 multipart_begin(struct job *job, struct multipart *upload)
 {
@@ -313,9 +321,9 @@ multipart_begin(struct job *job, struct multipart *upload)
     has_record = *upload->id;
     if (has_record) {
         outcome = parts_list(job, task->key, upload->id, &upload->parts);
-        if (outcome == DONE || (job->report.cause != CAUSE_CONFLICT && !is_missing(job, outcome)))
+        if (outcome == DONE || !ends_resumption(job->report.cause))
             return outcome;
-        *upload->id = '\0'; /* the upload is gone */
+        *upload->id = '\0';
         upload->parts.count = 0;
         outcome = DONE;
     }

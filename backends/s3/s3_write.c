@@ -129,7 +129,7 @@ expect_tag(struct task *task)
     if (task->change->only_creates)
         tag_remember(job->place, task->key, NULL);
     if (!task->change->replaces_file || job->place->is_unconditional ||
-        tag_may_exist(job->place, task->key))
+        !fallback_allows(job->place, IF_SAME) || tag_may_exist(job->place, task->key))
         return DONE;
     outcome = s3_send_find(job, HTTP_HEAD, task->key, &exists);
     if (outcome == DONE)

@@ -42,6 +42,7 @@ bucket_free(struct bucket **freed)
     free(bucket->keys_profile);
     free(bucket->ca_file);
     free(bucket->escaped);
+    free(bucket->found_escaped);
     free(bucket->storage_class);
     for (char **header = bucket->headers; header && *header; header++)
         free(*header);
@@ -90,4 +91,58 @@ bucket_header(const struct bucket *bucket, const char *name)
         if (strcmp(header[0], name) == 0)
             return header[1];
     return NULL;
+}
+
+const char *
+bucket_host(const struct bucket *bucket)
+{
+    const char *scheme_end = strstr(bucket->server, "://");
+
+    return scheme_end ? scheme_end + 3 : bucket->server;
+}
+
+const char *
+bucket_escaped(const struct bucket *bucket)
+{
+    const char *found = bucket->found_escaped;
+
+    return found ? found : bucket->escaped;
+}
+
+static char *
+copy_of(const char *text)
+{
+    return text ? memory_print("%s", text) : NULL;
+}
+
+/* Other threads may be using the text, so only the first call counts. */
+void
+bucket_adopt_escaping(struct bucket *bucket, const char *escaped)
+{
+    char *copy = copy_of(escaped), *none = NULL;
+
+    if (!bucket || !atomic_compare_exchange_strong(&bucket->found_escaped, &none, copy))
+        free(copy);
+}
+
+struct bucket *
+bucket_as_stranger(const struct bucket *known)
+{
+    struct bucket *bucket = bucket_new();
+
+    bucket->name = copy_of(known->name);
+    bucket->region = copy_of(known->region);
+    bucket->server = copy_of(known->server);
+    bucket->prefix = copy_of(known->prefix);
+    bucket->access_key = copy_of(known->access_key);
+    bucket->secret_key = copy_of(known->secret_key);
+    bucket->session_token = copy_of(known->session_token);
+    bucket->keys_file = copy_of(known->keys_file);
+    bucket->keys_profile = copy_of(known->keys_profile);
+    bucket->escaped = copy_of("");
+    bucket->is_path_style = true;
+    bucket->connections = 1;
+    bucket->connect_ms = known->connect_ms;
+    bucket->stall_ms = known->stall_ms;
+    return bucket;
 }

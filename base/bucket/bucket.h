@@ -3,7 +3,7 @@
 
 /*
  * bucket - a bucket of an S3-compatible service: its address, the credentials, and the names of
- * objects. The fields never change, except the two counters. Several backends may hold a bucket.
+ * objects. Only the atomic fields change. Several backends may hold a bucket.
  *
  *     /default/a?b  ──▶  PREFIX/default/a!3Fb        the escaping of OpenViking
  */
@@ -17,6 +17,9 @@
 /* A directory has no object, an empty object "dir/", or an object "dir/" with a line end. */
 enum bucket_marker { MARKER_NONE, MARKER_EMPTY, MARKER_NONEMPTY };
 
+/* Where a request names the bucket: HOST/BUCKET/KEY, or BUCKET.HOST/KEY. */
+enum bucket_style { STYLE_UNKNOWN, STYLE_PATH, STYLE_HOST };
+
 struct bucket {
     char *name, *region;
     char *server; /* "https://s3.example.com:9000" */
@@ -25,11 +28,11 @@ struct bucket {
     char *access_key, *secret_key, *session_token;
     char *keys_file, *keys_profile; /* a credentials file and its profile; or NULL */
     char *ca_file;                  /* certificates of trusted authorities; or NULL */
-    char *escaped;                  /* ASCII characters that become !HH in a key */
+    char *escaped;                  /* for a new place; see bucket_escaped() */
     enum bucket_marker marker;
     char **headers;      /* for each uploaded object: name, value, ..., NULL */
     char *storage_class; /* of the content of files; or NULL */
-    bool is_path_style;  /* server/bucket/key instead of bucket.server/key */
+    bool is_path_style;  /* try STYLE_PATH first */
     bool deletes_singly;
     bool guesses_type;    /* Content-Type follows from the file name */
     bool loses_metadata;  /* an object without metadata may still be ours */
@@ -40,7 +43,9 @@ struct bucket {
     uint64_t stall_ms;    /* time limit for a request without progress */
     /* budget for repeated requests, shared by all holders; see s3_request.c */
     atomic_uint retry_budget_spent;
-    atomic_bool limits_metadata; /* the service has answered MetadataTooLarge */
+    atomic_bool limits_metadata;           /* the service has answered MetadataTooLarge */
+    _Atomic enum bucket_style found_style; /* that the service has accepted */
+    _Atomic(char *) found_escaped;         /* from the place's marker; or NULL */
     atomic_uint holders;
     _Atomic uint64_t
         as_of_ns; /* only for a restore: all reads see the bucket of this time; 0: the present */
@@ -52,5 +57,17 @@ struct bucket *bucket_hold(struct bucket *);
 void bucket_free(struct bucket **);
 bool bucket_equal(const struct bucket *, const struct bucket *);    /* in all settings */
 const char *bucket_header(const struct bucket *, const char *name); /* a value, or NULL */
+const char *bucket_host(const struct bucket *); /* the server without its scheme */
+
+/* The characters that become !HH in a key (base/bucket/escaping.h). "": keys have the plain names. */
+const char *bucket_escaped(const struct bucket *);
+/* Keep to the escaping that the objects already have, whatever the settings say. NULL is allowed. */
+void bucket_adopt_escaping(struct bucket *, const char *escaped);
+
+/*
+ * Return the bucket as a new machine would find it: with the address, the region and the
+ * credentials, but without the certificate, the style and everything that we have learned.
+ */
+struct bucket *bucket_as_stranger(const struct bucket *);
 
 #endif

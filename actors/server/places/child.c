@@ -132,6 +132,15 @@ abandon(struct child *self)
     self->end = CHILD_TIMED_OUT;
 }
 
+static void
+extend_timeout(struct child *self)
+{
+    if (self->later_timeout_ms <= self->timeout_ms)
+        return;
+    self->until_ms += (uint64_t) (self->later_timeout_ms - self->timeout_ms);
+    self->timeout_ms = self->later_timeout_ms;
+}
+
 /* Return the time until the next timeout of a child; -1: all children have ended. */
 static int
 next_timeout_ms(const struct child *at, size_t count)
@@ -161,10 +170,12 @@ children_receive(struct child *at, size_t count, void (*on_line)(void *, const c
         if (poll(outputs, count, left_ms) < 0)
             continue;
         for (size_t i = 0; i < count; i++)
-            if (outputs[i].revents)
+            if (outputs[i].revents) {
+                extend_timeout(&at[i]);
                 child_receive(&at[i], on_line, context);
-            else if (at[i].output >= 0 && clock_ms() >= at[i].until_ms)
+            } else if (at[i].output >= 0 && clock_ms() >= at[i].until_ms) {
                 abandon(&at[i]);
+            }
     }
     free(outputs);
 }

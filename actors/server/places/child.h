@@ -26,6 +26,7 @@ enum child_end { CHILD_CRASHED, CHILD_SUCCEEDED, CHILD_FAILED, CHILD_TIMED_OUT }
 struct child {
     const void *about; /* free for the parent's use */
     int timeout_ms;
+    int later_timeout_ms; /* replaces that once the child has sent a line; 0: no change */
 
     enum child_end end; /* after children_receive */
 

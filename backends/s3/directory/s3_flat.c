@@ -86,8 +86,9 @@ grow(struct job *job, struct flat_listing *self)
     struct listed_page page = { 0 };
     const enum outcome outcome = listed_next_settled(job, &query, &page);
 
-    self->is_unsupported =
-        outcome == REFUSED || (outcome == RETRY && job->report.cause == CAUSE_DAMAGED);
+    self->is_unsupported = outcome == REFUSED ||
+        (outcome == RETRY &&
+            (job->report.cause == CAUSE_DAMAGED || job->report.cause == CAUSE_UNSUPPORTED));
     for (size_t i = 0; i < page.count; i++) {
         const struct entry entry = listed_entry(&page.at[i]);
 

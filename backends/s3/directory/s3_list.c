@@ -74,8 +74,7 @@ on_element(void *context, const char *path, char *text)
 static bool
 parse(const struct s3_request *request, const char *prefix, struct listed_page *page)
 {
-    bool is_good = xml_read(s3_response_body(request), on_element, page) && page->is_listing &&
-        (!page->has_more || *page->token);
+    bool is_good = xml_read(s3_response_body(request), on_element, page) && page->is_listing;
 
     for (size_t i = 0; i < page->count && page->is_encoded; i++)
         key_decode(page->at[i].key);
@@ -84,25 +83,67 @@ parse(const struct s3_request *request, const char *prefix, struct listed_page *
     return is_good;
 }
 
+/*
+ * Note where a page without a token ends, and return false if that is not beyond `after`. After a
+ * common prefix, the next page must skip all keys below it.
+ */
+static bool
+note_last_key(struct listed_page *page, const char *after)
+{
+    for (size_t i = 0; i < page->count; i++)
+        if (strcmp(page->at[i].key, page->last) > 0)
+            snprintf(page->last, sizeof page->last, "%s%s", page->at[i].key,
+                page->at[i].is_prefix ? LAST_CHARACTER : "");
+    return strcmp(page->last, after) > 0;
+}
+
+static bool
+goes_on(struct listed_page *page, const char *after)
+{
+    return !page->has_more || *page->token || note_last_key(page, after);
+}
+
+/* A service that sends no token may know only the first version of LIST, and its `marker`. */
+static char *
+query_after(const struct list_query *query, const struct listed_page *page)
+{
+    const char *token = page->has_more && *page->token ? page->token : NULL;
+    const char *last = *page->last ? page->last : NULL;
+
+    return query_of("continuation-token", token, "delimiter", query->is_shallow ? "/" : NULL,
+        "encoding-type", "url", "list-type", "2", "marker", last, "max-keys", query->max_keys,
+        "prefix", query->prefix, "start-after", token || last ? last : query->after, (char *) NULL);
+}
+
+static enum outcome
+fetch_page(struct job *job, const struct list_query *query, struct listed_page *page)
+{
+    char *after = view_dup(view_of(page->last));
+    enum outcome outcome = s3_send_query(job, HTTP_GET, NULL, query_after(query, page));
+
+    listed_free(page);
+    if (outcome == DONE && !parse(&job->request, query->prefix, page))
+        outcome = report_set(&job->report, RETRY, CAUSE_DAMAGED,
+            "%s: what the service answers to a LIST is not a listing of %.200s", job->place->name,
+            query->prefix);
+    else if (outcome == DONE && !goes_on(page, after))
+        outcome = report_set(&job->report, RETRY, CAUSE_UNSUPPORTED,
+            "%s: the service cuts the listing of %.200s short, and offers no way to continue it",
+            job->place->name, query->prefix);
+    if (outcome != DONE)
+        listed_free(page);
+    free(after);
+    return outcome;
+}
+
 enum outcome
 listed_next(struct job *job, const struct list_query *query, struct listed_page *page)
 {
     for (unsigned i = 0; i <= PAGES_MAX; i++) {
-        const char *token = page->has_more ? page->token : NULL;
-        const enum outcome outcome = s3_send_query(job, HTTP_GET, NULL,
-            query_of("continuation-token", token, "delimiter", query->is_shallow ? "/" : NULL,
-                "encoding-type", "url", "list-type", "2", "max-keys", query->max_keys, "prefix",
-                query->prefix, "start-after", token ? NULL : query->after, (char *) NULL));
+        const enum outcome outcome = fetch_page(job, query, page);
 
-        listed_free(page);
         if (outcome != DONE)
             return outcome;
-        if (!parse(&job->request, query->prefix, page)) {
-            listed_free(page);
-            return report_set(&job->report, RETRY, CAUSE_DAMAGED,
-                "%s: what the service answers to a LIST is not a listing of %.200s",
-                job->place->name, query->prefix);
-        }
         if (page->count > 0 || !page->has_more)
             return DONE;
     }
@@ -189,6 +230,7 @@ static void
 add_key(struct directory *directory, const char *key, struct entry entry)
 {
     const size_t above = strlen(directory->key), length = strlen(key);
+    const char *escaped = bucket_escaped(directory->place->bucket);
     char name[NAME_BYTES_MAX + 1];
 
     if (strcmp(key + above, MOVED) == 0 || strcmp(key + above, UPLOAD_RECORDS "/") == 0)
@@ -196,9 +238,9 @@ add_key(struct directory *directory, const char *key, struct entry entry)
     directory->exists = directory->exists || !is_internal_key(key, above);
     if (length <= above)
         return; /* the marker */
-    if ((entry.is_directory && !key_fits_xml(key)) ||
-        !key_name(directory->place,
-            (struct view){ key + above, length - above - entry.is_directory }, name) ||
+    if ((entry.is_directory && *escaped && !escaping_fits_xml(key)) ||
+        !escaping_read(escaped, (struct view){ key + above, length - above - entry.is_directory },
+            name) ||
         name_is_temporary(name))
         return; /* a key without a legal path */
     names_add(&directory->all, name, &entry);

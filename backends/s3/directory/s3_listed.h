@@ -5,6 +5,8 @@
 
 #include "backends/s3/s3_internal.h"
 
+#define LAST_CHARACTER "\xf4\x8f\xbf\xbf" /* U+10FFFF; after a prefix, it skips the keys below */
+
 /* An object in a listing. */
 struct listed {
     char *key; /* or a common prefix */
@@ -18,7 +20,8 @@ struct listed_page {
     struct listed *at;
     size_t count;
     bool has_more;
-    char token[2048]; /* continuation token for the next page */
+    char token[2048];       /* continuation token for the next page */
+    char last[KEY_MAX + 8]; /* without a token, the next page begins after this key */
     /* used during parsing */
     struct listed now;
     char key[3 * KEY_MAX + 1];

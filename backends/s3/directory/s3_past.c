@@ -105,6 +105,26 @@ decode_keys(struct page *page)
         key_decode(page->next_key);
 }
 
+/*
+ * If the service has cut the page without saying where to go on, take the oldest version of the last
+ * key. Versions, delete markers and prefixes may come in separate groups.
+ */
+static void
+supply_next_key(struct page *page)
+{
+    const struct version *last = page->at;
+
+    for (const struct version *version = page->at; version < page->at + page->count; version++) {
+        const int order = strcmp(version->listed.key, last->listed.key);
+
+        if (order > 0 || (order == 0 && version->listed.mtime_ns <= last->listed.mtime_ns))
+            last = version;
+    }
+    snprintf(page->next_key, sizeof page->next_key, "%s%s", last->listed.key,
+        last->listed.is_prefix ? LAST_CHARACTER : "");
+    snprintf(page->next_id, sizeof page->next_id, "%s", last->id);
+}
+
 /* ---- all pages ------------------------------------------------------------------------------- */
 
 static int
@@ -120,12 +140,21 @@ by_key_then_newest(const void *one, const void *other)
     return a->number < b->number ? -1 : a->number > b->number;
 }
 
-static bool
-is_valid(const struct page *page)
+/* Return the place where the next page begins, as one text. The caller frees it. */
+static char *
+print_next(const struct page *page)
 {
-    const bool lacks_next_key = page->has_more && !*page->next_key;
+    return memory_print("%s\n%s", page->next_key, page->next_id);
+}
 
-    return page->is_listing && !lacks_next_key && page->number <= PAGES_MAX;
+static bool
+is_valid(const struct page *page, const char *start)
+{
+    char *next = print_next(page);
+    const bool is_stuck = page->has_more && (!*page->next_key || strcmp(next, start) == 0);
+
+    free(next);
+    return page->is_listing && !is_stuck && page->number <= PAGES_MAX;
 }
 
 /* Replace the page by the next page; a zeroed page by the first page. */
@@ -133,7 +162,8 @@ static enum outcome
 next_page(struct job *job, const char *prefix, enum past_scope scope, struct page *page)
 {
     const size_t number = page->number + 1;
-    const enum outcome outcome = s3_send_query(job, HTTP_GET, NULL,
+    char *start = print_next(page);
+    enum outcome outcome = s3_send_query(job, HTTP_GET, NULL,
         query_of("delimiter", "/", "encoding-type", "url", "key-marker",
             *page->next_key ? page->next_key : NULL, "max-keys",
             scope == ONE_KEY && number == 1 ? VERSIONS_OF_ONE : NULL, "prefix", prefix,
@@ -144,11 +174,14 @@ next_page(struct job *job, const char *prefix, enum past_scope scope, struct pag
     if (outcome == DONE && !xml_read(s3_response_body(&job->request), on_element, page))
         page->is_listing = false;
     decode_keys(page);
+    if (page->has_more && !*page->next_key && page->count > 0)
+        supply_next_key(page);
     page->number = number;
-    if (outcome == DONE && !is_valid(page))
-        return report_set(&job->report, RETRY, CAUSE_DAMAGED,
+    if (outcome == DONE && !is_valid(page, start))
+        outcome = report_set(&job->report, RETRY, CAUSE_DAMAGED,
             "%s: the service gives no complete list of the versions of %.200s", job->place->name,
             prefix);
+    free(start);
     return outcome;
 }
 

@@ -141,6 +141,14 @@ delete_batch(struct job *job, const char *prefix, struct bytes *body, size_t cou
         job->place->name, found.first);
 }
 
+/* Some services have no batch delete, or want another checksum for it. */
+static bool
+refuses_batches(const struct s3_request *request)
+{
+    return request->http.status == 400 || request->http.status == 405 ||
+        request->http.status == 501;
+}
+
 static enum outcome
 delete_one(struct job *job, size_t index, void *keys)
 {
@@ -150,19 +158,24 @@ delete_one(struct job *job, size_t index, void *keys)
 static enum outcome
 delete_page(struct job *job, const char *prefix, const struct listed_page *page)
 {
+    const bool deletes_singly = job->place->bucket->deletes_singly || job->place->refuses_batches;
     char **singles = memory_new((page->count + 1) * sizeof *singles);
     struct bytes batch = { NULL, 0, 0 };
     enum outcome outcome;
     size_t count = 0;
 
     for (size_t i = 0; i < page->count; i++)
-        if (!job->place->bucket->deletes_singly && i < LIST_MAX && key_fits_xml(page->at[i].key))
+        if (!deletes_singly && i < LIST_MAX && escaping_fits_xml(page->at[i].key))
             add_to_batch(&batch, page->at[i].key);
         else
             singles[count++] = page->at[i].key;
     outcome = batch.length > 0 ? delete_batch(job, prefix, &batch, page->count - count) : DONE;
-    if (outcome == DONE)
+    if (outcome != DONE && refuses_batches(&job->request)) {
+        job->place->refuses_batches = true;
+        outcome = delete_page(job, prefix, page);
+    } else if (outcome == DONE) {
         outcome = job_for_each(job, count, delete_one, singles);
+    }
     for (size_t i = 0; i < page->count && outcome == DONE; i++)
         recent_forget(job->place, page->at[i].key);
     bytes_free(&batch);

@@ -3,6 +3,7 @@
  */
 #include "backends/s3/s3_internal.h"
 
+#include "backends/request.h"
 #include "base/bucket/xml.h"
 #include "base/clock.h"
 
@@ -33,6 +34,9 @@ static const struct meaning {
     { "QuotaExceeded", 0, RETRY, CAUSE_NO_SPACE, 0 },
     { "EntityTooLarge", 0, REFUSED, CAUSE_TOO_LARGE, 0 },
     { "KeyTooLongError", 0, REFUSED, CAUSE_INVALID_PATH, 0 },
+    { "InvalidObjectName", 0, REFUSED, CAUSE_INVALID_PATH, 0 },
+    { "XMinioInvalidObjectName", 0, REFUSED, CAUSE_INVALID_PATH, 0 },
+    { "NotImplemented", 0, REFUSED, CAUSE_UNSUPPORTED, 0 },
     { "InvalidObjectState", 0, REFUSED, CAUSE_ARCHIVED, 0 },
     { "ObjectNotInActiveTierError", 0, REFUSED, CAUSE_ARCHIVED, 0 },
     { "BadDigest", 0, RETRY, CAUSE_DAMAGED, RETRIABLE },
@@ -43,6 +47,7 @@ static const struct meaning {
     { NULL, 404, REFUSED, CAUSE_NOT_FOUND, 0 },
     { NULL, 409, RETRY, CAUSE_CONFLICT, RETRIABLE },
     { NULL, 412, REFUSED, CAUSE_CONFLICT, 0 },
+    { NULL, 413, REFUSED, CAUSE_TOO_LARGE, 0 },
     { NULL, 416, REFUSED, CAUSE_INVALID_ARGUMENT, 0 },
     { NULL, 429, RETRY, CAUSE_BUSY, RETRIABLE | THROTTLED },
     { NULL, 503, RETRY, CAUSE_BUSY, RETRIABLE | THROTTLED },
@@ -149,6 +154,29 @@ refusal_read(const struct s3_request *request, struct refusal *refusal)
 }
 
 bool
+refusal_has_known_code(const struct s3_request *request)
+{
+    struct refusal refusal;
+
+    return refusal_read(request, &refusal) && meaning_of(request, refusal.code)->code;
+}
+
+void
+refusal_add_other(const struct s3_request *request, const struct s3_request *other,
+    struct report *report)
+{
+    const size_t length = strlen(report->text);
+    struct refusal first, second;
+
+    refusal_read(request, &first);
+    refusal_read(other, &second);
+    if (*first.code && *second.code && strcmp(first.code, second.code) != 0)
+        snprintf(report->text + length, sizeof report->text - length,
+            "; with the bucket in the host name, it answers %d %s%s%s", other->http.status,
+            second.code, *second.message ? ": " : "", second.message);
+}
+
+bool
 refusal_sets_clock(struct backend *self, const struct s3_request *request)
 {
     const char *date = http_header(&request->http, "Date");
@@ -194,15 +222,22 @@ refusal_report(const struct backend *self, const struct s3_request *request,
     }
     if (meaning->cause == CAUSE_ARCHIVED)
         return report_archived(self, request, report);
+    if (request->http.status == 413)
+        return report_set(report, REFUSED, CAUSE_TOO_LARGE,
+            "%s: %.80s answers 413 to %zu bytes for %.80s: the service, or a proxy in front of it, "
+            "must accept requests as large as part_bytes",
+            self->name, self->bucket->server, request->body.length,
+            request->key ? request->key : self->bucket->name);
     if ((meaning->how & NAMES_REGION) && *refusal->region &&
         strcmp(refusal->region, self->bucket->region) != 0)
         return report_set(report, RETRY, CAUSE_CONFIG,
             "%s: the bucket %s is in the region \"%s\", and the configuration says \"%s\"",
             self->name, self->bucket->name, refusal->region, self->bucket->region);
     return report_set(report, meaning->outcome, meaning->cause,
-        "%s: %.80s answers %d%s%s to %s %.80s%s%.120s", self->name, self->bucket->server,
+        "%s: %.80s answers %d%s%s to %s %s%s%.120s", self->name, self->bucket->server,
         request->http.status, *refusal->code ? " " : "", refusal->code,
-        http_methods[request->method], request->key ? request->key : self->bucket->name,
+        http_methods[request->method],
+        path_excerpt(request->key ? request->key : self->bucket->name).text,
         *refusal->message ? ": " : "", refusal->message);
 }
 
@@ -239,15 +274,14 @@ static const struct right {
 };
 
 void
-refusal_add_permission(const struct s3_request *request, const struct refusal *refusal,
-    struct report *report)
+refusal_add_permission(const struct s3_request *request, struct report *report)
 {
     const size_t length = strlen(report->text);
     const struct right *row = rights;
+    struct refusal refusal;
 
-    /* A refused HEAD has no error code. */
-    if (request->http.status != 403 ||
-        (*refusal->code && strcmp(refusal->code, "AccessDenied") != 0))
+    refusal_read(request, &refusal);
+    if (*refusal.code && strcmp(refusal.code, "AccessDenied") != 0)
         return;
     while (
         row->method != request->method || !strstr(request->query ? request->query : "", row->part))

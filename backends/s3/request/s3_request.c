@@ -24,11 +24,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <strings.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 enum {
     TRIES_MAX = 5,
     BACKOFF_MS = 50,
+    RATE_LIMIT_MS = 1100,   /* some services allow one change of an object per second */
     LATER_MAX_S = 300,      /* limit for Retry-After */
     FENCE_MARGIN_MS = 1000, /* to hand a request to a helper thread, and to connect */
     ANSWER_MAX = 16 << 20,
@@ -68,8 +70,8 @@ s3_request_header(struct s3_request *request, const char *name, const char *form
     request->headers[at] = (struct s3_header){ name, value };
 }
 
-static void
-drop_header(struct s3_request *request, const char *name)
+void
+s3_request_drop_header(struct s3_request *request, const char *name)
 {
     for (size_t i = 0; i < request->header_count; i++)
         if (strcmp(request->headers[i].name, name) == 0) {
@@ -89,11 +91,11 @@ forget_try(struct s3_request *request)
     request->lines = NULL;
     free(request->url);
     request->url = NULL;
-    drop_header(request, "authorization");
-    drop_header(request, "host");
-    drop_header(request, "x-amz-content-sha256");
-    drop_header(request, "x-amz-date");
-    drop_header(request, "x-amz-security-token");
+    s3_request_drop_header(request, "authorization");
+    s3_request_drop_header(request, "host");
+    s3_request_drop_header(request, "x-amz-content-sha256");
+    s3_request_drop_header(request, "x-amz-date");
+    s3_request_drop_header(request, "x-amz-security-token");
 }
 
 static char *
@@ -102,13 +104,20 @@ path_of(const struct backend *self, const struct s3_request *request)
     struct bytes path = { NULL, 0, 0 };
 
     bytes_add(&path, view_of("/"));
-    if (self->bucket->is_path_style) {
+    if (!request->is_host_style) {
         percent_encode(&path, view_of(self->bucket->name), "/");
         bytes_add(&path, view_of(request->key ? "/" : ""));
     }
     if (request->key)
         percent_encode(&path, view_of(request->key), "/");
     return bytes_text(&path);
+}
+
+static char *
+host_of(const struct bucket *bucket, const struct s3_request *request)
+{
+    return request->is_host_style ? memory_print("%s.%s", bucket->name, bucket_host(bucket))
+                                  : memory_print("%s", bucket_host(bucket));
 }
 
 /* Add the signature, which is valid for some minutes. */
@@ -146,7 +155,7 @@ write_request(struct backend *self, struct s3_request *request)
         0 };
     const struct identity *identity = bucket->access_key ? &own : &self->identity;
     const char *scheme = strncmp(bucket->server, "https", 5) == 0 ? "https" : "http";
-    char *path = path_of(self, request);
+    char *host = host_of(bucket, request), *path = path_of(self, request);
     struct s3_signing signing = { .method = http_methods[request->method],
         .path = path,
         .query = request->query ? request->query : "",
@@ -156,14 +165,14 @@ write_request(struct backend *self, struct s3_request *request)
 
     request->identity_number = self->identity_number;
     request->skew_s = self->skew_s;
-    s3_request_header(request, "host", "%s", self->host);
+    s3_request_header(request, "host", "%s", host);
     sign_headers(self, request, &signing, identity->session_token);
     request->lines = memory_new((request->header_count + 1) * sizeof *request->lines);
     for (size_t i = 0; i < request->header_count; i++)
         request->lines[i] =
             memory_print("%s: %s", request->headers[i].name, request->headers[i].value);
-    request->url = memory_print("%s://%s%s%s%s", scheme, self->host, path,
-        *signing.query ? "?" : "", signing.query);
+    request->url =
+        memory_print("%s://%s%s%s%s", scheme, host, path, *signing.query ? "?" : "", signing.query);
     request->http.method = request->method;
     request->http.url = request->url;
     request->http.headers = (const char *const *) request->lines;
@@ -173,6 +182,7 @@ write_request(struct backend *self, struct s3_request *request)
         ? request->method == HTTP_DELETE
         : self->is_primary || !s3_request_is_read(request);
     request->http.send_by_ms = needs_fence(self, request) ? self->fence->until_ms : 0;
+    free(host);
     free(path);
 }
 
@@ -209,7 +219,9 @@ backoff_ms(struct backend *self, const struct s3_request *request)
     const uint64_t asked = retry_after_ms(self, request);
     const uint64_t wait = (uint64_t) ((double) (BACKOFF_MS << request->tries) * jitter(self));
 
-    return asked > wait ? asked : wait;
+    if (request->http.status == 429 && request->tries == TRIES_MAX - 1)
+        return MAX(asked, RATE_LIMIT_MS);
+    return MAX(asked, wait);
 }
 
 /* Halve the window, but only once for all requests that started before the last halving. */
@@ -281,7 +293,6 @@ classify_attempt(struct job *job, enum outcome *outcome)
         return NO_DEADLINE;
     }
     *outcome = refusal_report(self, request, &refusal, &job->report);
-    refusal_add_permission(request, &refusal, &job->report);
     if (refusal.how & THROTTLED)
         narrow(self, request);
     if (identity_refused(self, request, &refusal) && may_repeat(self, request, 0))
@@ -390,12 +401,21 @@ await_turn(struct job *job)
 
 /* ---- sending -------------------------------------------------------------------------------- */
 
+/* A new machine has no settings yet, so we also take the variable of the AWS tools. */
+static const char *
+ca_file_of(const struct bucket *bucket)
+{
+    const char *variable = getenv("AWS_CA_BUNDLE");
+
+    return bucket->ca_file || !variable || !*variable ? bucket->ca_file : variable;
+}
+
 /* Send one attempt, on the most recently used connection. The window limits the connections. */
 static enum outcome
 attempt(struct job *job)
 {
     struct backend *self = job->place;
-    const struct http_settings settings = { .ca_file = self->bucket->ca_file,
+    const struct http_settings settings = { .ca_file = ca_file_of(self->bucket),
         .connect_ms = self->bucket->connect_ms,
         .stall_ms = self->bucket->stall_ms };
     struct http *http = self->idle_count > 0 ? self->idle[--self->idle_count] : http_new(&settings);
@@ -403,6 +423,8 @@ attempt(struct job *job)
     enum outcome outcome;
 
     forget_try(request);
+    request->is_host_style |=
+        !self->bucket->is_path_style || self->bucket->found_style == STYLE_HOST;
     write_request(self, request);
     request->number = ++self->last_number;
     outcome = job_call(job, http, &request->http);
@@ -412,8 +434,8 @@ attempt(struct job *job)
     return outcome;
 }
 
-static enum outcome
-try_until_final(struct job *job)
+enum outcome
+s3_repeat(struct job *job)
 {
     while (await_turn(job) == DONE) {
         enum outcome outcome =
@@ -468,18 +490,24 @@ s3_body_is_verified(const struct s3_request *request)
 }
 
 enum outcome
-s3_send(struct job *job, enum http_method method, const char *key)
+s3_send_plain(struct job *job, enum http_method method, const char *key)
 {
     struct s3_request *request = &job->request;
-    enum outcome outcome;
 
     request->method = method;
     request->key = key ? memory_copy(key, strlen(key)) : NULL;
     job_compute(job, *request->hash && !needs_md5(request) ? 0 : request->body.length, hash_body,
         request);
-    outcome = try_until_final(job);
+    return s3_repeat(job);
+}
+
+enum outcome
+s3_send(struct job *job, enum http_method method, const char *key)
+{
+    const enum outcome outcome = fallback_run(job, s3_send_plain(job, method, key));
+
     if (outcome != DONE)
-        uncertain_after_failure(job->place, request);
+        uncertain_after_failure(job->place, &job->request);
     return outcome;
 }
 

@@ -17,6 +17,9 @@ struct job;
 
 enum { CODE_BYTES = 64 };
 
+/* A service may support some conditions, and refuse others. */
+enum s3_condition { NO_CONDITION, IF_ABSENT, IF_SAME, IF_SAME_DELETE, IF_SAME_SOURCE, CONDITIONS };
+
 struct s3_request {
     struct backend *place;
     struct http_call http; /* the caller may set into, capacity and takes_start */
@@ -32,6 +35,9 @@ struct s3_request {
     bool makes_directory; /* creates a directory, which concerns other changes, too */
 
     enum http_method method;
+    enum s3_condition condition;
+    bool is_host_style;        /* the host name has the bucket */
+    char first_byte;           /* of a GET that only wants the headers */
     char md5[S3_MD5_BYTES];    /* of the body, if sent; else "" */
     char *key;                 /* NULL: a request for the bucket */
     uint64_t work_ms;          /* the service's work time, see s3_allow_work_bytes() */
@@ -50,6 +56,9 @@ struct s3_request *s3_next_request(struct job *);
 /* Add a header, unless its name exists: the service would refuse a signature over duplicates. */
 void s3_request_header(struct s3_request *, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+void s3_request_drop_header(struct s3_request *, const char *name);
+/* Add a condition, unless the service keeps refusing it. The request may succeed without it. */
+void s3_request_condition(struct s3_request *, enum s3_condition, const char *value);
 /*
  * After a successful PUT with `sends_md5`: did the service receive the right bytes? The ETag shows
  * that. With a key of its own, a service reports another ETag, but such services compare the MD5.
@@ -108,9 +117,19 @@ bool refusal_read(const struct s3_request *, struct refusal *);
 enum outcome refusal_report(const struct backend *, const struct s3_request *,
     const struct refusal *, struct report *);
 /* Append the missing permission, if any, to the report. */
-void refusal_add_permission(const struct s3_request *, const struct refusal *, struct report *);
+void refusal_add_permission(const struct s3_request *, struct report *);
+/* Append the answer to the same question in the host style, if its error code differs. */
+void refusal_add_other(const struct s3_request *, const struct s3_request *other, struct report *);
+bool refusal_has_known_code(const struct s3_request *); /* that says what is wrong */
 /* Adopt the service's clock, whichever clock is wrong. False if the clocks already agree. */
 bool refusal_sets_clock(struct backend *, const struct s3_request *);
+
+/* s3_fallback.c: after the last attempt of a request, learn from its outcome, or try another way. */
+enum outcome fallback_run(struct job *, enum outcome);
+bool fallback_allows(const struct backend *, enum s3_condition);
+/* For the fallbacks: s3_send() without them, and more attempts of the job's request. */
+enum outcome s3_send_plain(struct job *, enum http_method, const char *key);
+enum outcome s3_repeat(struct job *);
 
 /* s3_identity.c: DONE when credentials are known. The job may have to search for credentials. */
 enum outcome identity_await(struct job *);

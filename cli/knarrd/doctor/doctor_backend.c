@@ -429,12 +429,20 @@ check_store(struct tested *self)
     doctor_check_uploads(self->doctor, &self->args, label_of(self, "uploads", label));
 }
 
+/* A backup in a bucket uploads a file again if the service cannot copy it. */
+static bool
+needs_rename(const struct tested *self)
+{
+    return !self->args.bucket || self->args.is_primary;
+}
+
 static enum outcome
 open_and_probe(struct tested *self, struct report *report)
 {
     enum outcome outcome = self->kind->open(&self->backend, &self->args, report);
 
-    return outcome == DONE ? probe_backend(self->kind, self->backend, report) : outcome;
+    return outcome == DONE ? probe_backend(self->kind, self->backend, needs_rename(self), report)
+                           : outcome;
 }
 
 static void
@@ -459,8 +467,8 @@ check_place(struct tested *self)
         outcome = open_and_probe(self, &report);
     if (outcome == DONE)
         checks_pass(checks, self->label,
-            "%s at %s: a test file was written, read, overwritten, renamed, listed and deleted%s",
-            self->kind->name, self->conf->place,
+            "%s at %s: a test file was written, read, overwritten, %slisted and deleted%s",
+            self->kind->name, self->conf->place, needs_rename(self) ? "renamed, " : "",
             self->is_new ? ", in a directory that the first start makes" : "");
     else
         checks_fail(checks, self->label, remedy_at_place(self, report.cause), "%s", report.text);

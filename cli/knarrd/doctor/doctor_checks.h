@@ -118,7 +118,8 @@ bool are_one_store(const struct doctor *, const struct conf_backend *, const str
  * doctor_probe.c: writes, reads, overwrites, renames, lists and deletes a file below
  * /.knarr-doctor, and flushes.  The report names the failed step.
  */
-enum outcome probe_backend(const struct backend_kind *, struct backend *, struct report *);
+enum outcome probe_backend(const struct backend_kind *, struct backend *, bool needs_rename,
+    struct report *);
 bool probe_loses_attributes(const struct backend_kind *, struct backend *);
 
 #endif

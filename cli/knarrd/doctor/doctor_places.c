@@ -17,6 +17,8 @@
 
 enum {
     PLACE_MS = 10000,
+    BUCKET_MS =
+        600000, /* once it has answered: the line may be slow, and each request has its own limit */
     WORKERS_MS = 25000, /* workers need time to connect */
 };
 
@@ -102,7 +104,8 @@ check_in_parallel(struct doctor *self)
         has_workers = has_workers || is_worker;
         parts[count] = (struct part){ self, i };
         children[count] = (struct child){ .about = &parts[count],
-            .timeout_ms = is_worker ? WORKERS_MS : PLACE_MS };
+            .timeout_ms = is_worker ? WORKERS_MS : PLACE_MS,
+            .later_timeout_ms = place_at(self->conf, i)->bucket ? BUCKET_MS : 0 };
         child_start(&children[count], is_worker ? check_workers : check_part, &parts[count]);
         count++;
     }

@@ -98,9 +98,13 @@ static const struct step {
     { "renaming it", DO_READ, .path = PROBE_RENAMED, .content = "another one" },
     { "listing it", .act = DO_LIST },
     { "deleting it", DO_CHANGE, REMOVE, .path = PROBE_RENAMED },
+    { "deleting it", DO_CHANGE, REMOVE, .path = PROBE_FILE },
     { "deleting it", DO_CHANGE, REMOVE, .path = PLACE_PROBE },
     { "flushing", .act = DO_FLUSH },
 };
+
+static const struct step instead_of_rename = { "writing a file", DO_CHANGE, PUT, PROBE_RENAMED,
+    .content = "another one" };
 
 static enum outcome
 run(struct probe *self, const struct step *step)
@@ -114,7 +118,8 @@ run(struct probe *self, const struct step *step)
 }
 
 enum outcome
-probe_backend(const struct backend_kind *kind, struct backend *backend, struct report *report)
+probe_backend(const struct backend_kind *kind, struct backend *backend, bool needs_rename,
+    struct report *report)
 {
     struct report cause;
     /* Another doctor may test the same place, and `seq` identifies an attempt. */
@@ -126,7 +131,8 @@ probe_backend(const struct backend_kind *kind, struct backend *backend, struct r
     };
 
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
-        const enum outcome outcome = run(&probe, &steps[i]);
+        const bool is_replaced = steps[i].kind == RENAME && !needs_rename;
+        const enum outcome outcome = run(&probe, is_replaced ? &instead_of_rename : &steps[i]);
 
         if (outcome == DONE)
             continue;

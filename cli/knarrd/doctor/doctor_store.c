@@ -25,6 +25,7 @@ remedy_at_store(enum cause cause)
     case CAUSE_ARCHIVED: return health_kinds[HEALTH_BUCKET_ARCHIVES].remedy;
     case CAUSE_CONFIG: return "correct that setting";
     case CAUSE_NO_SPACE: return "remove objects, or raise the bucket's quota";
+    case CAUSE_TOO_LARGE: return "raise the limit of the service or its proxy, or lower part_bytes";
     case CAUSE_NETWORK:
     case CAUSE_TIMEOUT:
     case CAUSE_BUSY: return remedy_of(cause);
@@ -83,6 +84,9 @@ report_traits(struct doctor *doctor, const struct s3_traits *traits, const char 
     if (!traits->checks_content)
         checks_warn(doctor->checks, label, "use https, or a service that verifies checksums",
             "the service accepts damaged uploads");
+    else if (traits->lack.text[0])
+        checks_warn(doctor->checks, label, remedy_at_store(traits->lack.cause), "%s",
+            traits->lack.text);
     else if (traits->skew_s > SKEW_WARN_S || traits->skew_s < -SKEW_WARN_S)
         checks_warn(doctor->checks, label, "set this machine's clock, best with NTP",
             "its clock is %" PRId64 " s ahead of ours", traits->skew_s);

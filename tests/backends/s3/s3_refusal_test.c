@@ -1,5 +1,6 @@
 /*
- * Responses that look like a success, but do not come from the service.
+ * Responses that look like a success but do not come from the service, and refusals that we can
+ * get around.
  */
 #include "tests/backends/support/answers.h"
 #include "tests/backends/support/bucket.h"
@@ -65,7 +66,63 @@ the_page_of_a_proxy_is_no_moved_object(void)
     answers_close(&store);
 }
 
+static const char *refused; /* a part of the URLs that get a 400 */
+
+static struct response
+refuse_some(const struct http_call *call)
+{
+    if (strstr(call->url, refused))
+        return (struct response){ .status = 400 };
+    return (struct response){ .status = 200, .tag = "\"1\"" };
+}
+
+static void
+only_a_name_that_fails_alone_is_refused(void)
+{
+    struct backend *store = open_store(refuse_some);
+
+    refused = "/bad";
+    check(answers_look(store, "/bad") == REFUSED && answers.report.cause == CAUSE_INVALID_PATH);
+    refused = "/";
+    check(answers_look(store, "/bad") == RETRY);
+    answers_close(&store);
+}
+
+static const char *listed_bucket;
+
+static struct response
+want_host_style(const struct http_call *call)
+{
+    static char listing[128];
+
+    snprintf(listing, sizeof listing, "<ListBucketResult><Name>%s</Name></ListBucketResult>",
+        listed_bucket);
+    if (view_begins(view_of(call->url), "http://store/"))
+        return (struct response){ .status = 403, .body = "<Error><Code>UseHost</Code></Error>" };
+    return (struct response){ .status = 200,
+        .tag = "\"1\"",
+        .body = strstr(call->url, "list-type=") ? listing : NULL };
+}
+
+static void
+another_host_must_list_our_bucket(void)
+{
+    struct bucket *bucket = bucket_at("http://store", "", "key", "secret");
+    struct backend *store;
+
+    answers.to = want_host_style;
+    store = answers_open(bucket_hold(bucket));
+    listed_bucket = "another";
+    check(answers_look(store, "/a") == RETRY);
+    listed_bucket = bucket->name;
+    check(answers_look(store, "/a") == DONE);
+    answers_close(&store);
+    bucket_free(&bucket);
+}
+
 static const struct test tests[] = {
+    { "only a name that fails alone is refused", only_a_name_that_fails_alone_is_refused },
+    { "another host must list our bucket", another_host_must_list_our_bucket },
     { "the page of a proxy is no object", the_page_of_a_proxy_is_no_object },
     { "the page of a proxy is no MOVED object", the_page_of_a_proxy_is_no_moved_object },
 };

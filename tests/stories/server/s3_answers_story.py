@@ -265,9 +265,9 @@ def error_without_a_body(site, service):
         site.configure([store(proxy)])
         site.start()
         site.write(ROOT + "a", "x", "--wait")
-        proxy.choose_fault = lambda method, path: (lambda ask: (400, [], b"")) if method == "HEAD" else None
+        proxy.choose_fault = lambda method, path: (lambda ask: (400, [], b"")) if method in ("GET", "HEAD") else None
         site.run("chmod", "600", ROOT + "a")
-        until(lambda: "answers 400 to HEAD" in site.logged(), "the log has the error")  # the next try may need no HEAD
+        until(lambda: "answers 400 to GET" in site.logged(), "the log has the error")  # the next try may need no HEAD
         same(site.status("store")["dead"], 0)
         proxy.choose_fault = lambda method, path: None
         site.in_sync()

@@ -1,0 +1,12 @@
+#ifndef BACKENDS_PLACE_UNESCAPE_H
+#define BACKENDS_PLACE_UNESCAPE_H
+
+/* unescape - turns a downloaded bucket into a backup on a disk, whose files have their real names. */
+
+#include "backends/backend.h"
+
+/* Rename "C!2B!2B" to "C++", and so on. An escaped name stays if its real name is taken. */
+enum outcome place_unescape(const struct backend_kind *, const struct backend_args *,
+    const char *escaped, struct report *);
+
+#endif

@@ -1,0 +1,245 @@
+/*
+ * s3_fallback - what we try after a service has refused a request.
+ *
+ * Services differ in what they accept, and their error codes differ even more. So we do not guess
+ * from the code. We ask again in another way, and compare the answers:
+ *
+ *     refused                        we try                     if that works
+ *     ----------------------------   ------------------------   ---------------------------------
+ *     every request so far           a LIST at BUCKET.HOST      all requests go to that host
+ *     a request with a condition     the same without it        we soon stop sending the condition
+ *     a HEAD, which gives no reason  a GET of the first byte    its headers are the answer
+ *     one key                        a GET of another key       the credentials are not at fault
+ */
+#include "backends/s3/s3_internal.h"
+
+#include "backends/place/marker.h"
+#include "base/bucket/xml.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+
+/* A single refusal may be an accident, and must not cost us the protection of conditions. */
+enum { CONDITION_REFUSALS_MAX = 3 };
+
+/* ---- the bucket in the host name ------------------------------------------------------------ */
+
+static bool
+has_host_name(const struct bucket *bucket)
+{
+    const char *host = bucket_host(bucket);
+    char *name = memory_copy(host, strcspn(host, ":"));
+    const bool is_name = *name != '[' && inet_pton(AF_INET, name, &(struct in_addr){ 0 }) != 1;
+
+    free(name);
+    return is_name;
+}
+
+static void
+on_listing_element(void *context, const char *path, char *text)
+{
+    char **name = context;
+
+    if (strcmp(path, "ListBucketResult/Name") == 0 && !*name)
+        *name = memory_print("%s", text);
+}
+
+/*
+ * Return true if BUCKET.HOST is the bucket. Only a listing proves that, because it names the bucket.
+ * A service that ignores the host would take the first part of a key for the name of another bucket.
+ */
+static bool
+answers_at_own_host(struct job *job)
+{
+    const struct bucket *bucket = job->place->bucket;
+    char *prefix = key_below(bucket->prefix), *name = NULL;
+    struct job probe = { 0 };
+    struct s3_request *request;
+    bool answers;
+
+    job_init(&probe, job->place, job->waiter.fiber);
+    request = s3_next_request(&probe);
+    request->query = query_of("list-type", "2", "max-keys", "1", "prefix", prefix, (char *) NULL);
+    request->is_host_style = true;
+    if (s3_send_plain(&probe, HTTP_GET, NULL) == DONE)
+        xml_read(s3_response_body(request), on_listing_element, &name);
+    answers = name && strcmp(name, bucket->name) == 0;
+    /* Wrong keys or a wrong region may hide behind the refusal of the address. */
+    if (request->http.status / 100 == 4)
+        refusal_add_other(&job->request, request, &job->report);
+    job_fini(&probe, DONE, NULL);
+    free(prefix);
+    free(name);
+    return answers;
+}
+
+static enum outcome
+try_host_style(struct job *job, enum outcome outcome)
+{
+    struct bucket *bucket = job->place->bucket;
+    const struct s3_request *request = &job->request;
+    const int status = request->http.status;
+    const bool may_be_address = status == 301 || (status >= 400 && status <= 405);
+
+    if (request->is_host_style || bucket->found_style == STYLE_PATH)
+        return outcome;
+    if (outcome == DONE || (is_missing(job, outcome) && request->method != HTTP_HEAD)) {
+        bucket->found_style = STYLE_PATH;
+        return outcome;
+    }
+    if (bucket->found_style == STYLE_UNKNOWN && may_be_address && has_host_name(bucket) &&
+        answers_at_own_host(job))
+        bucket->found_style = STYLE_HOST;
+    return bucket->found_style == STYLE_HOST ? s3_repeat(job) : outcome;
+}
+
+/* ---- conditions ----------------------------------------------------------------------------- */
+
+static const char *const condition_headers[CONDITIONS] = {
+    [IF_ABSENT] = "if-none-match",
+    [IF_SAME] = "if-match",
+    [IF_SAME_DELETE] = "if-match",
+    [IF_SAME_SOURCE] = "x-amz-copy-source-if-match",
+};
+
+bool
+fallback_allows(const struct backend *self, enum s3_condition condition)
+{
+    return self->condition_refusals[condition] < CONDITION_REFUSALS_MAX;
+}
+
+void
+s3_request_condition(struct s3_request *request, enum s3_condition condition, const char *value)
+{
+    if (!fallback_allows(request->place, condition))
+        return;
+    request->condition = condition;
+    s3_request_header(request, condition_headers[condition], "%s", value);
+}
+
+static enum outcome
+try_without_condition(struct job *job, enum outcome outcome)
+{
+    struct s3_request *request = &job->request;
+    unsigned *refusals = &job->place->condition_refusals[request->condition];
+    const enum cause cause = job->report.cause;
+
+    if (outcome == DONE)
+        *refusals = 0;
+    if (outcome == DONE || (cause != CAUSE_UNSUPPORTED && cause != CAUSE_INVALID_ARGUMENT))
+        return outcome;
+    s3_request_drop_header(request, condition_headers[request->condition]);
+    request->condition = NO_CONDITION;
+    outcome = s3_repeat(job);
+    *refusals += outcome == DONE;
+    return outcome;
+}
+
+/* ---- one key -------------------------------------------------------------------------------- */
+
+static void
+take_first_byte(struct s3_request *request)
+{
+    request->http.into = &request->first_byte;
+    request->http.capacity = 1;
+    request->http.takes_start = true;
+}
+
+/*
+ * Repeat a HEAD as a GET, which has the same headers and a reason. Some proxies break only the HEAD.
+ * A bare 400 may still mean expired keys, so it stays a reason to try again later.
+ */
+static enum outcome
+try_get(struct job *job)
+{
+    const struct report of_head = job->report;
+    enum outcome outcome;
+
+    job->request.method = HTTP_GET;
+    take_first_byte(&job->request);
+    outcome = s3_repeat(job);
+    if (outcome == DONE || job->report.cause != CAUSE_INVALID_ARGUMENT)
+        return outcome;
+    job->report.cause = of_head.cause;
+    return RETRY;
+}
+
+/* Return the status of a plain GET; 0 without a response. */
+static int
+status_of_get(struct job *job, const char *key)
+{
+    struct job probe = { 0 };
+    int status;
+
+    job_init(&probe, job->place, job->waiter.fiber);
+    take_first_byte(s3_next_request(&probe));
+    s3_send_plain(&probe, HTTP_GET, key);
+    status = probe.request.http.status;
+    job_fini(&probe, DONE, NULL);
+    return status;
+}
+
+/* Return true if the service answers as usual for another key: the marker, which may not exist. */
+static bool
+serves_other_keys(struct job *job)
+{
+    char *marker = key_of(job->place, PLACE_MARKER, false, &(struct report){ 0 });
+    const bool is_other = marker && strcmp(marker, job->request.key) != 0;
+    const int status = is_other ? status_of_get(job, marker) : 0;
+
+    free(marker);
+    return status == 200 || status == 404;
+}
+
+/*
+ * Find out whether the service can have no such key. Callers take that for "no such object", so the
+ * key must fail a second time, after the marker has shown that our credentials work.
+ */
+static enum outcome
+check_name(struct job *job, enum outcome outcome)
+{
+    const int status = job->request.http.status;
+    const struct report why = job->report;
+
+    if (!serves_other_keys(job) || status_of_get(job, job->request.key) != status)
+        return outcome;
+    return report_set(&job->report, REFUSED, CAUSE_INVALID_PATH,
+        "%.450s; the service cannot store this name", why.text);
+}
+
+static void
+explain_denial(struct job *job)
+{
+    const struct s3_request *request = &job->request;
+    const size_t length = strlen(job->report.text);
+
+    if (s3_request_is_read(request) && request->key && !request->query && serves_other_keys(job))
+        snprintf(job->report.text + length, sizeof job->report.text - length,
+            "; the same keys can read other objects, so look for a policy, a firewall or a "
+            "download limit");
+    else
+        refusal_add_permission(request, &job->report);
+}
+
+/* ---- all fallbacks -------------------------------------------------------------------------- */
+
+enum outcome
+fallback_run(struct job *job, enum outcome outcome)
+{
+    const struct s3_request *request = &job->request;
+    const int *status = &request->http.status; /* of the latest attempt */
+
+    outcome = try_host_style(job, outcome);
+    if (request->condition != NO_CONDITION)
+        outcome = try_without_condition(job, outcome);
+    if (outcome == DONE || job->report.cause == CAUSE_CONFIG)
+        return outcome;
+    if (request->method == HTTP_HEAD && (*status == 400 || *status == 403))
+        outcome = try_get(job);
+    if (outcome != DONE && request->key && (*status == 400 || *status == 414) &&
+        !refusal_has_known_code(request))
+        return check_name(job, outcome);
+    if (outcome != DONE && *status == 403)
+        explain_denial(job);
+    return outcome;
+}

@@ -1,0 +1,344 @@
+#!/usr/bin/python3
+"""The habits of hosted S3 services, played by a proxy in front of Ceph; and backups that were copied between a bucket and a disk."""
+
+import json
+import os
+import re
+import shlex
+import ssl
+import subprocess
+import time
+import urllib.parse
+
+import paths  # noqa: F401
+from new_machine_story import RESOURCES, burn, configure, copy_key
+from proxy import Proxy
+from s3_answers_story import doctor_check, error
+from s3_story import MIB, ROOT, content, objects, on, store
+from services import Ceph
+from support import backup, content_of, has, main, same, tree, until
+from versions_s3_story import VERSIONING, set_up
+from versions_story import moment
+
+CONDITIONS = ("if-match", "if-none-match", "x-amz-copy-source-if-match")
+LONG = "x" * 240 + "#" * 6  # 258 bytes in a key
+
+
+def habit(proxy, answer):
+    """Let answer(method, path, ask) take each request. If it returns None, the service answers."""
+    proxy.choose_fault = lambda method, path: lambda ask: answer(method, path, ask) or ask()
+
+
+def without(pattern, ask):
+    status, headers, body = ask()
+    return status, [header for header in headers if header[0].lower() != "content-length"], re.sub(pattern, b"", body)
+
+
+def forward_as(service, method, path, change):
+    """Send a request without a body to the service, after change(parameters) has edited its query."""
+    path, _, query = path.partition("?")
+    parameters = dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
+    change(parameters)
+    query = urllib.parse.urlencode(sorted(parameters.items()), quote_via=urllib.parse.quote)
+    status, headers, body = service.ask(method, path, query)
+    return status, list(headers.items()), body
+
+
+def doctor_passes(site):
+    checks = json.loads(site.run("doctor", "--json", name="knarrd").stdout)["checks"]
+    same([check for check in checks if check["status"] == "FAIL"], [])
+
+
+def recover(site, service, *words):
+    return site.knarr("restore", *words, stdin=service.secret.encode() + b"\n")
+
+
+# ---- single requests ---------------------------------------------------------------------
+
+
+def refused_conditions(site, service):
+    for status, code in (400, "NotImplemented"), (400, "InvalidArgument"), (501, "NotImplemented"):
+        name = "%d%s" % (status, code)
+        with Proxy(service) as proxy:
+            habit(proxy, lambda method, path, ask: any(header in ask.headers for header in CONDITIONS) and error(status, code))
+            site.configure([store(proxy, s3={"part_bytes": 5 * MIB})])
+            site.start()
+            site.knarr("put", "-", ROOT + "large", "--wait", stdin=b"x" * 6 * MIB)
+            for text in "one", "two":
+                site.write(ROOT + "small", text, "--wait")
+            site.knarr("rm", ROOT + "small")
+            proxy.count()
+            site.knarr("mv", ROOT + "large", ROOT + name)
+            site.in_sync()
+            same([request for request in proxy.count() if "partNumber" in request], [], "the rename is still a copy")
+            same({key: size for key, size in objects(service).items() if key in ("large", "small", name)}, {name: 6 * MIB})
+            site.stop()
+            has(doctor_check(site, "Backup store service")["detail"], "no conditional writes")
+
+
+def refused_names(site, service):
+    """The second service has an error code that knarr does not know."""
+    def refuse(method, path, ask):
+        key = urllib.parse.unquote_to_bytes(path.partition("?")[0])
+        return max(map(len, key.split(b"/"))) > 255 and error(400, code)
+
+    with Proxy(service) as proxy:
+        habit(proxy, refuse)
+        site.configure([store(proxy, keep_days=30)], sync_type="async")
+        site.start()
+        for code in "XMinioInvalidObjectName", "InvalidRequest":
+            long = ROOT + code + "/" + urllib.parse.quote(LONG)
+            for uri in ROOT + "old", ROOT + "moved":
+                site.write(uri, "x", "--wait")
+            for uri in long + ".a", long + "/below":
+                site.write(uri, "x")
+            site.knarr("mv", ROOT + "moved", long + ".b")
+            site.knarr("rm", ROOT + "old")
+            site.write(ROOT + "later", code)
+            until(lambda: site.status("store")["dead"] == 4, "only the bad names are refused", 30)
+            until(lambda: "old" not in objects(service), "the removal is applied", 30)
+            same(content(service, "moved"), b"x", "the only copy of the renamed file stays")
+            has(site.run("sync", "status").stdout.decode(), "x" * 40)
+            until(lambda: "a whole point" in site.run("drill").stdout.decode(), "the whole points go on", 30)
+            site.knarr("mv", long + ".a", ROOT + "short")
+            site.knarr("rm", "-r", ROOT + code)
+            site.in_sync()
+            same(content(service, "short"), b"x")
+            site.knarr("rm", ROOT + "short")
+            site.in_sync()
+            site.knarr("verify", "--content")
+
+
+def backslash(site, service):
+    site.configure([store(service)])
+    site.start()
+    site.write(ROOT + "a/b", "first")
+    site.write(ROOT + "a%5Cb", "second", "--wait")
+    site.in_sync()
+    same(objects(service), {"": 0, "a/": 0, "a/b": 5, "a!5Cb": 6})
+
+
+def refused_heads(site, service):
+    """A proxy breaks the HEAD of pictures, and later a limit refuses their downloads."""
+    with Proxy(service) as proxy:
+        habit(proxy, lambda method, path, ask: method == "HEAD" and path.endswith(".jpg") and (403, [], b""))
+        site.configure([store(proxy, keep_days=30)])
+        site.start()
+        for text in "", "one", "two":
+            site.write(ROOT + "a.jpg", text, "--wait")
+        site.knarr("mv", ROOT + "a.jpg", ROOT + "b.jpg")
+        site.in_sync()
+        site.knarr("verify", "--content")
+        habit(proxy, lambda method, path, ask: method in ("HEAD", "GET") and path.endswith(".jpg") and error(403, "AccessDenied"))
+        has(site.run("drill").stdout.decode(), "the same keys can read other objects")
+
+
+def limited_bodies(site, service):
+    with Proxy(service) as proxy:
+        habit(proxy, lambda method, path, ask: int(ask.headers.get("content-length", 0)) > 6 * MIB and (413, [], b"<html/>"))
+        site.configure([store(proxy)], sync_type="async")
+        check = doctor_check(site, "Backup store service")
+        same(check["status"], "FAIL")
+        has(check["fix"], "part_bytes")
+        site.start()
+        site.knarr("put", "-", ROOT + "large", stdin=b"x" * 7 * MIB)
+        site.write(ROOT + "small", "x", "--wait")
+        until(lambda: "answers 413" in site.run("sync", "status").stdout.decode(), "the status has the reason")
+        same(site.status("store")["dead"], 1)
+
+
+# ---- listings ----------------------------------------------------------------------------
+
+
+def no_tokens(site, service):
+    """Pages have two entries, and never say where the next page begins."""
+    def list_briefly(method, path, ask):
+        def shorten(parameters):
+            parameters["max-keys"] = str(min(2, int(parameters.get("max-keys", 2))))
+            for name in ignored:
+                parameters.pop(name, None)
+        if "list-type=" in path or "versions=" in path:
+            return without(rb"<Next(\w+)>.*?</Next\1>", lambda: forward_as(service, method, path, shorten))
+
+    ignored = []
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    with Proxy(service) as proxy:
+        configure(site, store(proxy, keep_days=30))
+        site.start()
+        names = ["a", "b/1", "b/2", "b/3", "b0", "c/1", "d"]
+        for name in names:
+            site.write(ROOT + name, "old")
+        site.in_sync()
+        time.sleep(1)  # a bucket dates its versions in seconds
+        before = moment(site)
+        time.sleep(1)
+        for text in "1", "2", "3":
+            site.write(ROOT + "a", text, "--wait")
+        habit(proxy, list_briefly)
+        has(site.knarr("verify"), "7 files, no findings")
+        recover(site, service, "--from", "%s/%s/openviking" % (proxy.url, proxy.bucket), "--access-key", proxy.key,
+                "--at", before, "--to", "out")
+        same([content_of(site.path("out", RESOURCES, name)) for name in names], [b"old"] * len(names))
+        ignored += ["start-after", "marker"]
+        done = site.run("verify")
+        has((done.stdout + done.stderr).decode(), "cuts the listing")
+        site.stop()
+        has(site.run("doctor", name="knarrd").stdout.decode(), "cuts the listing")
+
+
+# ---- doctor ------------------------------------------------------------------------------
+
+
+def modest_doctor(site, service):
+    """A backup works at each of these services."""
+    changed = {}
+
+    def once_a_second(method, path, ask):
+        if method in ("PUT", "DELETE") and "?" not in path:
+            if time.monotonic() < changed.get(path, 0) + 1:
+                return error(429, "SlowDown")
+            changed[path] = time.monotonic()
+        return None
+
+    with Proxy(service) as proxy:
+        site.configure([store(proxy)])
+        for answer in (once_a_second,
+                       lambda method, path, ask: "?delete" in path and error(400, "MissingArgument"),
+                       lambda method, path, ask: method == "GET" and "uploadId" in path and error(501, "NotImplemented"),
+                       lambda method, path, ask: "x-amz-copy-source" in ask.headers and error(501, "NotImplemented")):
+            habit(proxy, answer)
+            doctor_passes(site)
+        has(doctor_check(site, "Backup store service")["detail"], "cost an upload")
+        same(objects(service, "openviking/"), {})
+
+
+# ---- a new machine -----------------------------------------------------------------------
+
+
+def in_the_host_name(site):
+    """No setting names the style. The drill prints the command for the day after the fire."""
+    with Ceph(rgw_dns_name="localhost") as service, Proxy(service) as proxy:
+        proxy.url = proxy.url.replace("127.0.0.1", "localhost")
+        habit(proxy, lambda method, path, ask: ask.headers["host"].startswith("localhost") and
+              error(403, "SecondLevelDomainForbidden"))
+        configure(site, backup("a", site.path("a")), encrypts=True)
+        site.start()
+        site.knarr("backup", "add", "s3", "cloud", proxy.bucket + "/one", "--s3-endpoint", proxy.url, "--access-key", proxy.key,
+                   stdin=proxy.secret.encode() + b"\n")
+        site.write(ROOT + "x", "precious")
+        site.in_sync()
+        command = re.search(r"knarr restore (--from .*COPY)", site.knarr("drill", "--key", copy_key(site))).group(1)
+        burn(site)
+        words = [{"ID": proxy.key, "COPY": site.path("copy.key")}.get(word, word) for word in shlex.split(command)]
+        has(site.run("restore", *words, stdin=b"wrong\n").stderr.decode(), "SignatureDoesNotMatch")
+        recover(site, service, *words)
+        site.start()
+        same(site.knarr("cat", "x"), "precious")
+        site.knarr("sync", "resume", "a")
+        site.write(ROOT + "y", "y", "--wait")
+
+
+def private_authority(site):
+    """Only ov.conf names the certificate, and ov.conf lies in the bucket."""
+    certificate, key = site.path("cert.pem"), site.path("key.pem")
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=test", "-addext",
+                    "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate], check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    with Ceph() as service:
+        proxy = Proxy(service)
+        proxy.server.socket = context.wrap_socket(proxy.server.socket, server_side=True)
+        proxy.url = proxy.url.replace("http:", "https:")
+        with proxy:
+            configure(site, store(proxy, s3={"ca_file": certificate}), encrypts=True)
+            site.start()
+            site.write(ROOT + "x", "precious")
+            site.in_sync()
+            has(site.knarr("drill", "--key", copy_key(site), code=1), "unreachable", "update-ca-certificates")
+            site.stop()
+            done = site.run("drill", "--key", site.path("copy.key"), env={**site.environment(), "AWS_CA_BUNDLE": certificate})
+            same(done.returncode, 0, done.stdout)
+
+
+NAMES = ["C++/icon@2x.png", "50%/what?#", "a+", "a!2B", "back\\slash", "Icon\r"]
+
+
+def fill(site, item, encrypts):
+    """Store odd names, a link, an empty directory and an old version. Return the time of that version."""
+    source = site.path("source")
+    for name in NAMES:
+        os.makedirs(os.path.dirname(os.path.join(source, name)), exist_ok=True)
+        with open(os.path.join(source, name), "w", newline="") as file:
+            file.write(name)
+    os.mkdir(source + "/empty+")
+    os.symlink("a+", source + "/link@")
+    configure(site, item, encrypts=encrypts)
+    site.start()
+    site.knarr("put", "-r", source, ROOT + "f")
+    site.write(ROOT + "v+", "old")
+    before = moment(site)
+    site.write(ROOT + "v+", "new")
+    site.in_sync()
+    copy_key(site)
+    burn(site)
+    return before
+
+
+def check_copy(site, service, before, *place):
+    """The files come back from the copy, which then serves the new server without a finding."""
+    place = ("--from", *place, "--key", site.path("copy.key"))
+    for out, words, version in ("now", (), b"new"), ("then", ("--at", before), b"old"):
+        recover(site, service, *place, *words, "--to", out)
+        files = site.path(out, RESOURCES)
+        same((tree(files + "/f"), os.readlink(files + "/f/link@"), content_of(files + "/v+")),
+             (tree(site.path("source")), "a+", version))
+    recover(site, service, *place)
+    site.start()
+    site.knarr("rm", "-r", ROOT + "f/C++")
+    site.in_sync()
+    has(site.knarr("verify", "--content"), "no findings")
+    same(site.knarr("cat", ROOT + "v+", "--at", before), "old")
+    site.knarr("drill", "--all")
+
+
+def downloaded(encrypts):
+    def story(site, service):
+        before = fill(site, store(service, keep_days=30, s3={"normalize_encoding_chars": "?#%+@v"} if encrypts else {}), encrypts)
+        for key in objects(service, "openviking/"):
+            if not key.endswith("/"):
+                os.makedirs(os.path.dirname(site.path("download", key)), exist_ok=True)
+                with open(site.path("download", key), "wb") as file:
+                    file.write(content(service, key, "openviking/"))
+        check_copy(site, service, before, site.path("download"))
+        same([name for name in os.listdir(site.path("download", RESOURCES, "f")) if "!" in name], ["a!2B"])
+    return story
+
+
+def uploaded(encrypts):
+    def story(site, service):
+        before = fill(site, backup("a", site.path("a"), keep_days=30), encrypts)
+        for top, _, names in os.walk(site.path("a")):
+            for path in (os.path.join(top, name) for name in names):
+                key = urllib.parse.quote(os.path.relpath(path, site.path("a")))
+                same(service.ask("PUT", "/%s/up/%s" % (service.bucket, key), body=content_of(path))[0], 200)
+        check_copy(site, service, before, "%s/%s/up" % (service.url, service.bucket), "--access-key", service.key)
+        same([key for key in objects(service, "up/default/") if "C" in key], [])
+    return story
+
+
+if __name__ == "__main__":
+    main([
+        ("a backup goes on without the conditions that a service refuses", on(Ceph, refused_conditions)),
+        ("a name that the service refuses fails alone", on(Ceph, refused_names)),
+        ("a backslash is escaped, because some services read it as a slash", on(Ceph, backslash)),
+        ("a refused HEAD stops no file, and blames no keys", on(Ceph, refused_heads)),
+        ("a limit on the size of requests is named", on(Ceph, limited_bodies)),
+        ("a listing without a token goes on after its last key", on(Ceph, no_tokens)),
+        ("doctor asks no more of a service than a backup does", on(Ceph, modest_doctor)),
+        ("a bucket in the host name needs no setting, also after a fire", in_the_host_name),
+        ("a drill with the key does not use a ca_file that a new machine lacks", private_authority),
+        ("a downloaded bucket restores", on(Ceph, downloaded(False))),
+        ("a downloaded bucket restores with encryption and its own escaping", on(Ceph, downloaded(True))),
+        ("an uploaded disk restores", on(Ceph, uploaded(False))),
+        ("an uploaded disk restores with encryption", on(Ceph, uploaded(True))),
+    ])
