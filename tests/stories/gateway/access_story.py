@@ -106,7 +106,7 @@ def keys_for_http(site):
 def read_only_for_http(site):
     """Tries every row of routes.def. A new row must refuse the key, unless you add its handler here."""
     only_reads = re.compile("page|health|ready|metrics|content_(read|download|abstract|overview)|search_(glob|grep)|ovpack_export|"
-                            "fs_(ls|tree|stat|attrs|versions?|deleted)|system_(status|wait)|debug_health|constant_result|observer_.*|"
+                            "fs_(ls|tree|stat|attrs|versions?|deleted|deletion|watched)|system_(status|wait)|debug_health|constant_result|observer_.*|"
                             "webdav_(options|get|propfind)")
     table = content_of(os.path.join(os.path.dirname(__file__), "../../../gateway/routes.def")).decode()
     rows = re.findall(r'(?m)^ROUTE\("(.*?)", "(.*?)", (\w+),', table)
