@@ -98,6 +98,7 @@ struct change {
 
     /* Hints for a PUT. A kind may ignore them. */
     uint64_t expected;   /* an estimate of an unknown size; or 0 */
+    uint64_t holes;      /* so many of the bytes may need no space */
     uint64_t as_of;      /* the journal's number of this version; or 0 */
     const uint8_t *hash; /* SHA-256; other content is a CONFLICT */
     bool is_conditional; /* another writer's file at path is a CONFLICT */
@@ -173,6 +174,7 @@ struct entry {
     bool is_directory;
     uint32_t mode;
     uint64_t size;
+    uint64_t holes; /* bytes of a file on a disk that take no space */
     uint64_t mtime_ns;
     uint64_t version; /* changes with a file's content; stays with a directory, also in a RENAME */
 

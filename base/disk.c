@@ -181,6 +181,16 @@ disk_may_clone(int fd)
         type == ZFS_MAGIC;
 }
 
+bool
+disk_keeps_holes(int fd)
+{
+    const unsigned long exfat = 0x2011bab0;
+    struct statfs found;
+    const unsigned long type = fstatfs(fd, &found) == 0 ? (uint32_t) found.f_type : 0;
+
+    return type != MSDOS_SUPER_MAGIC && type != exfat;
+}
+
 /* A new descriptor has the lowest free number, so the number shows how many are in use. */
 static bool
 real_may_hold(int fd)
@@ -376,6 +386,29 @@ disk_append_sparse(int fd, const void *from, size_t bytes, off_t offset)
         offset += (off_t) run;
     }
     return 0;
+}
+
+uint64_t
+disk_count_holes(int fd)
+{
+    uint64_t blocks = 0;
+    struct stat found;
+    off_t position, hole, data = 0;
+
+    if (fstat(fd, &found) != 0 || found.st_blocks * 512 >= found.st_size)
+        return 0;
+    position = lseek(fd, 0, SEEK_CUR);
+    while ((hole = lseek(fd, data, SEEK_HOLE)) >= data && hole < found.st_size) {
+        const off_t first = (hole + DISK_HOLE_BYTES - 1) / DISK_HOLE_BYTES;
+
+        data = lseek(fd, hole, SEEK_DATA);
+        if (data <= hole || data > found.st_size) /* no data follows, or the file has changed */
+            data = found.st_size;
+        if (data / DISK_HOLE_BYTES > first)
+            blocks += (uint64_t) (data / DISK_HOLE_BYTES - first);
+    }
+    lseek(fd, position, SEEK_SET);
+    return blocks * DISK_HOLE_BYTES;
 }
 
 bool

@@ -80,6 +80,8 @@ bool disk_is_marked(int fd);
 
 /* Return true if files on this kind of file system can share blocks. */
 bool disk_may_clone(int fd);
+/* Return false on FAT and exFAT, which write a hole as zeros. */
+bool disk_keeps_holes(int fd);
 
 extern const struct disk *disk;
 extern const struct disk disk_real;
@@ -114,6 +116,8 @@ int disk_writev_all(int fd, struct iovec *from, int count, off_t offset); /* cha
  */
 enum { DISK_HOLE_BYTES = 64 << 10 };
 int disk_append_sparse(int fd, const void *from, size_t bytes, off_t offset);
+/* Count the bytes in an open file's holes that disk_append_sparse() would keep as holes. */
+uint64_t disk_count_holes(int fd);
 /* Return true if the file has exactly these bytes at the offset. False also after an error. */
 bool disk_has_bytes(int fd, const void *bytes, size_t length, off_t offset);
 /*

@@ -40,8 +40,8 @@ struct put {
     uint64_t id;
     uint64_t size; /* KNARR_SIZE_UNKNOWN until the end of the source */
     uint64_t sent;
-    uint64_t credit;   /* bytes that may be sent now */
-    uint64_t handover; /* as in WRITE */
+    uint64_t credit;          /* bytes that may be sent now */
+    uint64_t handover, holes; /* as in WRITE */
     bool has_begun, is_complete;
     int got; /* of put_poll: the results of message_receive */
     struct envelope *received;
@@ -101,6 +101,7 @@ first_message(const struct put *self)
     options.attributes = attributes_of(self);
     message = write_message(self->id, self->uri, self->size, &options);
     message.write.handover = self->handover;
+    message.write.holes = self->holes;
     return message;
 }
 
@@ -260,9 +261,10 @@ put_file(struct knarr *session, const char *uri, int fd, uint64_t size,
 
     result_init(result);
     outcome = connect_put(&self);
-    if (outcome == DONE && fd >= 0 && size != KNARR_SIZE_UNKNOWN && size >= SHARED_BYTES_MIN &&
-        disk_may_clone(fd))
-        self.handover = handover_send(session->endpoint, fd);
+    if (outcome == DONE && fd >= 0 && size != KNARR_SIZE_UNKNOWN && size >= SHARED_BYTES_MIN) {
+        self.holes = disk_count_holes(fd);
+        self.handover = disk_may_clone(fd) ? handover_send(session->endpoint, fd) : 0;
+    }
     return result_end(&self.ending, run(&self, outcome));
 }
 

@@ -89,6 +89,7 @@ found_pack(const char *name, const struct entry *entry, const struct attributes 
                            .mtime_ns = entry->mtime_ns,
                            .version = entry->version,
                            .is_dated_late = entry->is_dated_late,
+                           .holes = entry->holes,
                            .has_no_mode = entry->has_no_mode,
                            .least_ns = entry->least_ns,
                            .most_ns = entry->most_ns,

@@ -474,7 +474,8 @@ supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         send_piece(self,
             (struct message_piece){ .outcome = outcome,
                 .cause = report->cause,
-                .reason = view_of(report->text) },
+                .reason = view_of(report->text),
+                .holes = self->kind == PULL_PRESENCE ? self->entry.holes : 0 },
             NULL);
     all->counts[self->key.backup % BACKUPS_MAX]--;
     HASH_DEL(all->by_key, self);

@@ -203,6 +203,7 @@ write_all(struct transfer *self, struct report *report)
         .path = attempt->path,
         .seq = ++run->number,
         .size = attempt->row.size,
+        .holes = attempt->row.size, /* only the content can tell whether the file fits */
         .mode = attempt->row.mode,
         .mtime_ns = copy_mtime_ns(attempt->row.mtime_ns),
         .attributes = attempt_stored_attributes(attempt) };

@@ -311,6 +311,18 @@ inventory_has_suspect(struct inventory *self, const char *path, uint64_t seq)
     return execute(self, begin(self, HAS_SUSPECT, view_of(path), seq));
 }
 
+/* Return the space that a file takes on the primary. Only a large file is worth a question. */
+static uint64_t
+space_for(struct restore_run *run, const char *path, uint64_t size)
+{
+    enum { SPARSE_MIN_BYTES = 8 << 20 };
+    const bool may_keep_holes =
+        size >= SPARSE_MIN_BYTES && run->destination && !run->conf->primary.is_encrypted;
+    const uint64_t holes = may_keep_holes ? sources_count_holes(run, path) : 0;
+
+    return holes < size ? size - holes : 0;
+}
+
 struct amount
 inventory_measure(struct inventory *self, uint64_t *needed_bytes)
 {
@@ -326,7 +338,7 @@ inventory_measure(struct inventory *self, uint64_t *needed_bytes)
         all.bytes += size;
         if (sqlite3_column_int(statement, 2) == COPY_RECORDED &&
             !rules_redirect_targets(self->run->conf, column_text(statement, 0), size))
-            *needed_bytes += size;
+            *needed_bytes += space_for(self->run, column_text(statement, 0), size);
     }
     check(self, sqlite3_reset(statement));
     return all;

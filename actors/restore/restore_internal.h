@@ -306,6 +306,8 @@ enum outcome sources_load_catalog(struct restore_run *, struct report *);
 void source_add_earlier(struct restore_run *, struct restore_source *, const struct message_item *);
 enum outcome source_read_stored(const struct restore_source *, struct fiber *, struct reading *,
     struct report *);
+/* Return the bytes of a file that take no space on a backup's disk. A bucket cannot tell. */
+uint64_t sources_count_holes(struct restore_run *, const char *path);
 /* After a failed request: wait a moment, or give the source up. Start with *until_ms 0. */
 bool source_await_retry(struct restore_run *, struct restore_source *, struct fiber *,
     uint64_t *until_ms, const struct report *);

@@ -193,6 +193,7 @@ on_write(void *arg, struct envelope *envelope)
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->how = m->how;
+    r->holes = m->holes;
     r->offset = m->offset;
     r->size = m->size;
     r->mode = (uint32_t) m->mode;

@@ -112,8 +112,8 @@ struct request {
     struct piece *pieces; /* until takes_pieces */
     unsigned piece_count;
     char stage[STAGE_PATH_BYTES];
-    char *from;     /* of an ASSEMBLE, whose PARTs are in `body` */
-    uint64_t clone; /* as in STAGE, until the STAGE is sent */
+    char *from;            /* of an ASSEMBLE, whose PARTs are in `body` */
+    uint64_t clone, holes; /* as in STAGE; `clone` only until the STAGE is sent */
 
     /* lookups.c */
     bool is_waiting, is_working;

@@ -74,6 +74,7 @@ send_stage(struct request *r, struct message_stage m, struct body *take_body)
     m.mode = r->mode;
     m.owner = view_of(r->to ? r->to : r->path);
     m.mtime_ns = r->mtime_ns;
+    m.holes = r->holes;
     m.clone = r->clone;
     r->clone = 0;
     send_journal(r->router, &(struct message){ .tag = STAGE, .stage = m }, take_body);

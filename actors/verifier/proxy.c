@@ -73,6 +73,7 @@ found_next(struct view *packed, struct view *name, struct entry *entry,
         .mtime_ns = m->mtime_ns,
         .version = m->version,
         .is_dated_late = m->is_dated_late,
+        .holes = m->holes,
         .has_no_mode = m->has_no_mode,
         .least_ns = m->least_ns,
         .most_ns = m->most_ns };

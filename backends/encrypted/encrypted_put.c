@@ -127,6 +127,7 @@ encrypted_begin(struct backend *self, struct upload *upload, struct report *repo
     if (draft->converts) {
         draft->inner.change.size = inner_size(self, change);
         draft->inner.change.expected = expected;
+        draft->inner.change.holes = 0;
         draft->inner.change.hash = NULL; /* the hash is for the outer bytes */
     }
     upload_start(&draft->inner, encrypted_inner(self, upload->place.fiber));

@@ -257,6 +257,8 @@ enum outcome local_prepare(struct backend *, const struct change *, bool *is_noo
 enum outcome local_begin(struct backend *, struct upload *, struct report *);
 enum outcome local_write(struct backend *, struct upload *, struct view, struct report *);
 enum outcome local_finish(struct backend *, struct upload *, struct report *);
+/* Return true if so many more bytes of a large PUT cannot fit, even with its holes. */
+bool local_lacks_space(const struct backend *, const struct change *, uint64_t bytes);
 /* Send a large file to the disk in steps. Call after each write of a file that begins at `start`. */
 int local_write_behind(const struct backend *, int fd, uint64_t start, uint64_t written,
     size_t length);

@@ -35,15 +35,6 @@ reusable_bytes(int fd, uint64_t most)
     return (uint64_t) size;
 }
 
-static bool
-lacks_space(const struct backend *self, uint64_t bytes)
-{
-    struct statvfs found;
-
-    return bytes >= PREALLOCATE_MIN && disk->space(self->root, &found) == 0 && found.f_blocks > 0 &&
-        (uint64_t) found.f_bfree * found.f_frsize < bytes;
-}
-
 /* Check that the target's directory takes a file, before a long transfer begins. */
 static enum outcome
 try_target(struct backend *self, const struct change *change, struct report *report)
@@ -82,7 +73,7 @@ partial_open(struct backend *self, struct temporary *temporary, struct upload *u
     }
     if (temporary->fd < 0)
         return local_failed(self, errno, "create", change->partial, report);
-    if (lacks_space(self, change->expected - upload->kept))
+    if (local_lacks_space(self, change, change->expected - upload->kept))
         return local_failed(self, ENOSPC, "reserve space for", change->path, report);
     return DONE;
 }

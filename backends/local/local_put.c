@@ -21,6 +21,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
 
 enum {
     /*
@@ -127,19 +128,32 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
     return outcome == DONE ? attributes_save(self, change, report) : outcome;
 }
 
-/* Reserve space for a large file: the space is contiguous, and a full disk is noticed early. */
-static int
-preallocate(int fd, uint64_t size)
+bool
+local_lacks_space(const struct backend *self, const struct change *change, uint64_t bytes)
 {
-    if (size == SIZE_UNKNOWN || size < PREALLOCATE_MIN)
+    struct statvfs found;
+
+    bytes -= MIN(bytes, change->holes);
+    return bytes >= PREALLOCATE_MIN && disk->space(self->root, &found) == 0 && found.f_blocks > 0 &&
+        (uint64_t) found.f_bfree * found.f_frsize < bytes;
+}
+
+/*
+ * Reserve space for a large file without holes: the space is contiguous, and a full disk is noticed
+ * early. Returns 0, or an errno.
+ */
+static int
+preallocate(const struct backend *self, int fd, const struct change *change)
+{
+    if (change->size == SIZE_UNKNOWN || change->size < PREALLOCATE_MIN)
         return 0;
-    if (size > INT64_MAX) {
-        errno = EFBIG;
-        return -1;
-    }
-    if (disk->allocate(fd, 0, (off_t) size) == 0)
+    if (change->size > INT64_MAX)
+        return EFBIG;
+    if (local_lacks_space(self, change, change->size))
+        return ENOSPC;
+    if (change->holes > 0 || disk->allocate(fd, 0, (off_t) change->size) == 0)
         return 0;
-    return errno == EOPNOTSUPP || errno == ENOSYS || errno == EINVAL || errno == EINTR ? 0 : -1;
+    return errno == EOPNOTSUPP || errno == ENOSYS || errno == EINVAL || errno == EINTR ? 0 : errno;
 }
 
 /*
@@ -223,6 +237,7 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     const struct change *change = &upload->change;
     enum outcome outcome = local_prepare(self, change, &(bool){ false }, report);
     struct draft *draft;
+    int error;
 
     if (outcome != DONE)
         return outcome;
@@ -243,9 +258,10 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     slots_close(&draft->slots);
     if ((change->clone || change->clone_fd) && disk->clone)
         outcome = try_clone(self, upload, report);
-    if (outcome == DONE && !draft->is_clone && preallocate(draft->temporary.fd, change->size) != 0)
-        return local_failed(self, errno, "reserve space for", change->path, report);
-    return outcome;
+    if (outcome != DONE || draft->is_clone)
+        return outcome;
+    error = preallocate(self, draft->temporary.fd, change);
+    return error ? local_failed(self, error, "reserve space for", change->path, report) : DONE;
 }
 
 /*

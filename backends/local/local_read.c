@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 enum {
@@ -36,6 +37,7 @@ entry_of(const struct backend *self, const struct stat *found)
         .version = version ? version : 1,
     };
 
+    entry.holes = entry.size - MIN(entry.size, (uint64_t) found->st_blocks * 512);
     fs_limits_apply(&self->limits, &entry);
     return entry;
 }

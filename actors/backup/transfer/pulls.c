@@ -140,6 +140,7 @@ pull_next(struct pull *pull, struct piece *into, struct report *report)
     DL_DELETE(pull->pieces, piece);
     pull->buffered -= body_view(&piece->body).length;
     into->whole = piece->whole;
+    into->holes = piece->holes;
     body_move(&into->body, &piece->body);
     free(piece);
     return DONE;
@@ -186,6 +187,19 @@ pull_ask(struct pulls *all, struct fiber *fiber, const struct item *item, enum p
     return await_answer(pull, &(bool){ false }, report);
 }
 
+uint64_t
+pull_ask_holes(struct pulls *all, struct fiber *fiber, const struct item *item)
+{
+    struct pull *pull = pull_new(all, fiber, &(struct pull_request){ .item = item });
+    struct piece piece = { .holes = 0 };
+
+    send_pull(pull, PULL_PRESENCE, 0);
+    pull_next(pull, &piece, &(struct report){ CAUSE_NONE, "" });
+    body_clear(&piece.body);
+    pull_end(&pull);
+    return piece.holes;
+}
+
 enum outcome
 pull_verification(struct pulls *all, struct fiber *fiber, struct message_verify_copy question,
     bool *is_outdated, struct report *report)
@@ -204,6 +218,7 @@ add_piece(struct pull *pull, const struct message_piece *m, struct body *take)
     const size_t length = body_view(take).length;
 
     piece->whole.size = m->size;
+    piece->holes = m->holes;
     content_hash_from(piece->whole.hash, m->hash);
     body_move(&piece->body, take);
     DL_APPEND(pull->pieces, piece);

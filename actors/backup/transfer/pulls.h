@@ -56,6 +56,7 @@ struct piece {
     struct piece *prev, *next;
     struct body body;
     struct fingerprint whole; /* size and hash as in PIECE */
+    uint64_t holes;           /* the same */
 };
 
 struct pull *pull_begin(struct pulls *, struct fiber *, const struct pull_request *);
@@ -66,6 +67,8 @@ void pull_end(struct pull **);
 /* Questions without content. */
 enum outcome pull_ask(struct pulls *, struct fiber *, const struct item *, enum pull_kind,
     struct report *);
+/* Return the bytes of the file that take no space on the primary; 0 after a failure. */
+uint64_t pull_ask_holes(struct pulls *, struct fiber *, const struct item *);
 enum outcome pull_verification(struct pulls *, struct fiber *, struct message_verify_copy,
     bool *is_outdated, struct report *);
 

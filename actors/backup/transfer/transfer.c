@@ -9,6 +9,7 @@
 
 enum {
     READ_BYTES = 1 << 20,
+    CHECKED_MIN_BYTES = 8 << 20, /* a disk refuses no smaller file before its bytes arrive */
     LATE_START_BYTES = 16 << 20, /* the reader gets through fewer bytes in about a round trip */
 };
 
@@ -215,8 +216,8 @@ write_resumable(struct transfer *self, struct change change, const char *partial
 
 /* ---- a transfer ---------------------------------------------------------------------------- */
 
-enum outcome
-transfer_to_file(struct transfer *self, struct change change, struct report *report)
+static enum outcome
+write_file(struct transfer *self, struct change change, struct report *report)
 {
     const bool can_resume =
         self->partials && self->hash && !self->is_old && (self->place.kind->traits & RESUMES);
@@ -230,6 +231,26 @@ transfer_to_file(struct transfer *self, struct change change, struct report *rep
         : write_once(self, change, report);
     partial_release(self->partials, &partial, outcome != DONE);
     return outcome;
+}
+
+/* A sparse file may be too large for the disk only on paper. Then the primary knows its holes. */
+enum outcome
+transfer_to_file(struct transfer *self, struct change change, struct report *report)
+{
+    const bool may_have_holes = self->hash && self->offset == 0 && !self->is_encrypted &&
+        !self->is_old && self->item->row.size >= CHECKED_MIN_BYTES;
+    const enum outcome outcome = write_file(self, change, report);
+    struct content_hash *empty;
+
+    if (outcome == DONE || report->cause != CAUSE_NO_SPACE || !may_have_holes)
+        return outcome;
+    change.holes = pull_ask_holes(self->pulls, self->place.fiber, self->item);
+    if (change.holes == 0)
+        return outcome;
+    empty = content_hash_new();
+    content_hash_copy(self->hash, empty);
+    content_hash_free(&empty);
+    return write_file(self, change, report);
 }
 
 enum outcome

@@ -89,8 +89,10 @@ static uint64_t
 bytes_to_come(const struct staging *self)
 {
     const uint64_t written = MAX(self->size, self->asked.is_tail ? self->asked.head : 0);
+    const uint64_t spared =
+        MAX(written, self->journal->conf->primary.is_encrypted ? 0 : self->asked.holes);
 
-    return self->asked.whole > written ? self->asked.whole - written : 0;
+    return self->asked.whole > spared ? self->asked.whole - spared : 0;
 }
 
 /*

@@ -156,6 +156,7 @@ write_fetched(struct fetch *self)
                                         .path = step->path,
                                         .seq = self->asked.request,
                                         .size = size,
+                                        .holes = size, /* only the content can tell */
                                         .mode = self->mode,
                                         .mtime_ns = copy_mtime_ns(mtime_ns),
                                         .is_durable = may_be_only_copy,

@@ -1,5 +1,6 @@
 #include "cli/knarr/copy/copy_plan.h"
 
+#include "base/disk.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/path.h"
@@ -19,6 +20,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -636,10 +638,24 @@ copy_ignores(struct copy_plan *self, const struct copy_item *item)
         leaves_out(self, item);
 }
 
+uint64_t
+copy_space_for(const struct copy_plan *self, const struct copy_item *item)
+{
+    const bool may_have_holes = self->keeps_holes && item->size >= DISK_HOLE_BYTES;
+    const int fd = may_have_holes ? nofollow_open_file(self->top_fd, item->path) : -1;
+    uint64_t holes;
+
+    if (fd < 0)
+        return item->size;
+    holes = disk_count_holes(fd);
+    close(fd);
+    return item->size - MIN(item->size, holes);
+}
+
 static bool
 reserve_space(struct copy_plan *self, const struct copy_item *item)
 {
-    const uint64_t size = item->needs_copy && !item->is_directory ? item->size : 0;
+    const uint64_t size = item->needs_copy && !item->is_directory ? copy_space_for(self, item) : 0;
 
     if (size > self->free_bytes) {
         self->code = call_failed("%s/%s: the primary's disk has no space beyond the last %d %%",

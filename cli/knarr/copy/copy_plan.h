@@ -69,6 +69,7 @@ struct copy_plan {
     bool is_missing;       /* for a watcher: the server has lost the content, so send it all */
     bool ignores_existing; /* a file is copied only if the target lacks its name */
     uint64_t free_bytes;   /* for a watcher: the server takes no more content than this */
+    bool keeps_holes;      /* for a watcher: holes take no space on the primary */
     bool is_aborted;       /* the server is gone, or a top cannot be used */
 };
 
@@ -88,6 +89,8 @@ bool copy_stat_local(struct copy_plan *, struct copy_item *);
 bool copy_stat_remote(struct copy_plan *, struct copy_item *); /* the caller frees `hash` */
 /* Return true if the item is a special file, is excluded, or belongs to knarr. */
 bool copy_ignores(struct copy_plan *, const struct copy_item *);
+/* Return the bytes that the copy of a local file takes on the primary. */
+uint64_t copy_space_for(const struct copy_plan *, const struct copy_item *);
 /* Compare a local item without its entries, and add the work. A blocked item gets no work. */
 void copy_plan_item(struct copy_plan *, struct copy_item *);
 /*

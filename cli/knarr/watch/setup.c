@@ -10,6 +10,7 @@
 
 #include "cli/knarr/watch/commands.h"
 
+#include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/patterns.h"
 #include "base/names/shell.h"
@@ -74,7 +75,7 @@ count_entry(FTS *tree, FTSENT *entry, struct copy_plan *plan, struct contents *c
     if (!*contents->unreadable && (has_error || (is_file && access(entry->fts_accpath, R_OK) != 0)))
         snprintf(contents->unreadable, sizeof contents->unreadable, "%s", entry->fts_path);
     contents->files += is_file;
-    contents->bytes += is_file ? (uint64_t) entry->fts_statp->st_size : 0;
+    contents->bytes += is_file ? copy_space_for(plan, &item) : 0;
 }
 
 static void
@@ -104,9 +105,21 @@ become(uid_t user)
     return setgroups(0, NULL) == 0 && setgid(user) == 0 && setuid(user) == 0;
 }
 
+static bool
+keeps_holes(const struct conf_backend *primary)
+{
+    const bool is_plain_disk = strcmp(primary->kind, "local") == 0 && !primary->is_encrypted;
+    const int fd = is_plain_disk ? open(primary->place, O_PATH | O_CLOEXEC) : -1;
+    const bool keeps = is_plain_disk && disk_keeps_holes(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return keeps;
+}
+
 /* Walk the directory in a child process, with the rights of the watcher's user. */
 static struct contents
-count_as(uid_t user, char *directory, char *const *patterns)
+count_as(const struct conf *conf, uid_t user, char *directory, char *const *patterns)
 {
     struct contents *shared =
         mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -118,7 +131,10 @@ count_as(uid_t user, char *directory, char *const *patterns)
     fflush(stdout); /* a notice of the child flushes it, too */
     child = fork();
     if (child == 0) {
-        struct copy_plan plan = { .directory = directory, .is_upload = true, .excludes = patterns };
+        struct copy_plan plan = { .directory = directory,
+            .is_upload = true,
+            .excludes = patterns,
+            .keeps_holes = keeps_holes(&conf->primary) };
 
         own_secrets_read(&plan.secrets);
         if (become(user))
@@ -208,7 +224,7 @@ watch_check_new_folders(const struct revision *revision, const struct conf *old)
 
         if (before && !patterns_find_missing(before->excludes, folder->excludes))
             continue;
-        contents = count_as(geteuid(), folder->path, folder->excludes);
+        contents = count_as(conf, geteuid(), folder->path, folder->excludes);
         bytes += lacking_bytes(revision, &contents, folder->uri);
     }
     return bytes > 0 ? check_space(conf, bytes) : EXIT_DONE;
@@ -285,7 +301,7 @@ examine(struct revision *revision, struct new_folder *folder)
     folder->has_unit = !is_external && unit_is_available(conf) &&
         (top.st_uid != server_user(conf) || conf->cluster.name);
     folder->user = folder->has_unit ? top.st_uid : is_external ? geteuid() : server_user(conf);
-    folder->contents = count_as(folder->user, folder->directory, exclude_options_patterns());
+    folder->contents = count_as(conf, folder->user, folder->directory, exclude_options_patterns());
     if (check_rights(&folder->contents, folder->directory, folder->user) != EXIT_DONE)
         return EXIT_FAILED;
     return check_space(conf, lacking_bytes(revision, &folder->contents, folder->uri));

@@ -287,6 +287,7 @@ take_answer(struct watcher *self, const struct folder *folder)
 
     follow_settings(self, folder);
     self->plan.free_bytes = m->free_bytes;
+    self->plan.keeps_holes = m->keeps_holes;
     for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
         self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->path ? lane->size : 0);
     self->has_new_baseline = false;

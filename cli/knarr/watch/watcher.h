@@ -57,7 +57,7 @@ struct lane {
     char *path; /* NULL: the lane is free */
     struct copy_plan plan;
     struct report error;
-    uint64_t size;
+    uint64_t size; /* on the primary */
     atomic_bool is_cancelled, is_done;
     bool is_stale; /* the path needs a new comparison afterwards */
     bool has_compared;

@@ -269,20 +269,22 @@ static void
 lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
     enum priority priority)
 {
-    const char *path = job->path;
+    char *path = memory_print("%s", job->path);
     struct stat found = { .st_size = 0 };
 
     nofollow_stat(self->plan.top_fd, path, &found);
     *lane = (struct lane){ .priority = priority,
         .wakeup = self->wakeup,
-        .path = memory_print("%s", path),
-        .size = (uint64_t) found.st_size,
+        .path = path,
+        .size = copy_space_for(&self->plan,
+            &(struct copy_item){ .path = path, .size = (uint64_t) found.st_size }),
         .plan = { .directory = self->top,
             .top_fd = fcntl(self->plan.top_fd, F_DUPFD_CLOEXEC, 0),
             .uri = self->plan.uri,
             .is_upload = true,
             .is_guarded = guard_covers(self, path),
             .free_bytes = self->plan.free_bytes,
+            .keeps_holes = self->plan.keeps_holes,
             .is_missing = job->is_missing,
             .is_cancelled = &lane->is_cancelled } };
     self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->size);

@@ -886,6 +886,39 @@ def small_disk(site):
         site.stop()
 
 
+def sparse_image(site):
+    """The image is larger than either disk. Its data comes first, so no early hole gives it away."""
+    def make_image(name):
+        make(site, {name: os.urandom(9 * MIB)})
+        os.truncate(site.path("source", name), 130 * MIB)
+
+    def has_image(place, name):
+        return subprocess.run(["cmp", "-s", site.path("source", name), on(site, place, name)]).returncode == 0
+
+    with Mounted(site, "data", 100 * MIB), Mounted(site, "b1", 60 * MIB):
+        make_image("first.img")
+        serve(site, keeping(site), agfs={"redirects": [rule(extensions("zip"), "b1")]})
+        has(site.knarr("folder", "add", "source", URI), "1 file, 9.0 MiB")
+        site.in_sync()
+        make_image("later.img")
+        site.in_sync()
+        assert has_image("b1", "first.img") and has_image("b1", "later.img")
+        same(site.stop(), 0)
+        shutil.rmtree(site.path("data/viking"))
+        site.knarr("restore")
+        assert has_image("primary", "first.img")
+
+
+def encrypted_image(site):
+    with Mounted(site, "data", 100 * MIB):
+        make(site, {"vm.img": b"boot"})
+        os.truncate(site.path("source/vm.img"), 130 * MIB)
+        encrypt(site, keeping(site))
+        site.start()
+        has(site.refused("folder", "add", "source", URI), "needs 130.0 MiB")
+        site.stop()
+
+
 def features_meet(site):
     """The primary is encrypted, and has released some content."""
     encrypt(site, keeping(site), agfs={"redirects": [rule(extensions("zip"), "b1")]}, knarr=folder(site))
@@ -1087,6 +1120,8 @@ slow_stories = [
     ("folder add checks the rights of the server's user, and only the owner accepts", other_user),
     ("a busy file waits longer and longer", busy_file),
     ("a closed database comes back whole", database),
+    ("a sparse image needs only the space of its blocks, also on a backup and in a restore", sparse_image),
+    ("an encrypted primary needs space for the holes, too", encrypted_image),
     ("a database and its journal wait together", companions),
     ("a folder leaves a part of the primary's disk free", small_disk),
     ("a folder works with encryption, a redirect and a restore", features_meet),
