@@ -3,15 +3,19 @@
 Each step waits until the primary has the folder's state, so the model stays exact. The backups may lag.
 """
 
+import contextlib
 import os
 import re
 import shutil
 
+import image
 from installation import files_below, poll
 from model import ROOT, Files, is_within
 from support import tree
 
 TOP = "folder"
+EXCLUDED = ".cache"
+PHOTOS = 24  # enough for an alarm
 
 
 def local(life, path=TOP):
@@ -33,7 +37,7 @@ def put(life, path, content):
 def add(life):
     """The first file always stays, so that the folder never loses all its files."""
     put(life, TOP + "/first", b"first")
-    life.real.knarr("folder", "add", TOP)
+    life.real.knarr("folder", "add", TOP, "--exclude", EXCLUDED + "/")
     settle(life)
 
 
@@ -73,6 +77,31 @@ def await_watcher(life):
 def remove(life, path):
     await_watcher(life)
     (shutil.rmtree if os.path.isdir(local(life, path)) else os.unlink)(local(life, path))
+
+
+def photos(life):
+    """Returns the directory that has the photos now, or None."""
+    return next((TOP + "/" + name for name in os.listdir(local(life)) if name.startswith("photos")), None)
+
+
+def dumps(life):
+    return [TOP + "/" + name for name in os.listdir(local(life)) if name.startswith("dump")]
+
+
+@contextlib.contextmanager
+def mounted(life, path):
+    """The disk is always the same one, and keeps its files."""
+    for directory in "usb", path:
+        os.makedirs(local(life, directory), exist_ok=True)
+    image.run("mount", "--bind", local(life, "usb"), local(life, path))
+    try:
+        yield
+    finally:
+        image.run("umount", "--lazy", local(life, path))
+
+
+def is_held(life):
+    return "folder_differs" in life.real.site.run("status", "--json").stdout.decode()
 
 
 def remove_unprotected(life):

@@ -5,6 +5,7 @@ part of a script is a script, too. To add a step, write the function, add a row 
 TOUR (script.py).
 """
 
+import contextlib
 import dataclasses
 import datetime
 import errno
@@ -194,17 +195,77 @@ def watch(life):
         folder.add(life)
 
 
-def save(life, path, size, server="running"):
+@contextlib.contextmanager
+def daily_change(life, server):
+    """The block changes the folder, with or without a running watcher. The copy must follow without an operator."""
     watch(life)
     if server == "killed":
         life.real.kill()
     else:
         folder.await_watcher(life)
-    folder.put(life, path, random.Random(len(life.done)).randbytes(int(size)))
+    yield
     if server == "killed":
         life.real.start()
     # After a restore, the watcher keeps the server's files until a first comparison. The kill may come before that.
     folder.settle(life, may_be_held=server == "killed" and life.has_done("restore"))
+
+
+def save(life, path, size, server="running"):
+    with daily_change(life, server):
+        folder.put(life, path, random.Random(len(life.done)).randbytes(int(size)))
+
+
+def tidy(life, server):
+    """A program moves most of the folder's files into a new directory, one by one."""
+    watch(life)
+    if not folder.photos(life):
+        with daily_change(life, "running"):
+            for number in range(folder.PHOTOS):
+                folder.put(life, "folder/photos/%d.jpg" % number, b"photo %d" % number)
+        life.real.stop()
+        life.real.start()
+    with daily_change(life, server):
+        old, new = folder.local(life, folder.photos(life)), folder.local(life, "folder/photos-%d" % len(life.done))
+        for name in os.listdir(old):
+            os.renames(os.path.join(old, name), os.path.join(new, name))
+
+
+def dump(life, name, server):
+    """A nightly job removes the old dump, and then writes the new one."""
+    with daily_change(life, server):
+        for path in folder.dumps(life):
+            os.unlink(folder.local(life, path))
+        folder.put(life, "folder/" + name, b"dump %d" % len(life.done))
+
+
+def mount_excluded(life, path, size):
+    """A mount in an excluded directory comes and goes between the starts, and the user edits a file meanwhile."""
+    require(life.allows_images)
+    save(life, path, "10")
+    life.real.kill()
+    with folder.mounted(life, "folder/%s/doc" % folder.EXCLUDED):
+        life.real.start()
+        folder.await_watcher(life)
+        life.real.kill()
+        folder.put(life, path, b"e" * int(size))
+    shutil.rmtree(folder.local(life, "folder/" + folder.EXCLUDED))
+    life.real.start()
+    folder.settle(life, may_be_held=life.has_done("restore"))
+
+
+def mount_disk(life):
+    """A disk in the folder leaves and returns. Its file stays on the server meanwhile, and nobody accepts anything."""
+    require(life.allows_images)
+    watch(life)
+    with folder.mounted(life, "folder/usb"), daily_change(life, "running"):
+        with open(folder.local(life, "folder/usb/film.txt"), "wb") as file:
+            file.write(b"film %d" % len(life.done))
+    poll(lambda: folder.is_held(life), "the watcher holds the file of the missing disk")
+    assert "folder/usb/film.txt" in life.real.sizes()
+    with folder.mounted(life, "folder/usb"):
+        poll(lambda: not folder.is_held(life), "the hold ends with the disk's return")
+        folder.await_watcher(life)
+        delete(life, "folder/usb/film.txt")
 
 
 def rename(life, source, target):
@@ -636,6 +697,11 @@ STEPS = [
     Row("folders", 1, rename, "{album} {other_album}"),
     Row("folders", 1, delete, "{saved}"),
     Row("folders", 1, delete, "{album}"),
+    Row("folders", 2, tidy, "{server}"),
+    Row("folders", 1, dump, "dump.sql {server}"),
+    Row("folders", 1, dump, "dump-{number}.sql {server}"),
+    Row("folders", 1, mount_excluded, "{saved} {size}"),
+    Row("folders", 1, mount_disk),
     Row("checks", 3, mark),
     Row("checks", 2, mark_at_once),
     Row("checks", 3, check),
@@ -681,5 +747,5 @@ STEPS = [
     Row("disasters", 1, lose_in_outage, "{backup} catalog"),
 ]
 IMAGE_THEMES = {"power_cuts", "pulled_disks", "full_disks"}
-IMAGE_STEPS = ["cut_power", "pull", "fill", "free", "fill_primary"]
+IMAGE_STEPS = ["cut_power", "pull", "fill", "free", "fill_primary", "mount_excluded", "mount_disk"]
 BY_NAME = {step.__name__: step for step in [begin, end, *(row.step for row in STEPS)]}
