@@ -146,6 +146,14 @@ order_of(const struct folders *first, const struct folder *folder)
     return 0;
 }
 
+/* A watcher that has begun again since its flush knows nothing about the folder yet. */
+static bool
+is_flushed(const struct folders *first, const struct folder *folder)
+{
+    return folder->state.flushed >= order_of(first, folder) &&
+        folder->code != HEALTH_FOLDER_COMPARING;
+}
+
 enum flush_progress { FLUSH_ENDED, FLUSH_RUNS, FLUSH_FORGOTTEN /* by a restart of the server */ };
 
 static enum flush_progress
@@ -156,8 +164,7 @@ progress_of(const struct folders *first, const struct folders *now)
     for (const struct folder *folder = now->at; folder < now->at + now->count; folder++)
         if (folder->state.flushes < order_of(first, folder))
             return FLUSH_FORGOTTEN;
-        else if (folder->state.watcher != WATCHER_SILENT &&
-            folder->state.flushed < order_of(first, folder))
+        else if (folder->state.watcher != WATCHER_SILENT && !is_flushed(first, folder))
             progress = FLUSH_RUNS;
     return progress;
 }
@@ -170,9 +177,9 @@ judge_flush(const struct folders *first, const struct folder *folder)
     if (folder->state.watcher == WATCHER_SILENT)
         return call_failed("%s may have unsent changes: its watcher does not run",
             folder->directory);
-    if (folder->state.flushed < order_of(first, folder))
+    if (!is_flushed(first, folder))
         return call_failed("%s still has unsent changes", folder->directory);
-    if (!is_well && folder->code != HEALTH_FOLDER_COMPARING)
+    if (!is_well)
         return call_failed("%s is not complete on the primary: %s", folder->directory,
             folder->trouble);
     return EXIT_DONE;

@@ -86,6 +86,8 @@ events_watch(struct watcher *self, const struct copy_item *directory)
         watched->watch = watch;
         HASH_ADD_INT(self->watches, watch, watched);
     }
+    if (watched->path && strcmp(watched->path, directory->path) != 0)
+        self->has_unwatched_names |= add_watch(self, watched->path) == watch; /* a bind mount */
     free(watched->path);
     watched->path = memory_print("%s", directory->path);
 }

@@ -9,6 +9,10 @@
  *     stays open                        3 s after a write, and 1 s later for each 10 MB
  *     changes again soon after a copy   1 s for each MiB after that copy; then twice as late,
  *                                       up to an hour. A rest of a quarter of the wait ends it
+ *     the same after any other attempt  likewise, but the first wait is 1 s for each 10 MB
+ *
+ * The last row limits the reading of a file that makes no version: one that changes during every
+ * attempt, or that a program keeps opening and closing without a change.
  *
  * NAME and NAME-* are one group, like a database and its journal: an old database beside a newer
  * -wal is corrupt. The files of a group wait and go together, removals too. If a file changes while
@@ -23,7 +27,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { OPEN_MS = 3000, OPEN_BYTES_PER_MS = 10000 };
+enum { OPEN_MS = 3000, READ_BYTES_PER_MS = 10000 };
 enum { BYTES_PER_MS = (1 << 20) / 1000, WAIT_MIN_MS = 100, WAIT_MAX_MS = 3600000, REST_PART = 4 };
 enum {
     SENDING_MS = 250
@@ -45,12 +49,11 @@ find_file(const struct watcher *self, const char *path, struct stat *found)
     return nofollow_stat(self->plan.top_fd, path, found) && S_ISREG(found->st_mode);
 }
 
-/* Find or add the group of a file. Its name is the shortest NAME that exists. */
-static struct file_group *
-group_of(struct watcher *self, const char *path)
+/* Return the name of a file's group, on the heap: the shortest NAME that exists. */
+static char *
+name_of_group(const struct watcher *self, const char *path)
 {
-    struct file_group *new = memory_new(sizeof *new + strlen(path) + 1), *group;
-    char *name = strcpy(new->name, path), *slash = strrchr(name, '/');
+    char *name = memory_print("%s", path), *slash = strrchr(name, '/');
     struct stat found;
 
     for (char *dash = slash ? slash + 1 : name; (dash = strchr(dash + 1, '-')); *dash = '-') {
@@ -58,15 +61,37 @@ group_of(struct watcher *self, const char *path)
         if (find_file(self, name, &found))
             break;
     }
+    return name;
+}
+
+/* Find or add the group of a file. */
+static struct file_group *
+group_of(struct watcher *self, const char *path)
+{
+    char *name = name_of_group(self, path);
+    struct file_group *group;
+
     HASH_FIND_STR(self->groups, name, group);
-    if (group) {
-        free(new);
-    } else {
-        group = new;
+    if (!group) {
+        group = memory_new(sizeof *group + strlen(name) + 1);
+        strcpy(group->name, name);
         HASH_ADD_STR(self->groups, name, group);
     }
-    group->has_companions |= strcmp(group->name, path) != 0;
+    group->has_companions |= strcmp(name, path) != 0;
+    free(name);
     return group;
+}
+
+bool
+pace_holds(struct watcher *self, const char *path)
+{
+    char *name = self->groups && *path ? name_of_group(self, path) : NULL;
+    struct file_group *group = NULL;
+
+    if (name)
+        HASH_FIND_STR(self->groups, name, group);
+    free(name);
+    return group && job_find(group->waiting, path);
 }
 
 static bool
@@ -91,8 +116,8 @@ pace_note_event(struct watcher *self, const char *path, enum file_event event)
         group->open_due_ms = 0;
     if (event != FILE_WRITTEN || group->open_due_ms > 0 || !find_file(self, path, &found))
         return;
-    group->open_due_ms = clock_ms() + OPEN_MS + (uint64_t) found.st_size / OPEN_BYTES_PER_MS;
-    self->has_changed_link |= found.st_nlink > 1;
+    group->open_due_ms = clock_ms() + OPEN_MS + (uint64_t) found.st_size / READ_BYTES_PER_MS;
+    self->has_unwatched_names |= found.st_nlink > 1;
 }
 
 void
@@ -126,10 +151,15 @@ has_rested(const struct watcher *self, const struct file_group *group)
 static void
 release(struct watcher *self, struct file_group *group)
 {
-    for (; group->waiting; job_drop(&group->waiting, group->waiting))
+    uint64_t bytes = 0;
+    struct stat found;
+
+    for (; group->waiting; job_drop(&group->waiting, group->waiting)) {
         job_add(&self->paths[URGENT], group->waiting->path)->is_deep = true;
+        bytes += find_file(self, group->waiting->path, &found) ? (uint64_t) found.st_size : 0;
+    }
     if (!group->is_torn)
-        group->wait_ms = MIN(2 * group->wait_ms, WAIT_MAX_MS);
+        group->wait_ms = MIN(MAX(2 * group->wait_ms, bytes / READ_BYTES_PER_MS), WAIT_MAX_MS);
     group->is_repeated = group->is_torn;
     group->is_torn = false;
     group->open_due_ms = 0;

@@ -117,10 +117,39 @@ is_on_network(const char *path)
     return type == NFS_SUPER_MAGIC || type == cifs_magic || type == smb2_magic;
 }
 
+/* Return true if files can change without an event. */
 static bool
 misses_changes(const struct watcher *self)
 {
-    return self->lacks_watches || self->has_dropped || self->has_changed_link;
+    return self->lacks_watches || self->has_dropped || self->has_unwatched_names;
+}
+
+static void
+begin_comparison(struct watcher *self)
+{
+    self->has_compared &= self->compare_ms > 0 && !self->lacks_watches && !self->has_dropped;
+    self->compare_ms = clock_ms() + COMPARE_MS;
+    self->is_comparing = true;
+    self->has_dropped = false;
+    self->has_unwatched_names = is_on_network(self->top);
+    own_secrets_read(&self->plan.secrets);
+    hash_cache_merge(&self->plan.hashes);
+    events_open(self);
+    job_add(&self->listings[BACKGROUND], "");
+    for (const struct watch_job *job = self->guarded; job; job = job->hh.next)
+        if (*job->path) /* no listing names a path that both sides lack, or have equal */
+            job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
+}
+
+static void
+end_comparison(struct watcher *self)
+{
+    hash_cache_save(&self->plan.hashes);
+    bytes_free(&self->plan.hashes.earlier);
+    hash_cache_merge(&self->plan.hashes);
+    self->is_comparing = false;
+    self->has_compared = self->has_ever_compared = true;
+    self->report_ms = 0;
 }
 
 static void
@@ -129,31 +158,14 @@ schedule_comparison(struct watcher *self)
     const uint64_t now_ms = clock_ms();
 
     if (self->is_comparing && work_is_done(self, BACKGROUND) && !self->absences.has_unreviewed &&
-        !self->absences.review.directories) {
-        hash_cache_save(&self->plan.hashes);
-        bytes_free(&self->plan.hashes.earlier);
-        hash_cache_merge(&self->plan.hashes);
-        self->is_comparing = false;
-        self->has_compared = self->has_ever_compared = true;
-        self->report_ms = 0;
-    }
+        !self->absences.review.directories)
+        end_comparison(self);
     if (self->is_comparing)
         return;
-    if (misses_changes(self) && self->compare_ms > now_ms + POLL_COMPARE_MS)
-        self->compare_ms = now_ms + POLL_COMPARE_MS;
-    if (now_ms < self->compare_ms)
-        return;
-    self->has_compared &= self->compare_ms > 0 && !self->lacks_watches && !self->has_dropped;
-    self->compare_ms = now_ms + (is_on_network(self->top) ? POLL_COMPARE_MS : COMPARE_MS);
-    self->is_comparing = true;
-    self->has_dropped = self->has_changed_link = false;
-    own_secrets_read(&self->plan.secrets);
-    hash_cache_merge(&self->plan.hashes);
-    events_open(self);
-    job_add(&self->listings[BACKGROUND], "");
-    for (const struct watch_job *job = self->guarded; job; job = job->hh.next)
-        if (*job->path) /* no listing names a path that both sides lack, or have equal */
-            job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
+    if (misses_changes(self))
+        self->compare_ms = MIN(self->compare_ms, now_ms + POLL_COMPARE_MS);
+    if (now_ms >= self->compare_ms)
+        begin_comparison(self);
 }
 
 /* ---- reports --------------------------------------------------------------------------------- */
@@ -382,12 +394,16 @@ await_events(struct watcher *self, uint64_t due_ms)
     }
 }
 
-/* Send all failed files now. Without events, only a comparison finds the changes. */
+/*
+ * Send all failed files now, and compare the whole folder: only that finds the changes without an
+ * event, such as a write through mmap(), through a hard link outside, or by another machine.
+ */
 static void
 begin_flush(struct watcher *self)
 {
-    if (misses_changes(self) || is_on_network(self->top))
-        self->compare_ms = 0;
+    const uint64_t now_ms = clock_ms();
+
+    self->compare_ms = MIN(self->compare_ms, now_ms);
     work_retry(self, true);
 }
 

@@ -94,10 +94,10 @@ struct watcher {
     struct local_settings *local;
 
     /* watcher.c */
-    uint64_t number;                    /* as in FOLDER_REPORT */
-    struct report unusable;             /* why the work has stopped; or "" */
-    uint64_t identity;                  /* of the open top; 0: begin again */
-    uint64_t report_ms, compare_ms;     /* when these are due */
+    uint64_t number;                /* as in FOLDER_REPORT */
+    struct report unusable;         /* why the work has stopped; or "" */
+    uint64_t identity;              /* of the open top; 0: begin again */
+    uint64_t report_ms, compare_ms; /* when these are due; a comparison at 0: events were lost */
     uint64_t flushes, flushed, accepts; /* as in FOLDER */
     bool is_comparing, has_compared, is_flush_due;
     bool has_ever_compared; /* with this top, this server and the last `accept` */
@@ -115,11 +115,11 @@ struct watcher {
     /* events.c */
     int inotify;
     struct watched_directory *watches;
-    bool lacks_watches; /* a directory has no inotify watch */
+    bool lacks_watches;       /* a directory has no inotify watch */
+    bool has_unwatched_names; /* hard links, a second mount of a directory, or other machines */
 
     /* pace.c */
     struct file_group *groups;
-    bool has_changed_link; /* a file with other names, which get no event */
 
     /* work.c */
     struct watch_job *paths[PRIORITIES], *listings[PRIORITIES], *large[PRIORITIES];
@@ -157,6 +157,7 @@ void events_read(struct watcher *);
 enum file_event { FILE_CREATED, FILE_WRITTEN, FILE_SETTLED /* closed, renamed or removed */ };
 void pace_note_event(struct watcher *, const char *path, enum file_event);
 void pace_note_replaced(struct watcher *, const char *path, uint64_t size);
+bool pace_holds(struct watcher *, const char *path); /* the file waits for its turn */
 /* Queue the waiting files that are due, or all. Returns the next due time. */
 uint64_t pace_release(struct watcher *, bool releases_all);
 void pace_close(struct watcher *);

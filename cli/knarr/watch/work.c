@@ -184,11 +184,18 @@ record_result(struct watcher *self, const char *path, const char *error)
     }
 }
 
+/* Return true if a busy file can wait for its turn, because no `sync wait` needs it now. */
+static bool
+can_wait(struct watcher *self, const char *path)
+{
+    return self->flushed == self->flushes && pace_holds(self, path);
+}
+
 void
 work_retry(struct watcher *self, bool retries_all)
 {
     for (struct watch_job *job = self->failed; job; job = job->hh.next)
-        if (retries_all || job->due_ms <= clock_ms())
+        if (retries_all || (job->due_ms <= clock_ms() && !can_wait(self, job->path)))
             job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
 }
 
@@ -505,7 +512,8 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
     }
     if (is_extra || !item->is_new)
         guard_suspect(self, item->path);
-    job_add(&self->paths[listing->priority], item->path)->is_deep = true;
+    if (item->is_directory || guard_covers(self, item->path) || !can_wait(self, item->path))
+        job_add(&self->paths[listing->priority], item->path)->is_deep = true;
 }
 
 /* Watch and compare the next queued directory. A failed listing may hide any difference. */
@@ -533,10 +541,7 @@ list_directory(struct watcher *self, enum priority priority)
     job_drop(&self->listings[priority], self->listings[priority]);
 }
 
-/*
- * Return true if a listing can run.  A listing fills the other queues, and so waits until these
- * queues are short.
- */
+/* Return true if a listing can run. It fills the other queues, so it waits until they are short. */
 static bool
 may_list(const struct watcher *self, enum priority priority)
 {

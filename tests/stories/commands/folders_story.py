@@ -3,6 +3,7 @@
 
 import contextlib
 import json
+import mmap
 import os
 import random
 import re
@@ -182,6 +183,31 @@ def wait_covers_the_folder(site):
     for directory in "source", "./source/", site.path("source/holiday"):
         has(site.refused("sync", "wait", directory), "is not complete on the primary")
     site.knarr("sync", "wait", "viking://resources/elsewhere")
+
+
+def wait_finds_silent_changes(site):
+    watching(site, {"linked": b"one", "mapped": b"one", **MANY})
+    os.link(site.path("source/linked"), site.path("outside"))
+    with open(site.path("source/mapped"), "r+b") as file, mmap.mmap(file.fileno(), 0) as pages:
+        for content in b"two", b"six":  # the second write finds its page dirty, and leaves the time alone
+            pages[:] = content
+            make(site, {"outside": content}, ".")
+            is_exact(site)
+
+
+def wait_holds_no_seen_removal(site):
+    """The comparison for the wait runs while the watcher still works through the removals."""
+    names = ["d%d/%d" % (number % 10, number) for number in range(1000)]
+    watching(site, {"stays": b"s", **{name: name.encode() for name in names}})
+    watcher = int(children(site)[0])
+    os.kill(watcher, signal.SIGSTOP)
+    for name in names:
+        os.unlink(site.path("source", name))
+    site.refused("sync", "wait", "--timeout", "1")  # so the request is there before the watcher reads an event
+    os.kill(watcher, signal.SIGCONT)
+    site.knarr("sync", "wait")
+    assert "folder_differs" not in site.logged()
+    same(tree(on(site, "b1")), tree(site.path("source")))
 
 
 def only_the_watcher(site):
@@ -828,6 +854,24 @@ def busy_file(site):
     assert 2 <= versions_of(site, "busy") <= 6, site.knarr("versions", URI + "/busy")
 
 
+def restless_files(site):
+    """One file changes during every attempt, and the other is only opened and closed."""
+    def bytes_read():
+        return int(re.search(rb"rchar: (\d+)", content_of("/proc/%s/io" % children(site)[0]))[1])
+
+    size = 16 * MIB
+    watching(site, {"torn": os.urandom(size), "opened": os.urandom(size)})
+    before, end = bytes_read(), time.monotonic() + 10
+    while time.monotonic() < end:
+        for name in "torn", "opened":
+            with open(site.path("source", name), "r+b") as file:
+                file.write(os.urandom(8 if name == "torn" else 0))
+        time.sleep(0.002)
+    assert bytes_read() - before < 16 * size, (bytes_read() - before) // size
+    mirrored(site)
+    await_ok(site)
+
+
 def database(site):
     """Each copy of the closed database has all rows, with a journal and with a write-ahead file."""
     def rows_in(directory):
@@ -983,6 +1027,15 @@ def harmless_mounts(site):
     same(content_of(on(site, "b1", "notes")), b"edited")
 
 
+def directory_with_two_names(site):
+    os.makedirs(site.path("source/second"))
+    watching(site, {"first/a": b"one"})
+    with mounted(site, "source/first", "second"):
+        site.in_sync()
+        make(site, {"first/a": b"two"})
+        until(lambda: tree(on(site, "b1")) == tree(site.path("source")), "both names have the change", 120)
+
+
 def lost_events(site):
     watching(site, {"a": b"a", "b": b"b", "d/c": b"c"})
     watcher = int(children(site)[0])
@@ -1079,6 +1132,8 @@ stories = [
     ("new, changed, renamed and removed files arrive", changes),
     ("a folder is added, listed and removed with one command each", commands),
     ("sync wait and drill cover the folder, and name unsent files", wait_covers_the_folder),
+    ("sync wait finds the changes that cause no event", wait_finds_silent_changes),
+    ("sync wait holds no removal that the watcher has seen", wait_holds_no_seen_removal),
     ("only the watcher changes the copy, and a restore names the get", only_the_watcher),
     ("a large file delays no other file, and no rename", large_file),
     ("in sync mode, a paused backup does not stop the watcher", paused_backup),
@@ -1119,6 +1174,8 @@ slow_stories = [
     ("no version expires until a large loss is accepted", loss_outlives_the_term),
     ("folder add checks the rights of the server's user, and only the owner accepts", other_user),
     ("a busy file waits longer and longer", busy_file),
+    ("a file that never comes to rest costs little reading", restless_files),
+    ("a directory that is mounted twice follows under both names", directory_with_two_names),
     ("a closed database comes back whole", database),
     ("a sparse image needs only the space of its blocks, also on a backup and in a restore", sparse_image),
     ("an encrypted primary needs space for the holes, too", encrypted_image),
