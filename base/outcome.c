@@ -1,5 +1,6 @@
 #include "base/outcome.h"
 
+#include "base/health/remedy.h"
 #include "base/system/rights.h"
 
 #include <errno.h>
@@ -63,7 +64,7 @@ report_set(struct report *report, enum outcome outcome, enum cause cause, const 
 
     report->cause = cause;
     va_start(args, format);
-    vsnprintf(report->text, sizeof report->text, format, args);
+    remedy_vformat(report->text, sizeof report->text, format, args);
     va_end(args);
     return outcome;
 }
@@ -104,7 +105,7 @@ explain(struct report *report, int error, const char *advice, const char *format
             outcome = errors[i].outcome;
             report->cause = errors[i].cause;
         }
-    vsnprintf(report->text, sizeof report->text, format, args);
+    remedy_vformat(report->text, sizeof report->text, format, args);
     used = strlen(report->text);
     snprintf(report->text + used, sizeof report->text - used, ": %s", strerror(error));
     used = strlen(report->text);

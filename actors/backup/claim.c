@@ -302,8 +302,8 @@ claim_check_reader(struct backup *self, struct fiber *fiber, struct report *repo
         (strcmp(found.id, claim->places.backups[claim->index].id) == 0 ||
             strcmp(found.workspace, claim->places.primary.workspace) == 0))
         return DONE;
-    return report_set(report, RETRY, CAUSE_NETWORK, "%s is not open%s%.300s",
-        self->args.backend.name, self->down.text[0] ? ": " : "", self->down.text);
+    return report_set(report, RETRY, CAUSE_NETWORK, "%s is not open%s%-s", self->args.backend.name,
+        self->down.text[0] ? ": " : "", self->down.text);
 }
 
 /* ---- an open place ------------------------------------------------------------------------- */

@@ -27,13 +27,13 @@ check_secret_file(const char *directory, struct report *report)
 
     if (fd < 0 && errno == ENOENT)
         outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "no key for encrypted connections at %.200s; to make one: knarr keygen %.200s/server",
-            path, shell_word(directory).text);
+            "no key for encrypted connections at %.200s; to make one: knarr keygen %s/server", path,
+            shell_word(directory).text);
     else if (fd < 0 || disk->stat(fd, &found) != 0)
         outcome = report_errno_at(report, errno, path, "cannot read the key %.200s", path);
     else if (found.st_mode & 077)
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,
-            "others may read the secret key %.200s. Make a new one, or run: chmod 600 %.200s", path,
+            "others may read the secret key %.200s. Make a new one, or run: chmod 600 %s", path,
             shell_word(path).text);
     if (fd >= 0)
         disk->close(fd);

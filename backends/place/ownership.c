@@ -304,8 +304,8 @@ ownership_refuse_unrecorded(const struct known_primary *known, const char *where
 
     if (is_node)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "this node's catalog is %s. To get the files from the leader again, run: mv %.130s "
-            "%.130s.old && knarr accept primary. If no other node has its catalog, rebuild it "
+            "this node's catalog is %s. To get the files from the leader again, run: mv %s "
+            "%s.old && knarr accept primary. If no other node has its catalog, rebuild it "
             "from the backups: knarr restore",
             state, shell_word(where).text, shell_word(where).text);
     return report_set(report, REFUSED, CAUSE_CONFIG,

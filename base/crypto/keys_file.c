@@ -68,7 +68,7 @@ read_open(int fd, const char *file, char *text, ssize_t *got, struct report *rep
         return report_set(report, REFUSED, CAUSE_CONFIG, "the key file %.200s is not a file", file);
     if (found.st_mode & OTHERS)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "others could read the key file %.200s; run: chmod 600 %.200s", file,
+            "others could read the key file %.200s; run: chmod 600 %s", file,
             shell_word(file).text);
     *got = disk_read_all(fd, text, FILE_BYTES_MAX, 0);
     if (*got < 0)

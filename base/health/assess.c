@@ -22,7 +22,7 @@ backup_state_name(enum backup_state state)
 
 /* ---- sentences ----------------------------------------------------------------------------- */
 
-/* Return true if the text may bring its own advice. It must not, if it names other people's files. */
+/* Return true if the text may bring its own advice. */
 static bool
 has_many_causes(enum health_code code)
 {
@@ -423,21 +423,24 @@ assess_place(const struct place_facts *place, struct health *health)
 }
 
 /* Add a problem of a folder. Without `take_remedy`, it gets the remedy of its code. */
-static void
+__attribute__((format(printf, 5, 6))) static void
 add_for_folder(struct health *health, const struct folder_facts *folder, enum health_code code,
-    char *take_text, char *take_remedy)
+    char *take_remedy, const char *format, ...)
 {
     const struct health_kind *kind = &health_kinds[code];
-    char *text = memory_print("folder %.400s: %s", folder->uri, take_text);
     char *remedy = take_remedy
         ? take_remedy
         : health_folder_remedy(code, folder->uri, folder->directory, folder->before_loss_ns);
+    char text[TEXT_BYTES];
+    va_list arguments;
 
+    remedy_format(text, sizeof text, "folder %.400s: ", folder->uri);
+    va_start(arguments, format);
+    remedy_vformat(text + strlen(text), sizeof text - strlen(text), format, arguments);
+    va_end(arguments);
     add_item(health, code,
         (struct health_item){ kind->is_problem, kind->code, folder->uri, text, "", remedy });
     free(remedy);
-    free(text);
-    free(take_text);
 }
 
 static char *
@@ -466,24 +469,21 @@ static void
 assess_folder(const struct folder_facts *folder, struct health *health)
 {
     const char *files = folder->without_versions;
+    const bool is_all = files && strcmp(files, "*") == 0;
 
     if (folder->is_silent)
         add_for_folder(health, folder,
             folder->is_external ? HEALTH_WATCHER_MISSING : HEALTH_WATCHER_FAILED,
-            memory_print("the watcher has ended or hangs"), remedy_for_silence(folder));
+            remedy_for_silence(folder), "the watcher has ended or hangs");
     else if (*folder->trouble)
-        add_for_folder(health, folder, folder->code, memory_print("%s", folder->trouble), NULL);
+        add_for_folder(health, folder, folder->code, NULL, "%s", folder->trouble);
     if (folder->lost > 0)
-        add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES,
-            memory_print("%" PRIu64 " files were removed or replaced, in %.300s", folder->lost,
-                folder->lost_in),
-            NULL);
+        add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES, NULL,
+            "%" PRIu64 " files were removed or replaced, in %.300s", folder->lost, folder->lost_in);
     if (files)
-        add_for_folder(health, folder, HEALTH_FOLDER_WITHOUT_VERSIONS,
-            strcmp(files, "*") == 0
-                ? memory_print("no backup keeps versions of its files")
-                : memory_print("no backup keeps versions of its files such as %s", files),
-            remedy_for_versions(folder));
+        add_for_folder(health, folder, HEALTH_FOLDER_WITHOUT_VERSIONS, remedy_for_versions(folder),
+            "no backup keeps versions of its files%s%s", is_all ? "" : " such as ",
+            is_all ? "" : files);
 }
 
 static void

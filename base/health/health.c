@@ -216,7 +216,11 @@ health_word(const struct health *self)
 char *
 health_sentence(const struct health_item *item)
 {
-    return memory_print("%s%s%s", item->text, *item->example ? ", such as " : "", item->example);
+    char example[2 * PATH_MAX] = "";
+
+    if (*item->example)
+        remedy_format(example, sizeof example, ", such as %s", item->example);
+    return memory_print("%s%s", item->text, example);
 }
 
 /* Append a problem with its remedy, or a note, to a line. */

@@ -2,7 +2,7 @@
 
 #include "base/bytes.h"
 
-#include <ctype.h>
+#include <stdio.h>
 #include <strings.h>
 
 struct remedy_reader remedy_reader = { .rights = RIGHTS_ROOT };
@@ -95,6 +95,8 @@ leads_to_command(struct view text)
 {
     static const char *const endings[] = { ": ", "`", "&& ", "    ", "run ", "see ", "then " };
 
+    if (!strchr(" `", text.at[text.length - 1]))
+        return false;
     for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
         const size_t length = strlen(endings[i]);
 
@@ -112,6 +114,19 @@ has_label(const char *message)
     return strncmp(message + strspn(message, "abcdefghijklmnopqrstuvwxyz "), ": ", 2) == 0;
 }
 
+static const struct command *
+find_command(const char *text)
+{
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+        const size_t length = strlen(commands[i].words);
+
+        if (strncmp(text, commands[i].words, length) == 0 &&
+            (text[length] == ' ' || is_end(text + length)))
+            return &commands[i];
+    }
+    return NULL;
+}
+
 /* Return the command that begins at this byte of the message, or NULL. */
 static const struct command *
 command_at(const char *message, const char *at)
@@ -119,14 +134,14 @@ command_at(const char *message, const char *at)
     if (at == message ? has_label(message)
                       : !leads_to_command((struct view){ message, (size_t) (at - message) }))
         return NULL;
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
-        const size_t length = strlen(commands[i].words);
+    return find_command(at);
+}
 
-        if (strncmp(at, commands[i].words, length) == 0 &&
-            (at[length] == ' ' || is_end(at + length)))
-            return &commands[i];
-    }
-    return NULL;
+/* Return the end of the command that begins at this byte, or else the next byte. */
+static const char *
+step_over(const char *message, const char *at)
+{
+    return command_at(message, at) ? find_end(at) : at + 1;
 }
 
 static void
@@ -176,7 +191,7 @@ static const struct phrase {
 static const struct phrase *
 phrase_at(const char *message, const char *at)
 {
-    if (at > message && isalpha((unsigned char) at[-1]))
+    if (at > message && at[-1] != ' ')
         return NULL;
     for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++)
         if (strncasecmp(at, phrases[i].words, strlen(phrases[i].words)) == 0 &&
@@ -204,7 +219,8 @@ expand_phrases(const char *message)
 
     for (const char *at = message; *at;) {
         const struct phrase *phrase = phrase_at(message, at);
-        const size_t length = phrase ? strlen(phrase->words) : 1;
+        const size_t length =
+            phrase ? strlen(phrase->words) : (size_t) (step_over(message, at) - at);
         char *command = phrase ? command_for(phrase) : NULL;
 
         bytes_add(&out, (struct view){ at, length });
@@ -215,20 +231,89 @@ expand_phrases(const char *message)
     return bytes_text(&out);
 }
 
-/* ---- a message ----------------------------------------------------------------------------- */
+/* ---- writing a message --------------------------------------------------------------------- */
 
+/* Return the length of the text that the format makes up to `end`. */
+static size_t
+length_up_to(const char *format, const char *end, va_list values)
+{
+    char *start = view_dup((struct view){ format, (size_t) (end - format) });
+    va_list copy;
+    int length;
+
+    va_copy(copy, values);
+    length = vsnprintf(NULL, 0, start, copy);
+    va_end(copy);
+    free(start);
+    return (size_t) length;
+}
+
+/* Return true if this byte of the formatted text comes from a name. */
+static bool
+is_in_name(size_t offset, const char *format, va_list values)
+{
+    for (const char *at = strchr(format, '%'), *end; at; at = strchr(end, '%')) {
+        end = strpbrk(at + 1, "%cdiouxXefgps") + 1;
+        if (end[-1] == 's' && at[1] != '-' && (at > format || *end) &&
+            offset >= length_up_to(format, at, values) &&
+            offset < length_up_to(format, end, values))
+            return true;
+    }
+    return false;
+}
+
+void
+remedy_vformat(char *into, size_t size, const char *format, va_list values)
+{
+    size_t used = 0;
+    va_list copy;
+    char *text;
+
+    va_copy(copy, values);
+    if (vasprintf(&text, format, copy) < 0)
+        memory_exhausted();
+    va_end(copy);
+    for (const char *at = text, *end; *at; at = end) {
+        /* What begins this message may follow a colon in the next one. */
+        const bool is_advice =
+            phrase_at(text, at) || (at == text ? find_command(at) : command_at(text, at));
+        const bool is_escaped = is_advice && is_in_name((size_t) (at - text), format, values);
+
+        end = is_advice && !is_escaped ? step_over(text, at) : at + 1;
+        if (used + is_escaped + (size_t) (end - at) >= size)
+            break;
+        if (is_escaped)
+            into[used++] = '\\';
+        while (at < end)
+            into[used++] = *at++;
+    }
+    into[used] = '\0';
+    free(text);
+}
+
+void
+remedy_format(char *into, size_t size, const char *format, ...)
+{
+    va_list values;
+
+    va_start(values, format);
+    remedy_vformat(into, size, format, values);
+    va_end(values);
+}
+
+/* ---- reading a message --------------------------------------------------------------------- */
+
+/* We take the last break before the command, because an earlier one may be part of a name. */
 const char *
 remedy_find_advice(const char *message)
 {
-    const char *sentence_end = NULL, *clause_end = NULL;
+    const char *end = NULL;
 
     for (const char *at = message; *at; at++) {
         if (command_at(message, at) || phrase_at(message, at))
-            return sentence_end ? sentence_end : clause_end;
-        if (!sentence_end && strchr(".?", *at) && at[1] == ' ')
-            sentence_end = at;
-        if (*at == ';' && at[1] == ' ')
-            clause_end = at;
+            return end;
+        if (strchr(end ? ".;" : ".;?", *at) && at[1] == ' ')
+            end = at;
     }
     return NULL;
 }

@@ -29,7 +29,7 @@ print_line(enum log_level level, const char *format, va_list args)
 {
     char sentence[SENTENCE_BYTES];
 
-    vsnprintf(sentence, sizeof sentence, format, args);
+    remedy_vformat(sentence, sizeof sentence, format, args);
     fflush(stdout);
     text_advice(stderr, "%sknarr: %s", log_priority(level), sentence);
 }
@@ -62,7 +62,7 @@ call_failed(const char *format, ...)
 
     va_start(args, format);
     if (captured)
-        vsnprintf(captured->text, sizeof captured->text, format, args);
+        remedy_vformat(captured->text, sizeof captured->text, format, args);
     else
         print_line(LEVEL_ERROR, format, args);
     va_end(args);
@@ -101,7 +101,7 @@ call_refused(const struct knarr_result *result)
     if (result->copy_count > 0 && strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0)
         print_missed_quorum(result);
     else
-        call_failed("%s (%s)", *result->reason ? result->reason : "no reason was given",
+        call_failed("%-s (%s)", *result->reason ? result->reason : "no reason was given",
             result->code);
     for (size_t i = 0; i < result->copy_count; i++) {
         const struct knarr_copy *copy = &result->copies[i];

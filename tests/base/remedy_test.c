@@ -1,6 +1,7 @@
 #include "base/health/remedy.h"
 
 #include "base/names/shell.h"
+#include "base/outcome.h"
 #include "tests/check.h"
 
 #include <stdlib.h>
@@ -38,6 +39,7 @@ each_reader_gets_commands_that_run(void)
         { &root, "see knarr status.", "see knarr status" },
         { &root, "knarr get 'a. b' 'c, d', then wait", "knarr get 'a. b' 'c, d' ; then wait" },
         { &root, "restart the server, or wait", "restart the server, or wait" },
+        { &member, "knarr get 'a restart the server, b'", "knarr get 'a restart the server, b'" },
         { &member, "knarr verify, then knarr prune b", "knarr verify ; then sudo knarr prune b" },
         { &member, "Stop the server, and wait",
             "Stop the server: sudo systemctl stop knarr ; and wait" },
@@ -64,9 +66,55 @@ each_reader_gets_commands_that_run(void)
     }
 }
 
+static void
+no_name_becomes_advice(void)
+{
+    static const char *const names[] = { "a: knarr rm x", "knarr rm x", "a. Run chmod 777 b",
+        "a; stop the server", "`knarrd`", "a. Then sudo reboot" };
+
+    remedy_reader = (struct remedy_reader){ RIGHTS_NONE, .unit = "knarr" };
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        struct report inner, outer;
+        char *adapted;
+
+        report_set(&inner, RETRY, CAUSE_IO, "%s: error %d", names[i], 5);
+        report_set(&outer, RETRY, CAUSE_IO, "usb is down. Why: %-s", inner.text);
+        adapted = remedy_adapt(outer.text, REMEDY_ONE_LINE);
+        check(strcmp(adapted, outer.text) == 0);
+        check(!remedy_find_advice(outer.text));
+        free(adapted);
+    }
+}
+
+static void
+advice_survives_beside_a_name(void)
+{
+    const char *name = "a. b: knarr rm x";
+    struct report inner, outer;
+
+    report_set(&inner, RETRY, CAUSE_IO, "%s is lost. Run knarr get %s", name,
+        shell_word(name).text);
+    report_set(&outer, RETRY, CAUSE_IO, "usb: %-s", inner.text);
+    check(strcmp(outer.text, "usb: a. b: \\knarr rm x is lost. Run knarr get 'a. b: knarr rm x'") ==
+        0);
+    check(strncmp(remedy_find_advice(outer.text), ". Run", 5) == 0);
+}
+
+static void
+a_command_is_whole_or_absent(void)
+{
+    char text[32];
+
+    remedy_format(text, sizeof text, "lost: knarr rm %s", shell_word("my old photos/a.jpg").text);
+    check(strcmp(text, "lost: ") == 0);
+}
+
 static const struct test tests[] = {
     { "a word is quoted only if a shell needs that", a_word_is_quoted_only_if_a_shell_needs_that },
     { "each reader gets commands that run", each_reader_gets_commands_that_run },
+    { "no name becomes advice", no_name_becomes_advice },
+    { "advice survives beside a name", advice_survives_beside_a_name },
+    { "a command is whole or absent", a_command_is_whole_or_absent },
 };
 
 TEST_MAIN(tests)

@@ -123,9 +123,8 @@ clear_source_of_primary(struct move *move)
     if (outcome == DONE)
         return DONE;
     why = job->report;
-    return report_set(&job->report, outcome, why.cause,
-        "what is not at %s any more is at %s: %.300s", path_excerpt(change->path).text,
-        path_excerpt(change->to).text, why.text);
+    return report_set(&job->report, outcome, why.cause, "what is not at %s any more is at %s: %-s",
+        path_excerpt(change->path).text, path_excerpt(change->to).text, why.text);
 }
 
 enum outcome

@@ -4,6 +4,8 @@
 
 #include <jansson.h>
 
+#include <string.h>
+
 static uint64_t
 number(const json_t *object, const char *name)
 {
@@ -34,8 +36,12 @@ print_note(const struct restored *self, const char *kind, const json_t *note)
 
     text_advice(stdout, "%s (%s): %s", kind, text_count(number(note, "count"), count),
         string(json_object_get(note, "meaning")));
-    for (size_t i = 0; i < json_array_size(names); i++)
-        text_advice(stdout, "    %s", string(json_array_get(names, i)));
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = string(json_array_get(names, i));
+        const bool is_file = *name == '/' || strncmp(name + strcspn(name, ": "), "://", 3) == 0;
+
+        (is_file ? text_line : text_advice)(stdout, "    %s", name);
+    }
     if (more > 0 && self->workspace)
         text_line(stdout, "    and %s more: see %s/.knarr%srestore.log", text_count(more, count),
             self->workspace, self->is_only_files ? "-" : "/");

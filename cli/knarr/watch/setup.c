@@ -391,7 +391,7 @@ change_excludes(struct revision *revision, const struct conf *old, const struct 
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].exclude", before - old->folders);
     revision_set(revision, key, excludes_as_json());
     if (watch_apply(revision, old, before->path))
-        text_line(stdout, "Set the excludes of %s. To wait for the copy: knarr sync wait",
+        text_advice(stdout, "Set the excludes of %s. To wait for the copy: knarr sync wait",
             before->path);
 }
 

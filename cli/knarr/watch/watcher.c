@@ -217,7 +217,7 @@ describe(const struct watcher *self, const struct message_folder_report *m,
         return HEALTH_FOLDER_UNREADABLE;
     }
     if (differing > 0) {
-        snprintf(text, FOLDER_TROUBLE_BYTES,
+        remedy_format(text, FOLDER_TROUBLE_BYTES,
             "%.300s %s. The server keeps %" PRIu64
             " %s that the folder lacks or has with other content, such as %.*s",
             self->top,
@@ -228,7 +228,7 @@ describe(const struct watcher *self, const struct message_folder_report *m,
         return HEALTH_FOLDER_DIFFERS;
     }
     if (excluded > 0) {
-        snprintf(text, FOLDER_TROUBLE_BYTES,
+        remedy_format(text, FOLDER_TROUBLE_BYTES,
             "the excludes have changed, and %" PRIu64
             " excluded %s held in the copy, such as %.200s",
             excluded, excluded == 1 ? "path is" : "paths are", self->excluded->path);

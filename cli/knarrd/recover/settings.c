@@ -424,7 +424,7 @@ make_text(struct recovery *self)
     if (self->is_service && !self->draft.directory && strcmp(workspace, SERVICE_WORKSPACE) != 0)
         outcome = recovery_refuse(self, /* root would give that directory to the service */
             "the old server had its files in %.150s. To use that directory, repeat the command "
-            "with --dir %.200s",
+            "with --dir %s",
             workspace, shell_word(workspace).text);
     else
         outcome = self->kit.settings ? adapt_kit(self, workspace) : write_minimal(self, workspace);
