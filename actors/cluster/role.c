@@ -155,6 +155,18 @@ cluster_move(const struct cluster *self, const struct local_state *own)
 
 #define NOT_LEADER(...) report_set(report, RETRY, CAUSE_NOT_LEADER, __VA_ARGS__)
 
+/* Return the name of the only node that runs, or a placeholder if the operator has a choice. */
+static const char *
+only_running(const struct cluster *self, const struct conf_cluster *conf)
+{
+    const char *name = NULL;
+
+    for (unsigned node = 0; node < self->count; node++)
+        if (self->nodes[node].is_running)
+            name = name ? "NODE" : conf->nodes[node].name;
+    return name ? name : "NODE";
+}
+
 static void
 explain_vacancy(const struct cluster *self, const struct conf_cluster *conf, struct report *report)
 {
@@ -177,8 +189,8 @@ explain_vacancy(const struct cluster *self, const struct conf_cluster *conf, str
     else
         NOT_LEADER(
             "no complete node runs. Start %s with the same disk as before. If those disks are "
-            "lost: knarr cluster promote NODE --accept-loss",
-            missing);
+            "lost: knarr cluster promote %s --accept-loss",
+            missing, only_running(self, conf));
 }
 
 void

@@ -46,27 +46,16 @@ open_as_new_machine(const struct restore_run *self, const struct restore_source 
     return outcome;
 }
 
-/* Return the command for a new machine. The caller frees the text. */
-static char *
-print_way_back(const struct conf_backend *backup)
-{
-    const struct bucket *bucket = backup->bucket;
-
-    return memory_print("'%s': knarr restore --from %s --region %s%s --key COPY", backup->name,
-        shell_word(backup->place).text, shell_word(bucket->region).text,
-        bucket->access_key ? " --access-key ID" : "");
-}
-
 static void
 check_bucket(struct restore_run *self, const struct restore_source *source, struct fiber *fiber)
 {
     const char *ca_file = source->backup->bucket->ca_file;
     struct report report;
     const bool opens = open_as_new_machine(self, source, fiber, &report) == DONE;
-    char *text;
+    char *command = bucket_way_back(source->backup->bucket, source->backup->place), *text;
 
     if (opens)
-        text = print_way_back(source->backup);
+        text = memory_print("'%s': %s", source->name, command);
     else if (ca_file && report.cause == CAUSE_CONFIG)
         text =
             memory_print("%.200s. A new machine lacks the ca_file, so keep a copy of it with the "
@@ -78,6 +67,7 @@ check_bucket(struct restore_run *self, const struct restore_source *source, stru
         text = memory_print("%s", report.text);
     summary_note(self, opens ? NOTE_KEY_ADVICE : NOTE_UNREACHABLE, NULL, text);
     free(text);
+    free(command);
 }
 
 enum outcome

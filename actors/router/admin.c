@@ -134,9 +134,9 @@ on_prune_versions(void *arg, struct envelope *envelope)
         return;
     }
     report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
-        "the server cannot remove the versions of '%s'. At the worker, with its configuration, "
-        "run: knarr-worker --config FILE --versions-before %s%s",
-        backup->name, moment_print(m->before_ns, time), m->is_dry ? "" : " --yes");
+        "the server cannot remove the versions of '%s'. At the worker, run: sudo knarr-worker "
+        "--config /etc/knarr/%s.conf --versions-before %s%s (or name its own file)",
+        backup->name, backup->name, moment_print(m->before_ns, time), m->is_dry ? "" : " --yes");
     request_answer(r, REFUSED, &report);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/bucket/credentials.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -145,4 +146,14 @@ bucket_as_stranger(const struct bucket *known)
     bucket->connect_ms = known->connect_ms;
     bucket->stall_ms = known->stall_ms;
     return bucket;
+}
+
+char *
+bucket_way_back(const struct bucket *bucket, const char *place)
+{
+    const char *key = bucket ? bucket->access_key : NULL;
+
+    return memory_print("knarr restore --from %s%s%s%s%s --key -", shell_word(place).text,
+        bucket ? " --region " : "", bucket ? shell_word(bucket->region).text : "",
+        key ? " --access-key " : "", key ? shell_word(key).text : "");
 }

@@ -70,4 +70,10 @@ void bucket_adopt_escaping(struct bucket *, const char *escaped);
  */
 struct bucket *bucket_as_stranger(const struct bucket *);
 
+/*
+ * Return the command that restores a lost server from this place. `bucket` is NULL for a directory.
+ * The caller frees the text.
+ */
+char *bucket_way_back(const struct bucket *, const char *place);
+
 #endif

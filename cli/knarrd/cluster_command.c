@@ -287,11 +287,14 @@ promote(struct run *self, struct report *report)
     const bool has_leader = cluster->leader_lease != 0;
 
     if (has_leader && !is_leading(self) && find_ahead(cluster) == NO_NODE)
-        return REFUSE("the cluster has a leader. For another leader: knarr cluster switch NODE");
+        return REFUSE("the cluster has a leader. For another leader: knarr cluster switch %s",
+            self->node == NO_NODE ? "NODE" : self->conf->nodes[self->node].name);
     if (has_leader && !is_ahead(cluster, self->node))
         return self->node != NO_NODE && cluster_is_complete(cluster, self->node)
             ? overrule(self, report)
-            : REFUSE("name the leader or the node that is ahead: knarr cluster promote NODE");
+            : REFUSE("name the leader or the node that is ahead. To keep the changes of that node: "
+                     "knarr cluster promote %s --accept-loss",
+                  self->conf->nodes[find_ahead(cluster)].name);
     for (unsigned node = 0; node < cluster->count && !self->is_named; node++)
         if (cluster_is_set_back(cluster) && loses_nothing(cluster, node) &&
             (self->node == NO_NODE || cluster->nodes[node].served_alone))

@@ -221,5 +221,5 @@ peer_refuse(struct request *request)
         "server.root_api_key",
         conf->endpoint,
         conf->curve_dir ? "That socket needs a key, too: set"
-                        : "Join its group (sudo usermod -aG knarr USER), or set");
+                        : "Join its group (sudo usermod -aG knarr $USER), or set");
 }

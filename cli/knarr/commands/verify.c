@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/health/health.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/progress.h"
@@ -26,6 +27,8 @@ struct verify {
     const char *place, *prefix; /* of the faults that are being printed */
     uint64_t faults;
     uint64_t lacking; /* the faults that are no extra files */
+    struct bytes
+        removals;     /* a command for each file that the primary cannot deliver, with its NUL */
     bool is_restore;  /* extra files do not fail the command */
     bool reads_files; /* so archived files are named */
 };
@@ -109,6 +112,15 @@ is_in_tree(const struct verify *self, const struct knarr_finding *finding)
             path_overlaps(view_of(is_internal ? path : finding->path), view_of(self->tree)));
 }
 
+static void
+offer_removal(struct verify *self, const char *uri)
+{
+    char *command = memory_print("knarr rm %s", shell_word(uri).text);
+
+    bytes_add(&self->removals, (struct view){ command, strlen(command) + 1 });
+    free(command);
+}
+
 static bool
 print_fault(void *context, const struct knarr_finding *finding)
 {
@@ -122,6 +134,10 @@ print_fault(void *context, const struct knarr_finding *finding)
     self->faults += finding->is_fault;
     self->lacking += finding->is_fault && strcmp(finding->kind, "held") != 0 &&
         strcmp(finding->kind, "added") != 0;
+    if (*self->prefix && (is_redirected || strcmp(self->place, "primary") == 0) &&
+        *finding->uri != '/' &&
+        (strcmp(finding->kind, "missing") == 0 || strcmp(finding->kind, "damaged") == 0))
+        offer_removal(self, finding->uri);
     if (!options.json) {
         text_line(stdout, "%s%-9s  %s  %s%s", self->prefix, finding->kind, self->place,
             finding->uri, is_redirected ? "  (its redirected content)" : "");
@@ -258,6 +274,16 @@ print_places(struct verify *self)
 
 /* ---- the commands -------------------------------------------------------------------------- */
 
+static void
+print_removals(const struct bytes *commands)
+{
+    if (commands->length > 0)
+        call_notice("if no backup has a good copy of a file, write the file again, or give the "
+                    "file up:");
+    for (size_t at = 0; at < commands->length; at += strlen(commands->at + at) + 1)
+        text_advice(stderr, "    %s", commands->at + at);
+}
+
 static bool
 await_remedy(struct verify *self, enum verify_work remedy)
 {
@@ -269,9 +295,9 @@ await_remedy(struct verify *self, enum verify_work remedy)
         printf("%" PRIu64 " %s, %" PRIu64 " left\n",
             found > self->faults ? found - self->faults : 0,
             remedy == VERIFY_REPAIR ? "repaired" : "adopted", self->faults);
-    if (!options.json && remedy == VERIFY_REPAIR && !self->is_restore && self->lacking > 0)
-        call_notice("if no backup has a good copy of a file, write the file again, or give the "
-                    "file up: knarr rm URI");
+    if (!options.json && remedy == VERIFY_REPAIR && !self->is_restore)
+        print_removals(&self->removals);
+    bytes_free(&self->removals);
     return true;
 }
 

@@ -47,10 +47,11 @@ print_versions(const struct knarr_backup_status *status)
             status->keep_days == 1 ? "day" : "days");
     if (status->set_keep_days < status->keep_days)
         text_advice(stdout,
-            "    keep_days is lower than the recorded term. To shorten the term: %s %s "
+            "    keep_days is lower than the recorded term. To shorten the term%s%s%s "
             "--versions-before %" PRIu64 "d --yes",
-            is_worker ? "knarr-worker" : "knarr prune",
-            is_worker ? "--config FILE" : status->backup, status->set_keep_days);
+            is_worker ? ", run at the worker: sudo knarr-worker --config /etc/knarr/"
+                      : ": knarr prune ",
+            status->backup, is_worker ? ".conf" : "", status->set_keep_days);
 }
 
 static void

@@ -117,7 +117,7 @@ static void
 report_unread(struct doctor *doctor, const char *place, const char *label, uint64_t count)
 {
     char *remedy = memory_print(
-        "the backups hold the files that these maps named: list them with `knarr prune NAME`. "
+        "the backups hold the files that these maps named: list them with `knarr verify`. "
         "Then remove the maps: find %s -name '" METAFILE_ASIDE "*' -delete",
         shell_word(place).text);
 

@@ -128,15 +128,11 @@ static enum outcome
 advise_restore(const char *place, const struct bucket *bucket, struct report *report)
 {
     const struct report cause = *report;
-    char *service = bucket ? memory_print(" --region %s%s%s", bucket->region,
-                                 bucket->access_key ? " --access-key " : "",
-                                 bucket->access_key ? shell_word(bucket->access_key).text : "")
-                           : NULL;
+    char *command = bucket_way_back(bucket, place);
 
-    report_set(report, REFUSED, CAUSE_CONFIG,
-        "%.260s. If it is the backup of a lost server: knarr restore --from %s%s --key -",
-        cause.text, shell_word(place).text, service ? service : "");
-    free(service);
+    report_set(report, REFUSED, CAUSE_CONFIG, "%-.260s. If it is the backup of a lost server: %-s",
+        cause.text, command);
+    free(command);
     return REFUSED;
 }
 

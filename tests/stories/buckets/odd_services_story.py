@@ -227,9 +227,9 @@ def in_the_host_name(site):
                    stdin=proxy.secret.encode() + b"\n")
         site.write(ROOT + "x", "precious")
         site.in_sync()
-        command = re.search(r"knarr restore (--from .*COPY)", site.knarr("drill", "--key", copy_key(site))).group(1)
+        command = re.search(r"knarr restore (--from .* --key -)", site.knarr("drill", "--key", copy_key(site))).group(1)
         burn(site)
-        words = [{"ID": proxy.key, "COPY": site.path("copy.key")}.get(word, word) for word in shlex.split(command)]
+        words = [*shlex.split(command)[:-1], site.path("copy.key")]
         has(site.run("restore", *words, stdin=b"wrong\n").stderr.decode(), "SignatureDoesNotMatch")
         recover(site, service, *words)
         site.start()

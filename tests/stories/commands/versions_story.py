@@ -190,7 +190,7 @@ def at_a_worker(site):
     worker = Worker(site, backup=backup("far", site.path("far"), keep_days=7))
     round_trip(site, "far")
     browse_the_past(site, "far")
-    has(site.refused("prune", "far", "--versions-before", "0s", "--yes"), "knarr-worker --config FILE --versions-before")
+    has(site.refused("prune", "far", "--versions-before", "0s", "--yes"), "knarr-worker --config /etc/knarr/far.conf --versions-before")
     for more, left in ([], 4), (["--yes"], 1):
         has(site.knarr("--config", worker.conf, "--versions-before", "0s", *more, name="knarr-worker"), "bytes of versions")
         same(len(versions(site, "seen/a")), left)

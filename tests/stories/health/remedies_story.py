@@ -76,6 +76,30 @@ def foreign_file(site):
     ends_ok(site)
 
 
+def lost_files(site):
+    """One name looks like advice. Only the backup's copy of `fine` is lost, so `fine` must stay."""
+    name = "note: knarr rm x"
+    begin(site)
+    for one in name, "missing", "fine":
+        site.write("viking://resources/" + one, "x", "--wait")
+        os.remove(site.path("b1/default/resources/" + one))
+    rotten = site.path("data/viking/default/resources/" + name)
+    before = os.stat(rotten)
+    with open(rotten, "r+") as file:
+        file.write("y")
+    os.utime(rotten, ns=(before.st_atime_ns, before.st_mtime_ns))
+    os.remove(site.path("data/viking/default/resources/missing"))
+    knarr = "knarr --config %s " % shlex.quote(site.conf)
+    for failing in "read " + shlex.quote(name + "/b"), "stat " + shlex.quote("no " + name):
+        same(COMMAND.findall(shell(site, knarr + failing, code=1)), [])
+    removals = re.findall(r"^ +(knarr rm .*)", shell(site, knarr + "verify --content --repair", code=1), re.M)
+    for removal in removals:
+        shell(site, removal)
+    same(site.knarr("ls", "viking://resources").split(), ["fine"])
+    site.knarr("sync", "wait")
+    site.knarr("verify")
+
+
 def backup_ahead(site):
     begin(site)
     site.write("viking://resources/a", "old", "--wait")
@@ -153,6 +177,7 @@ main([
     ("a remedy repeats --config and --endpoint", named_server),
     ("a remedy has sudo if its reader came with sudo", with_sudo),
     ("a remedy that removes files lists them first, and then has --yes", foreign_file),
+    ("a repair names the files that it cannot bring back, and no name becomes a command", lost_files),
     ("a backup that is ahead has a remedy of its own", backup_ahead),
     ("the status leads from a refused start to the restore", refused_start),
     ("a renamed folder goes on with its copy and its excludes", renamed_folder),
