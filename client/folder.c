@@ -1,6 +1,8 @@
 #include "client/folder.h"
 
 #include "base/memory.h"
+#include "base/names/shell.h"
+#include "base/names/uri.h"
 #include "client/pages.h"
 #include "client/session.h"
 
@@ -110,4 +112,20 @@ folder_send_report(struct knarr *knarr, struct message_folder_report report,
 {
     return ask(knarr, (struct message){ .tag = FOLDER_REPORT, .folder_report = report }, folders,
         result);
+}
+
+char *
+folder_command_to_get(const struct folder *self, const char *top, const char *path,
+    const char *time)
+{
+    char uri[URI_BYTES_MAX + 1], *command;
+    const bool is_inside =
+        path_is_under(view_of(path), view_of(top)) && path_to_uri(view_of(path), uri);
+    char *local = memory_print("%s%s", self->directory, is_inside ? path + strlen(top) : "");
+
+    command =
+        memory_print("knarr get -r %s %s --at %s", shell_word(is_inside ? uri : self->uri).text,
+            shell_word(local).text, shell_word(time).text);
+    free(local);
+    return command;
 }

@@ -32,6 +32,13 @@ enum knarr_outcome folders_ask(struct knarr *, const char *uri, enum folder_orde
 /* One word: "watching", "comparing", "alarm", "held", "failing", "starting" or "stopped". */
 const char *folder_state_name(const struct folder *);
 
+/*
+ * Return the command that puts the files of an earlier time back into the folder: those below `path`
+ * if that lies under `top`, the path of the folder's copy, and otherwise all. The caller frees it.
+ */
+char *folder_command_to_get(const struct folder *, const char *top, const char *path,
+    const char *time);
+
 /* From now on, the connection may change the copies of watched folders. */
 void folder_become_watcher(struct knarr *);
 /* Replace the list by the one folder of the report. */

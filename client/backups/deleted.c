@@ -1,4 +1,4 @@
-/* deleted - subtracts the primary's listing from the paths that the backups know. */
+/* deleted - finds the paths that only the backups still know, and when they were deleted. */
 #include "client/backups/earlier.h"
 
 #include "base/memory.h"
@@ -85,4 +85,47 @@ earlier_list_deleted(struct knarr *knarr, struct earlier_listing *listing,
     listing->is_uncertain = last.is_uncertain;
     tdestroy(self.present, free);
     return result->outcome;
+}
+
+/* ---- a deleted directory ------------------------------------------------------------------- */
+
+struct past_of_tree {
+    uint64_t written_ns;   /* the last write */
+    struct bytes removals; /* their times */
+};
+
+static bool
+note_change(void *context, const struct earlier_entry *found)
+{
+    struct past_of_tree *self = context;
+
+    if (!found->exists)
+        bytes_add(&self->removals,
+            (struct view){ (const char *) &found->since_ns, sizeof found->since_ns });
+    else if (found->since_ns > self->written_ns)
+        self->written_ns = found->since_ns;
+    return true;
+}
+
+uint64_t
+earlier_before_deletion(struct knarr *knarr, struct earlier_time time, const char *path,
+    struct knarr_result *result)
+{
+    struct past_of_tree past = { .written_ns = 0 };
+    struct earlier_listing listing = { time, path, SCOPE_PATH, note_change, .context = &past,
+        .rows = ROWS_ALL };
+    uint64_t first_ns = UINT64_MAX, removed_ns;
+
+    if (earlier_list(knarr, &listing, result) == KNARR_DONE) {
+        knarr_result_clear(result);
+        listing.scope = SCOPE_TREE;
+        earlier_list(knarr, &listing, result);
+    }
+    for (size_t at = 0; at < past.removals.length; at += sizeof removed_ns) {
+        memcpy(&removed_ns, past.removals.at + at, sizeof removed_ns);
+        if (removed_ns > past.written_ns && removed_ns < first_ns)
+            first_ns = removed_ns;
+    }
+    bytes_free(&past.removals);
+    return first_ns < UINT64_MAX ? first_ns - 1 : past.written_ns; /* a backup may lag */
 }

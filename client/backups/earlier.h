@@ -56,6 +56,14 @@ enum knarr_outcome earlier_list(struct knarr *, struct earlier_listing *, struct
 enum knarr_outcome earlier_list_deleted(struct knarr *, struct earlier_listing *,
     struct knarr_result *);
 
+/*
+ * Return the time at which a deleted directory was last complete: just before the first removal that
+ * followed its last write. Watchers and WebDAV clients delete entry by entry, at any pace, so at a
+ * later time the directory may be half empty. `time` must be the present.
+ */
+uint64_t earlier_before_deletion(struct knarr *, struct earlier_time, const char *path,
+    struct knarr_result *);
+
 /* Like knarr_get, from any backup or from the named backup. An offset at the end only verifies. */
 enum knarr_outcome earlier_get(struct knarr *, const struct earlier_entry *, const char *backup,
     uint64_t offset, uint64_t length,

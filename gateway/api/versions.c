@@ -9,7 +9,6 @@
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/moment.h"
-#include "base/names/shell.h"
 #include "client/backups/rollback.h"
 #include "client/folder.h"
 #include "gateway/answer.h"
@@ -62,21 +61,6 @@ add_problem(void *context, const struct earlier_backup *backup)
             text_json(backup->failure));
 }
 
-/* Return true if the URI is in the copy of a watched folder, or above such a copy. */
-static bool
-is_watched(const struct past *self)
-{
-    struct folders folders = { NULL, 0 };
-    struct knarr_result result;
-    bool has_folder;
-
-    folders_ask(self->request->knarr, self->uri, FOLDER_LIST, &folders, &result);
-    has_folder = folders.count > 0;
-    knarr_result_clear(&result);
-    folders_fini(&folders);
-    return has_folder;
-}
-
 static void
 answer_list(struct request *request, enum history_rows rows,
     bool (*add)(void *, const struct earlier_entry *), size_t limit)
@@ -94,9 +78,8 @@ answer_list(struct request *request, enum history_rows rows,
     (rows == ROWS_ALL ? earlier_list : earlier_list_deleted)(request->knarr, &self.listing,
         &self.result);
     answer_outcome(request, &self.result, self.uri,
-        json_pack("{s:o, s:b, s:o, s:b}", "entries", self.list, "has_more",
-            json_array_size(self.list) == limit, "unseen", self.problems, "watched",
-            rows == ROWS_ALL && is_watched(&self)));
+        json_pack("{s:o, s:b, s:o}", "entries", self.list, "has_more",
+            json_array_size(self.list) == limit, "unseen", self.problems));
 }
 
 static bool
@@ -158,93 +141,6 @@ fs_watched(struct request *request)
 
 /* ---- a deleted directory ------------------------------------------------------------------- */
 
-enum { DELETION_PAUSE_MS = 2000 }; /* between two entries of one deletion, at most */
-
-struct removal {
-    uint64_t at_ns;
-    bool is_child; /* of the directory itself */
-};
-
-struct removals {
-    const char *directory;
-    struct bytes list;
-};
-
-static bool
-add_removal(void *context, const struct earlier_entry *found)
-{
-    struct removals *self = context;
-    const struct removal removal = { found->since_ns,
-        view_is(path_parent(view_of(found->path)), self->directory) };
-
-    if (!found->exists)
-        bytes_add(&self->list, (struct view){ (const char *) &removal, sizeof removal });
-    return true;
-}
-
-static int
-compare_newest_first(const void *one, const void *other)
-{
-    const struct removal *first = one, *second = other;
-
-    return (first->at_ns < second->at_ns) - (first->at_ns > second->at_ns);
-}
-
-/*
- * Return when the deletion of a directory began. A watcher or a client of WebDAV deletes entry by
- * entry, and the directory last, when it is empty already. So we go back until the removals pause.
- * Only `rm -r` removes several children at the same instant, and then that is the whole deletion.
- */
-static uint64_t
-start_of_deletion(uint64_t end_ns, struct removal *removals, size_t count)
-{
-    uint64_t start_ns = end_ns;
-    size_t children = 0; /* removed at start_ns */
-
-    if (count > 0)
-        qsort(removals, count, sizeof *removals, compare_newest_first);
-    for (size_t i = 0; i < count && children < 2; i++) {
-        if (removals[i].at_ns > end_ns)
-            continue;
-        if (start_ns - removals[i].at_ns > DELETION_PAUSE_MS * UINT64_C(1000000))
-            break;
-        children = (removals[i].at_ns == start_ns ? children : 0) + removals[i].is_child;
-        start_ns = removals[i].at_ns;
-    }
-    return start_ns;
-}
-
-static bool
-note_newest_removal(void *removed_ns, const struct earlier_entry *found)
-{
-    *(uint64_t *) removed_ns = found->exists ? 0 : found->since_ns;
-    return false;
-}
-
-/* Return a time just before the deletion; or the present, if no backup has heard of it yet. */
-static uint64_t
-time_before_deletion(struct past *self)
-{
-    struct earlier_listing listing = { self->listing.time, self->path, SCOPE_PATH,
-        note_newest_removal, .rows = ROWS_ALL };
-    struct removals removals = { .directory = self->path };
-    uint64_t removed_ns = 0;
-
-    listing.context = &removed_ns;
-    if (earlier_list(self->request->knarr, &listing, &self->result) != KNARR_DONE ||
-        removed_ns == 0)
-        return listing.time.at_ns;
-    knarr_result_clear(&self->result);
-    listing.scope = SCOPE_TREE;
-    listing.on_entry = add_removal;
-    listing.context = &removals;
-    earlier_list(self->request->knarr, &listing, &self->result);
-    removed_ns = start_of_deletion(removed_ns, (void *) removals.list.at,
-        removals.list.length / sizeof(struct removal));
-    bytes_free(&removals.list);
-    return removed_ns - 1;
-}
-
 /* Return the command that puts the directory back into its watched folder, or null. */
 static json_t *
 command_json(const struct past *self, uint64_t at_ns)
@@ -258,17 +154,15 @@ command_json(const struct past *self, uint64_t at_ns)
     folders_ask(self->request->knarr, self->uri, FOLDER_LIST, &folders, &result);
     if (folders.count == 1 && who->role >= ROLE_ADMIN && /* a user is told no local paths */
         uri_to_path(view_of(folders.at->uri), view_of(who->account), view_of(who->user), top,
-            &(struct report){ CAUSE_NONE, "" }) == DONE &&
-        strlen(top) <= strlen(self->path)) {
-        char *local = memory_print("%s%s", folders.at->directory, self->path + strlen(top));
-        char *plain = memory_print("knarr get -r %s %s --at %s --ignore-existing",
-            shell_word(self->uri).text, shell_word(local).text, moment_print(at_ns, time));
+            &(struct report){ CAUSE_NONE, "" }) == DONE) {
+        char *get = folder_command_to_get(folders.at, top, self->path, moment_print(at_ns, time));
+        char *plain = memory_print("%s --ignore-existing", get);
         char *command = remedy_adapt(plain, REMEDY_ONE_LINE);
 
         json = text_json(command);
         free(command);
         free(plain);
-        free(local);
+        free(get);
     }
     knarr_result_clear(&result);
     folders_fini(&folders);
@@ -283,7 +177,7 @@ fs_deletion(struct request *request)
 
     if (!past_init(&self, request))
         return;
-    at_ns = time_before_deletion(&self);
+    at_ns = earlier_before_deletion(request->knarr, self.listing.time, self.path, &self.result);
     answer_outcome(request, &self.result, self.uri,
         json_pack("{s:o, s:o}", "since_ns", json_sprintf("%" PRIu64, at_ns), "command",
             command_json(&self, at_ns)));

@@ -3,6 +3,7 @@
  * programs and for the web page.
  */
 
+#include "base/health/remedy.h"
 #include "client/folder.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
@@ -134,6 +135,18 @@ folders_json(const struct folders *folders)
     return json;
 }
 
+/* Return the command from which the page makes its hints. Only root learns the path of ov.conf. */
+static json_t *
+command_json(enum role role)
+{
+    char *command = remedy_adapt("knarr status", REMEDY_ONE_LINE);
+    json_t *json =
+        text_json(role == ROLE_ROOT || !strstr(command, " --config") ? command : "knarr status");
+
+    free(command);
+    return json;
+}
+
 /* Return facts about the machine and about all accounts. */
 static json_t *
 admin_json(const struct conf *conf, const struct monitor_view *view)
@@ -172,6 +185,7 @@ observer_backups(struct request *request)
         json_integer((json_int_t) view->primary_status.faults));
     json_object_set_new(all, "primary_scanned_s",
         json_integer((json_int_t) view->primary_status.scanned_s));
+    json_object_set_new(all, "command", command_json(request->identity.role));
     if (request->identity.role >= ROLE_ADMIN)
         json_object_set_new(all, "admin", admin_json(request->gateway->conf, view));
     monitor_unlock(request->gateway->monitor);

@@ -1,6 +1,6 @@
 /* actions - what the user can do with files.  An action returns true if the folder may have changed. */
 
-import { backupName, versionedBackups } from "./backups.js";
+import { backupName, knarr, versionedBackups } from "./backups.js";
 import { open, option, options, text } from "./dialog.js";
 import { fetchRaw, fetchResult, headers, HttpError, key, reason } from "./server.js";
 import { folderOf, inside, nameOf, webdavOf } from "./uris.js";
@@ -65,7 +65,7 @@ export async function share({ uri }) {
     if (!key.get())
         return open("Links need keys", [
             text("A link belongs to the key of a user, and this page is open without a key. On the server, run:"),
-            commands("knarr access add NAME --admin"),
+            commands(knarr("access add NAME --admin")),
             text("The command turns keys on for all HTTP clients, and prints a key. Open this page with that key.")]);
     if (await open(`Share ${nameOf(uri)}`, [
         text("Anybody with the link can download this file, also after you change its content."),
@@ -79,12 +79,12 @@ export async function share({ uri }) {
 
 export const explainVersions = () => open("No versions are available", [
     text("No connected backup keeps versions. To keep replaced and deleted files for 30 days, run on the server:"),
-    commands(`knarr config set backup.${backupName()}.keep_days 30`)]);
+    commands(knarr(backupName() ? `config set backup.${backupName()}.keep_days 30` : "backup add disk NAME DIRECTORY"))]);
 
-export async function versions({ uri, isDeleted }) {
+export async function versions({ uri, isDeleted, isWatched }) {
     if (versionedBackups().length === 0)
         return explainVersions();
-    const { entries, unseen, watched } = await fetchResult("GET", "api/v1/fs/versions", { uri }), title = `Versions of ${nameOf(uri)}`;
+    const { entries, unseen } = await fetchResult("GET", "api/v1/fs/versions", { uri }), title = `Versions of ${nameOf(uri)}`;
     const problems = Object.entries(unseen).map(([name, reason]) => make("p", { class: "problem" }, `${name} was not seen: ${reason}`));
     const all = entries.filter((version) => version.backups);
     const stored = all.filter((version) => !version.removed), likely = stored[isDeleted ? 0 : 1];
@@ -95,7 +95,7 @@ export async function versions({ uri, isDeleted }) {
 
     if (stored.length === 0)
         return open(title, [text("No version was found."), ...problems]);
-    if (watched)
+    if (isWatched)
         return open(title, [text("This file belongs to a watched folder. To bring a version back, save it into that folder."),
             options("Versions", all.map(line)), ...problems],
         { verb: "Download", act: ({ choice }) => save("api/v1/fs/version", { uri, since_ns: all[choice].since_ns }) });

@@ -5,11 +5,14 @@ import { ago, byId, bytes, count, duration, fill, icon, make, numberFormat, setT
 const copying = ["filling", "syncing", "behind"];
 const failuresShown = 8;
 const kinds = { local: "disk", s3: "bucket", remote: "worker" };
-let shown = [];
+let shown = [], statusCommand = "knarr status";
+
+/* Return a command as the operator must type it, for example with sudo. */
+export const knarr = (words) => statusCommand.replace("knarr status", () => `knarr ${words}`);
 
 /* Return the backups with versions.  A backup that is paused or down may still answer. */
 export const versionedBackups = () => shown.filter((backup) => backup.keep_days > 0 && backup.state !== "away");
-export const backupName = () => shown.find((backup) => ["local", "s3"].includes(backup.kind))?.name ?? "NAME";
+export const backupName = () => shown.find((backup) => ["local", "s3"].includes(backup.kind))?.name;
 
 const isFull = (space) => space !== null && space.free_bytes < space.total_bytes / 10;
 const refused = (backup) => backup.quarantined + backup.dead;
@@ -153,8 +156,8 @@ function filesOf({ code, subject }, { failures, found }) {
     const findings = (found.get(subject) ?? []).filter((finding) => finding.code === code);
 
     if (code === "copies_failing")
-        return listed(failed.map(({ uri, reason }) => `${uri}: ${reason}`), "knarr sync status viking://");
-    return listed(findings.map(({ kind, uri }) => `${kind}: ${uri}`), "knarr verify");
+        return listed(failed.map(({ uri, reason }) => `${uri}: ${reason}`), knarr("sync status viking://"));
+    return listed(findings.map(({ kind, uri }) => `${kind}: ${uri}`), knarr("verify"));
 }
 
 function healthItem(item, faults) {
@@ -171,10 +174,10 @@ export function headline(tone, word, title, detail) {
 }
 
 export function show(state, faults) {
+    ({ backups: shown, command: statusCommand } = state);
     const [tone, title, detail] = summary(state), { admin } = state;
     const list = state.is_up ? state.health.items.map((item) => healthItem(item, faults)) : [];
 
-    shown = state.backups;
     headline(tone, !state.is_up ? "NO ANSWER" : state.health.ok ? "OK" : "NOT WELL", title, detail);
     setText("server", state.server.replace(/^.*\//, ""));
     setText("primary-address", admin?.addresses.primary);

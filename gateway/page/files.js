@@ -1,7 +1,7 @@
 /* files - the list of files: a folder, with or without its deleted files, or the results of a search. */
 
 import * as actions from "./actions.js";
-import { versionedBackups } from "./backups.js";
+import { knarr, versionedBackups } from "./backups.js";
 import { fetchResult } from "./server.js";
 import { addressOf, buckets, currentFolder, first, folderOf, inside, nameOf, rootOf, top } from "./uris.js";
 import { byId, bytes, count, fileTime, icon, make, numberFormat, setText, showToast } from "./words.js";
@@ -14,7 +14,7 @@ const orders = {
     time: (one, other) => new Date(one.modTime ?? 0) - new Date(other.modTime ?? 0),
 };
 let entries = [], order = "name", direction = 1, query = "", showsDeleted = false;
-let watched = []; /* the URIs of the watched folders around the open one; only their watchers may change them */
+let watched = []; /* the URIs of the watched folders; only their watchers may change them */
 let lastRequest = 0; /* only the answer to the last request counts */
 let shownBuckets; /* unchanged rows stay, and keep the focus */
 let uploads = Promise.resolve(); /* one after the other, because each may open a dialog */
@@ -120,15 +120,15 @@ async function list(uri) {
 
     return [[...found, ...gone.entries.map((entry) => ({ ...entry, isDeleted: true }))],
         `The backups keep ${count(gone.entries.length, "deleted item")} of this folder.`
-        + (gone.has_more ? " The folder is too large to find all. Run: knarr ls --deleted" : ` ${limit(found)}`)];
+        + (gone.has_more ? ` The folder is too large to find all. Run: ${knarr(`ls --deleted '${uri.replaceAll("'", "'\\''")}'`)}` : ` ${limit(found)}`)];
+}
+
+export async function findWatched() {
+    watched = await fetchResult("GET", "api/v1/fs/watched", { uri: top }).catch(() => watched);
 }
 
 export async function show() {
     const uri = currentFolder(), request = ++lastRequest;
-    const around = await fetchResult("GET", "api/v1/fs/watched", { uri }).catch(() => []);
-
-    if (request === lastRequest)
-        watched = around;
     const [found, note, isClosed] = await (query ? search : list)(uri).catch((error) => [[], error.message, error.status === 403]);
 
     if (request !== lastRequest)

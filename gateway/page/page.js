@@ -62,6 +62,8 @@ async function refresh() {
     hour.show(past, state);
     byId("key").hidden = true;
     byId("forget").hidden = !key.get();
+    if (!isOpen || isDue)
+        await files.findWatched();
     if (!isOpen)
         files.show();
     if (!isOpen || isDue)

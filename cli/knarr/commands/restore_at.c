@@ -7,7 +7,6 @@
  */
 #include "base/clock.h"
 #include "base/memory.h"
-#include "base/names/shell.h"
 #include "cli/knarr/call.h"
 #include "cli/knarr/commands/past.h"
 #include "cli/knarr/line/watched_path.h"
@@ -94,24 +93,6 @@ is_watched(const struct restore *self, const char *path)
             return true;
     }
     return false;
-}
-
-/* Print the `get` that puts the earlier files into the folder. `path` may lie inside the folder. */
-static void
-advise_get(const struct folder *folder, const char *uri, const char *path)
-{
-    char target[PATH_BYTES_MAX + 1];
-    const bool is_inside = uri &&
-        call_path(folder->uri, target, &(struct report){ CAUSE_NONE, "" }) == DONE &&
-        path_is_under(view_of(path), view_of(target));
-    char *local = memory_print("%s%s", folder->directory, is_inside ? path + strlen(target) : "");
-    const char *source = is_inside ? uri : folder->uri;
-
-    call_failed(
-        "%s is not restored, because it follows a watched folder. To put the earlier files into "
-        "that folder: knarr get -r %s %s --at %s",
-        source, shell_word(source).text, shell_word(local).text, shell_word(options.at).text);
-    free(local);
 }
 
 static bool
@@ -239,8 +220,15 @@ restore_unwatched(struct restore *self, const char *uri)
         code = past_connect(&self->reader, uri) ? restore_all(self, uri) : self->reader.status;
     fflush(stdout);
     for (size_t i = 0; i < self->folders.count; i++) {
-        advise_get(&self->folders.at[i], uri, path);
-        code = EXIT_FAILED;
+        const struct folder *folder = &self->folders.at[i];
+        char top[PATH_BYTES_MAX + 1] = "", *command;
+
+        call_path(folder->uri, top, &(struct report){ CAUSE_NONE, "" });
+        command = folder_command_to_get(folder, top, path, options.at);
+        code = call_failed("%s is not restored, because it follows a watched folder. To put the "
+                           "earlier files into that folder: %-s",
+            is_watched(self, path) ? uri : folder->uri, command);
+        free(command);
     }
     folders_fini(&self->folders);
     return code;

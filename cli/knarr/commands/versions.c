@@ -162,31 +162,18 @@ struct deleted {
     bool is_known; /* the history has the path */
 };
 
-static bool
-note_newest(void *newest_ns, const struct earlier_entry *found)
-{
-    if (found->exists && found->since_ns > *(uint64_t *) newest_ns)
-        *(uint64_t *) newest_ns = found->since_ns;
-    return true;
-}
-
-/*
- * Return a time at which --at gives the entry. A directory is empty when it is new, and often just
- * before it is deleted, too. So we take the time at which it got its last file.
- */
+/* Return a time at which --at gives the entry. */
 static uint64_t
 time_of(const struct deleted *self, const struct earlier_entry *found)
 {
-    uint64_t newest_ns = found->since_ns;
-    struct earlier_listing below = { past_chosen_time(), found->path, SCOPE_TREE, note_newest,
-        .context = &newest_ns, .rows = ROWS_LAST };
     struct knarr_result result;
+    uint64_t at_ns;
 
-    if (found->entry.is_directory) {
-        earlier_list(self->knarr, &below, &result);
-        knarr_result_clear(&result);
-    }
-    return newest_ns;
+    if (!found->entry.is_directory)
+        return found->since_ns;
+    at_ns = earlier_before_deletion(self->knarr, past_chosen_time(), found->path, &result);
+    knarr_result_clear(&result);
+    return at_ns > found->since_ns ? at_ns : found->since_ns;
 }
 
 static bool

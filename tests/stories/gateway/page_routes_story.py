@@ -2,6 +2,7 @@
 """The routes behind the page: totals, pause, scan, findings, versions and links."""
 
 import base64
+import json
 import os
 import signal
 import urllib.parse
@@ -62,7 +63,6 @@ def folders(site):
     until(lambda: [(one["path"], one["uri"], one["state"], one["complete_s"] > 0) for one in state(site, boss)["admin"]["folders"]] ==
           [(site.path("photos"), R + "photos", "watching", True)], "the folder is complete")
     assert site.path("photos") not in str(state(site, ann))
-    same([get(site, "fs/versions", ann, uri=R + name).result()["watched"] for name in ("photos/a", "a")], [True, False])
     same([get(site, "fs/watched", ann, uri=uri).result() for uri in ("viking://", R + "photos/a", R + "a")], [[R + "photos"]] * 2 + [[]])
 
 
@@ -144,20 +144,23 @@ def versions(site):
 
 
 def directories(site):
-    """A directory is deleted in one change, or file by file."""
+    """A directory is deleted in one change, file by file, or first in part. The command and the page agree."""
     ann, boss, _ = with_keys(site, items=[backup("b1", site.path("b1"), keep_days=7)])
 
     def restore(uri, key=ann):
         return post(site, "fs/restore", key, uri=uri, since_ns=get(site, "fs/deletion", key, uri=uri).result()["since_ns"]).result()["files"]
 
-    for name, content in ("d/a", "old"), ("d/a", "new"), ("d/e/b", "b"), ("d/unwanted", "x"):
-        site.write(R + name, content, "--wait")
+    site.write(R + "d/unwanted", "x", "--wait")
     site.knarr("rm", R + "d/unwanted", "--wait")
-    for deletion in ["d"], ["d/a", "d/e/b", "d/e", "d"]:
+    for name, content in ("d/a", "old"), ("d/a", "new"), ("d/e/b", "b"), ("d/f", "f"):
+        site.write(R + name, content, "--wait")
+    for deletion in ["d"], ["d/a", "d/e/b", "d/e", "d/f", "d"], ["d/a", "d"]:
         site.knarr("rm", "-r", *deletion, "--wait")
-        same(restore(R + "d"), 2)
+        (listed,) = json.loads(site.knarr("ls", "--deleted", "--json", R))
+        same(site.knarr("ls", "d", "--at", listed["at"]).split(), ["a", "e/", "f"])
+        same(restore(R + "d"), 3)
         site.in_sync()
-        same(tree(site.path("b1/default/resources/d")), {b"a": b"new", b"e": None, b"e/b": b"b"})
+        same(tree(site.path("b1/default/resources/d")), {b"a": b"new", b"e": None, b"e/b": b"b", b"f": b"f"})
     site.write("viking://user/ann/secret", "a", "--wait")
     site.knarr("rm", "-r", "viking://user/ann", "--wait")
     since_ns = get(site, "fs/deletion", ann, uri="viking://user/ann").result()["since_ns"]
