@@ -93,7 +93,7 @@ def watcher_hears_orders(site):
             return msgpack.unpackb(watcher.recv_multipart()[0])[0]
         same(next_tag("GREET", 1, "story", "", "", 1), "WELCOME")
         for number, act in enumerate((lambda: site.start_client("sync", "wait"), lambda: site.knarr("reload")), 1):
-            same(next_tag("FOLDER_REPORT", number, URI, 1, 0, "", "", 0, "", 0, 1, 1, 1, 0, 0, ""), "PAGE")
+            same(next_tag("FOLDER_REPORT", number, URI, 1, 0, "", "", 0, "", 0, 1, 1, 1, 0, 0, 0, ""), "PAGE")
             act()
             same(next_tag(), "NEWS")
 
