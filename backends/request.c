@@ -1,15 +1,17 @@
 #include "backends/request.h"
 
+#include "base/health/remedy.h"
+
 #include <stdio.h>
 
 struct excerpt
 path_excerpt(const char *path)
 {
     struct excerpt excerpt;
-    const bool is_long = strlen(path) >= sizeof excerpt.text;
 
-    snprintf(excerpt.text, sizeof excerpt.text, "%.*s%s", is_long ? 200 : (int) sizeof excerpt.text,
-        path, is_long ? "..." : "");
+    remedy_escape(excerpt.text, sizeof excerpt.text, path);
+    if (strlen(path) >= sizeof excerpt.text)
+        strcpy(excerpt.text + 200, "...");
     return excerpt;
 }
 

@@ -44,10 +44,7 @@ cause_is_absent(enum cause cause)
     return cause == CAUSE_NOT_FOUND || cause == CAUSE_NOT_A_DIRECTORY;
 }
 
-/*
- * Write the report and return `outcome`, so that a failure needs only one statement. Use %-s for the
- * text of another report: base/health/remedy.h.
- */
+/* Write the report and return `outcome`, so that a failure needs only one statement. */
 enum outcome report_set(struct report *, enum outcome, enum cause, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 

@@ -302,7 +302,7 @@ claim_check_reader(struct backup *self, struct fiber *fiber, struct report *repo
         (strcmp(found.id, claim->places.backups[claim->index].id) == 0 ||
             strcmp(found.workspace, claim->places.primary.workspace) == 0))
         return DONE;
-    return report_set(report, RETRY, CAUSE_NETWORK, "%s is not open%s%-s", self->args.backend.name,
+    return report_set(report, RETRY, CAUSE_NETWORK, "%s is not open%s%s", self->args.backend.name,
         self->down.text[0] ? ": " : "", self->down.text);
 }
 

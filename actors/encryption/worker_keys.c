@@ -263,7 +263,7 @@ worker_keys_prepare(const struct conf *conf, struct report *report)
     if (outcome == DONE && worker_keys_apply(conf, bytes_view(&set), &failure) != DONE)
         outcome = report_set(report, REFUSED, failure.cause,
             "worker_curve_dir must get the keys of the cluster, so make the directory writable: "
-            "%-s",
+            "%s",
             failure.text);
     bytes_free(&set);
     return outcome == DONE ? provide_server_key(conf, report) : outcome;

@@ -108,11 +108,11 @@ take_answer(struct job *job, struct envelope *answer, struct report *why)
     if (m->cause == CAUSE_CONFLICT)
         return report_set(why, RETRY, CAUSE_CONFLICT, "%.*s", VIEW(m->reason));
     if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_ARCHIVED)
-        return report_set(why, m->outcome, m->cause, "its content is kept elsewhere: %-.*s",
+        return report_set(why, m->outcome, m->cause, "its content is kept elsewhere: %.*s",
             VIEW(m->reason));
     if (m->outcome != DONE)
         return report_set(why, RETRY, CAUSE_NETWORK,
-            "its content is kept elsewhere, and cannot be had from there now: %-.*s",
+            "its content is kept elsewhere, and cannot be had from there now: %.*s",
             VIEW(m->reason));
     if (bytes.length > reading->length || !is_same(job, m))
         return report_set(why, RETRY, CAUSE_DAMAGED, "the copy on a backup is damaged");

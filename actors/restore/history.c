@@ -306,7 +306,7 @@ check_sources(const struct restore_run *self, struct report *report)
             "nothing can be restored: %.280s. If that backup is lost, too: knarr backup remove "
             "%.64s --force. Once no backup is left, a start takes the primary's files as they are",
             json_string_value(first), self->sources[SOURCE_BACKUPS].name);
-    return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: %-.400s%-s",
+    return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: %.400s%s",
         first ? json_string_value(first) : "the configuration has no lasting backup",
         is_seen && !self->is_beside_server
             ? ". To take the files as they are: knarr restore --unlisted"

@@ -7,6 +7,7 @@
  */
 
 #include "actors/router/router_internal.h"
+#include "base/health/remedy.h"
 
 #include "base/memory.h"
 #include "base/names/uri.h"
@@ -32,10 +33,14 @@ static const struct {
 
 /* Make the URI printable, and shorten it at a character boundary. */
 static void
-shorten_uri(const char *uri, char into[SHOWN_URI_BYTES + 4])
+shorten_uri(const char *given, char into[SHOWN_URI_BYTES + 4])
 {
-    size_t whole = strlen(uri), length = whole < SHOWN_URI_BYTES ? whole : SHOWN_URI_BYTES;
+    char uri[SHOWN_URI_BYTES + 4];
+    size_t whole, length;
 
+    remedy_escape(uri, sizeof uri, given);
+    whole = strlen(uri);
+    length = whole < SHOWN_URI_BYTES ? whole : SHOWN_URI_BYTES;
     while (length < whole && length > 0 && ((unsigned char) uri[length] & 0xc0) == 0x80)
         length--;
     for (size_t i = 0; i < length; i++)

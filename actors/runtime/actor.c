@@ -464,7 +464,7 @@ actor_start(const struct actor_kind *kind, const char *name, const void *args,
     host->wake_ms = NO_DEADLINE;
     host->stop_ms = NO_DEADLINE;
     if (begin(actor, args, &why) != DONE) {
-        report_set(report, REFUSED, CAUSE_CONFIG, "%s: %-s", name, why.text);
+        report_set(report, REFUSED, CAUSE_CONFIG, "%s: %s", name, why.text);
         close_sockets(host);
         actor_free(&actor);
     }

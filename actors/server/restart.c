@@ -38,7 +38,7 @@ check_changes(const struct conf *old, const struct conf *next, struct report *re
         if (next->cluster.name ? !strstr(changes.at[i].path, ".knarr.cluster.")
                                : !concerns_encryption(changes.at[i].path))
             outcome = report_set(report, REFUSED, CAUSE_CONFIG,
-                "ov.conf has another change, which the server does not use yet: %.200s. First %-s",
+                "ov.conf has another change, which the server does not use yet: %.200s. First %s",
                 changes.at[i].path,
                 changes.at[i].needs_restart ? "restart the server" : "run knarr reload");
     conf_changes_free(&changes);

@@ -89,7 +89,7 @@ refuse(struct hub *self, struct forwarded *access, const char *reason)
 {
     struct report report;
 
-    report_set(&report, RETRY, CAUSE_NETWORK, "%s: %-s", access->name, reason);
+    report_set(&report, RETRY, CAUSE_NETWORK, "%s: %s", access->name, reason);
     answer(self, access,
         (struct message_accessed){ .outcome = RETRY,
             .cause = report.cause,
@@ -136,7 +136,7 @@ report_down(struct hub *self, struct assignment *assignment, const char *reason)
     struct report report = { .cause = CAUSE_NONE };
 
     if (*reason)
-        report_set(&report, RETRY, CAUSE_NETWORK, "%s: %-s", assignment->name, reason);
+        report_set(&report, RETRY, CAUSE_NETWORK, "%s: %s", assignment->name, reason);
     assignment->report_ms = *reason ? clock_ms() + DOWN_REPORT_MS : 0;
     post(&self->journal,
         &(struct message){ .tag = PROGRESS,

@@ -88,7 +88,7 @@ damaged(const struct content *c, struct report *report)
 {
     const struct report why = *report;
 
-    return report_set(report, REFUSED, why.cause, "%s: %s: %-s", c->place->name,
+    return report_set(report, REFUSED, why.cause, "%s: %s: %s", c->place->name,
         path_excerpt(c->reading->path).text, why.text);
 }
 

@@ -72,7 +72,7 @@ aside_link(struct blocking place, const char *owner, uint64_t seq, const struct 
     }
     return report_set(report, outcome,
         why.cause == CAUSE_CONFLICT || why.cause == CAUSE_DAMAGED ? CAUSE_BUSY : why.cause,
-        "%s: %s is %s, and stays until it can be set aside: %-s", owner,
+        "%s: %s is %s, and stays until it can be set aside: %s", owner,
         path_excerpt(copy->path).text,
         is_hidden ? "not the recorded version" : "newer than on the primary", why.text);
 }

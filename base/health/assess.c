@@ -434,7 +434,7 @@ add_for_folder(struct health *health, const struct folder_facts *folder, enum he
     char text[TEXT_BYTES];
     va_list arguments;
 
-    remedy_format(text, sizeof text, "folder %.400s: ", folder->uri);
+    snprintf(text, sizeof text, "folder %.400s: ", folder->uri);
     va_start(arguments, format);
     remedy_vformat(text + strlen(text), sizeof text - strlen(text), format, arguments);
     va_end(arguments);
@@ -470,6 +470,7 @@ assess_folder(const struct folder_facts *folder, struct health *health)
 {
     const char *files = folder->without_versions;
     const bool is_all = files && strcmp(files, "*") == 0;
+    char lost_in[300];
 
     if (folder->is_silent)
         add_for_folder(health, folder,
@@ -477,9 +478,11 @@ assess_folder(const struct folder_facts *folder, struct health *health)
             remedy_for_silence(folder), "the watcher has ended or hangs");
     else if (*folder->trouble)
         add_for_folder(health, folder, folder->code, NULL, "%s", folder->trouble);
-    if (folder->lost > 0)
+    if (folder->lost > 0) {
+        remedy_escape(lost_in, sizeof lost_in, folder->lost_in);
         add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES, NULL,
-            "%" PRIu64 " files were removed or replaced, in %.300s", folder->lost, folder->lost_in);
+            "%" PRIu64 " files were removed or replaced, in %s", folder->lost, lost_in);
+    }
     if (files)
         add_for_folder(health, folder, HEALTH_FOLDER_WITHOUT_VERSIONS, remedy_for_versions(folder),
             "no backup keeps versions of its files%s%s", is_all ? "" : " such as ",

@@ -216,11 +216,10 @@ health_word(const struct health *self)
 char *
 health_sentence(const struct health_item *item)
 {
-    char example[2 * PATH_MAX] = "";
+    char example[2 * PATH_MAX];
 
-    if (*item->example)
-        remedy_format(example, sizeof example, ", such as %s", item->example);
-    return memory_print("%s%s", item->text, example);
+    remedy_escape(example, sizeof example, item->example);
+    return memory_print("%s%s%s", item->text, *example ? ", such as " : "", example);
 }
 
 /* Append a problem with its remedy, or a note, to a line. */

@@ -233,72 +233,39 @@ expand_phrases(const char *message)
 
 /* ---- writing a message --------------------------------------------------------------------- */
 
-/* Return the length of the text that the format makes up to `end`. */
-static size_t
-length_up_to(const char *format, const char *end, va_list values)
+void
+remedy_escape(char *into, size_t size, const char *name)
 {
-    char *start = view_dup((struct view){ format, (size_t) (end - format) });
-    va_list copy;
-    int length;
+    size_t used = 0;
 
-    va_copy(copy, values);
-    length = vsnprintf(NULL, 0, start, copy);
-    va_end(copy);
-    free(start);
-    return (size_t) length;
-}
+    for (const char *at = name; *at; at++) {
+        /* The start of the name may follow a colon in the message. */
+        const bool is_advice =
+            phrase_at(name, at) || (at == name ? find_command(at) : command_at(name, at));
 
-/* Return true if this byte of the formatted text comes from a name. */
-static bool
-is_in_name(size_t offset, const char *format, va_list values)
-{
-    for (const char *at = strchr(format, '%'), *end; at; at = strchr(end, '%')) {
-        end = strpbrk(at + 1, "%cdiouxXefgps") + 1;
-        if (end[-1] == 's' && at[1] != '-' && (at > format || *end) &&
-            offset >= length_up_to(format, at, values) &&
-            offset < length_up_to(format, end, values))
-            return true;
+        if (used + is_advice + 1 >= size)
+            break;
+        if (is_advice)
+            into[used++] = '\\';
+        into[used++] = *at;
     }
-    return false;
+    into[used] = '\0';
 }
 
 void
 remedy_vformat(char *into, size_t size, const char *format, va_list values)
 {
-    size_t used = 0;
-    va_list copy;
+    const char *end;
     char *text;
 
-    va_copy(copy, values);
-    if (vasprintf(&text, format, copy) < 0)
+    if (vasprintf(&text, format, values) < 0)
         memory_exhausted();
-    va_end(copy);
-    for (const char *at = text, *end; *at; at = end) {
-        /* What begins this message may follow a colon in the next one. */
-        const bool is_advice =
-            phrase_at(text, at) || (at == text ? find_command(at) : command_at(text, at));
-        const bool is_escaped = is_advice && is_in_name((size_t) (at - text), format, values);
-
-        end = is_advice && !is_escaped ? step_over(text, at) : at + 1;
-        if (used + is_escaped + (size_t) (end - at) >= size)
-            break;
-        if (is_escaped)
-            into[used++] = '\\';
-        while (at < end)
-            into[used++] = *at++;
-    }
-    into[used] = '\0';
+    end = text + strlen(text);
+    if ((size_t) (end - text) >= size)
+        for (end = text; (size_t) (step_over(text, end) - text) < size;)
+            end = step_over(text, end);
+    *(char *) mempcpy(into, text, (size_t) (end - text)) = '\0';
     free(text);
-}
-
-void
-remedy_format(char *into, size_t size, const char *format, ...)
-{
-    va_list values;
-
-    va_start(values, format);
-    remedy_vformat(into, size, format, values);
-    va_end(values);
 }
 
 /* ---- reading a message --------------------------------------------------------------------- */

@@ -17,9 +17,8 @@
  * message, at a bracket, or at a full stop, comma or semicolon. In the middle of a clause, put it
  * between `backticks`. remedy.c lists the commands, and the rights that each one needs.
  *
- * Messages also name files, and anybody may call a file "a: knarr rm b". Only the format tells such
- * a name from our own words, so a message with a name must come from remedy_format(). report_set()
- * and call_failed() use it.
+ * Messages also name files, and anybody may call a file "a: knarr rm b". So pass a name that somebody
+ * else has chosen through remedy_escape().
  */
 
 #include <stdarg.h>
@@ -47,14 +46,10 @@ struct remedy_reader {
 /* The reader of this process's messages. Set it before a thread starts: conf/service.h. */
 extern struct remedy_reader remedy_reader;
 
-/*
- * Like snprintf(), but if a %s looks like advice, it gets a backslash: "a: \knarr rm b". Write %-s
- * for a value that is a message itself, and may have advice. A format with nothing but one value
- * passes a message on, too. A command that does not fit is left out, because half of it could do
- * harm.
- */
-void remedy_format(char *into, size_t size, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+/* Copy as much of a name as fits, with a backslash before what looks like advice: "a: \knarr rm b". */
+void remedy_escape(char *into, size_t size, const char *name);
+
+/* Like vsnprintf(), but leave out a command that does not fit, because half of it could do harm. */
 void remedy_vformat(char *into, size_t size, const char *format, va_list)
     __attribute__((format(printf, 3, 0)));
 

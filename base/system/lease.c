@@ -22,7 +22,7 @@ void
 lease_explain(const char *reason)
 {
     mutex_lock(&guard);
-    report_set(&refusal, RETRY, CAUSE_NOT_LEADER, "this server does not serve now: %-s", reason);
+    report_set(&refusal, RETRY, CAUSE_NOT_LEADER, "this server does not serve now: %s", reason);
     mutex_unlock(&guard);
 }
 

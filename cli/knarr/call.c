@@ -101,7 +101,7 @@ call_refused(const struct knarr_result *result)
     if (result->copy_count > 0 && strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0)
         print_missed_quorum(result);
     else
-        call_failed("%-s (%s)", *result->reason ? result->reason : "no reason was given",
+        call_failed("%s (%s)", *result->reason ? result->reason : "no reason was given",
             result->code);
     for (size_t i = 0; i < result->copy_count; i++) {
         const struct knarr_copy *copy = &result->copies[i];

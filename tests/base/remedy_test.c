@@ -75,10 +75,11 @@ no_name_becomes_advice(void)
     remedy_reader = (struct remedy_reader){ RIGHTS_NONE, .unit = "knarr" };
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         struct report inner, outer;
-        char *adapted;
+        char name[64], *adapted;
 
-        report_set(&inner, RETRY, CAUSE_IO, "%s: error %d", names[i], 5);
-        report_set(&outer, RETRY, CAUSE_IO, "usb is down. Why: %-s", inner.text);
+        remedy_escape(name, sizeof name, names[i]);
+        report_set(&inner, RETRY, CAUSE_IO, "%s: error %d", name, 5);
+        report_set(&outer, RETRY, CAUSE_IO, "usb is down. Why: %s", inner.text);
         adapted = remedy_adapt(outer.text, REMEDY_ONE_LINE);
         check(strcmp(adapted, outer.text) == 0);
         check(!remedy_find_advice(outer.text));
@@ -91,10 +92,12 @@ advice_survives_beside_a_name(void)
 {
     const char *name = "a. b: knarr rm x";
     struct report inner, outer;
+    char escaped[64];
 
-    report_set(&inner, RETRY, CAUSE_IO, "%s is lost. Run knarr get %s", name,
+    remedy_escape(escaped, sizeof escaped, name);
+    report_set(&inner, RETRY, CAUSE_IO, "%s is lost. Run knarr get %s", escaped,
         shell_word(name).text);
-    report_set(&outer, RETRY, CAUSE_IO, "usb: %-s", inner.text);
+    report_set(&outer, RETRY, CAUSE_IO, "usb: %s", inner.text);
     check(strcmp(outer.text, "usb: a. b: \\knarr rm x is lost. Run knarr get 'a. b: knarr rm x'") ==
         0);
     check(strncmp(remedy_find_advice(outer.text), ". Run", 5) == 0);
@@ -103,10 +106,12 @@ advice_survives_beside_a_name(void)
 static void
 a_command_is_whole_or_absent(void)
 {
-    char text[32];
+    struct report report;
+    const int width = sizeof report.text - 24;
 
-    remedy_format(text, sizeof text, "lost: knarr rm %s", shell_word("my old photos/a.jpg").text);
-    check(strcmp(text, "lost: ") == 0);
+    report_set(&report, RETRY, CAUSE_IO, "%*s: knarr rm %s", width, "lost",
+        shell_word("my old photos/a.jpg").text);
+    check(strcmp(report.text + width, ": ") == 0);
 }
 
 static const struct test tests[] = {

@@ -227,7 +227,7 @@ prune_ask(struct backup *self, const struct message_access *m)
         begin(self, m);
         return;
     }
-    report_set(&report, REFUSED, CAUSE_BUSY, "'%s' %-s", self->args.backend.name,
+    report_set(&report, REFUSED, CAUSE_BUSY, "'%s' %s", self->args.backend.name,
         self->prune.running ? "is busy with another prune"
                             : "is paused or down, so nothing was removed. See knarr sync status");
     answer(self, &(struct prune){ .ticket = m->ticket }, REFUSED, &report);
@@ -324,7 +324,7 @@ prune_advise(const struct backup *self, struct report *report)
         return;
     if (!self->args.relay && self->claim->lifecycle.rules.versioning == VERSIONING_ON) {
         report_set(report, RETRY, full.cause,
-            "%-.380s. To free the oldest versions: " FREE_IN_BUCKET, full.text);
+            "%.380s. To free the oldest versions: " FREE_IN_BUCKET, full.text);
         return;
     }
     command = self->args.relay
@@ -332,7 +332,7 @@ prune_advise(const struct backup *self, struct report *report)
               shell_word(self->args.config ? self->args.config : "FILE").text)
         : memory_print(": knarr prune %s", self->args.backend.name);
     report_set(report, RETRY, full.cause,
-        "%-.240s. To see how much its versions take, run%-s --versions-before 1s. To free the "
+        "%.240s. To see how much its versions take, run%s --versions-before 1s. To free the "
         "oldest, "
         "choose an age, and add --yes",
         full.text, command);

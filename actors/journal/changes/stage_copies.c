@@ -122,8 +122,7 @@ decide_after_failure(struct journal *journal, const struct stage_copies *self, b
     if (report->cause != CAUSE_NO_SPACE || offload_leaving_bytes(journal, 1, &obstacle) > 0 ||
         !obstacle.text[0])
         return has_copy ? DONE : REFUSED;
-    return report_set(report, REFUSED, CAUSE_NO_SPACE, "%-s. %-s", self->failure.text,
-        obstacle.text);
+    return report_set(report, REFUSED, CAUSE_NO_SPACE, "%s. %s", self->failure.text, obstacle.text);
 }
 
 enum outcome
@@ -163,7 +162,7 @@ stage_copies_take_result(struct journal *journal, struct stage_copies *self, uns
         copy->due_ms = clock_ms() + ASK_AGAIN_MS;
     } else {
         copy->state = FAILED;
-        report_set(&self->failure, REFUSED, m->cause, "the node '%s' cannot store the file: %-.*s",
+        report_set(&self->failure, REFUSED, m->cause, "the node '%s' cannot store the file: %.*s",
             journal->backups[b].name, VIEW(m->reason));
     }
 }

@@ -76,7 +76,7 @@ fetch(struct mirror *self, uint64_t offset, const struct change *put, struct byt
         return outcome;
     is_lasting = outcome == REFUSED || report->cause == CAUSE_IO;
     return report_set(&self->failure, DONE, is_lasting ? report->cause : CAUSE_NONE,
-        "at the leader: %-s", report->text);
+        "at the leader: %s", report->text);
 }
 
 static void

@@ -44,9 +44,9 @@ absent_state(struct journal *self, unsigned b, struct report *reason)
     away_describe(self, b, &dates);
     if (*gap)
         report_set(reason, RETRY, CAUSE_NONE,
-            "away_days do not count, because the backup %s; %s; %-s", gap, dates.text, cause);
+            "away_days do not count, because the backup %s; %s; %s", gap, dates.text, cause);
     else
-        report_set(reason, RETRY, CAUSE_NONE, "%s; %-s", dates.text, cause);
+        report_set(reason, RETRY, CAUSE_NONE, "%s; %s", dates.text, cause);
     return away_is_excused(self, b) ? STATE_AWAY : STATE_DOWN;
 }
 
@@ -74,7 +74,7 @@ status_state(struct journal *self, unsigned b, const struct backlog *backlog, st
         return absent_state(self, b, reason);
     limits_reason(self, b, &limited);
     if (down && is_paused)
-        report_set(reason, RETRY, CAUSE_NONE, "also paused (%-s); %-s", limited.text, down);
+        report_set(reason, RETRY, CAUSE_NONE, "also paused (%s); %s", limited.text, down);
     else if (down)
         report_set(reason, RETRY, CAUSE_NONE, "%s", down);
     else if (is_paused || (backlog->rows > 0 && !backlog->reason[0]))

@@ -120,7 +120,7 @@ walk_primary(struct journal *self, struct walk *walk, enum scan scan, struct rep
         }
     }
     if (step == WALK_FAILED)
-        return report_set(report, RETRY, walk->report.cause, "cannot scan the primary: %-s",
+        return report_set(report, RETRY, walk->report.cause, "cannot scan the primary: %s",
             walk->report.text);
     LOG(INFO, "scanned", "paths=%" PRIu64 " not_listed=%" PRIu64, paths, denied);
     return catalog_set_number(self->catalog, NEXT_SCAN, denied > 0 ? SCAN_ADDS : SCAN_NONE, report);

@@ -216,7 +216,7 @@ on_repeated(struct journal *self, struct step *step)
         return;
     report_set(&report, step->outcome, step->report.cause,
         "cannot apply change %" PRIu64 " to the primary again, so nothing is served (nothing is "
-        "lost: fix this and start again): %-s",
+        "lost: fix this and start again): %s",
         op ? op->seq : self->recovery->begin_seq - 1, step->report.text);
     journal_break(self, &report);
 }

@@ -173,7 +173,7 @@ refuse_closed(struct journal *self, unsigned backup, struct report *report)
     const char *reason = feed_down_reason(self, backup);
 
     return report_set(report, RETRY, CAUSE_NETWORK,
-        "'%s' is not open now, so nothing was removed: %-s", self->backups[backup].name,
+        "'%s' is not open now, so nothing was removed: %s", self->backups[backup].name,
         reason ? reason : "see knarr sync status");
 }
 

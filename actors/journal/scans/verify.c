@@ -110,7 +110,7 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
 
     *unseen = scanning_of(self, place)->asked.unseen;
     if (!unseen->text[0] && archived > 0 && self->scans->verifying.depth >= SCAN_KEYS)
-        report_set(unseen, REFUSED, CAUSE_ARCHIVED, "%" PRIu64 " archived file%s; %-s", archived,
+        report_set(unseen, REFUSED, CAUSE_ARCHIVED, "%" PRIu64 " archived file%s; %s", archived,
             archived == 1 ? "" : "s", health_kinds[HEALTH_FILES_ARCHIVED].remedy);
     if (!unseen->text[0] && unaudited_disks(self, place).recent > 0)
         report_set(unseen, REFUSED, CAUSE_NONE,

@@ -282,7 +282,7 @@ renew(struct bucket_lease *self, struct report *report)
 
     for (int tries = 0; outcome == RETRY && tries < TRIES; tries++)
         outcome = renew_once(self, report);
-    report_set(&why, RETRY, CAUSE_NETWORK, "the lease of the primary is not renewed: %-s",
+    report_set(&why, RETRY, CAUSE_NETWORK, "the lease of the primary is not renewed: %s",
         outcome == DONE ? "the bucket has not answered yet" : report->text);
     lease_explain(why.text);
     lease_hold_until(self->valid_until_ms);

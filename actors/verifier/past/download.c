@@ -305,7 +305,7 @@ read_piece(struct archive *archive, struct piece_read *read, const struct messag
     if (!(continues && fetch(read, read->offset, read->length)) &&
         !search(archive, read, m, false) &&
         !(takes_other_forms(read) && search(archive, read, m, true)))
-        return report_set(report, REFUSED, CAUSE_DAMAGED, "no backup has this version of %s%s%-s",
+        return report_set(report, REFUSED, CAUSE_DAMAGED, "no backup has this version of %s%s%s",
             path_excerpt(self->wanted.path).text, read->failure.text[0] ? ": " : "",
             read->failure.text);
     if (check_piece(self, read))

@@ -283,7 +283,7 @@ classify_attempt(struct job *job, enum outcome *outcome)
         const struct report why = job->report;
         const bool may_pass = *outcome == RETRY && !job_is_cancelled(job);
 
-        *outcome = report_set(&job->report, RETRY, why.cause, "%s: %-s", self->name, why.text);
+        *outcome = report_set(&job->report, RETRY, why.cause, "%s: %s", self->name, why.text);
         return may_pass && may_repeat(self, request, COST_OF_NO_RESPONSE)
             ? backoff_ms(self, request)
             : NO_DEADLINE;

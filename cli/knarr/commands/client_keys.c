@@ -19,7 +19,7 @@ check_readable(const char *file)
     enum exit_code code = EXIT_DONE;
 
     if (access(denied, R_OK) != 0 && errno == EACCES)
-        code = call_failed("%s cannot be read: %s%-s", denied, strerror(EACCES),
+        code = call_failed("%s cannot be read: %s%s", denied, strerror(EACCES),
             rights_advice(EACCES, denied).text);
     free(secret);
     return code;

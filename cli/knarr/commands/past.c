@@ -61,7 +61,7 @@ note_failure(void *context, const struct earlier_backup *backup)
     if (!*backup->failure || is_printed)
         return;
     bytes_add(&past.failed, (struct view){ backup->name, strlen(backup->name) + 1 });
-    call_notice("'%s' was not seen: %-s", backup->name, backup->failure);
+    call_notice("'%s' was not seen: %s", backup->name, backup->failure);
 }
 
 static void

@@ -226,7 +226,7 @@ restore_unwatched(struct restore *self, const char *uri)
         call_path(folder->uri, top, &(struct report){ CAUSE_NONE, "" });
         command = folder_command_to_get(folder, top, path, options.at);
         code = call_failed("%s is not restored, because it follows a watched folder. To put the "
-                           "earlier files into that folder: %-s",
+                           "earlier files into that folder: %s",
             is_watched(self, path) ? uri : folder->uri, command);
         free(command);
     }

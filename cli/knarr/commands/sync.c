@@ -327,7 +327,7 @@ wait_and_name_away(struct knarr *knarr, const struct delay *what, uint64_t timeo
     delay_end();
     for (size_t i = 0; i < result->copy_count && result->outcome == KNARR_DONE; i++)
         if (strcmp(result->copies[i].state, "away") == 0)
-            call_notice("'%s' is %-s", result->copies[i].backup, result->copies[i].reason);
+            call_notice("'%s' is %s", result->copies[i].backup, result->copies[i].reason);
 }
 
 static enum exit_code

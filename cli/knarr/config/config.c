@@ -43,7 +43,7 @@ warn_of_disk(const struct conf_backend *primary, const struct conf_backend *back
         health_assess(&(struct health_facts){ .backups = &facts, .backup_count = 1 });
 
     for (size_t i = 0; i < health.count; i++)
-        call_notice("warning: %-s, at %s; %-s", health.items[i].text, backup->place,
+        call_notice("warning: %s, at %s; %s", health.items[i].text, backup->place,
             health.items[i].remedy);
     health_fini(&health);
 }
@@ -104,7 +104,7 @@ check_newest(void *context, const struct knarr_backup_status *status)
     if (strcmp(status->backup, conf->backups[conf->backup_count - 1].name) == 0 &&
         (strcmp(status->state, "down") == 0 || strcmp(status->state, "paused") == 0))
         revision->code =
-            call_failed("but the server cannot use the backup yet: %-s", status->reason);
+            call_failed("but the server cannot use the backup yet: %s", status->reason);
     return true;
 }
 

@@ -1,6 +1,7 @@
 #include "cli/knarr/copy/copy_plan.h"
 
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/path.h"
@@ -81,17 +82,22 @@ void
 copy_report_errno(struct copy_plan *self, const char *path, const char *act)
 {
     const char *reason = errno == ELOOP ? "a symbolic link is in the way" : strerror(errno);
+    char shown[PATH_MAX];
 
     progress_end(&self->progress);
-    self->code = call_failed("%s cannot be %s: %s", path, act, reason);
+    remedy_escape(shown, sizeof shown, path);
+    self->code = call_failed("%s cannot be %s: %s", shown, act, reason);
 }
 
 static void
 skip(struct copy_plan *self, char *take_name, const char *reason)
 {
+    char shown[PATH_MAX];
+
     progress_end(&self->progress);
     self->skipped++;
-    self->code = call_failed("%s is skipped: %s", take_name, reason);
+    remedy_escape(shown, sizeof shown, take_name);
+    self->code = call_failed("%s is skipped: %s", shown, reason);
     free(take_name);
 }
 

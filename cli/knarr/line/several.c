@@ -137,7 +137,7 @@ check_remote_target(struct call *call, const char *target, bool may_be_new)
     if (!call_connect(call))
         return call->status;
     if (is_forbidden(target, &report))
-        return call_failed("%-s (%s)", report.text, cause_code(report.cause));
+        return call_failed("%s (%s)", report.text, cause_code(report.cause));
     uri = memory_print("%s", target);
     do {
         knarr_result_clear(&result);

@@ -180,7 +180,7 @@ judge_flush(const struct folders *first, const struct folder *folder)
     if (!is_flushed(first, folder))
         return call_failed("%s still has unsent changes", folder->directory);
     if (!is_well)
-        return call_failed("%s is not complete on the primary: %-s", folder->directory,
+        return call_failed("%s is not complete on the primary: %s", folder->directory,
             folder->trouble);
     return EXIT_DONE;
 }

@@ -211,27 +211,28 @@ describe(const struct watcher *self, const struct message_folder_report *m,
     const struct watch_job *first = NULL;
     const size_t failed = count_failed(self, &first);
     const uint64_t excluded = HASH_COUNT(excluded_held(self)), differing = m->held - excluded;
+    char example[200];
 
     if (*self->unusable.text) {
         snprintf(text, FOLDER_TROUBLE_BYTES, "%s", self->unusable.text);
         return HEALTH_FOLDER_UNREADABLE;
     }
     if (differing > 0) {
-        remedy_format(text, FOLDER_TROUBLE_BYTES,
+        remedy_escape(example, sizeof example, m->held_paths.at);
+        snprintf(text, FOLDER_TROUBLE_BYTES,
             "%.300s %s. The server keeps %" PRIu64
             " %s that the folder lacks or has with other content, such as %.*s",
             self->top,
             self->guarded ? "is new, restored or without its disk"
                           : "has lost many files while nobody watched",
-            differing, differing == 1 ? "path" : "paths",
-            (int) MIN(strcspn(m->held_paths.at, "\n"), 200), m->held_paths.at);
+            differing, differing == 1 ? "path" : "paths", (int) strcspn(example, "\n"), example);
         return HEALTH_FOLDER_DIFFERS;
     }
     if (excluded > 0) {
-        remedy_format(text, FOLDER_TROUBLE_BYTES,
-            "the excludes have changed, and %" PRIu64
-            " excluded %s held in the copy, such as %.200s",
-            excluded, excluded == 1 ? "path is" : "paths are", self->excluded->path);
+        remedy_escape(example, sizeof example, self->excluded->path);
+        snprintf(text, FOLDER_TROUBLE_BYTES,
+            "the excludes have changed, and %" PRIu64 " excluded %s held in the copy, such as %s",
+            excluded, excluded == 1 ? "path is" : "paths are", example);
         return HEALTH_FOLDER_EXCLUDES_CHANGED;
     }
     if (first) {

@@ -73,7 +73,7 @@ workers_conf(void)
             conf->worker_curve_dir);
         conf_free(&conf);
     } else if (conf && workers_check_own_keys(conf, &report) != DONE) {
-        call_failed("nothing was changed: %-s. Run this command on the leader; see knarr cluster",
+        call_failed("nothing was changed: %s. Run this command on the leader; see knarr cluster",
             report.text);
         conf_free(&conf);
     }
@@ -117,6 +117,6 @@ workers_share(const struct conf *conf, bool is_revocation)
     }
     if (ask_leader(conf, &report) == DONE)
         return EXIT_DONE;
-    return call_failed("only this node is known to have the change of the keys: %-s. Later, %s",
+    return call_failed("only this node is known to have the change of the keys: %s. Later, %s",
         report.text, is_revocation ? "repeat the command" : "invite or allow the worker again");
 }

@@ -136,7 +136,7 @@ probe_backend(const struct backend_kind *kind, struct backend *backend, bool nee
 
         if (outcome == DONE)
             continue;
-        report_set(report, outcome, cause.cause, "%s failed: %-s", steps[i].what, cause.text);
+        report_set(report, outcome, cause.cause, "%s failed: %s", steps[i].what, cause.text);
         do_clear(&probe);
         return outcome;
     }

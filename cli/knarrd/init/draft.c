@@ -130,7 +130,7 @@ advise_restore(const char *place, const struct bucket *bucket, struct report *re
     const struct report cause = *report;
     char *command = bucket_way_back(bucket, place);
 
-    report_set(report, REFUSED, CAUSE_CONFIG, "%-.260s. If it is the backup of a lost server: %-s",
+    report_set(report, REFUSED, CAUSE_CONFIG, "%.260s. If it is the backup of a lost server: %s",
         cause.text, command);
     free(command);
     return REFUSED;

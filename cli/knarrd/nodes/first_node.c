@@ -346,7 +346,7 @@ request_restart(struct first_node *self)
         operate_reload(knarr, RELOAD_RESTARTS, on_reload_item, self, &result);
     }
     if (result.outcome != KNARR_DONE)
-        REFUSE("%-s. Or stop the server, and repeat the command", result.reason);
+        REFUSE("%s. Or stop the server, and repeat the command", result.reason);
     knarr_result_clear(&result);
     knarr_close(&knarr);
     zcert_destroy(&key);

@@ -613,7 +613,7 @@ restore_file(struct knarr *knarr, const char *path, const json_t *file, struct r
 
         if (knarr_get(knarr, uri, 0, PIECE_BYTES, collect, &piece, NULL, &result) != KNARR_DONE)
             is_ok = report_set(report, REFUSED, CAUSE_NOT_FOUND,
-                        "the snapshot of %s lacks a piece: %-s", path, result.reason) == DONE;
+                        "the snapshot of %s lacks a piece: %s", path, result.reason) == DONE;
         else if (disk_write_all(fd, piece.at, piece.length, (off_t) i * PIECE_BYTES) != 0)
             is_ok = fail(report, "write", path);
         bytes_free(&piece);
