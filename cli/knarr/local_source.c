@@ -301,6 +301,17 @@ put_tail(struct local_source *self, const struct knarr_entry *head, struct knarr
     return false;
 }
 
+/* An append would fill such a hole with zeros, in every place. */
+static bool
+has_hole_after(const struct local_source *self, uint64_t offset)
+{
+    const off_t position = lseek(self->fd, 0, SEEK_CUR);
+    const off_t hole = lseek(self->fd, (off_t) offset, SEEK_HOLE);
+
+    lseek(self->fd, position, SEEK_SET);
+    return hole >= 0 && (uint64_t) hole < self->size;
+}
+
 enum knarr_outcome
 source_put_grown(struct local_source *self, struct knarr *knarr, const char *uri,
     const struct knarr_write_options *write_options, struct knarr_result *result)
@@ -310,7 +321,8 @@ source_put_grown(struct local_source *self, struct knarr *knarr, const char *uri
 
     knarr_describe(knarr, uri, call_copy_entry, &head, result);
     knarr_result_clear(result);
-    if (self->size == KNARR_SIZE_UNKNOWN || !self->sum || head.size >= self->size)
+    if (self->size == KNARR_SIZE_UNKNOWN || !self->sum || head.size >= self->size ||
+        has_hole_after(self, head.size))
         return source_put(self, knarr, uri, write_options, result);
     is_sent = source_starts_with(self, head.size, head.hash) &&
         put_tail(self, &head, knarr, uri, write_options, result);
