@@ -706,7 +706,7 @@ list_difference(struct copy_plan *self, struct copy_item *item, const struct cop
     item->is_new = true;
     if (!is_unwanted)
         compare(self, item, there);
-    if (there && (is_unwanted || (item->is_blocked && !item->is_failed)))
+    if (there && (is_unwanted || (there->is_directory && item->is_blocked && !item->is_failed)))
         differs(context, there, true);
     else if (!is_unwanted && (item->is_directory || item->needs_copy || item->has_other_mode))
         differs(context, item, false);
@@ -731,16 +731,29 @@ copy_list_differences(struct copy_plan *self, const struct copy_item *directory,
     items_fini(&target);
 }
 
-bool
-copy_list_stored(struct copy_plan *self, char *directory,
-    void (*each)(void *context, const struct copy_item *), void *context)
+static bool
+visit_included(struct copy_plan *self, bool is_local, char *directory, copy_visit *each,
+    void *context)
 {
-    struct copy_items stored = { NULL, 0, 0 };
-    const bool is_complete = list_remote(self, &(struct copy_item){ .path = directory }, &stored);
+    struct copy_items items = { NULL, 0, 0 };
+    const bool is_complete =
+        list_sorted(self, is_local, &(struct copy_item){ .path = directory }, &items);
 
-    for (size_t i = 0; i < stored.count; i++)
-        if (!is_excluded(self, &stored.at[i]))
-            each(context, &stored.at[i]);
-    items_fini(&stored);
+    for (size_t i = 0; i < items.count; i++)
+        if (!is_excluded(self, &items.at[i]))
+            each(context, &items.at[i]);
+    items_fini(&items);
     return is_complete;
+}
+
+bool
+copy_list_local(struct copy_plan *self, char *directory, copy_visit *each, void *context)
+{
+    return visit_included(self, true, directory, each, context);
+}
+
+bool
+copy_list_stored(struct copy_plan *self, char *directory, copy_visit *each, void *context)
+{
+    return visit_included(self, false, directory, each, context);
 }

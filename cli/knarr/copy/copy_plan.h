@@ -100,9 +100,10 @@ void copy_plan_item(struct copy_plan *, struct copy_item *);
 typedef void copy_differs(void *context, const struct copy_item *, bool is_extra);
 void copy_list_differences(struct copy_plan *, const struct copy_item *directory, copy_differs *,
     void *context);
-/* Visit the server's entries of a directory, except the excluded ones. False: an error. */
-bool copy_list_stored(struct copy_plan *, char *directory,
-    void (*each)(void *context, const struct copy_item *), void *context);
+/* Visit the local or the server's entries of a directory, except the excluded ones. False: an error. */
+typedef void copy_visit(void *context, const struct copy_item *);
+bool copy_list_local(struct copy_plan *, char *directory, copy_visit *, void *context);
+bool copy_list_stored(struct copy_plan *, char *directory, copy_visit *, void *context);
 
 /* Return the local path and the URI of an item.  The caller frees the result. */
 char *copy_path(const struct copy_plan *, const struct copy_item *);

@@ -25,7 +25,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <fts.h>
 #include <grp.h>
 #include <pwd.h>
 #include <stdlib.h>
@@ -55,40 +54,42 @@ struct contents {
     bool is_complete;
 };
 
-/* Count an entry, unless the watcher would leave it out. That prints a notice for knarr's own. */
-static void
-count_entry(FTS *tree, FTSENT *entry, struct copy_plan *plan, struct contents *contents)
-{
-    char *below = entry->fts_path + strlen(plan->directory);
-    struct copy_item item = { .path = below + (*below == '/') };
-    const bool is_file = entry->fts_info == FTS_F;
-    const bool has_error =
-        entry->fts_info == FTS_DNR || entry->fts_info == FTS_NS || entry->fts_info == FTS_ERR;
+struct count {
+    struct copy_plan plan;
+    struct contents *contents;
+};
 
-    if (entry->fts_level > 0 &&
-        (patterns_match(plan->excludes, item.path, has_error || entry->fts_info == FTS_D) ||
-            (entry->fts_info != FTS_NS && copy_stat_local(plan, &item) &&
-                copy_ignores(plan, &item)))) {
-        fts_set(tree, entry, FTS_SKIP);
+/* Count an entry and all below it, except what the watcher would leave out, and say so for knarr's own. */
+static void
+count_entry(void *context, const struct copy_item *item)
+{
+    struct count *count = context;
+    struct contents *contents = count->contents;
+    char *path;
+
+    if (*item->path && (item->is_link || copy_ignores(&count->plan, item)))
         return;
+    path = copy_path(&count->plan, item);
+    if (access(path, R_OK) != 0) {
+        if (errno != ENOENT && !*contents->unreadable)
+            snprintf(contents->unreadable, sizeof contents->unreadable, "%s", path);
+    } else if (item->is_directory) {
+        copy_list_local(&count->plan, item->path, count_entry, count);
+    } else {
+        contents->files++;
+        contents->bytes += copy_space_for(&count->plan, item);
     }
-    if (!*contents->unreadable && (has_error || (is_file && access(entry->fts_accpath, R_OK) != 0)))
-        snprintf(contents->unreadable, sizeof contents->unreadable, "%s", entry->fts_path);
-    contents->files += is_file;
-    contents->bytes += is_file ? copy_space_for(plan, &item) : 0;
+    free(path);
 }
 
 static void
-count_tree(char *directory, struct copy_plan *plan, struct contents *contents)
+count_tree(struct count *count)
 {
-    FTS *tree =
-        fts_open((char *[]){ directory, NULL }, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
+    char top[] = "";
 
-    plan->top_fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    for (FTSENT *entry; tree && (entry = fts_read(tree));)
-        if (entry->fts_info != FTS_DP)
-            count_entry(tree, entry, plan, contents);
-    contents->is_complete = tree && fts_close(tree) == 0;
+    count->plan.top_fd = open(count->plan.directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    count_entry(count, &(struct copy_item){ .path = top, .is_directory = true });
+    count->contents->is_complete = true;
 }
 
 /* Become the user, with the groups of a login. Only root can; any other user stays. */
@@ -131,14 +132,15 @@ count_as(const struct conf *conf, uid_t user, char *directory, char *const *patt
     fflush(stdout); /* a notice of the child flushes it, too */
     child = fork();
     if (child == 0) {
-        struct copy_plan plan = { .directory = directory,
-            .is_upload = true,
-            .excludes = patterns,
-            .keeps_holes = keeps_holes(&conf->primary) };
+        struct count count = { .plan = { .directory = directory,
+                                   .is_upload = true,
+                                   .excludes = patterns,
+                                   .keeps_holes = keeps_holes(&conf->primary) },
+            .contents = shared };
 
-        own_secrets_read(&plan.secrets);
+        own_secrets_read(&count.plan.secrets);
         if (become(user))
-            count_tree(directory, &plan, shared);
+            count_tree(&count);
         _exit(0);
     }
     if (child > 0)
