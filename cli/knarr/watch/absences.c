@@ -224,6 +224,16 @@ end_review(struct watcher *self)
     self->report_ms = 0;
 }
 
+/* Return true if an event may explain an absence, and its work is still to do. */
+static bool
+awaits_seen_removal(const struct watcher *self)
+{
+    for (const struct watch_job *job = self->absences.paths; job; job = job->hh.next)
+        if (job_covering(self->paths[URGENT], job->path))
+            return true;
+    return false;
+}
+
 /* List a slice of the copy. A review with a gap could release a lost file, and so begins again. */
 static void
 continue_review(struct watcher *self)
@@ -231,7 +241,7 @@ continue_review(struct watcher *self)
     struct absences *absences = &self->absences;
     struct watch_job **directories = &absences->review.directories;
     const uint64_t until_ms = clock_ms() + SLICE_MS;
-    bool has_gap = absences->has_unreviewed;
+    bool has_gap = absences->has_unreviewed || awaits_seen_removal(self);
 
     for (; *directories && !has_gap && clock_ms() < until_ms; job_drop(directories, *directories))
         has_gap = !copy_list_stored(&self->plan, (*directories)->path, take_stored, absences);
@@ -260,19 +270,19 @@ absences_step(struct watcher *self)
 {
     struct absences *absences = &self->absences;
 
-    if (!absences->review.directories) {
-        if (!work_is_done(self, BACKGROUND))
-            return UINT64_MAX;
-        if (!absences->paths)
-            absences_clear(self);
-        if (!absences->has_unreviewed && !absences->is_outdated)
-            return UINT64_MAX;
-        if (clock_ms() < absences->due_ms)
-            return absences->due_ms;
-        if (queue_returned(self))
-            return 0;
-        begin_review(absences);
+    if (absences->review.directories) {
+        continue_review(self);
+        return 0;
     }
-    continue_review(self);
+    if (!work_is_done(self, BACKGROUND))
+        return UINT64_MAX;
+    if (!absences->paths)
+        absences_clear(self);
+    if (!absences->has_unreviewed && !absences->is_outdated)
+        return UINT64_MAX;
+    if (clock_ms() < absences->due_ms)
+        return absences->due_ms;
+    if (!queue_returned(self))
+        begin_review(absences); /* it lists nothing until the next step has read the events */
     return 0;
 }

@@ -233,6 +233,18 @@ take(struct watcher *self, const struct inotify_event *event, const void *end)
     free(path);
 }
 
+/*
+ * Return true if the work must catch up before it gets more. Once the comparison of a flush is over,
+ * the flush waits for an empty queue, which a busy folder would otherwise never have.
+ */
+static bool
+is_behind(const struct watcher *self)
+{
+    const bool is_ending_flush = self->flushed != self->flushes && !self->is_comparing;
+
+    return HASH_COUNT(self->paths[URGENT]) >= (is_ending_flush ? 1 : JOBS_MAX);
+}
+
 /* Read the whole queue, to have both halves of a rename. */
 void
 events_read(struct watcher *self)
@@ -241,8 +253,7 @@ events_read(struct watcher *self)
     void *events, *end;
     ssize_t got;
 
-    if (HASH_COUNT(self->paths[URGENT]) >= JOBS_MAX ||
-        ioctl(self->inotify, FIONREAD, &waiting) != 0 || waiting == 0)
+    if (is_behind(self) || ioctl(self->inotify, FIONREAD, &waiting) != 0 || waiting == 0)
         return;
     events = memory_new((size_t) waiting);
     got = read(self->inotify, events, (size_t) waiting);
