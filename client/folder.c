@@ -9,39 +9,45 @@
 #include <stdlib.h>
 #include <string.h>
 
+static void
+free_list(char **list)
+{
+    for (char **text = list; *text; text++)
+        free(*text);
+    free(list);
+}
+
 void
 folders_fini(struct folders *self)
 {
     for (size_t i = 0; i < self->count; i++) {
         struct folder *folder = &self->at[i];
 
-        for (char **pattern = folder->excludes; *pattern; pattern++)
-            free(*pattern);
-        free(folder->excludes);
+        free_list(folder->excludes);
         free(folder->uri);
         free(folder->directory);
         free(folder->trouble);
         free(folder->held_paths);
         free(folder->lost_in);
         free(folder->baseline);
-        free(folder->missing);
+        free_list(folder->missing);
     }
     free(self->at);
     *self = (struct folders){ NULL, 0 };
 }
 
 static char **
-split_patterns(struct view packed)
+split_list(struct view packed)
 {
-    char **patterns = memory_new((packed.length + 1) * sizeof *patterns);
+    char **list = memory_new((packed.length + 1) * sizeof *list);
 
     for (size_t count = 0; packed.length > 0; count++) {
         const size_t length = strnlen(packed.at, packed.length);
 
-        patterns[count] = memory_copy(packed.at, length);
+        list[count] = memory_copy(packed.at, length);
         packed = view_after(packed, length + (length < packed.length));
     }
-    return patterns;
+    return list;
 }
 
 static enum page_step
@@ -56,7 +62,7 @@ take_folder(void *context, const struct message *message, struct texts *texts)
     self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
     self->at[self->count++] = (struct folder){ *m, view_dup(m->uri), view_dup(m->directory),
         view_dup(m->trouble), view_dup(m->held_paths), view_dup(m->lost_in), view_dup(m->baseline),
-        view_dup(m->missing), split_patterns(m->excludes), health_code_find(m->code) };
+        split_list(m->missing), split_list(m->excludes), health_code_find(m->code) };
     return READ_ON;
 }
 

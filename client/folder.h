@@ -12,7 +12,8 @@
 /* A FOLDER with its own texts. */
 struct folder {
     struct message_folder state; /* only numbers and flags */
-    char *uri, *directory, *trouble, *held_paths, *lost_in, *baseline, *missing;
+    char *uri, *directory, *trouble, *held_paths, *lost_in, *baseline;
+    char **missing;        /* ends with NULL */
     char **excludes;       /* ends with NULL */
     enum health_code code; /* of the trouble */
 };

@@ -424,7 +424,7 @@ send_page(struct journal *self, struct message_page_response page, struct bytes 
 struct missing_search {
     struct journal *journal;
     struct watched_folder *folder;
-    struct bytes *lines;
+    struct bytes *paths;
 };
 
 /* Add a path to the list, if it lies in the folder and the list has space. */
@@ -433,11 +433,8 @@ add_missing(const struct missing_search *search, const char *path)
 {
     const char *top = search->folder->path;
 
-    if (search->lines->length < FOLDER_LIST_BYTES && path_is_under(view_of(path), view_of(top)) &&
-        !strchr(path, '\n')) {
-        bytes_add_text(search->lines, path + strlen(top) + 1);
-        bytes_add_text(search->lines, "\n");
-    }
+    if (search->paths->length < FOLDER_LIST_BYTES && path_is_under(view_of(path), view_of(top)))
+        collect_path(search->paths, path + strlen(top) + 1);
 }
 
 static void
@@ -447,7 +444,7 @@ add_if_unreachable(void *context, const struct catalog_redirected *file)
     const bool is_unreachable = file->is_released && file->holders.length > 0 &&
         !journal_set_of_ids(search->journal, file->holders);
 
-    if (search->lines->length < FOLDER_LIST_BYTES)
+    if (search->paths->length < FOLDER_LIST_BYTES)
         search->folder->missing_after = file->content_id;
     if (is_unreachable)
         add_missing(search, file->path);
@@ -477,15 +474,15 @@ add_findings(const struct missing_search *search, unsigned place)
 
 /* List some of the folder's files whose content is lost. Later reports get the others. */
 static void
-list_missing(struct journal *self, struct watched_folder *folder, struct bytes *lines)
+list_missing(struct journal *self, struct watched_folder *folder, struct bytes *paths)
 {
-    struct missing_search search = { self, folder, lines };
+    struct missing_search search = { self, folder, paths };
     struct unreachable first;
 
     if (redirected_find_unreachable(self, &first) &&
         catalog_redirected_files(self->catalog, false, folder->missing_after, MISSING_ROWS,
             add_if_unreachable, &search) < MISSING_ROWS &&
-        lines->length < FOLDER_LIST_BYTES)
+        paths->length < FOLDER_LIST_BYTES)
         folder->missing_after = 0;
     for (unsigned place = 0; place <= self->backup_count; place++)
         add_findings(&search, place);

@@ -318,8 +318,8 @@ take_answer(struct watcher *self, const struct folder *folder)
         guard_accept(self, m->accepted_hash);
         self->report_ms = 0;
     }
-    free(self->missing);
-    self->missing = memory_print("%s", folder->missing);
+    for (char **path = folder->missing; *path; path++)
+        job_add(&self->missing, *path);
     if (m->flushes != self->flushes)
         self->is_flush_due = true;
     self->accepts = m->accepts;
@@ -434,9 +434,7 @@ step(struct watcher *self)
         return 0;
     if (own_secrets_are_outdated(&self->plan.secrets) && own_secrets_read(&self->plan.secrets))
         self->compare_ms = 0; /* the copy may have a file that has become a secret */
-    work_send_missing(self, self->missing);
-    free(self->missing);
-    self->missing = NULL;
+    work_send_missing(self);
     due_ms = pace_release(self, self->is_flush_due);
     if (self->is_flush_due)
         begin_flush(self);
@@ -500,7 +498,6 @@ watcher_fini(struct watcher *self)
         fclose(self->mount_table);
     folders_fini(&self->started);
     free(self->last_logged);
-    free(self->missing);
 }
 
 void

@@ -109,7 +109,6 @@ struct watcher {
         WATCH_IS_REMOVED,
         WATCH_IS_REFUSED
     } course;
-    char *missing;     /* as in the last FOLDER, until the next step; or NULL */
     char *last_logged; /* the last printed state */
 
     /* events.c */
@@ -123,6 +122,7 @@ struct watcher {
 
     /* work.c */
     struct watch_job *paths[PRIORITIES], *listings[PRIORITIES], *large[PRIORITIES];
+    struct watch_job *missing; /* as in FOLDER, until the next step */
     struct watch_job *failed;
     bool has_dropped; /* `failed` was full */
     struct lane lanes[LANES];
@@ -177,9 +177,9 @@ void job_append_line(const struct watch_job *, char list[FOLDER_LIST_BYTES]);
 bool watch_is_within(const char *path, const char *outer); /* or equal; "" is the top */
 /* Return true if a path from outside is legal, and neither it nor a parent is left out. */
 bool watch_may_read(struct watcher *, const char *path);
-void work_send_missing(struct watcher *, char *lines); /* as in FOLDER */
-void work_cancel(struct watcher *, const char *path);  /* large uploads within the path */
-void work_retry(struct watcher *, bool retries_all);   /* queue the failed paths that are due */
+void work_send_missing(struct watcher *);
+void work_cancel(struct watcher *, const char *path); /* large uploads within the path */
+void work_retry(struct watcher *, bool retries_all);  /* queue the failed paths that are due */
 void work_step(struct watcher *);
 bool work_is_ready(const struct watcher *); /* for another step */
 bool work_is_done(const struct watcher *, enum priority);

@@ -150,15 +150,18 @@ watch_may_read(struct watcher *self, const char *path)
 
 /* If the folder lacks such a file, too, the comparison decides about its removal. */
 void
-work_send_missing(struct watcher *self, char *lines)
+work_send_missing(struct watcher *self)
 {
     struct stat found;
 
-    for (const char *path; (path = strsep(&lines, "\n")) && *path;)
+    for (; self->missing; job_drop(&self->missing, self->missing)) {
+        const char *path = self->missing->path;
+
         if (watch_may_read(self, path) && !job_find(self->failed, path) &&
             !guard_covers(self, path) && nofollow_stat(self->plan.top_fd, path, &found) &&
             !S_ISDIR(found.st_mode))
             job_add(&self->paths[BACKGROUND], path)->is_missing = true;
+    }
 }
 
 /*
@@ -591,6 +594,7 @@ work_close(struct watcher *self)
         jobs_clear(&self->listings[priority]);
         jobs_clear(&self->large[priority]);
     }
+    jobs_clear(&self->missing);
     jobs_clear(&self->failed);
     jobs_clear(&self->guarded);
     jobs_clear(&self->excluded);
