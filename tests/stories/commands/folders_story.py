@@ -12,6 +12,7 @@ import shutil
 import signal
 import sqlite3
 import subprocess
+import sys
 import time
 
 import paths  # noqa: F401
@@ -19,6 +20,7 @@ import clock_story
 import manifest
 from disk_story import Mounted
 from encryption_story import configure as encrypt
+from hung_story import Hanging
 from import_story import MIB, URI, make, on, serve
 from redirect_story import extensions, over_size, rule
 from support import AT_WORKERS, TIMEOUT_SECONDS, LeftOut, backup, content_if_there, content_of, has, main, needs_root, same, tree, until
@@ -197,17 +199,30 @@ def wait_finds_silent_changes(site):
 
 def wait_holds_no_seen_removal(site):
     """The comparison for the wait runs while the watcher still works through the removals."""
-    names = ["d%d/%d" % (number % 10, number) for number in range(1000)]
+    names = ["d%d/%d" % (number % 400, number) for number in range(600)]
     watching(site, {"stays": b"s", **{name: name.encode() for name in names}})
     watcher = int(children(site)[0])
     os.kill(watcher, signal.SIGSTOP)
-    for name in names:
-        os.unlink(site.path("source", name))
+    remove(site, *names, *("d%d" % number for number in range(10, 400)))
     site.refused("sync", "wait", "--timeout", "1")  # so the request is there before the watcher reads an event
     os.kill(watcher, signal.SIGCONT)
     site.knarr("sync", "wait")
     assert "folder_differs" not in site.logged()
     same(tree(on(site, "b1")), tree(site.path("source")))
+
+
+def wait_ends_in_a_busy_folder(site):
+    """Directories come and go faster than the watcher can follow."""
+    churn = "import itertools, os, time\nfor n in itertools.count():\n    os.mkdir(str(n)); n >= 200 and os.rmdir(str(n - 200)); time.sleep(0.002)"
+    watching(site, {"busy/stays": b"s"})
+    with subprocess.Popen([sys.executable, "-c", churn], cwd=site.path("source/busy")) as program:
+        try:
+            until(lambda: len(os.listdir(site.path("source/busy"))) > 100, "the program is busy")
+            make(site, {"notes": b"n"})
+            site.knarr("sync", "wait", "--timeout", str(TIMEOUT_SECONDS))
+        finally:
+            program.kill()
+    same(content_of(on(site, "b1", "notes")), b"n")
 
 
 def only_the_watcher(site):
@@ -499,6 +514,12 @@ def tidying(site):
         rename(site, "2026", "old")
         remove(site, *("old/f%d" % number for number in range(9)))
     is_exact(site)
+    make(site, {"new": b"in the way"})
+    is_exact(site)
+    with stopped(site):
+        remove(site, "new")
+        rename(site, "old", "new")
+    is_exact(site)
 
 
 def small_folder_is_lost(site):
@@ -591,7 +612,7 @@ def versions_after_a_rule(site):
 
 
 def lost_content(site):
-    files = {"small.pdf": b"s", "large.pdf": os.urandom(2 * MIB), "text": b"t"}
+    files = {"small.pdf": b"s", "two\nlines.pdf": b"2", "large.pdf": os.urandom(2 * MIB), "text": b"t"}
     make(site, files)
     serve(site, keeping(site), keeping(site, "b2"), knarr=folder(site), agfs={"redirects": [rule(extensions("pdf"), "b2")]})
     site.in_sync()
@@ -953,6 +974,16 @@ def sparse_image(site):
         assert has_image("primary", "first.img")
 
 
+def growing_image(site):
+    watching(site, {"image": os.urandom(2 * MIB)})
+    os.truncate(site.path("source/image"), 20 * MIB)
+    is_exact(site)
+    if os.stat(site.path("source/image")).st_blocks * 512 > 3 * MIB:
+        raise LeftOut("needs a file system with holes")
+    for place in "primary", "b1":
+        assert os.stat(on(site, place, "image")).st_blocks * 512 < 3 * MIB, place
+
+
 def encrypted_image(site):
     with Mounted(site, "data", 100 * MIB):
         make(site, {"vm.img": b"boot"})
@@ -1025,6 +1056,24 @@ def harmless_mounts(site):
     site.start()
     site.in_sync()
     same(content_of(on(site, "b1", "notes")), b"edited")
+
+
+def excluded_mount_hangs(site):
+    needs_root()
+    if not shutil.which("bindfs"):
+        raise LeftOut("needs bindfs")
+    make(site, {"notes": b"n"})
+    os.mkdir(site.path("source/sshfs"))
+    serve(site, keeping(site))
+    with Hanging(site, "-o", "attr_timeout=0") as disk, mounted(site, "disk", "sshfs"):
+        disk.hang()
+        try:
+            site.knarr("folder", "add", "source", URI, "--exclude", "sshfs/")
+            site.in_sync()
+            site.knarr("import", "source", "imported", "--exclude", "sshfs/")
+        finally:
+            disk.answer()
+    same(tree(on(site, "b1")), {b"notes": b"n"})
 
 
 def directory_with_two_names(site):
@@ -1166,6 +1215,8 @@ slow_stories = [
     ("the count of lost files is exact across restarts, and two edits need no undoing", census_of_many),
     ("the owner can neither inspect the watcher nor lead its cache elsewhere", owner_stays_outside),
     ("a mount that hides no file holds no edit", harmless_mounts),
+    ("nothing waits for an excluded mount that hangs", excluded_mount_hangs),
+    ("sync wait ends in a folder that never rests", wait_ends_in_a_busy_folder),
     ("a folder that was emptied unseen removes nothing", formatted_disk),
     ("accept also names an unreadable directory", accept_names_unreadable),
     ("the remedy for a difference overwrites no edit", remedy_keeps_edits),
@@ -1178,6 +1229,7 @@ slow_stories = [
     ("a directory that is mounted twice follows under both names", directory_with_two_names),
     ("a closed database comes back whole", database),
     ("a sparse image needs only the space of its blocks, also on a backup and in a restore", sparse_image),
+    ("a file that grows by a hole takes no more space", growing_image),
     ("an encrypted primary needs space for the holes, too", encrypted_image),
     ("a database and its journal wait together", companions),
     ("a folder leaves a part of the primary's disk free", small_disk),

@@ -19,11 +19,11 @@ SOON_SECONDS = 100  # a busy machine may take ten times what is promised
 class Hanging:
     """A directory "disk" whose file system is served by a process that can be stopped."""
 
-    def __init__(self, site):
+    def __init__(self, site, *options):
         self.disk = site.path("disk")
         for name in ("disk", "behind"):
             os.mkdir(site.path(name))
-        self.server = subprocess.Popen(["bindfs", "-f", site.path("behind"), self.disk])
+        self.server = subprocess.Popen(["bindfs", "-f", *options, site.path("behind"), self.disk])
 
     def __enter__(self):
         until(lambda: os.path.ismount(self.disk), "the disk is mounted", SOON_SECONDS)
