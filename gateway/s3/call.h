@@ -49,8 +49,8 @@ struct reply {
 struct call {
     struct request *request;
     struct s3_service *service;
-    const struct operation *operation;
-    const struct operation *counts_as; /* known before the signature is checked; or NULL */
+    const struct operation *requested; /* known before the signature is checked; or NULL */
+    const struct operation *operation; /* the same, from dispatch() on */
     struct head head;
     struct signature signature;
     struct payload payload;

@@ -359,7 +359,7 @@ route_call(struct call *self)
     const struct view bucket = split_address(self);
     int flags;
 
-    self->counts_as = dispatch_find(self, bucket.at);
+    self->requested = dispatch_find(self, bucket.at);
     if (*settings_get(self, "cors") && call_header(self, "origin"))
         cors_read(settings_get(self, "cors"), &self->head, &self->cors,
             &(struct refusal){ S3_NO_ERROR });
@@ -470,7 +470,7 @@ count_end(struct request *request)
     const struct call *self = call_of(request);
 
     if (!self->is_probe)
-        s3_requests_count(self->counts_as, request->exchange->status);
+        s3_requests_count(self->requested, request->exchange->status);
 }
 
 const struct protocol s3_protocol = {

@@ -245,7 +245,7 @@ dispatch(struct call *call, bool has_bucket)
     static const char *const levels[] = { "the service", "a bucket", "an object" };
     const char *resource = find_resource(&call->head, NULL), *method = call->head.method;
 
-    call->operation = dispatch_find(call, has_bucket);
+    call->operation = call->requested;
     if (!call->operation)
         return refuse(&call->refusal,
             resource || strcmp(method, "POST") == 0 ? S3_NOT_IMPLEMENTED : S3_METHOD_NOT_ALLOWED,

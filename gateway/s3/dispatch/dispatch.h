@@ -20,7 +20,7 @@ extern const struct operation operations[OPERATIONS];
 
 /* Return the row that the request asks for, without any check; or NULL. */
 const struct operation *dispatch_find(const struct call *, bool has_bucket);
-/* Set the call's operation.  False: a refusal. */
+/* Check the requested row, and make it the call's operation. False: a refusal. */
 bool dispatch(struct call *, bool has_bucket);
 
 /* Return true if a request to a bucket is PostObject.  The signature is then in the body. */
