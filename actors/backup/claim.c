@@ -191,7 +191,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
     log_name(&found.marker, wanted.name);
     args.must_exist = found.marker.id[0] != '\0';
     if (!args.bucket && found.marker.escaped[0] &&
-        place_unescape(self->args.kind, &args, found.marker.escaped, report) != DONE)
+        place_unescape(self->args.kind, &args, &found.marker, report) != DONE)
         return RETRY;
     outcome = place_mark(self->args.kind, &args, &wanted, place, report);
     claim->lacks_run = outcome != DONE;

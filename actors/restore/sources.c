@@ -121,21 +121,37 @@ sources_close(struct restore_run *self)
     }
 }
 
-/* Read a file of a downloaded bucket under its key. The first server there renames such files. */
+/*
+ * Read a file of a downloaded bucket. The first server there gives files their real names, but may
+ * have crashed halfway, so each part of the path can have either spelling.
+ */
 static enum outcome
 read_escaped(const struct restore_source *source, struct fiber *fiber, struct reading *reading,
     struct report *report)
 {
+    const struct blocking place = source_place(source, fiber);
     const char *const path = reading->path;
-    char *key = escaping_write(source->marker.escaped, path);
+    char *found = memory_print("%s", "");
     enum outcome outcome;
 
-    reading->path = key;
-    outcome = blocking_read(source_place(source, fiber), reading, report);
+    for (struct view rest = view_of(path), part; path_next(&rest, &part);) {
+        char *name = view_dup(part), *key = escaping_write(source->marker.escaped, name);
+        char *next = memory_print("%s/%s", found, key);
+
+        if (strcmp(key, name) != 0 &&
+            blocking_lookup(place, &(struct lookup){ .path = next }, report) == REFUSED) {
+            free(next);
+            next = memory_print("%s/%s", found, name);
+        }
+        free(found);
+        free(name);
+        free(key);
+        found = next;
+    }
+    reading->path = found;
+    outcome = blocking_read(place, reading, report);
     reading->path = path;
-    if (strcmp(key, path) != 0 && outcome == REFUSED)
-        outcome = blocking_read(source_place(source, fiber), reading, report);
-    free(key);
+    free(found);
     return outcome;
 }
 

@@ -3,10 +3,13 @@
 
 /* unescape - turns a downloaded bucket into a backup on a disk, whose files have their real names. */
 
-#include "backends/backend.h"
+#include "backends/place/marker.h"
 
-/* Rename "C!2B!2B" to "C++", and so on. An escaped name stays if its real name is taken. */
+/*
+ * Rename "C!2B!2B" to "C++", and so on, and record that in the place's marker. An escaped name stays
+ * if its real name is taken. Safe to repeat after a crash.
+ */
 enum outcome place_unescape(const struct backend_kind *, const struct backend_args *,
-    const char *escaped, struct report *);
+    const struct marker *, struct report *);
 
 #endif
