@@ -50,7 +50,10 @@ def kind_of(method, path, headers):
 
 
 class Meter(Proxy):
-    """Records each request, and refuses to store a file with the name "denied"."""
+    """Records each request, and refuses to store a file with the name "denied".
+
+    The backup's test with another name is denied, too, so that the fault looks temporary.
+    """
 
     def __init__(self, service):
         super().__init__(service)
@@ -60,7 +63,7 @@ class Meter(Proxy):
     def record(self, method, path, ask):
         kind = kind_of(method, path, ask.headers)
         subject = next((subject for name, subject in SUBJECTS.items() if name in path), "file")
-        status, headers, body = DENIED if method == "PUT" and path.endswith("/denied") else ask()
+        status, headers, body = DENIED if method == "PUT" and path.endswith(("/denied", "/.knarr-doctor-object")) else ask()
         self.requests.append(Request(kind, subject, path, len(body) if kind == "GET" and status < 300 else 0))
         return status, headers, body
 

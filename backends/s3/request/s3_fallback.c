@@ -10,17 +10,52 @@
  *     a request with a condition     the same without it        we soon stop sending the condition
  *     a HEAD, which gives no reason  a GET of the first byte    its headers are the answer
  *     one key                        a GET of another key       the credentials are not at fault
+ *     a read or a DELETE, with 403   a LIST                     it shows whether the object exists
+ *     the creation of an object      the same for another key   the name is at fault
  */
 #include "backends/s3/s3_internal.h"
 
 #include "backends/place/marker.h"
+#include "backends/request.h"
 #include "base/bucket/xml.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#define OTHER_NAME "/" INTERNAL_PREFIX "-doctor-object"
+#define WRONG_MD5 "AAAAAAAAAAAAAAAAAAAAAA=="
+
 /* A single refusal may be an accident, and must not cost us the protection of conditions. */
 enum { CONDITION_REFUSALS_MAX = 3 };
+
+/* What a listing of one key says. Both texts are on the heap, or NULL. */
+struct first_page {
+    char *bucket, *key;
+};
+
+static void
+on_listing_element(void *context, const char *path, char *text)
+{
+    struct first_page *page = context;
+
+    if (strcmp(path, "ListBucketResult/Name") == 0 && !page->bucket)
+        page->bucket = memory_print("%s", text);
+    if (strcmp(path, "ListBucketResult/Contents/Key") == 0 && !page->key)
+        page->key = memory_print("%s", text);
+}
+
+/* Return true if the service has sent a complete listing. */
+static bool
+list_first(struct job *job, const char *prefix, bool is_host_style, struct first_page *page)
+{
+    struct s3_request *request = s3_next_request(job);
+
+    *page = (struct first_page){ NULL, NULL };
+    request->query = query_of("list-type", "2", "max-keys", "1", "prefix", prefix, (char *) NULL);
+    request->is_host_style = is_host_style;
+    return s3_send_plain(job, HTTP_GET, NULL) == DONE &&
+        xml_read(s3_response_body(request), on_listing_element, page) && page->bucket;
+}
 
 /* ---- the bucket in the host name ------------------------------------------------------------ */
 
@@ -35,13 +70,16 @@ has_host_name(const struct bucket *bucket)
     return is_name;
 }
 
-static void
-on_listing_element(void *context, const char *path, char *text)
+char *
+fallback_bucket_at_host(struct job *job)
 {
-    char **name = context;
+    char *prefix = key_below(job->place->bucket->prefix);
+    struct first_page page;
 
-    if (strcmp(path, "ListBucketResult/Name") == 0 && !*name)
-        *name = memory_print("%s", text);
+    list_first(job, prefix, true, &page);
+    free(prefix);
+    free(page.key);
+    return page.bucket;
 }
 
 /*
@@ -51,24 +89,17 @@ on_listing_element(void *context, const char *path, char *text)
 static bool
 answers_at_own_host(struct job *job)
 {
-    const struct bucket *bucket = job->place->bucket;
-    char *prefix = key_below(bucket->prefix), *name = NULL;
     struct job probe = { 0 };
-    struct s3_request *request;
+    char *name;
     bool answers;
 
     job_init(&probe, job->place, job->waiter.fiber);
-    request = s3_next_request(&probe);
-    request->query = query_of("list-type", "2", "max-keys", "1", "prefix", prefix, (char *) NULL);
-    request->is_host_style = true;
-    if (s3_send_plain(&probe, HTTP_GET, NULL) == DONE)
-        xml_read(s3_response_body(request), on_listing_element, &name);
-    answers = name && strcmp(name, bucket->name) == 0;
+    name = fallback_bucket_at_host(&probe);
+    answers = name && strcmp(name, job->place->bucket->name) == 0;
     /* Wrong keys or a wrong region may hide behind the refusal of the address. */
-    if (request->http.status / 100 == 4)
-        refusal_add_other(&job->request, request, &job->report);
+    if (probe.request.http.status / 100 == 4)
+        refusal_add_other(&job->request, &probe.request, &job->report);
     job_fini(&probe, DONE, NULL);
-    free(prefix);
     free(name);
     return answers;
 }
@@ -191,20 +222,135 @@ serves_other_keys(struct job *job)
     return status == 200 || status == 404;
 }
 
+static enum outcome
+blame_name(struct job *job)
+{
+    const struct report why = job->report;
+
+    return report_set(&job->report, REFUSED, CAUSE_INVALID_PATH,
+        "%.450s; the service cannot store this name", why.text);
+}
+
 /*
- * Find out whether the service can have no such key. Callers take that for "no such object", so the
+ * Return true if the service can have no such key. Callers take that for "no such object", so the
  * key must fail a second time, after the marker has shown that our credentials work.
+ */
+static bool
+is_invalid_key(struct job *job)
+{
+    const struct s3_request *request = &job->request;
+    const int status = request->http.status;
+
+    return request->key && (status == 400 || status == 414) && !refusal_has_known_code(request) &&
+        serves_other_keys(job) && status_of_get(job, request->key) == status;
+}
+
+/* Return true if a listing shows that the job's key has no object. */
+static bool
+is_unlisted(struct job *job)
+{
+    const char *key = job->request.key;
+    struct job probe = { 0 };
+    struct first_page page;
+    bool is_absent;
+
+    job_init(&probe, job->place, job->waiter.fiber);
+    is_absent = list_first(&probe, key, false, &page) &&
+        (!page.key || (view_begins(view_of(page.key), key) && strcmp(page.key, key) != 0));
+    job_fini(&probe, DONE, NULL);
+    free(page.bucket);
+    free(page.key);
+    return is_absent;
+}
+
+/* Return true if the job's key has no object. A denial alone may hide one. */
+static bool
+has_no_object(struct job *job)
+{
+    const struct s3_request *request = &job->request;
+    const int status =
+        s3_request_is_read(request) ? request->http.status : status_of_get(job, request->key);
+
+    return status == 404 || (status == 403 && is_unlisted(job));
+}
+
+/*
+ * Return true if the service would take the same object under another name. We send a wrong digest,
+ * so that nothing gets stored: a service only compares the digest once it has accepted the request.
+ */
+static bool
+takes_other_name(struct job *job)
+{
+    const struct s3_request *refused = &job->request;
+    char *key = key_of(job->place, OTHER_NAME, false, &(struct report){ 0 });
+    struct job probe = { 0 };
+    struct s3_request *request;
+    struct refusal refusal;
+    bool takes;
+
+    if (!key)
+        return false;
+    job_init(&probe, job->place, job->waiter.fiber);
+    request = s3_next_request(&probe);
+    request->body = refused->body;
+    request->is_expected_to_fail = true;
+    s3_request_header(request, "content-md5", WRONG_MD5);
+    for (const struct s3_header *header = refused->headers;
+         header < refused->headers + refused->header_count; header++)
+        s3_request_header(request, header->name, "%s", header->value);
+    takes = s3_send_plain(&probe, HTTP_PUT, key) == DONE;
+    if (takes) /* the service ignores digests */
+        s3_send_delete(&probe, key);
+    else if (request->http.status == 400 && refusal_read(request, &refusal))
+        takes = strstr(refusal.code, "Digest");
+    job_fini(&probe, DONE, NULL);
+    free(key);
+    return takes;
+}
+
+static bool
+creates_object(const struct s3_request *request)
+{
+    for (size_t i = 0; i < request->header_count; i++)
+        if (strcmp(request->headers[i].name, "x-amz-copy-source") == 0)
+            return false; /* the source may be at fault, and an upload follows anyway */
+    return request->query ? request->method == HTTP_POST && strcmp(request->query, "uploads=") == 0
+                          : request->method == HTTP_PUT;
+}
+
+/* Return true if the service has refused a backup's file, and we cannot tell why from the answer. */
+static bool
+may_be_name(const struct job *job)
+{
+    const struct s3_request *request = &job->request;
+    const enum cause cause = job->report.cause;
+    const char *key = request->key;
+
+    if (!key || job->place->is_primary || request->http.status / 100 != 4 ||
+        refusal_has_known_code(request))
+        return false;
+    key += strlen(job->place->bucket->prefix);
+    return !view_begins(view_of(key + (*key == '/')), INTERNAL_PREFIX "-") &&
+        (cause == CAUSE_PERMISSION_DENIED || cause == CAUSE_INVALID_ARGUMENT || cause == CAUSE_IO);
+}
+
+/*
+ * A firewall or a policy may refuse a name. Its file then fails alone, and delays no whole point.
+ * Once a client has renamed or removed the file, the backup must not wait for that name any more.
  */
 static enum outcome
 check_name(struct job *job, enum outcome outcome)
 {
-    const int status = job->request.http.status;
-    const struct report why = job->report;
+    struct s3_request *request = &job->request;
+    const int status = request->http.status;
 
-    if (!serves_other_keys(job) || status_of_get(job, job->request.key) != status)
+    if (request->method != HTTP_PUT && !request->query && status == 403 && has_no_object(job))
+        return report_set(&job->report, REFUSED, CAUSE_NOT_FOUND, "%s: there is no object %s",
+            job->place->name, path_excerpt(request->key).text);
+    if (!creates_object(request) || !takes_other_name(job) || !has_no_object(job))
         return outcome;
-    return report_set(&job->report, REFUSED, CAUSE_INVALID_PATH,
-        "%.450s; the service cannot store this name", why.text);
+    outcome = s3_repeat(job); /* the first refusal may have been an accident */
+    return outcome != DONE && request->http.status == status ? blame_name(job) : outcome;
 }
 
 static void
@@ -236,10 +382,11 @@ fallback_run(struct job *job, enum outcome outcome)
         return outcome;
     if (request->method == HTTP_HEAD && (*status == 400 || *status == 403))
         outcome = try_get(job);
-    if (outcome != DONE && request->key && (*status == 400 || *status == 414) &&
-        !refusal_has_known_code(request))
-        return check_name(job, outcome);
-    if (outcome != DONE && *status == 403)
+    if (outcome != DONE && is_invalid_key(job))
+        return blame_name(job);
+    if (outcome != DONE && may_be_name(job))
+        outcome = check_name(job, outcome);
+    if (outcome == RETRY && *status == 403)
         explain_denial(job);
     return outcome;
 }

@@ -299,7 +299,8 @@ classify_attempt(struct job *job, enum outcome *outcome)
         return 0;
     if ((refusal.how & SKEWED) && refusal_sets_clock(self, request) && may_repeat(self, request, 0))
         return 0;
-    if ((refusal.how & RETRIABLE) && may_repeat(self, request, COST_OF_REPEAT))
+    if ((refusal.how & RETRIABLE) && !request->is_expected_to_fail &&
+        may_repeat(self, request, COST_OF_REPEAT))
         return backoff_ms(self, request);
     return NO_DEADLINE;
 }

@@ -37,6 +37,7 @@ struct s3_request {
     enum http_method method;
     enum s3_condition condition;
     bool is_host_style;        /* the host name has the bucket */
+    bool is_expected_to_fail;  /* so a refusal is not repeated */
     char first_byte;           /* of a GET that only wants the headers */
     char md5[S3_MD5_BYTES];    /* of the body, if sent; else "" */
     char *key;                 /* NULL: a request for the bucket */
@@ -126,6 +127,8 @@ bool refusal_sets_clock(struct backend *, const struct s3_request *);
 
 /* s3_fallback.c: after the last attempt of a request, learn from its outcome, or try another way. */
 enum outcome fallback_run(struct job *, enum outcome);
+/* Return the bucket that a listing at BUCKET.HOST names, on the heap; or NULL. */
+char *fallback_bucket_at_host(struct job *);
 bool fallback_allows(const struct backend *, enum s3_condition);
 /* For the fallbacks: s3_send() without them, and more attempts of the job's request. */
 enum outcome s3_send_plain(struct job *, enum http_method, const char *key);
