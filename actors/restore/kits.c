@@ -12,6 +12,8 @@
 
 #include "actors/encryption/kit.h"
 #include "actors/encryption/root_keys.h"
+#include "actors/restore/location.h"
+#include "backends/shorthand.h"
 #include "base/names/shell.h"
 
 static void
@@ -23,49 +25,112 @@ note_kit(struct restore_run *self, const struct restore_source *source, const ch
     free(detail);
 }
 
-/* Read the marker and the kit with no more than the options of `restore --from` can say. */
-static enum outcome
-open_as_new_machine(const struct restore_run *self, const struct restore_source *source,
-    struct fiber *fiber, struct report *report)
-{
-    struct backend_args args = { .name = source->name,
-        .pool = host_pool(self->host),
-        .is_reader = true,
-        .bucket = bucket_as_stranger(source->backup->bucket) };
-    struct blocking place = { backend_kind_find("s3"), NULL, fiber };
-    struct kit kit = { 0 };
-    enum outcome outcome = place.kind->open(&place.backend, &args, report);
+/* The command for a new machine, and how far it gets. */
+struct way_back {
+    const struct conf_backend *backup;
+    struct keys *keys;
+    char *location;
+    enum outcome outcome;
+    struct report report;
+};
 
+static char *
+location_of(const struct conf_backend *backup)
+{
+    const struct bucket *bucket = backup->bucket;
+    const char *host = bucket_host(bucket);
+
+    if (bucket->is_path_style)
+        return memory_print("%s", backup->place);
+    return memory_print("%.*s%s.%s/%s", (int) (host - bucket->server), bucket->server, bucket->name,
+        host, bucket->prefix);
+}
+
+static bool
+skip_name(void *context, const char *name, const struct entry *entry)
+{
+    (void) context;
+    (void) name;
+    (void) entry;
+    return true;
+}
+
+/* Send the requests of `restore --from`: the marker and the guard, the list of kits, and one kit. */
+static enum outcome
+read_as_new_machine(const struct backend_args *args, struct keys *keys, struct report *report)
+{
+    struct blocking bucket = { backend_kind_find("s3"), NULL, NULL };
+    struct kit kit = { 0 };
+    struct place place;
+    enum outcome outcome = place_inspect(bucket.kind, args, &place, report);
+
+    if (outcome == DONE && !place.marker.id[0])
+        return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s has no marker", args->place);
     if (outcome == DONE)
-        outcome = blocking_lookup(place, &(struct lookup){ .path = PLACE_MARKER }, report);
+        outcome = bucket.kind->open(&bucket.backend, args, report);
     if (outcome == DONE)
-        outcome = kit_read(&kit, place, kit_keys(self->conf), report);
+        outcome = backend_each(bucket.kind, bucket.backend, "/", skip_name, NULL, report);
+    if (outcome == DONE)
+        outcome = kit_read(&kit, bucket, keys, report);
     kit_fini(&kit);
-    place.kind->close(&place.backend);
-    bucket_free(&args.bucket);
+    bucket.kind->close(&bucket.backend);
     return outcome;
+}
+
+static char *
+copy_of(const char *text)
+{
+    return text ? memory_print("%s", text) : NULL;
+}
+
+/* Open the bucket with only what the printed command says. This blocks its thread. */
+static void
+try_way_back(void *arg)
+{
+    struct way_back *self = arg;
+    const struct bucket *known = self->backup->bucket;
+    struct draft draft = { .name = copy_of(self->backup->name),
+        .region = copy_of(known->region),
+        .access_key = copy_of(known->access_key),
+        .secret_key = copy_of(known->secret_key),
+        .session_token = copy_of(known->session_token) };
+    struct conf *conf = NULL;
+
+    self->outcome = location_find(&draft, self->location, &self->report);
+    if (self->outcome == DONE)
+        self->outcome = location_parse(&draft, &conf, &self->report);
+    if (self->outcome == DONE)
+        self->outcome = read_as_new_machine(&(struct backend_args){ .name = draft.name,
+                                                .place = conf->backups->place,
+                                                .bucket = conf->backups->bucket,
+                                                .is_reader = true },
+            self->keys, &self->report);
+    conf_free(&conf);
+    draft_fini(&draft);
 }
 
 static void
 check_bucket(struct restore_run *self, const struct restore_source *source, struct fiber *fiber)
 {
     const char *ca_file = source->backup->bucket->ca_file;
-    struct report report;
-    const bool opens = open_as_new_machine(self, source, fiber, &report) == DONE;
-    char *command = bucket_way_back(source->backup->bucket, source->backup->place), *text;
+    struct way_back way = { source->backup, kit_keys(self->conf), location_of(source->backup),
+        .outcome = RETRY };
+    char *command = bucket_way_back(source->backup->bucket, way.location), *text;
 
-    if (opens)
+    pool_call(host_pool(self->host), fiber, try_way_back, NULL, &way);
+    if (way.outcome == DONE)
         text = memory_print("'%s': %s", source->name, command);
-    else if (ca_file && report.cause == CAUSE_CONFIG)
+    else if (ca_file && way.report.cause == CAUSE_CONFIG)
         text =
             memory_print("%.200s. A new machine lacks the ca_file, so keep a copy of it with the "
                          "root key. There and here, let the system trust it: sudo cp %s "
                          "/usr/local/share/ca-certificates/knarr-%s.crt && sudo "
                          "update-ca-certificates",
-                report.text, shell_word(ca_file).text, source->name);
+                way.report.text, shell_word(ca_file).text, source->name);
     else
-        text = memory_print("%s", report.text);
-    summary_note(self, opens ? NOTE_KEY_ADVICE : NOTE_UNREACHABLE, NULL, text);
+        text = memory_print("%s", way.report.text);
+    summary_note(self, way.outcome == DONE ? NOTE_KEY_ADVICE : NOTE_UNREACHABLE, NULL, text);
+    free(way.location);
     free(text);
     free(command);
 }

@@ -21,6 +21,9 @@ struct s3_traits {
  */
 enum outcome s3_examine(const struct backend_args *, struct s3_traits *, struct report *);
 
+/* Return the bucket that answers at BUCKET.HOST, on the heap; or NULL. */
+char *s3_bucket_at_host(const struct backend_args *);
+
 /* Read the lifecycle rules. Not DONE: the rules are unknown. */
 enum outcome s3_examine_lifecycle(const struct backend_args *, struct lifecycle *, struct report *);
 

@@ -30,6 +30,29 @@ run_alone(const struct backend_args *args, struct job *job, enum outcome (*run)(
     return outcome;
 }
 
+/* ---- the address ---------------------------------------------------------------------------- */
+
+struct naming {
+    struct job job; /* must be first */
+    char *name;
+};
+
+static enum outcome
+ask_host(struct job *job)
+{
+    ((struct naming *) job)->name = fallback_bucket_at_host(job);
+    return DONE;
+}
+
+char *
+s3_bucket_at_host(const struct backend_args *args)
+{
+    struct naming naming = { .name = NULL };
+
+    run_alone(args, &naming.job, ask_host, &(struct report){ 0 });
+    return naming.name;
+}
+
 /* ---- features ------------------------------------------------------------------------------- */
 
 struct examination {

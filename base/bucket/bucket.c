@@ -126,32 +126,11 @@ bucket_adopt_escaping(struct bucket *bucket, const char *escaped)
         free(copy);
 }
 
-struct bucket *
-bucket_as_stranger(const struct bucket *known)
-{
-    struct bucket *bucket = bucket_new();
-
-    bucket->name = copy_of(known->name);
-    bucket->region = copy_of(known->region);
-    bucket->server = copy_of(known->server);
-    bucket->prefix = copy_of(known->prefix);
-    bucket->access_key = copy_of(known->access_key);
-    bucket->secret_key = copy_of(known->secret_key);
-    bucket->session_token = copy_of(known->session_token);
-    bucket->keys_file = copy_of(known->keys_file);
-    bucket->keys_profile = copy_of(known->keys_profile);
-    bucket->escaped = copy_of("");
-    bucket->is_path_style = true;
-    bucket->connections = 1;
-    bucket->connect_ms = known->connect_ms;
-    bucket->stall_ms = known->stall_ms;
-    return bucket;
-}
-
 char *
 bucket_way_back(const struct bucket *bucket, const char *place)
 {
-    const char *key = bucket ? bucket->access_key : NULL;
+    /* No option takes a session token, so temporary keys come from the variables of the AWS tools. */
+    const char *key = bucket && !bucket->session_token ? bucket->access_key : NULL;
 
     return memory_print("knarr restore --from %s%s%s%s%s --key -", shell_word(place).text,
         bucket ? " --region " : "", bucket ? shell_word(bucket->region).text : "",

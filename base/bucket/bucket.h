@@ -65,12 +65,6 @@ const char *bucket_escaped(const struct bucket *);
 void bucket_adopt_escaping(struct bucket *, const char *escaped);
 
 /*
- * Return the bucket as a new machine would find it: with the address, the region and the
- * credentials, but without the certificate, the style and everything that we have learned.
- */
-struct bucket *bucket_as_stranger(const struct bucket *);
-
-/*
  * Return the command that restores a lost server from this place. `bucket` is NULL for a directory.
  * The caller frees the text.
  */

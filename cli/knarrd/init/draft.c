@@ -13,113 +13,12 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 #include "cli/knarrd/owner.h"
 #include "conf/changes.h"
-#include "conf/conf.h"
-#include "conf/text/edit.h"
 #include "conf/text/expand.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <unistd.h>
-
-/* ---- the text ------------------------------------------------------------------------------ */
-
-/*
- * Return the absolute path as JSON.  NULL if a text is missing or is not UTF-8; json_pack() then
- * fails, too.
- */
-static json_t *
-path_json(const char *given)
-{
-    char *path = places_absolute(given);
-    json_t *json = path ? json_string(path) : NULL;
-
-    free(path);
-    return json;
-}
-
-static json_t *
-bucket_json(const struct draft *self)
-{
-    const char *slash = strchr(self->bucket, '/');
-
-    return json_pack("{s:s, s:s, s:i, s:{s:s%, s:s*, s:s*, s:s*, s:s*, s:s*}}", "name",
-        self->name ? self->name : "bucket", "backend", "s3", "keep_days", (int) self->keep_days,
-        "s3", "bucket", self->bucket, strcspn(self->bucket, "/"), "prefix",
-        slash ? slash + 1 : NULL, "endpoint", self->endpoint, "region", self->region, "access_key",
-        self->access_key, "secret_key", self->secret_key);
-}
-
-char *
-draft_key_file(const char *file)
-{
-    if (strcmp(file, SERVICE_CONF) == 0)
-        return memory_print(SERVICE_KEY_FILE);
-    return memory_print("%.*s/master.key", (int) (strrchr(file, '/') - file), file);
-}
-
-/* Return the section `encryption`, or NULL for the defaults. */
-static json_t *
-encryption_json(const struct draft *self)
-{
-    if (self->vault)
-        return json_pack("{s:b, s:s, s:o}", "enabled", true, "provider", "vault", "vault",
-            json_loads(self->vault, 0, NULL));
-    return self->key_file ? json_pack("{s:b, s:{s:s}}", "enabled", self->encrypts, "local",
-                                "key_file", self->key_file)
-                          : NULL;
-}
-
-static json_t *
-draft_json(const struct draft *self)
-{
-    json_t *items = json_array(), *agfs = json_pack("{s:s}", "backend", "local");
-    int failed = 0;
-
-    if (self->disk)
-        failed |= json_array_append_new(items,
-            json_pack("{s:s, s:s, s:i, s:{s:o}}", "name", self->name ? self->name : "disk",
-                "backend", "local", "keep_days", (int) self->keep_days, "local", "local_dir",
-                path_json(self->disk)));
-    if (self->bucket)
-        failed |= json_array_append_new(items, bucket_json(self));
-    if (json_array_size(items) > 0)
-        json_object_set_new(agfs, "backups",
-            json_pack("{s:s, s:O}", "sync_type", "async", "items", items));
-    json_decref(items);
-    return json_pack("{s:{s:i}, s:o*, s:{s:o, s:o}}", "server", "port", self->port, "encryption",
-        encryption_json(self), "storage", "workspace", failed ? NULL : path_json(self->directory),
-        "agfs", agfs);
-}
-
-/* Write the configuration as plain JSON, which OpenViking can read, too. */
-enum outcome
-draft_text(const struct draft *self, char **text, struct report *report)
-{
-    *text = edit_literal(draft_json(self), JSON_INDENT(2));
-    return *text ? DONE
-                 : report_set(report, REFUSED, CAUSE_CONFIG,
-                       "an answer is not UTF-8, or names the home directory of an unknown user");
-}
-
-enum outcome
-draft_parse(const struct draft *self, struct conf **conf, struct report *report)
-{
-    struct conf_problems problems = { 0 };
-    char *text = NULL;
-    enum outcome outcome = draft_text(self, &text, report);
-    size_t first = 0;
-
-    if (outcome == DONE && conf_parse(conf, text, strlen(text), "ov.conf", &problems) != DONE) {
-        while (first + 1 < problems.count && strstr(problems.at[first].text, "warning: "))
-            first++;
-        outcome = report_set(report, REFUSED, CAUSE_CONFIG, "%s", problems.at[first].text);
-    }
-    conf_problems_free(&problems);
-    free(text);
-    return outcome;
-}
 
 /* ---- checks -------------------------------------------------------------------------------- */
 
@@ -360,6 +259,14 @@ draft_check_backup(const struct conf *conf, const char *name, bool is_forced)
 
 /* ---- the file ------------------------------------------------------------------------------ */
 
+char *
+draft_key_file(const char *file)
+{
+    if (strcmp(file, SERVICE_CONF) == 0)
+        return memory_print(SERVICE_KEY_FILE);
+    return memory_print("%.*s/master.key", (int) (strrchr(file, '/') - file), file);
+}
+
 /*
  * Create the file, and never replace a file.  O_EXCL also refuses a file or a link that has
  * appeared during the questions.
@@ -393,19 +300,4 @@ draft_save(const struct draft *self, const char *file, struct report *report)
     free(directory);
     free(text);
     return outcome;
-}
-
-void
-draft_fini(struct draft *self)
-{
-    free(self->directory);
-    free(self->disk);
-    free(self->bucket);
-    free(self->endpoint);
-    free(self->region);
-    free(self->access_key);
-    free(self->secret_key);
-    free(self->key_file);
-    free(self->name);
-    free(self->vault);
 }

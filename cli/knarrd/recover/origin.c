@@ -12,6 +12,7 @@
 #include "actors/backup/manifest.h"
 #include "actors/encryption/key_store.h"
 #include "actors/encryption/root_keys.h"
+#include "actors/restore/location.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "actors/verifier/proxy.h"
@@ -24,8 +25,6 @@
 #include <jansson.h>
 #include <unistd.h>
 
-#define NO_WORKSPACE "/nonexistent/knarr"
-
 static const struct conf_backend *
 backup_of(const struct recovery *self)
 {
@@ -34,45 +33,17 @@ backup_of(const struct recovery *self)
 
 /* ---- the place -------------------------------------------------------------------------- */
 
-/* Put the place into the draft: a directory, s3://BUCKET/PREFIX, or the URL of the bucket. */
 static enum outcome
 take_place(struct recovery *self)
 {
     struct draft *draft = &self->draft;
-    const char *scheme_end = strstr(self->from, "://"), *rest = self->from;
 
-    if (view_begins(view_of(self->from), "s3://")) {
-        rest = scheme_end + 3;
-    } else if (scheme_end) {
-        rest = strchr(scheme_end + 3, '/');
-        if (!rest || draft->endpoint)
-            return recovery_refuse(self,
-                "give a bucket as https://HOST/BUCKET/PREFIX, or as s3://BUCKET/PREFIX with "
-                "--s3-endpoint");
-        draft->endpoint = memory_copy(self->from, (size_t) (rest++ - self->from));
-    }
-    if (!scheme_end && !draft->endpoint && !draft->access_key && !draft->region)
-        draft->disk = memory_print("%s", self->from);
-    else
-        draft->bucket = memory_print("%s", rest);
     if (draft->access_key)
         prompt_secret("Secret key (not shown)", &draft->secret_key);
     if (draft->access_key && !draft->secret_key)
         return recovery_refuse(self,
             "--access-key needs the secret key as a line on standard input");
-    return DONE;
-}
-
-/* Parse the draft with a workspace that overlaps no directory. */
-static enum outcome
-parse_probe(struct recovery *self, struct conf **conf)
-{
-    struct draft draft = self->draft;
-    char workspace[] = NO_WORKSPACE;
-
-    draft.directory = workspace;
-    draft.port = HTTP_PORT;
-    return draft_parse(&draft, conf, &self->report);
+    return location_find(draft, self->from, &self->report);
 }
 
 static enum outcome
@@ -109,7 +80,7 @@ origin_open(struct recovery *self)
     struct backend_args args;
 
     if (outcome == DONE)
-        outcome = parse_probe(self, &self->probe);
+        outcome = location_parse(&self->draft, &self->probe, &self->report);
     if (outcome == DONE && self->at_ns > 0 && self->draft.bucket) { /* the marker and kit of then */
         backend_args_of(self->probe, backup_of(self), &args);
         outcome = s3_rewind(&args, PLACE_MARKER, self->at_ns, &self->report);
@@ -169,7 +140,7 @@ try_vault(struct recovery *self, const json_t *settings)
 
     free(self->draft.vault);
     self->draft.vault = json_dumps(settings, 0);
-    outcome = parse_probe(self, &conf);
+    outcome = location_parse(&self->draft, &conf, &self->report);
     if (outcome == DONE)
         outcome = key_store_of(conf)->read(conf, &self->keys, &self->report);
     conf_free(&conf);

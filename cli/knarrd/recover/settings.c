@@ -259,10 +259,13 @@ update_bucket(struct recovery *self, const struct conf_backend *backup)
         outcome = set_in_item(self, backup, member, json_string(pairs[i][1]));
         free(member);
     }
-    if (outcome == DONE && !backup->bucket->is_path_style && bucket->found_style == STYLE_PATH) {
+    if (outcome == DONE &&
+        (self->draft.is_host_style ||
+            (!backup->bucket->is_path_style && bucket->found_style == STYLE_PATH))) {
         char *member = memory_print("%s.use_path_style", backup->parameters_key);
 
-        outcome = set_in_item(self, backup, member, NULL);
+        outcome =
+            set_in_item(self, backup, member, self->draft.is_host_style ? json_false() : NULL);
         free(member);
     }
     return outcome;

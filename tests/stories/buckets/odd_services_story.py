@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shlex
+import signal
 import ssl
 import subprocess
 import time
@@ -107,6 +108,53 @@ def refused_names(site, service):
             site.knarr("rm", ROOT + "short")
             site.in_sync()
             site.knarr("verify", "--content")
+
+
+def refused_files(methods, status, code):
+    """A firewall dislikes some names, or a proxy large bodies. Neither says what is wrong."""
+    def refuse(method, path, ask):
+        is_bad = int(ask.headers.get("content-length", 0)) > MIB if status == 413 else ".php" in path.partition("?")[0]
+        return is_bad and method in methods and error(status, code)
+
+    def story(site, service):
+        with Proxy(service) as proxy:
+            habit(proxy, refuse)
+            site.configure([store(proxy, s3={"part_bytes": 5 * MIB})], sync_type="async")
+            site.start()
+            for name in "old", "kept":
+                site.write(ROOT + name, "x", "--wait")
+            for name, size in ("a.php", 2 * MIB), ("b.php", 6 * MIB):
+                site.knarr("put", "-", ROOT + name, stdin=b"x" * size)
+            site.knarr("rm", ROOT + "old")
+            until(lambda: site.status("store")["dead"] == 2, "both files are refused", 30)
+            until(lambda: b"would bring 1 file," in site.run("drill").stdout, "a whole point passes the removal", 30)
+            has(site.knarr("drill", code=1), "missing", "a.php", "b.php")
+            site.knarr("rm", ROOT + "a.php")
+            site.knarr("rm", ROOT + "b.php")
+            site.in_sync()
+    return story
+
+
+def not_the_name(site, service):
+    """If no file can be stored, or a file has outgrown the service, the last whole point has to stay."""
+    with Proxy(service) as proxy:
+        site.configure([store(proxy)], sync_type="async")
+        site.start()
+        site.write(ROOT + "grown", "small", "--wait")
+        site.in_sync()
+        habit(proxy, lambda method, path, ask: int(ask.headers.get("content-length", 0)) > MIB and error(403, "AccessDenied"))
+        site.knarr("put", "-", ROOT + "new", stdin=b"x" * 2 * MIB)
+        until(lambda: "s3:PutObject" in site.run("sync", "status").stdout.decode(), "the status names the right")
+        same(site.status("store")["dead"], 0)
+        site.knarr("rm", ROOT + "new")
+        site.in_sync()
+        habit(proxy, lambda method, path, ask: int(ask.headers.get("content-length", 0)) > MIB and error(413, "EntityTooLarge"))
+        site.knarr("put", "-", ROOT + "grown", stdin=b"x" * 2 * MIB)
+        site.write(ROOT + "later", "x", "--wait")
+        site.stop()
+        recover(site, service, "--from", "%s/%s/openviking" % (proxy.url, proxy.bucket), "--access-key", proxy.key,
+                "--whole", "--to", "out")
+        same(content_of(site.path("out", RESOURCES, "grown")), b"small")
 
 
 def backslash(site, service):
@@ -231,11 +279,29 @@ def in_the_host_name(site):
         burn(site)
         words = [*shlex.split(command)[:-1], site.path("copy.key")]
         has(site.run("restore", *words, stdin=b"wrong\n").stderr.decode(), "SignatureDoesNotMatch")
-        recover(site, service, *words)
+        own_host = proxy.url.replace("//", "//%s." % proxy.bucket)
+        recover(site, service, "--from", "s3://%s/one" % proxy.bucket, "--s3-endpoint", own_host, *words[2:], "--to", "one")
+        recover(site, service, *words, "--to", "two")
+        same([content_of(site.path(out, RESOURCES, "x")) for out in ("one", "two")], [b"precious"] * 2)
+        recover(site, service, "--from", own_host + "/one", *words[2:])
         site.start()
         same(site.knarr("cat", "x"), "precious")
         site.knarr("sync", "resume", "a")
         site.write(ROOT + "y", "y", "--wait")
+
+
+def drill_lists(site, service):
+    """The server can do without a listing of the top directory, but a new machine looks for the kits there."""
+    def deny_top(method, path, ask):
+        return urllib.parse.parse_qs(path.partition("?")[2]).get("prefix") == ["openviking/"] and error(403, "AccessDenied")
+
+    with Proxy(service) as proxy:
+        configure(site, store(proxy), encrypts=True)
+        site.start()
+        site.write(ROOT + "x", "precious")
+        site.in_sync()
+        habit(proxy, deny_top)
+        has(site.knarr("drill", "--key", copy_key(site), code=1), "unreachable", "s3:ListBucket")
 
 
 def private_authority(site):
@@ -260,7 +326,7 @@ def private_authority(site):
             same(done.returncode, 0, done.stdout)
 
 
-NAMES = ["C++/icon@2x.png", "50%/what?#", "a+", "a!2B", "back\\slash", "Icon\r"]
+NAMES = ["C++/icon@2x.png", "50%/what?#", "a+", "a!2B", "b!2B", "back\\slash", "Icon\r"]
 
 
 def fill(site, item, encrypts):
@@ -284,7 +350,7 @@ def fill(site, item, encrypts):
     return before
 
 
-def check_copy(site, service, before, *place):
+def check_copy(site, service, before, *place, crashes=False):
     """The files come back from the copy, which then serves the new server without a finding."""
     place = ("--from", *place, "--key", site.path("copy.key"))
     for out, words, version in ("now", (), b"new"), ("then", ("--at", before), b"old"):
@@ -293,6 +359,11 @@ def check_copy(site, service, before, *place):
         same((tree(files + "/f"), os.readlink(files + "/f/link@"), content_of(files + "/v+")),
              (tree(site.path("source")), "a+", version))
     recover(site, service, *place)
+    if crashes:  # when the files of C++ have their real names, but the directory does not
+        done = site.run(name="knarrd", env={**site.environment(), "KNARR_FAULT": "call=rename path=C++ do=kill"})
+        same(done.returncode, -signal.SIGKILL)
+        recover(site, service, *place, "--to", "halfway")
+        same(tree(site.path("halfway", RESOURCES, "f")), tree(site.path("source")))
     site.start()
     site.knarr("rm", "-r", ROOT + "f/C++")
     site.in_sync()
@@ -309,8 +380,8 @@ def downloaded(encrypts):
                 os.makedirs(os.path.dirname(site.path("download", key)), exist_ok=True)
                 with open(site.path("download", key), "wb") as file:
                     file.write(content(service, key, "openviking/"))
-        check_copy(site, service, before, site.path("download"))
-        same([name for name in os.listdir(site.path("download", RESOURCES, "f")) if "!" in name], ["a!2B"])
+        check_copy(site, service, before, site.path("download"), crashes=not encrypts)
+        same(sorted(name for name in os.listdir(site.path("download", RESOURCES, "f")) if "!" in name), ["a!2B", "b!2B"])
     return story
 
 
@@ -330,14 +401,20 @@ if __name__ == "__main__":
     main([
         ("a backup goes on without the conditions that a service refuses", on(Ceph, refused_conditions)),
         ("a name that the service refuses fails alone", on(Ceph, refused_names)),
+        ("a name that always gets 403 ends no whole points",
+         on(Ceph, refused_files(("HEAD", "GET", "PUT", "POST", "DELETE"), 403, "AccessDenied"))),
+        ("a name that is refused only in an upload ends no whole points", on(Ceph, refused_files(("PUT", "POST"), 400, "Unheard"))),
+        ("a file that is too large ends no whole points", on(Ceph, refused_files(("PUT",), 413, "EntityTooLarge"))),
+        ("a whole point waits for a file that is denied or has outgrown its copy", on(Ceph, not_the_name)),
         ("a backslash is escaped, because some services read it as a slash", on(Ceph, backslash)),
         ("a refused HEAD stops no file, and blames no keys", on(Ceph, refused_heads)),
         ("a limit on the size of requests is named", on(Ceph, limited_bodies)),
         ("a listing without a token goes on after its last key", on(Ceph, no_tokens)),
         ("doctor asks no more of a service than a backup does", on(Ceph, modest_doctor)),
         ("a bucket in the host name needs no setting, also after a fire", in_the_host_name),
+        ("a drill with the key sends the requests of a new machine", on(Ceph, drill_lists)),
         ("a drill with the key does not use a ca_file that a new machine lacks", private_authority),
-        ("a downloaded bucket restores", on(Ceph, downloaded(False))),
+        ("a downloaded bucket restores, also after a crash while its files are renamed", on(Ceph, downloaded(False))),
         ("a downloaded bucket restores with encryption and its own escaping", on(Ceph, downloaded(True))),
         ("an uploaded disk restores", on(Ceph, uploaded(False))),
         ("an uploaded disk restores with encryption", on(Ceph, uploaded(True))),

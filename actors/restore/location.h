@@ -1,0 +1,21 @@
+#ifndef ACTORS_RESTORE_LOCATION_H
+#define ACTORS_RESTORE_LOCATION_H
+
+/*
+ * location - how a new machine finds a backup, with nothing but the words of `restore --from`. A drill
+ * takes the same way, so it cannot pass because of a setting that the new machine lacks.
+ *
+ *     DIRECTORY
+ *     s3://BUCKET/PREFIX            with the draft's endpoint, which may be BUCKET.HOST
+ *     https://HOST/BUCKET/PREFIX
+ *     https://BUCKET.HOST/PREFIX    only the service can tell this form from the previous one
+ */
+
+#include "conf/draft.h"
+
+/* Put the location into the draft, which has the region and the keys. May block for a request. */
+enum outcome location_find(struct draft *, const char *location, struct report *);
+/* Make a configuration that has the location as its only backup, and overlaps no directory. */
+enum outcome location_parse(const struct draft *, struct conf **, struct report *);
+
+#endif
