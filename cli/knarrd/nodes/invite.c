@@ -24,6 +24,7 @@ invite_check(const struct conf *conf, struct report *report)
     char *directory = conf_node_invitations(conf);
     const bool is_too_long = strlen(directory) > INVITATIONS_BYTES_MAX;
 
+    free(directory);
     if (is_too_long)
         return REFUSE("the path of the workspace is too long for invitations; use a symbolic link");
     for (unsigned node = 0; node < conf->cluster.node_count; node++)
