@@ -442,7 +442,10 @@ find_moved(const struct conf *conf, const char *uri)
     return NULL;
 }
 
-/* Give a folder its new directory. It keeps its copy, its history and its excludes. */
+/*
+ * Give a folder its new directory. It keeps its copy, its history and its excludes. The user must name
+ * the URI, because an equal name proves nothing: the old directory may be on an unmounted disk.
+ */
 static void
 add_moved(struct revision *revision, const struct conf *old, const struct conf_folder *before,
     const char *directory)
@@ -495,12 +498,19 @@ run_add_folder(struct call *call)
     if (revision_begin(&revision)) {
         struct conf *old = conf_hold(revision.conf);
         const struct conf_folder *configured = watch_find_configured(old, folder.directory);
+        const struct conf_folder *moved;
 
         folder.uri = choose_uri(call, configured, name);
+        moved = find_moved(old, folder.uri);
         if (configured)
             add_again(&revision, old, configured, &folder);
-        else if (find_moved(old, folder.uri) && !exclude_options_are_given())
-            add_moved(&revision, old, find_moved(old, folder.uri), folder.directory);
+        else if (moved && call->count == 1)
+            revision.code =
+                call_failed("%s is the copy of %s, which is missing. If that folder has moved "
+                            "here, add this URI to the command; otherwise add a new URI",
+                    moved->uri, moved->path);
+        else if (moved && !exclude_options_are_given())
+            add_moved(&revision, old, moved, folder.directory);
         else
             add_new(&revision, old, &folder);
         conf_free(&old);

@@ -149,6 +149,18 @@ def renamed_folder(site):
     assert "a.tmp" not in site.knarr("ls", URI)
 
 
+def namesake_of_a_folder(site):
+    make(site, {"a": b"x"})
+    begin(site, keeping(site), knarr=folder(site))
+    site.knarr("sync", "wait")
+    os.rename(site.path("source"), site.path("unmounted"))
+    namesake = site.path("other", URI.rsplit("/", 1)[1])
+    os.makedirs(namesake)
+    settings = content_of(site.conf)
+    has(site.refused("folder", "add", namesake), "is the copy of " + site.path("source"))
+    same(content_of(site.conf), settings)
+
+
 def lost_folder(site):
     make(site, {"d/a": b"x"})
     begin(site, keeping(site), knarr=folder(site))
@@ -181,6 +193,7 @@ main([
     ("a backup that is ahead has a remedy of its own", backup_ahead),
     ("the status leads from a refused start to the restore", refused_start),
     ("a renamed folder goes on with its copy and its excludes", renamed_folder),
+    ("another directory with the same name does not take over a missing folder", namesake_of_a_folder),
     ("a lost folder comes back", lost_folder),
     ("backup add names the restore from a lost server's backup", own_backup),
 ])
