@@ -1,7 +1,10 @@
 /*
- * A stamp has three parts of 20 bits: the id in the disk's marker, the id of this boot, and the
- * number that Linux gives a block device each time it is plugged in. That number starts anew with
- * each boot, so a disk that leaves and returns while the machine is off looks as if it had stayed.
+ * A stamp is a hash of the id in the disk's marker, the id of this boot, and the number that Linux
+ * gives a block device each time it is plugged in.
+ *
+ * Nothing tells us what happened to a disk while the machine was off, so a new boot counts as a trip.
+ * If that is wrong, the disk gets its changes early. With the opposite guess, a disk that has returned
+ * would get nothing for all its away_days, while the status says OK.
  */
 #include "actors/backup/presence.h"
 
@@ -13,7 +16,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <mntent.h>
-#include <stdio.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
@@ -24,14 +27,12 @@
 #define STATX_MNT_ID_UNIQUE 0x4000U /* since Linux 6.8; before that, the ids of mounts are reused */
 #endif
 
-enum { PART_BITS = 20, PART_MASK = (1 << PART_BITS) - 1 };
-
 /* Hash the first line of a file, which is an id or a number. 0: there is no such file. */
 static uint64_t
 hash_first_line(const char *path)
 {
     char *text = disk_read_file(path, PLACE_ID_BYTES, NULL);
-    const uint64_t hash = text ? XXH3_64bits(text, strcspn(text, "\n")) % PART_MASK + 1 : 0;
+    const uint64_t hash = text ? XXH3_64bits(text, strcspn(text, "\n")) : 0;
 
     free(text);
     return hash;
@@ -51,38 +52,32 @@ make_stamp(const char *marker, const struct statx *found)
     }
     if (id == 0)
         return SIGHTING_GONE;
-    return (id << PART_BITS | hash_first_line("/proc/sys/kernel/random/boot_id")) << PART_BITS |
-        plugged;
-}
-
-bool
-presence_shows_trip(uint64_t earlier, uint64_t later)
-{
-    const bool is_other_disk = earlier >> 2 * PART_BITS != later >> 2 * PART_BITS;
-    const bool is_same_boot = earlier >> PART_BITS == later >> PART_BITS;
-
-    return is_other_disk || (is_same_boot && earlier != later);
+    /* The catalog's numbers are signed. */
+    return (id ^ hash_first_line("/proc/sys/kernel/random/boot_id") ^ plugged) >> 1 |
+        SIGHTING_STAMP_MIN;
 }
 
 /*
  * Return true if the last mount above the directory is an automounter's. A look would then mount the
- * disk again, just as its owner is about to pull it.
+ * disk again, just as its owner is about to pull it. We read the table only after it has changed.
  */
 static bool
-would_automount(const char *directory)
+would_automount(struct presence *self, const char *directory)
 {
-    FILE *mounts = setmntent("/proc/self/mounts", "re");
     char line[2 * PATH_MAX];
     struct mntent mount;
-    bool would = false;
 
-    while (mounts && getmntent_r(mounts, &mount, line, sizeof line))
+    if (self->mounts && poll(&(struct pollfd){ fileno(self->mounts), POLLPRI, 0 }, 1, 0) == 0)
+        return self->awaits_automount;
+    if (self->mounts)
+        endmntent(self->mounts);
+    self->mounts = setmntent("/proc/self/mounts", "re");
+    self->awaits_automount = false;
+    while (self->mounts && getmntent_r(self->mounts, &mount, line, sizeof line))
         if (strcmp(directory, mount.mnt_dir) == 0 ||
             path_is_under(view_of(directory), view_of(mount.mnt_dir)))
-            would = strcmp(mount.mnt_type, "autofs") == 0;
-    if (mounts)
-        endmntent(mounts);
-    return would;
+            self->awaits_automount = strcmp(mount.mnt_type, "autofs") == 0;
+    return self->awaits_automount;
 }
 
 /* Unlike an open file, a watch does not keep the disk busy. It always reports an unmount. */
@@ -95,6 +90,14 @@ watch(struct presence *self, const char *directory)
         self->events = events;
         inotify_add_watch(events, directory, IN_MOVE_SELF | IN_DELETE_SELF);
     }
+}
+
+static void
+unwatch(struct presence *self)
+{
+    if (self->events > 0)
+        close(self->events);
+    self->events = 0;
 }
 
 static bool
@@ -113,13 +116,13 @@ presence_look(struct presence *self, const char *directory)
     const bool was_there = self->sighting >= SIGHTING_STAMP_MIN;
     char *marker = memory_print("%s" PLACE_MARKER, directory);
     struct statx found;
-    const bool is_there = !would_automount(directory) &&
+    const bool is_there = !would_automount(self, directory) &&
         statx(AT_FDCWD, marker, 0, STATX_MTIME | STATX_MNT_ID_UNIQUE, &found) == 0;
     const uint64_t marker_ns =
         is_there ? (uint64_t) found.stx_mtime.tv_sec * 1000000000 + found.stx_mtime.tv_nsec : 0;
 
     if (!is_there || (was_there && has_been_away(self, &found))) {
-        presence_forget(self);
+        unwatch(self);
         self->sighting = SIGHTING_GONE;
     } else if (!was_there || marker_ns != self->marker_ns) {
         if (self->events == 0)
@@ -134,7 +137,8 @@ presence_look(struct presence *self, const char *directory)
 void
 presence_forget(struct presence *self)
 {
-    if (self->events > 0)
-        close(self->events);
+    unwatch(self);
+    if (self->mounts)
+        endmntent(self->mounts);
     *self = (struct presence){ .sighting = SIGHTING_NONE };
 }

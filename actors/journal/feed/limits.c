@@ -183,7 +183,7 @@ next_sighting(uint64_t last, uint64_t seen)
 {
     if (seen == SIGHTING_GONE || last == SIGHTING_NONE)
         return seen;
-    return last < SIGHTING_STAMP_MIN || presence_shows_trip(last, seen) ? SIGHTING_BACK : seen;
+    return seen == last ? seen : SIGHTING_BACK;
 }
 
 void

@@ -283,13 +283,13 @@ follow_rename(struct journal *self, const struct op *op)
 static uint64_t
 acknowledging(const struct wait *wait)
 {
-    return wait->awaited & ~wait->pending & ~(wait->absences.absent & ~wait->absences.away);
+    return wait->awaited & ~wait->pending & ~wait->absences.absent;
 }
 
 /*
  * Follow the disks that leave or return during an AWAIT. An absent disk does not count, even if it
- * has the files. Only a plain `sync wait` accepts a disk within its away_days: if the disk lacks
- * nothing, or if other backups get all its files.
+ * has the files. Only a plain `sync wait` does without a disk within its away_days, if other backups
+ * get all its files.
  */
 static void
 follow_absences(struct journal *self, struct wait *wait)
@@ -330,7 +330,7 @@ describe_away(struct journal *self, const struct wait *wait, unsigned b, struct 
 {
     char uri[URI_BYTES_MAX + 1];
     struct report dates;
-    const bool is_needed = ((wait->awaited & wait->pending) >> b & 1) &&
+    const bool is_needed = (wait->awaited >> b & 1) &&
         away_find_sole_copy(self, wait->absences.away, wait->trees->path, uri);
 
     report_set(report, RETRY, CAUSE_NONE, "%s%s%.300s", away_describe(self, b, &dates),

@@ -12,7 +12,7 @@ from folders_story import MANY, URI, folder, make
 from health_support import ends_ok, expect
 from image import Image, reason_against_images
 from new_machine_story import burn, configure, copy_key, recover
-from support import LeftOut, backup, has, main, needs_no_worker, same, tree, until
+from support import LeftOut, backup, has, main, needs_no_worker, needs_private_mounts, same, tree, until
 
 ZIP = [{"type": "FileExtensionPolicy", "extensions": ["zip"]}]
 
@@ -123,6 +123,20 @@ def two_disks(site):
     ends_ok(site)
 
 
+def while_the_machine_is_off(site):
+    needs_no_worker("gives the server another boot id")
+    needs_private_mounts()
+    begin(site, usb(site))
+    site.knarr("sync", "pause", "usb")
+    site.write("new", "x")
+    stays_paused(site)
+    same(site.stop(), 0)
+    site.steer("boot_id", "another boot")
+    site.wrapper = ["unshare", "--mount", "sh", "-c", 'mount --bind boot_id /proc/sys/kernel/random/boot_id && exec "$@"', "sh"]
+    site.start()
+    catches_up(site, "new")
+
+
 def without_away_days(site):
     begin(site, backup("usb", site.path("usb")))
     pull(site)
@@ -211,6 +225,7 @@ def without_a_pause(site):
 def only_backup(site):
     begin(site, usb(site))
     pull(site)
+    has(wait(site, code=1), "usb: away")
     site.write("new", "x")
     has(wait(site, code=1), "usb: away", "no other backup gets viking://resources/old")
     has(site.refused("drill"), "'usb' is away")
@@ -249,6 +264,7 @@ if __name__ == "__main__":
     main([
         ("after a pause the disk can be unmounted, and its return ends the pause, also across restarts", trips),
         ("two disks take turns with one command", two_disks),
+        ("the pause also ends after a trip while the machine was off", while_the_machine_is_off),
         ("without away_days, a trip ends no pause", without_away_days),
         ("the pause of a recovery never ends by itself", after_a_recovery),
         ("a disk that returns during a folder's alarm gets nothing until the alarm ends", during_an_alarm),
