@@ -28,9 +28,8 @@ print_entry(void *context, const struct knarr_entry *entry)
 
     if (options.json)
         entry_json(&listing->json, NULL, entry);
-    else if (options.is_long) /* the next version may have followed within the same second */
-        entry_line(entry, listing->base, options.is_human,
-            (options.at ? text_moment : text_time)(entry->mtime_ns, time));
+    else if (options.is_long)
+        entry_line(entry, listing->base, options.is_human, text_moment(entry->mtime_ns, time));
     else
         entry_name(entry, listing->base);
     return true;

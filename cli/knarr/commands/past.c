@@ -126,6 +126,26 @@ check_backups(struct knarr *knarr)
     return true;
 }
 
+static void
+note_point(void *has_point, const struct earlier_backup *backup)
+{
+    *(bool *) has_point |= backup->keep_days > 0 && backup->point_ns > 0;
+}
+
+void
+past_warn_if_too_early(struct knarr *knarr, uint64_t since_ns)
+{
+    bool has_point = false;
+    struct earlier_listing listing = { { since_ns, .backup = options.from }, "/", SCOPE_PATH,
+        skip_entry, note_point, .context = &has_point };
+    struct knarr_result result;
+
+    if (earlier_list(knarr, &listing, &result) == KNARR_DONE && !has_point)
+        call_notice(
+            "the history begins after that time, so the list may lack the earliest changes");
+    knarr_result_clear(&result);
+}
+
 /* ---- the time -------------------------------------------------------------------------------- */
 
 struct modified {

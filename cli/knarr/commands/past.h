@@ -19,6 +19,8 @@ extern const struct poptOption past_options[];
 bool past_connect(struct call *, const char *uri);
 /* The same for a command that looks back from now. Gives the path of the URI. */
 bool past_connect_now(struct call *, const char *uri, char path[PATH_BYTES_MAX + 1]);
+/* Print a notice if no backup's history goes back to the time. */
+void past_warn_if_too_early(struct knarr *, uint64_t since_ns);
 /* Return EXIT_FAILED instead of EXIT_DONE after a doubt. */
 enum exit_code past_exit_code(enum exit_code);
 

@@ -130,6 +130,8 @@ run_versions(struct call *call)
         return EXIT_USAGE;
     if (!past_connect_now(call, uri, path))
         return call->status;
+    if (options.since)
+        past_warn_if_too_early(call->knarr, since.first_ns);
     self.since_ns = since.first_ns;
     open_list(&self.json);
     past_visit_rows(call->knarr, path, SCOPE_PATH, ROWS_ALL, add_change, &self, &result);

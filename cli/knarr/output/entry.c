@@ -87,7 +87,7 @@ entry_details(const struct knarr_entry *entry)
                                        : "file");
     printf("mode      %04o %s\n", entry->mode, mode_text(entry, mode));
     printf("size      %" PRIu64 "\n", entry->size);
-    printf("modified  %s\n", text_time(entry->mtime_ns, when));
+    printf("modified  %s\n", text_moment(entry->mtime_ns, when));
     print_attributes(NULL, entry->attributes);
 }
 
@@ -95,11 +95,12 @@ static const char *
 iso_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES])
 {
     const time_t seconds = mtime_seconds(wall_ns);
+    char clock[sizeof "2026-11-22T19:30:01"];
     struct tm parts;
 
-    if (!gmtime_r(&seconds, &parts) ||
-        strftime(into, TEXT_FIELD_BYTES, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
-        into[0] = '\0';
+    if (!gmtime_r(&seconds, &parts) || strftime(clock, sizeof clock, "%FT%T", &parts) == 0)
+        return "";
+    snprintf(into, TEXT_FIELD_BYTES, "%s.%09uZ", clock, (unsigned) mtime_timespec(wall_ns).tv_nsec);
     return into;
 }
 

@@ -65,6 +65,8 @@ def changes_since(site):
          [["changed", "2", ROOT + "d/changed"], ["added", "3", ROOT + "d/new/added"], ["removed", ROOT + "d/sub/removed", "(b)"]])
     for since in "yesterday", "2h", "1w":
         same(len(changes(site, "d", "--since", since)), 6)
+    has(said(site, "versions", "-r", "d", "--since", "2h")[1], "the history begins after that time")
+    same(said(site, "versions", "-r", "d", "--since", before)[1], "")
     same(history(site, "d/changed", "--since", before), [b"22"])
     same(changes(site, "d/changed", "--since", before), [("d/changed", "changed")])
     same(site.knarr("versions", "d/same", "--since", before), "")
@@ -132,16 +134,16 @@ def shown_times(site):
     def look(content, *commands):
         shown.extend((re.search(TIME, said(site, *words, **berlin)[0])[0], content) for words in commands)
 
-    for content, mtime in ("summer", 1761438600.5), ("winter", 1761442200.5):
+    for content, mtime in ("summer", 1761438600.25), ("the same second", 1761438600.5), ("winter", 1761442200.5):
         replace(site.path("in/a"), content)
         os.utime(site.path("in/a"), (mtime, mtime))
         site.knarr("import", "in", "d", "--wait")
         look(content, ("ls", "-l", "d"), ("stat", "d/a"), ("ls", "--json", "d"), ("versions", "d/a"))
     for content in "123":
         site.write("d/a", content, "--wait")
+        look(content, ("ls", "-l", "d"), ("stat", "d/a"), ("ls", "--json", "d"))
         look(content, ("versions", "d/a"), ("versions", "-r", "d"), ("ls", "-l", "d", "--at", "0s"), ("restore", "d", "--at", "0s"))
         shown.append((str(json.loads(site.knarr("stat", "d/a", "--json"))["mtime_ns"]), content))
-    look("3", ("ls", "-l", "d"), ("stat", "d/a"))
     shown.append(("today", "3"))
     for time, content in shown:
         same(said(site, "cat", "d/a", "--at", time, **berlin)[0], content, time)
