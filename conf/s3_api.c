@@ -3,6 +3,7 @@
 #include "base/bucket/credentials.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/uri.h"
 #include "conf/text/schema.h"
 
 #include <errno.h>
@@ -107,6 +108,23 @@ conf_s3_mapping(const struct conf_s3 *self, const char *bucket)
         if (strcmp(self->buckets[i].name, bucket) == 0)
             return self->buckets[i].uri;
     return NULL;
+}
+
+char *
+conf_s3_expand_uri(const struct conf_s3 *self, const char *word)
+{
+    const char *name = view_begins(view_of(word), URI_S3) ? word + strlen(URI_S3) : "";
+    char *bucket = memory_copy(name, strcspn(name, "/"));
+    const char *mapping = self && *bucket ? conf_s3_mapping(self, bucket) : NULL;
+
+    free(bucket);
+    if (mapping)
+        return memory_print("%s%s", mapping, name + strcspn(name, "/"));
+    if (!*word || *word == '/' || strstr(word, ":/"))
+        return memory_print("%s", word);
+    if (strncmp(word, "./", 2) == 0)
+        word += 2;
+    return memory_print("viking://resources/%s", strcmp(word, ".") == 0 ? "" : word);
 }
 
 char *

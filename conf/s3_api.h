@@ -64,6 +64,13 @@ bool conf_s3_key_covers(const struct conf_s3_key *, const struct conf_s3_key *ot
 const char *conf_s3_mapping(const struct conf_s3 *, const char *bucket);
 
 /*
+ * Return the URI that a typed word stands for. A short path lies in viking://resources, and a mapped
+ * bucket becomes its directory, because the server knows only that. The settings may be NULL. The
+ * caller frees the URI.
+ */
+char *conf_s3_expand_uri(const struct conf_s3 *, const char *word);
+
+/*
  * Return the address for clients, on the heap and without a final slash: public_url, else from
  * `listen`. The machine's name replaces 0.0.0.0. NULL: the port is 0, and so unknown.
  */

@@ -156,14 +156,11 @@ option_period(const struct call *call, const char *text, struct period *period)
 {
     const uint64_t now_ns = clock_wall_ns();
 
-    if (!moment_parse_period(text, now_ns, period)) {
+    if (!moment_parse(text, now_ns, &period->first_ns))
         call_usage(call, "'%s' is not a time. Examples: " MOMENT_EXAMPLES, text);
-        return false;
-    }
-    if (period->first_ns > now_ns) {
+    else if (!moment_parse_at(text, now_ns, &period->last_ns))
         call_usage(call, "'%s' is in the future", text);
-        return false;
-    }
-    period->last_ns = period->last_ns < now_ns ? period->last_ns : now_ns;
-    return true;
+    else
+        return true;
+    return false;
 }

@@ -16,8 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RESOURCES "viking://resources/"
-
 /* Return true for a percent sign with two hexadecimal digits that is none of the six escapes. */
 static bool
 is_other_escape(const char *at)
@@ -52,32 +50,16 @@ arguments_has_scheme(const char *word)
     return view_begins(view_of(word), "viking://") || view_begins(view_of(word), URI_S3);
 }
 
-/* Replace a mapped bucket in the URI by its directory.  The server knows only that directory. */
-static char *
-resolve_bucket(const char *uri)
-{
-    const char *name = uri + strlen(URI_S3), *rest = name + strcspn(name, "/"), *mapping = NULL;
-    char *bucket = memory_copy(name, (size_t) (rest - name)), *resolved;
-    struct conf *conf = call_conf(false);
-
-    if (conf)
-        mapping = conf_s3_mapping(&conf->s3, bucket);
-    resolved = mapping ? memory_print("%s%s", mapping, rest) : memory_print("%s", uri);
-    conf_free(&conf);
-    free(bucket);
-    return resolved;
-}
-
 char *
 arguments_uri(const char *word)
 {
-    if (view_begins(view_of(word), URI_S3) && (options.config || !options.endpoint))
-        return resolve_bucket(word);
-    if (!*word || *word == '/' || strstr(word, ":/"))
-        return memory_print("%s", word);
-    if (strncmp(word, "./", 2) == 0)
-        word += 2;
-    return memory_print(RESOURCES "%s", strcmp(word, ".") == 0 ? "" : word);
+    const bool may_be_mapped =
+        view_begins(view_of(word), URI_S3) && (options.config || !options.endpoint);
+    struct conf *conf = may_be_mapped ? call_conf(false) : NULL;
+    char *uri = conf_s3_expand_uri(conf ? &conf->s3 : NULL, word);
+
+    conf_free(&conf);
+    return uri;
 }
 
 /* `names` ends with NULL. */

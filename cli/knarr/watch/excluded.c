@@ -57,7 +57,6 @@ excluded_clear_path(struct watcher *self, char *path)
 {
     struct watch_job *job = job_find(self->excluded, path);
     struct copy_item stored = { .path = path };
-    struct knarr_result result;
     bool is_there;
 
     if (!job)
@@ -65,13 +64,8 @@ excluded_clear_path(struct watcher *self, char *path)
     is_there = copy_stat_remote(&self->plan, &stored) &&
         patterns_match(self->plan.excludes, path, stored.is_directory);
     free(stored.hash);
-    if (is_there && self->are_excludes_confirmed) {
-        char *uri = copy_uri(&self->plan, &stored);
-
-        knarr_remove(self->plan.knarr, uri, stored.is_directory, &watch_write_options, &result);
-        is_there = !copy_check_result(&self->plan, &result);
-        free(uri);
-    }
+    if (is_there && self->are_excludes_confirmed)
+        is_there = !watch_remove(self, &stored);
     if (is_there || self->plan.code != EXIT_DONE)
         return false;
     job_drop(&self->excluded, job);

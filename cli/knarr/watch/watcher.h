@@ -164,6 +164,7 @@ void pace_close(struct watcher *);
 
 /* work.c */
 extern const struct knarr_write_options watch_write_options;
+bool watch_remove(struct watcher *, const struct copy_item *stored); /* past the guard */
 struct watch_job *job_find(struct watch_job *queue, const char *path);
 struct watch_job *job_add(struct watch_job **queue, const char *path); /* or finds the job */
 struct watch_job *job_covering(struct watch_job *queue,

@@ -361,22 +361,27 @@ work_cancel(struct watcher *self, const char *path)
 
 /* ---- paths ----------------------------------------------------------------------------------- */
 
+bool
+watch_remove(struct watcher *self, const struct copy_item *stored)
+{
+    char *uri = copy_uri(&self->plan, stored);
+    struct knarr_result result;
+
+    knarr_remove(self->plan.knarr, uri, stored->is_directory, &watch_write_options, &result);
+    free(uri);
+    return copy_check_result(&self->plan, &result);
+}
+
 /* Remove the server's entry, unless the guard holds that entry. False: the entry stays. */
 static bool
 remove_stored(struct watcher *self, const struct copy_item *stored)
 {
-    struct knarr_result result;
-    char *uri;
-
     if (!guard_allows_removal(self, stored))
         return false;
     self->absences.is_outdated = true;
-    uri = copy_uri(&self->plan, stored);
-    knarr_remove(self->plan.knarr, uri, stored->is_directory, &watch_write_options, &result);
-    free(uri);
     if (stored->is_directory)
         excluded_look_again(self, stored->path);
-    return copy_check_result(&self->plan, &result);
+    return watch_remove(self, stored);
 }
 
 /*

@@ -292,23 +292,6 @@ fill_directory(struct recovery *self, struct extraction *extraction, struct rest
 
 /* ---- the command --------------------------------------------------------------------------- */
 
-/* Return the URI for the PATH, as the other commands read it. The caller frees the text. */
-static char *
-print_uri(const char *word, const struct conf *old)
-{
-    const char *name = view_begins(view_of(word), URI_S3) ? word + strlen(URI_S3) : "";
-    char *bucket = memory_copy(name, strcspn(name, "/"));
-    const char *mapping = old && *bucket ? conf_s3_mapping(&old->s3, bucket) : NULL;
-
-    free(bucket);
-    if (mapping)
-        return memory_print("%s%s", mapping, name + strcspn(name, "/"));
-    if (*word == '/' || strstr(word, ":/"))
-        return memory_print("%s", word);
-    word += strncmp(word, "./", 2) == 0 ? 2 : 0;
-    return memory_print("viking://resources/%s", strcmp(word, ".") == 0 ? "" : word);
-}
-
 /*
  * Find the PATH in the backup. Apart from a URI, it may be a path of a watched folder on the old
  * machine, or /ACCOUNT/... as in the backup itself.
@@ -328,7 +311,7 @@ resolve_path(struct recovery *self, const struct conf *old, char path[PATH_BYTES
             word = view_after(word, strlen(old->folders[i].path));
         }
     if (!*top && !view_is(word, "/")) {
-        char *uri = print_uri(self->only, old);
+        char *uri = conf_s3_expand_uri(old ? &old->s3 : NULL, self->only);
 
         outcome = uri_to_path(view_of(uri), view_of(old ? old->default_account : "default"),
             view_of("default"), path, &self->report);
