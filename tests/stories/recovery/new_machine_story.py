@@ -619,6 +619,31 @@ def as_another_user(site):
     site.write("y", "y", "--wait")
 
 
+def moved_workspace_of_a_service(site):
+    """The story has a copy of /etc, and an empty /var/lib."""
+    needs_private_mounts()
+    subprocess.run(["cp", "-a", "/etc", site.path("etc")], check=True)
+    os.mkdir(site.path("lib"))
+    with contextlib.ExitStack() as mounts:
+        for name, point in ("etc", "/etc"), ("lib", "/var/lib"):
+            subprocess.run(["mount", "--bind", site.path(name), point], check=True)
+            mounts.callback(subprocess.run, ["umount", "--lazy", point])
+        configure(site)
+        os.makedirs("/etc/openviking", exist_ok=True)
+        site.conf = shutil.move(site.conf, "/etc/openviking/ov.conf")
+        site.start()
+        site.write("x", "x", "--wait")
+        key = copy_key(site)
+        burn(site)
+        os.remove(site.conf)
+        os.makedirs(site.path("machine/data"))
+        has(recover(site, "--key", key, code=1), "--dir " + site.path("machine/data"))
+        shutil.rmtree(site.path("machine"))
+        recover(site, "--key", key)
+        same(content_of("/var/lib/knarr/viking/" + RESOURCES + "/x"), b"x")
+        assert not os.path.exists(site.path("machine"))
+
+
 # ---- the drill ---------------------------------------------------------------------------------
 
 def drill(site):
@@ -678,5 +703,6 @@ if __name__ == "__main__":
         ("--to goes on after a full disk", full_disk),
         ("the same second run with encryption", lambda site: continued(site, True)),
         ("the backup gets the new machine's user", as_another_user),
+        ("a service gets the default workspace if this machine lacks the old one", moved_workspace_of_a_service),
         ("a drill tests the kits and the copy of the key", drill),
     ])
