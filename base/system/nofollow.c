@@ -85,22 +85,29 @@ nofollow_stat(int directory, const char *path, struct stat *found)
 
 /* ---- the top --------------------------------------------------------------------------------- */
 
+static bool
+is_trusted(const struct stat *found, uid_t trusted)
+{
+    return found->st_uid == 0 || found->st_uid == geteuid() || found->st_uid == trusted;
+}
+
 /*
  * Read a link of root, of this user or of `trusted`. The owner and the target come from the same descriptor,
- * because the link can be replaced.
+ * because the link can be replaced. The directory's owner counts, too: she can rename any link there,
+ * also one that root has downloaded for her, with a target of her choice.
  */
 static bool
 read_trusted_link(int directory, const char *name, uid_t trusted, char target[PATH_MAX])
 {
     const int fd = openat(directory, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     ssize_t length = -1;
-    struct stat found;
+    struct stat found, parent;
 
     if (fd < 0)
         return false;
-    if (fstat(fd, &found) != 0 || !S_ISLNK(found.st_mode))
+    if (fstat(fd, &found) != 0 || fstat(directory, &parent) != 0 || !S_ISLNK(found.st_mode))
         errno = ENOTDIR;
-    else if (found.st_uid != 0 && found.st_uid != geteuid() && found.st_uid != trusted)
+    else if (!is_trusted(&found, trusted) || !is_trusted(&parent, trusted))
         errno = ELOOP;
     else
         length = readlinkat(fd, "", target, PATH_MAX - 1);
@@ -108,6 +115,14 @@ read_trusted_link(int directory, const char *name, uid_t trusted, char target[PA
     if (length > 0)
         target[length] = '\0';
     return length > 0;
+}
+
+bool
+nofollow_is_trusted_link(int directory, const char *name)
+{
+    char target[PATH_MAX];
+
+    return read_trusted_link(directory, name, 0, target);
 }
 
 static int

@@ -22,10 +22,13 @@ int nofollow_open_file(int directory, const char *path);
 bool nofollow_stat(int directory, const char *path, struct stat *);
 
 /*
- * Open the top of a tree with O_PATH, from any path. Follows only the links that belong to root, to
- * this process's user, or to `trusted`. Another user's link is ELOOP.
+ * Open the top of a tree with O_PATH, from any path. Follows a link only if it and its directory belong
+ * to root, to this process's user, or to `trusted`. Any other link is ELOOP.
  */
 int nofollow_open_top(const char *path, uid_t trusted);
+
+/* Return true for a link that nofollow_open_top() follows without any `trusted` user. */
+bool nofollow_is_trusted_link(int directory, const char *name);
 
 /* Open a directory with O_PATH, from an absolute path without any link. */
 int nofollow_open_absolute(const char *path);

@@ -1,20 +1,21 @@
 #include "cli/knarr/local.h"
 
-#include "base/clock.h"
+#include "base/disk.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "base/system/nofollow.h"
 #include "conf/places.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <libgen.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <unistd.h>
 #include <xxhash.h>
 
@@ -43,16 +44,80 @@ local_times(uint64_t mtime_ns, struct timespec times[2])
     return times;
 }
 
-bool
-local_set_mode(const char *path, uint32_t mode)
-{
-    struct stat found;
-
-    return stat(path, &found) == 0 &&
-        ((found.st_mode & 0777) == mode || chmod(path, (found.st_mode & 07000) | mode) == 0);
-}
+/* ---- writing --------------------------------------------------------------------------------- */
 
 static bool inherits_owners;
+
+int
+local_open_top(const char *path)
+{
+    const int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    struct stat found, trusted;
+    bool is_same;
+    int other;
+
+    if (fd < 0 || geteuid() != 0)
+        return fd;
+    other = fstat(fd, &found) == 0 ? nofollow_open_top(path, found.st_uid) : -1;
+    is_same = other >= 0 && fstat(other, &trusted) == 0 && trusted.st_dev == found.st_dev &&
+        trusted.st_ino == found.st_ino;
+    if (other >= 0)
+        close(other);
+    if (is_same)
+        return fd;
+    close(fd);
+    errno = ELOOP;
+    return -1;
+}
+
+int
+local_open_parent(struct tree_file file)
+{
+    const char *slash = strrchr(file.below, '/');
+    char *parent = memory_copy(file.below, slash ? (size_t) (slash - file.below) : 0);
+    const int fd = nofollow_open(file.top_fd, parent, O_PATH | O_DIRECTORY);
+
+    free(parent);
+    return fd;
+}
+
+char *
+local_temporary_name(const char *name)
+{
+    uint32_t number = 0;
+
+    (void) !getrandom(&number, sizeof number, 0);
+    return memory_print(".%.200s.%08" PRIx32, name, number);
+}
+
+bool
+local_set_mode(struct tree_file file, uint32_t mode)
+{
+    const int fd = nofollow_open(file.top_fd, file.below, O_PATH | O_NOFOLLOW);
+    struct stat found;
+    bool is_set;
+
+    if (fd < 0)
+        return false;
+    is_set = fstat(fd, &found) == 0 &&
+        (S_ISLNK(found.st_mode) || (found.st_mode & 0777) == mode ||
+            disk->chmod(fd, (found.st_mode & 07000) | mode) == 0);
+    close(fd);
+    return is_set;
+}
+
+void
+local_set_mtime(struct tree_file file, uint64_t mtime_ns)
+{
+    const int parent = local_open_parent(file);
+    struct timespec times[2];
+
+    if (parent < 0)
+        return;
+    utimensat(parent, *file.below ? local_name(file.below) : ".", local_times(mtime_ns, times),
+        AT_SYMLINK_NOFOLLOW);
+    close(parent);
+}
 
 void
 local_inherit_owners(bool inherits)
@@ -60,72 +125,77 @@ local_inherit_owners(bool inherits)
     inherits_owners = inherits;
 }
 
-static bool
-stat_parent(const char *path, struct stat *found)
-{
-    char *copy = memory_print("%s", path);
-    const bool exists = stat(dirname(copy), found) == 0;
-
-    free(copy);
-    return exists;
-}
-
 static void
-give_owner(int fd, const char *name, const struct stat *model)
+give_owner(int fd, const struct stat *model)
 {
-    const int flags = AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW;
-
-    if (fchownat(fd, name, model->st_uid, model->st_gid, flags) != 0)
-        (void) !fchownat(fd, name, (uid_t) -1, model->st_gid, flags);
+    if (fchownat(fd, "", model->st_uid, model->st_gid, AT_EMPTY_PATH) != 0)
+        (void) !fchownat(fd, "", (uid_t) -1, model->st_gid, AT_EMPTY_PATH);
 }
 
 void
-local_keep_owner(int fd, const char *name, const char *replaced)
+local_keep_owner(int fd, int directory, const char *replaced)
 {
     struct stat model;
 
-    if (lstat(replaced, &model) == 0 || (inherits_owners && stat_parent(replaced, &model)))
-        give_owner(fd, name, &model);
-}
-
-/* The owner comes from the real parent, because a user may swap a part of the path for a link. */
-bool
-local_make_directory(const char *path, mode_t mode)
-{
-    struct stat parent;
-    int fd;
-
-    if (mkdir(path, mode) != 0)
-        return false;
-    fd = inherits_owners ? open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
-    if (fd < 0)
-        return true;
-    if (fstatat(fd, "..", &parent, 0) == 0)
-        give_owner(fd, "", &parent);
-    close(fd);
-    return true;
+    if (fstatat(directory, replaced, &model, AT_SYMLINK_NOFOLLOW) == 0 ||
+        (inherits_owners && fstat(directory, &model) == 0))
+        give_owner(fd, &model);
 }
 
 int
-local_make_link(const char *target, const char *path, uint64_t mtime_ns)
+local_make_directory(int parent, const char *name, mode_t mode)
 {
-    char *temporary =
-        memory_print("%.*s.link.%" PRIx64, (int) (local_name(path) - path), path, clock_wall_ns());
+    const bool is_new = mkdirat(parent, name, mode) == 0;
+    struct stat model;
+    int fd;
+
+    if (!is_new && errno != EEXIST)
+        return -1;
+    fd = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 && !is_new)
+        errno = EEXIST;
+    if (fd >= 0 && is_new && inherits_owners && fstat(parent, &model) == 0)
+        give_owner(fd, &model);
+    return fd;
+}
+
+/* Give a new link its time, its owner and its final name. Return 0 or an errno. */
+static int
+publish_link(int directory, const char *from, const char *to, uint64_t mtime_ns)
+{
+    const int fd = openat(directory, from, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     struct timespec times[2];
-    int error = symlink(target, temporary) == 0 ? 0 : errno;
+    struct stat found;
+
+    if (fd >= 0 && fstat(fd, &found) == 0 && S_ISLNK(found.st_mode))
+        local_keep_owner(fd, directory, to);
+    if (fd >= 0)
+        close(fd);
+    utimensat(directory, from, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
+    return renameat(directory, from, directory, to) == 0 ? 0 : errno;
+}
+
+int
+local_make_link(const char *target, struct tree_file link, uint64_t mtime_ns)
+{
+    char *temporary = local_temporary_name("link");
+    const int directory = local_open_parent(link);
+    int error = directory >= 0 && symlinkat(target, directory, temporary) == 0 ? 0 : errno;
 
     if (!error) {
-        interrupt_remove(temporary);
-        utimensat(AT_FDCWD, temporary, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
-        local_keep_owner(AT_FDCWD, temporary, path);
-        error = rename(temporary, path) == 0 ? 0 : errno;
+        interrupt_remove(directory, temporary);
+        error = publish_link(directory, temporary, local_name(link.below), mtime_ns);
         if (error)
-            unlink(temporary);
-        interrupt_remove(NULL);
+            unlinkat(directory, temporary, 0);
+        interrupt_remove(-1, NULL);
     }
+    if (directory >= 0)
+        close(directory);
     free(temporary);
     return error;
 }
+
+/* ---- looking --------------------------------------------------------------------------------- */
 
 bool
 local_is_directory(const char *path)
@@ -175,12 +245,13 @@ local_stamp(const struct stat *found)
 /* ---- interrupts ------------------------------------------------------------------------------ */
 
 static const char *volatile temporary, *volatile last_message;
+static volatile int temporary_directory;
 
 static void
 on_interrupt(int number)
 {
     if (temporary)
-        unlink(temporary);
+        unlinkat(temporary_directory, temporary, 0);
     if (last_message && write(STDERR_FILENO, last_message, strlen(last_message)) < 0)
         last_message = NULL;
     signal(number, SIG_DFL);
@@ -201,9 +272,10 @@ catch_signals(void)
 }
 
 void
-interrupt_remove(const char *path)
+interrupt_remove(int directory, const char *name)
 {
-    temporary = path;
+    temporary_directory = directory;
+    temporary = name;
     catch_signals();
 }
 

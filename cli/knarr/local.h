@@ -30,23 +30,42 @@ const char *local_name(const char *path);
 uint64_t local_mtime_ns(const struct stat *);
 /* Fill and return the argument of utimensat() for a modification time; 0: no change. */
 const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
-/* Set the permission bits, and keep the other bits, such as set-group-id.  False: see errno. */
-bool local_set_mode(const char *path, uint32_t mode);
+
 /*
- * Give a new entry the owner and the group of the entry that it will replace, as far as this user
- * may. `fd` and `name` are as for fchownat(); with the name "", `fd` is the new file.
+ * Writing. Root may write into a directory whose owner swaps any name for a link meanwhile. So we
+ * never write by path: we open the entry's directory, and then use only its name.
  */
-void local_keep_owner(int fd, const char *name, const char *replaced);
+
+/*
+ * Open a directory that the user has typed, with O_PATH. Root follows another user's link only to a
+ * directory of that user; otherwise errno is ELOOP.
+ */
+int local_open_top(const char *path);
+/* Open the directory of an entry with O_PATH, without following a link. -1: see errno. */
+int local_open_parent(struct tree_file);
+/* Return a hidden, random name that resembles `name`. The caller frees it. */
+char *local_temporary_name(const char *name);
+
+/*
+ * Set the permission bits, and keep the other bits, such as set-group-id.  A link stays as it is.
+ * False: see errno.
+ */
+bool local_set_mode(struct tree_file, uint32_t mode);
+void local_set_mtime(struct tree_file, uint64_t mtime_ns);
+/* Give a new file the owner and the group of the entry that it will replace, if this user may. */
+void local_keep_owner(int fd, int directory, const char *replaced);
 /* While this is set, an entry that replaces nothing gets the owner and the group of its directory. */
 void local_inherit_owners(bool);
-bool local_make_directory(const char *path, mode_t); /* false: see errno */
+/* Create a directory unless it exists, and open it with O_PATH. -1: see errno. */
+int local_make_directory(int parent, const char *name, mode_t);
 /* Replace a file or a link by a symbolic link in one step.  Return 0 or an errno. */
-int local_make_link(const char *target, const char *path, uint64_t mtime_ns);
+int local_make_link(const char *target, struct tree_file, uint64_t mtime_ns);
 
 bool local_is_directory(const char *path); /* follows links */
 bool local_is_link(const char *path);
 /* Return true if the path leads to an entry with another name: "a" for "A" on exFAT. */
 bool local_is_alias(const char *path);
+#define LOCAL_LINK_IN_THE_WAY "a symbolic link is in the way"
 #define LOCAL_ALIAS "%s is not fetched: the local disk cannot tell %s from another name"
 
 /*
@@ -62,7 +81,7 @@ uint64_t local_stamp(const struct stat *);
  * stay valid until the next call.
  */
 
-void interrupt_remove(const char *path); /* a temporary file; NULL: no file */
-void interrupt_print(const char *text);  /* on stderr */
+void interrupt_remove(int directory, const char *name); /* a temporary file; NULL: no file */
+void interrupt_print(const char *text);                 /* on stderr */
 
 #endif

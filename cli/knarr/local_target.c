@@ -1,14 +1,15 @@
 #include "cli/knarr/local_target.h"
 
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/outcome.h"
+#include "base/system/nofollow.h"
 #include "cli/knarr/commands/past.h"
-#include "cli/knarr/local.h"
-#include "conf/places.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,11 +31,16 @@ static char last_printed = '\n';
 enum knarr_outcome
 local_failed(struct knarr_result *result, const char *file, const char *act, int error)
 {
+    char shown[PATH_MAX];
     struct report report;
 
-    result->outcome = report_errno_at(&report, error, file, "%s cannot be %s", file, act) == RETRY
+    remedy_escape(shown, sizeof shown, file);
+    result->outcome = report_errno_at(&report, error, file, "%s cannot be %s", shown, act) == RETRY
         ? KNARR_RETRY
         : KNARR_REFUSED;
+    if (error == ELOOP)
+        report_set(&report, REFUSED, report.cause, "%s cannot be %s: " LOCAL_LINK_IN_THE_WAY, shown,
+            act);
     snprintf(result->cause, sizeof result->cause, "%s", cause_name(report.cause));
     snprintf(result->code, sizeof result->code, "%s", cause_code(report.cause));
     snprintf(result->reason, sizeof result->reason, "%s", report.text);
@@ -127,74 +133,100 @@ fill(struct local_target *self, struct knarr *knarr, const char *uri,
     }
 }
 
+/* ---- temporary files --------------------------------------------------------------------- */
+
+struct temporary {
+    int directory; /* or -1 */
+    int fd;        /* -1: there is no temporary file; see errno */
+    char *name;
+    const char *final_name;
+    bool is_complete; /* all bytes are written */
+    dev_t device;
+};
+
+static struct temporary
+temporary_open(struct tree_file target)
+{
+    struct temporary self = { .fd = -1, .final_name = local_name(target.below) };
+
+    self.name = local_temporary_name(self.final_name);
+    self.directory = local_open_parent(target);
+    if (self.directory >= 0)
+        self.fd = openat(self.directory, self.name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return self;
+}
+
 /*
- * Set the mode, and the time unless the read may be stale.  With the entry's time, an old version
- * from a backup would look current to the next `get -r`.  A file system that refuses the time costs
- * only a second download.
+ * Set the owner, the mode, and the time unless the read may be stale.  With the entry's time, an old
+ * version from a backup would look current to the next `get -r`.  A file system that refuses the time
+ * costs only a second download.
  */
 static bool
-set_attributes(int fd, uint32_t mode, uint64_t mtime_ns, const struct knarr_result *read)
+temporary_set_attributes(const struct temporary *self, uint32_t mode, uint64_t mtime_ns,
+    const struct knarr_result *read)
 {
     struct timespec times[2];
 
+    local_keep_owner(self->fd, self->directory, self->final_name);
     if (read->stale_ms == 0)
-        futimens(fd, local_times(mtime_ns, times));
-    return fchmod(fd, mode & 0777) == 0;
-}
-
-static bool
-publish(struct local_target *self, const char *from, const char *to,
-    const struct knarr_entry *entry, const struct knarr_result *read)
-{
-    local_keep_owner(self->fd, "", to);
-    if (set_attributes(self->fd, entry->mode, entry->mtime_ns, read) && fsync(self->fd) == 0 &&
-        rename(from, to) == 0)
-        return true;
-    self->error = errno;
-    return false;
-}
-
-/* Return "DIRECTORY/.NAME.XXXXXX", on the heap. */
-static char *
-temporary_beside(const char *target)
-{
-    const char *slash = strrchr(target, '/');
-    const char *name = slash ? slash + 1 : target;
-
-    return memory_print("%.*s.%.200s.XXXXXX", (int) (name - target), target, name);
-}
-
-static enum knarr_outcome
-replace_file(struct knarr *knarr, const struct knarr_entry *entry, const char *to,
-    const struct knarr_read_options *read_options, struct progress *whole,
-    struct knarr_result *result)
-{
-    char *path = temporary_beside(to);
-    struct local_target self = { .fd = mkstemp(path), .whole = whole };
-
-    if (self.fd < 0) {
-        self.error = errno;
-    } else {
-        interrupt_remove(path);
-        if (fill(&self, knarr, entry->uri, read_options, result) != KNARR_DONE ||
-            !publish(&self, path, to, entry, result))
-            unlink(path);
-        interrupt_remove(NULL);
-        close(self.fd);
-    }
-    free(path);
-    return self.error ? local_failed(result, to, "written", self.error) : result->outcome;
+        futimens(self->fd, local_times(mtime_ns, times));
+    return fchmod(self->fd, mode & 0777) == 0;
 }
 
 /*
- * Download into a device or a pipe.  The reader already has the first bytes, so a second attempt is
- * impossible.
+ * Rename a complete file to the target, or else remove it.  A network file system may report a failed
+ * write only at close().  Return 0, or the errno of a failed attempt.
+ */
+static int
+temporary_close(struct temporary *self)
+{
+    const bool is_written = self->fd >= 0 && close(self->fd) == 0 && self->is_complete;
+    const bool is_published =
+        is_written && renameat(self->directory, self->name, self->directory, self->final_name) == 0;
+    const int error = self->is_complete && !is_published ? errno : 0;
+
+    if (self->fd >= 0 && !is_published)
+        unlinkat(self->directory, self->name, 0);
+    interrupt_remove(-1, NULL);
+    if (self->directory >= 0)
+        close(self->directory);
+    free(self->name);
+    return error;
+}
+
+/* ---- single files ------------------------------------------------------------------------ */
+
+static enum knarr_outcome
+replace_file(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
+    const struct knarr_read_options *read_options, struct progress *whole,
+    struct knarr_result *result)
+{
+    struct temporary temporary = temporary_open(target);
+    struct local_target self = { temporary.fd, temporary.fd < 0 ? errno : 0, .whole = whole };
+    int error;
+
+    if (self.fd >= 0)
+        interrupt_remove(temporary.directory, temporary.name);
+    if (self.fd >= 0 && fill(&self, knarr, entry->uri, read_options, result) == KNARR_DONE) {
+        temporary.is_complete =
+            temporary_set_attributes(&temporary, entry->mode, entry->mtime_ns, result) &&
+            fsync(self.fd) == 0;
+        self.error = temporary.is_complete ? 0 : errno;
+    }
+    error = temporary_close(&temporary);
+    error = self.error ? self.error : error;
+    return error ? local_failed(result, target.path, "written", error) : result->outcome;
+}
+
+/*
+ * Download into a device or a pipe, and close it; -1 stands for errno.  The reader already has the
+ * first bytes, so a second attempt is impossible.
  */
 static enum knarr_outcome
-write_through(struct knarr *knarr, const struct knarr_entry *entry, const char *to,
+write_through(struct knarr *knarr, const struct knarr_entry *entry, int fd, const char *path,
     const struct knarr_read_options *read_options, struct knarr_result *result)
 {
-    struct local_target self = { .fd = open(to, O_WRONLY | O_CLOEXEC) };
+    struct local_target self = { .fd = fd };
 
     if (self.fd < 0) {
         self.error = errno;
@@ -204,32 +236,47 @@ write_through(struct knarr *knarr, const struct knarr_entry *entry, const char *
         progress_end(&self.progress);
         close(self.fd);
     }
-    return self.error ? local_failed(result, to, "written", self.error) : result->outcome;
+    return self.error ? local_failed(result, path, "written", self.error) : result->outcome;
 }
 
 static bool
-is_special(const char *target)
+is_special_mode(mode_t mode)
+{
+    return !S_ISREG(mode) && !S_ISDIR(mode) && !S_ISLNK(mode);
+}
+
+static bool
+is_special(struct tree_file target)
 {
     struct stat there;
 
-    return stat(target, &there) == 0 && !S_ISREG(there.st_mode) && !S_ISDIR(there.st_mode);
+    return nofollow_stat(target.top_fd, target.below, &there) && is_special_mode(there.st_mode);
+}
+
+/* Another user's link could lead root to a disk's device. Such a link is replaced, like a file. */
+static bool
+is_link_to_special(struct tree_file target)
+{
+    struct stat there;
+
+    return (geteuid() != 0 || nofollow_is_trusted_link(target.top_fd, target.below)) &&
+        fstatat(target.top_fd, target.below, &there, 0) == 0 && is_special_mode(there.st_mode);
 }
 
 enum knarr_outcome
-target_copy(struct knarr *knarr, const struct knarr_entry *entry, const char *target,
+target_copy(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
     const struct knarr_read_options *read_options, struct progress *whole,
     struct knarr_result *result)
 {
     memset(result, 0, sizeof *result);
-    if (strcmp(target, "-") == 0)
-        return target_print(knarr, entry->uri, 0, UINT64_MAX, read_options, result);
-    if (is_special(target) && !local_is_link(target))
-        return write_through(knarr, entry, target, read_options, result);
+    if (is_special(target))
+        return write_through(knarr, entry, nofollow_open(target.top_fd, target.below, O_WRONLY),
+            target.path, read_options, result);
     return replace_file(knarr, entry, target, read_options, whole, result);
 }
 
 enum knarr_outcome
-target_get(struct knarr *knarr, const struct knarr_entry *entry, const char *target,
+target_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
     const struct knarr_read_options *read_options, struct knarr_result *result)
 {
     struct knarr_entry masked = *entry;
@@ -237,36 +284,28 @@ target_get(struct knarr *knarr, const struct knarr_entry *entry, const char *tar
 
     umask(mask);
     memset(result, 0, sizeof *result);
-    if (local_is_link(target) && is_special(target)) /* such as /dev/stdout */
-        return write_through(knarr, entry, target, read_options, result);
+    if (is_link_to_special(target))
+        return write_through(knarr, entry,
+            openat(target.top_fd, target.below, O_WRONLY | O_CLOEXEC), target.path, read_options,
+            result);
     masked.mode = (entry->mode ? entry->mode : 0644) & ~mask;
     return target_copy(knarr, &masked, target, read_options, NULL, result);
 }
 
 /* ---- batches ----------------------------------------------------------------------------- */
 
-/* A temporary file that waits for the sync. */
-struct temporary {
-    char *path;
-    int fd;           /* -1: no temporary file */
-    bool is_complete; /* all bytes are written */
-    dev_t device;
-};
-
 static struct temporary
-temporary_write(const struct knarr_file *file, const char *target)
+temporary_write(const struct knarr_file *file, struct tree_file target)
 {
-    struct temporary self = { .path = temporary_beside(target), .fd = -1 };
+    struct temporary self = { .directory = -1, .fd = -1 };
     const size_t size = (size_t) file->result.size;
     struct stat about;
 
     if (file->result.outcome == KNARR_DONE && file->result.size <= file->length &&
         !is_special(target))
-        self.fd = mkstemp(self.path);
-    if (self.fd >= 0)
-        local_keep_owner(self.fd, "", target);
+        self = temporary_open(target);
     self.is_complete = self.fd >= 0 && write(self.fd, file->bytes, size) == (ssize_t) size &&
-        set_attributes(self.fd, file->mode, file->mtime_ns, &file->result) &&
+        temporary_set_attributes(&self, file->mode, file->mtime_ns, &file->result) &&
         fstat(self.fd, &about) == 0;
     self.device = self.is_complete ? about.st_dev : 0;
     return self;
@@ -294,25 +333,9 @@ temporaries_sync(const struct temporary *temporaries, size_t count)
     return true;
 }
 
-/*
- * Rename the file to the target, or else remove the file.  A network file system may report a
- * failed write only at close().
- */
-static bool
-temporary_publish(struct temporary *self, const char *target, bool is_allowed)
-{
-    const bool is_written = self->fd >= 0 && close(self->fd) == 0 && self->is_complete;
-    const bool is_published = is_written && is_allowed && rename(self->path, target) == 0;
-
-    if (self->fd >= 0 && !is_published)
-        unlink(self->path);
-    free(self->path);
-    return is_published;
-}
-
 void
-target_store_batch(const struct knarr_file *files, char *const targets[], const bool is_new[],
-    size_t count, bool is_stored[])
+target_store_batch(const struct knarr_file *files, const struct tree_file targets[],
+    const bool is_new[], size_t count, bool is_stored[])
 {
     struct temporary temporaries[KNARR_BATCH_FILES];
     sigset_t all, before;
@@ -324,9 +347,12 @@ target_store_batch(const struct knarr_file *files, char *const targets[], const 
         temporaries[i] = temporary_write(&files[i], targets[i]);
     is_synced = temporaries_sync(temporaries, count);
     for (size_t i = 0; i < count; i++) {
-        const bool is_alias = is_new[i] && places_exists(targets[i]); /* see local_is_alias() */
+        struct temporary *temporary = &temporaries[i];
+        const bool is_alias = is_new[i] && /* see local_is_alias() */
+            nofollow_stat(targets[i].top_fd, targets[i].below, &(struct stat){ 0 });
 
-        is_stored[i] = temporary_publish(&temporaries[i], targets[i], is_synced && !is_alias);
+        temporary->is_complete &= is_synced && !is_alias;
+        is_stored[i] = temporary_close(temporary) == 0 && temporary->is_complete;
     }
     sigprocmask(SIG_SETMASK, &before, NULL);
 }

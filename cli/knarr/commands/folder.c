@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/outcome.h"
+#include "base/system/nofollow.h"
 #include "cli/knarr/copy/copy_plan.h"
 #include "cli/knarr/copy/exclude_options.h"
 #include "cli/knarr/copy/symlink.h"
@@ -13,10 +14,10 @@
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/text.h"
-#include "conf/places.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -334,7 +335,9 @@ static const struct direction upload = { "sent", "to send", put_directory, put_f
 static bool
 refuses_alias(struct folder *self, bool is_new, const char *path, const char *uri)
 {
-    if (!is_new || !places_exists(path))
+    const struct tree_file file = copy_tree_file(&self->plan, path);
+
+    if (!is_new || !nofollow_stat(file.top_fd, file.below, &(struct stat){ 0 }))
         return false;
     progress_end(&self->plan.progress);
     self->plan.code = call_failed(LOCAL_ALIAS, uri, path);
@@ -346,7 +349,8 @@ get_alone(struct folder *self, const struct knarr_entry *entry, const char *path
 {
     struct knarr_result result;
 
-    target_copy(self->plan.knarr, entry, path, self->read_options, &self->plan.progress, &result);
+    target_copy(self->plan.knarr, entry, copy_tree_file(&self->plan, path), self->read_options,
+        &self->plan.progress, &result);
     count_file(self, copy_check_result(&self->plan, &result));
 }
 
@@ -355,10 +359,13 @@ get_batch(struct folder *self)
 {
     struct batch *batch = self->batch;
     const struct knarr_read_options read_options = target_verified_options(self->read_options);
+    struct tree_file targets[KNARR_BATCH_FILES];
     bool is_stored[KNARR_BATCH_FILES];
 
+    for (size_t i = 0; i < batch->count; i++)
+        targets[i] = copy_tree_file(&self->plan, batch->paths[i]);
     knarr_read_batch(self->plan.knarr, batch->files, batch->count, &read_options);
-    target_store_batch(batch->files, batch->paths, batch->is_new, batch->count, is_stored);
+    target_store_batch(batch->files, targets, batch->is_new, batch->count, is_stored);
     for (size_t i = 0; i < batch->count; i++) {
         const struct knarr_file *file = &batch->files[i];
         const struct knarr_entry entry = { .uri = file->uri,
@@ -383,7 +390,7 @@ get_link(struct folder *self, const struct copy_item *item, const char *path, co
 
     if (refuses_alias(self, item->is_new, path, uri))
         return;
-    symlink_get(self->plan.knarr, &entry, path, &result);
+    symlink_get(self->plan.knarr, &entry, copy_tree_file(&self->plan, path), &result);
     progress_add(&self->plan.progress, item->size);
     count_file(self, copy_check_result(&self->plan, &result));
 }
@@ -406,14 +413,37 @@ get_file(struct folder *self, struct copy_item *item, const char *path, const ch
             path);
 }
 
-/* Make the path a real directory.  No later rename can replace a directory with a link. */
+/* Create the missing top, and open it for all that follows. */
 static bool
-make_directory(const struct copy_item *item, const char *path, mode_t mode)
+make_top(struct copy_plan *plan, mode_t mode)
 {
-    if (item->replaces_link && local_is_link(path) && unlink(path) != 0)
+    char *above = memory_print("%s", plan->directory), *name = memory_print("%s", plan->directory);
+    const int parent = local_open_top(dirname(above));
+
+    if (parent >= 0) {
+        plan->top_fd = local_make_directory(parent, basename(name), mode);
+        close(parent);
+    }
+    free(above);
+    free(name);
+    return plan->top_fd >= 0;
+}
+
+/* Make the entry a real directory.  No later rename can replace a directory with a link. */
+static bool
+make_directory(const struct copy_item *item, struct tree_file file, mode_t mode)
+{
+    const int parent = local_open_parent(file);
+    const char *name = local_name(file.below);
+    int fd;
+
+    if (parent < 0)
         return false;
-    return local_make_directory(path, mode) ||
-        (errno == EEXIST && !local_is_link(path) && local_is_directory(path));
+    if (item->replaces_link && readlinkat(parent, name, &(char){ 0 }, 1) > 0)
+        unlinkat(parent, name, 0);
+    fd = local_make_directory(parent, name, mode);
+    close(parent);
+    return fd >= 0 && close(fd) == 0;
 }
 
 /*
@@ -423,11 +453,13 @@ make_directory(const struct copy_item *item, const char *path, mode_t mode)
 static bool
 get_directory(struct folder *self, struct copy_item *item, const char *path, const char *uri)
 {
+    const struct tree_file file = copy_tree_file(&self->plan, path);
     const mode_t mode = item->mode | S_IRWXU;
 
     if (refuses_alias(self, item->is_new, path, uri))
         return false;
-    if (item->needs_copy && !make_directory(item, path, mode)) {
+    if (item->needs_copy &&
+        !(*item->path ? make_directory(item, file, mode) : make_top(&self->plan, mode))) {
         copy_report_errno(&self->plan, path, "made");
         return false;
     }
@@ -435,7 +467,7 @@ get_directory(struct folder *self, struct copy_item *item, const char *path, con
         item->has_other_mode = true; /* because of the umask */
     else if (!item->keeps_attributes &&
         (item->has_other_mode || (item->has_other_time && mode != item->mode)))
-        item->has_other_mode |= local_set_mode(path, mode);
+        item->has_other_mode |= local_set_mode(file, mode);
     return true;
 }
 
@@ -446,14 +478,12 @@ get_directory(struct folder *self, struct copy_item *item, const char *path, con
 static void
 get_attributes(struct folder *self, const struct copy_item *item, const char *path, const char *uri)
 {
-    struct timespec times[2];
+    const struct tree_file file = copy_tree_file(&self->plan, path);
 
     (void) uri;
-    if (local_is_link(path)) /* the server has listed the name twice */
-        return;
     if (item->is_directory)
-        utimensat(AT_FDCWD, path, local_times(item->mtime_ns, times), 0);
-    if (item->has_other_mode && !local_set_mode(path, item->mode))
+        local_set_mtime(file, item->mtime_ns);
+    if (item->has_other_mode && !local_set_mode(file, item->mode))
         copy_report_errno(&self->plan, path, "given its mode");
 }
 

@@ -112,10 +112,10 @@ run_import(struct call *call)
  * typed, so such a path never becomes a link.
  */
 static void
-get_link_or_file(struct call *call, const struct knarr_entry *entry, const char *target,
+get_link_or_file(struct call *call, const struct knarr_entry *entry, struct tree_file target,
     const struct knarr_read_options *read_options, struct knarr_result *result)
 {
-    const bool is_typed = strcmp(target, call->arguments[1]) == 0;
+    const bool is_typed = strcmp(target.path, call->arguments[1]) == 0;
     const bool is_link = options.recursive && symlink_ask(call->knarr, entry, result);
 
     if (options.recursive && result->outcome != KNARR_DONE)
@@ -125,10 +125,30 @@ get_link_or_file(struct call *call, const struct knarr_entry *entry, const char 
             entry->uri);
     if (is_link && !is_typed)
         symlink_get(call->knarr, entry, target, result);
-    else if (!is_typed && local_is_link(target))
+    else if (strcmp(target.path, "-") == 0)
+        target_print(call->knarr, entry->uri, 0, UINT64_MAX, read_options, result);
+    else if (!is_typed && local_is_link(target.path))
         target_copy(call->knarr, entry, target, read_options, NULL, result);
     else
         target_get(call->knarr, entry, target, read_options, result);
+}
+
+static void
+get_to_path(struct call *call, const struct knarr_entry *entry, const char *path,
+    const struct knarr_read_options *read_options, struct knarr_result *result)
+{
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+    char *directory = memory_print("%.*s.", (int) (name - path), path);
+    const struct tree_file target = { local_open_top(directory), name, path };
+
+    *result = (struct knarr_result){ .outcome = KNARR_DONE };
+    if (target.top_fd < 0 && strcmp(path, "-") != 0)
+        local_failed(result, path, "written", errno);
+    else
+        get_link_or_file(call, entry, target, read_options, result);
+    if (target.top_fd >= 0)
+        close(target.top_fd);
+    free(directory);
 }
 
 static enum exit_code
@@ -146,7 +166,7 @@ get_file(struct call *call, const struct knarr_entry *entry, const char *file,
     } else if (local_is_directory(file) && local_is_alias(target)) {
         code = call_failed(LOCAL_ALIAS, entry->uri, target);
     } else {
-        get_link_or_file(call, entry, target, read_options, &result);
+        get_to_path(call, entry, target, read_options, &result);
         code = receipt_end_read(entry->uri, strcmp(file, "-") == 0, &result);
     }
     free(target);

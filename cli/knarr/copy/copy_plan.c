@@ -81,7 +81,7 @@ copy_check_result(struct copy_plan *self, struct knarr_result *result)
 void
 copy_report_errno(struct copy_plan *self, const char *path, const char *act)
 {
-    const char *reason = errno == ELOOP ? "a symbolic link is in the way" : strerror(errno);
+    const char *reason = errno == ELOOP ? LOCAL_LINK_IN_THE_WAY : strerror(errno);
     char shown[PATH_MAX];
 
     progress_end(&self->progress);
@@ -532,13 +532,14 @@ compare_tops(struct copy_plan *self)
 static void
 open_top(struct copy_plan *self)
 {
-    self->top_fd = open(self->directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    self->top_fd = self->is_upload ? open(self->directory, O_PATH | O_DIRECTORY | O_CLOEXEC)
+                                   : local_open_top(self->directory);
     if (self->top_fd >= 0)
         return;
     if (errno == ENOTDIR)
         self->code = call_failed("%s is not a directory", self->directory);
     else if (self->is_upload || errno != ENOENT)
-        copy_report_errno(self, self->directory, "read");
+        copy_report_errno(self, self->directory, self->is_upload ? "read" : "written");
 }
 
 void

@@ -56,7 +56,7 @@ struct copy_plan {
     const atomic_bool *is_cancelled; /* ends an upload; or NULL */
     char *const *excludes;           /* ends with NULL; or NULL */
 
-    int top_fd; /* of `directory`, for all local reads; or -1. A watcher sets the field itself */
+    int top_fd; /* of `directory`, for all local access; or -1. A watcher sets the field itself */
     struct copy_items items;
     struct hash_cache hashes;
     struct own_secrets secrets;                 /* a watcher reads them itself */
@@ -108,7 +108,7 @@ bool copy_list_stored(struct copy_plan *, char *directory, copy_visit *, void *c
 /* Return the local path and the URI of an item.  The caller frees the result. */
 char *copy_path(const struct copy_plan *, const struct copy_item *);
 char *copy_uri(const struct copy_plan *, const struct copy_item *);
-/* Return the entry at a result of copy_path(), for reading. Borrows `path`. */
+/* Return the entry at a result of copy_path(). Borrows `path`. */
 struct tree_file copy_tree_file(const struct copy_plan *, const char *path);
 
 /* Print the error of a request, if there is an error, and clear the result.  True: no error. */

@@ -110,7 +110,7 @@ take_target(void *target, const void *bytes, size_t length, uint64_t size)
  * been a file.
  */
 enum knarr_outcome
-symlink_get(struct knarr *knarr, const struct knarr_entry *entry, const char *path,
+symlink_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file link,
     struct knarr_result *result)
 {
     const struct knarr_read_options read_options = { .consistency = KNARR_FRESH, .verifies = true };
@@ -119,8 +119,8 @@ symlink_get(struct knarr *knarr, const struct knarr_entry *entry, const char *pa
 
     if (past_get(knarr, entry->uri, 0, UINT64_MAX, take_target, target, &read_options, result) ==
         KNARR_DONE)
-        error = local_make_link(target, path, entry->mtime_ns);
+        error = local_make_link(target, link, entry->mtime_ns);
     else if (*result->source && !*target)
         error = EINVAL;
-    return error ? local_failed(result, path, "made a symbolic link", error) : result->outcome;
+    return error ? local_failed(result, link.path, "made a symbolic link", error) : result->outcome;
 }

@@ -276,10 +276,10 @@ def reads_once(site):
     same([reads_the_file(), reads_the_file()], [(1, b"0"), (0, b"0")])
 
 
-def during_the_read(site, words, act):
+def during_the_read(site, words, act, has_begun=lambda client: bytes_read(client) >= 2 * MIB):
     """Stops the command in the first half of a file of 64 MiB. Returns the exit status and the errors."""
     client = site.start_client(*words)
-    while bytes_read(client) < 2 * MIB:
+    while not has_begun(client):
         client.send_signal(signal.SIGCONT)
         site.servers[-1].send_signal(signal.SIGSTOP)  # without credit, the client cannot hurry to the end
         time.sleep(0.002)
@@ -518,6 +518,61 @@ def swapped_names(site):
     has(errors, "source/small cannot be read: a symbolic link", "source/large", "source/d/e/small", "source/d/link", "source/pipe")
 
 
+def swapped_targets(site):
+    def has_begun(client):
+        assert client.poll() is None, "the download has ended too early"
+        return any(name.startswith(".first.") for name in os.listdir(site.path("got")))
+
+    def swap():
+        for name in "d", "mode":
+            os.rename(site.path("got", name), site.path("old " + name))
+        os.symlink(site.path("private"), site.path("got/d"))
+        os.symlink(site.path("private/e/mode"), site.path("got/mode"))
+        os.rename(site.path("got"), site.path("old top"))
+        os.symlink(site.path("private"), site.path("got"))
+
+    make(site, {"e/small": b"private", "e/mode": b"m", "d/e/mode": b"m"}, "private")
+    make(site, {"d/e/mode": b"m", "mode": b"m"})
+    serve(site)
+    site.knarr("import", "source", URI)
+    site.knarr("get", "-r", URI, "got")
+    make(site, {"first": b"o" * 64 * MIB, "last": b"l", "d/e/small": b"s", "d/e/large": b"l" * MIB, "d/e/new/a": b"a"})
+    os.symlink("small", site.path("source/d/e/link"))
+    for name in "d/e", "d/e/mode", "mode":
+        os.chmod(site.path("source", name), 0o777)
+    site.knarr("import", "source", URI)
+    before = tree(site.path("private")), attributes(site.path("private"))
+    code, errors = during_the_read(site, ("get", "-r", URI, "got"), swap, has_begun)
+    same((tree(site.path("private")), attributes(site.path("private"))), before)
+    same((code, content_of(site.path("old top/last"))), (1, b"l"))
+    has(errors, "got/d/e/small cannot be written: a symbolic link", "got/d/e/large", "got/d/e/new", "got/d/e/link")
+
+
+def planted_links(site):
+    """The last links are root's own, as after an earlier download, but the user can rename them."""
+    needs_root()
+    make(site, {"a": b"a"})
+    serve(site)
+    site.knarr("import", "source", URI)
+    for name, owner in ("private", 0), ("home", 1234), ("hers", 1234):
+        os.mkdir(site.path(name))
+        os.chown(site.path(name), owner, owner)
+    os.mkfifo(site.path("device"))
+    with open(os.open(site.path("device"), os.O_RDONLY | os.O_NONBLOCK), "rb") as device:
+        for owner in 1234, 0:
+            for name in "private", "hers", "device":
+                os.symlink(site.path(name), site.path("home", name))
+                os.lchown(site.path("home", name), owner, owner)
+            for words in ("-r", URI, "home/private"), ("-r", URI, "home/private/new"), (URI + "/a", "home/private"):
+                has(site.refused("get", *words), "a symbolic link is in the way")
+            site.knarr("get", "-r", URI, "home/hers")
+            site.knarr("get", URI + "/a", "home/device")
+            same((tree(site.path("private")), tree(site.path("hers")), device.read()), ({}, {b"a": b"a"}, b""))
+            for name in "private", "hers", "device":
+                os.remove(site.path("home", name))
+    same(site.knarr("get", URI + "/a", "/dev/stdout"), "a")
+
+
 def leased_file(site):
     make(site, {"a": b"a"})
     serve(site)
@@ -554,6 +609,8 @@ stories = [
     ("import shows files, bytes, rate and remaining time", progress_of_import),
     ("verify shows its progress", progress_of_verify),
     ("import reads nothing through a name that has become a link or a pipe", swapped_names),
+    ("get writes nothing through a name that has become a link", swapped_targets),
+    ("root's get follows another user's link only to a directory of that user", planted_links),
     ("import waits for the holder of a lease", leased_file),
 ]
 
