@@ -251,19 +251,15 @@ item_is_explained(const struct item *self, const struct message_segment *head)
 }
 
 /*
- * Count unfinished files, except those that the place can never take. ALREADY_EXISTS: the place
- * cannot tell the name from another name. A file that has outgrown the place still counts, because
- * its last copy would expire once a whole point had passed it.
+ * Count unfinished files, except names that the place can never take. ALREADY_EXISTS: the place
+ * cannot tell the name from another name.
  */
 bool
 item_is_lacking(const struct item *self)
 {
     const struct message_item *row = &self->row;
-    const bool has_bad_name = view_is(row->cause, cause_name(CAUSE_INVALID_PATH)) ||
-        view_is(row->cause, cause_name(CAUSE_ALREADY_EXISTS));
-    const bool never_fitted =
-        view_is(row->cause, cause_name(CAUSE_TOO_LARGE)) && !self->copy.exists;
 
-    return row->state != ITEM_APPLIED && row->kind == PUT && !row->excluded && !has_bad_name &&
-        !never_fitted;
+    return row->state != ITEM_APPLIED && row->kind == PUT && !row->excluded &&
+        !view_is(row->cause, cause_name(CAUSE_INVALID_PATH)) &&
+        !view_is(row->cause, cause_name(CAUSE_ALREADY_EXISTS));
 }

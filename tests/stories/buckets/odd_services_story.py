@@ -111,10 +111,9 @@ def refused_names(site, service):
 
 
 def refused_files(methods, status, code):
-    """A firewall dislikes some names, or a proxy large bodies. Neither says what is wrong."""
+    """A firewall dislikes some names, and does not say what is wrong."""
     def refuse(method, path, ask):
-        is_bad = int(ask.headers.get("content-length", 0)) > MIB if status == 413 else ".php" in path.partition("?")[0]
-        return is_bad and method in methods and error(status, code)
+        return ".php" in path.partition("?")[0] and method in methods and error(status, code)
 
     def story(site, service):
         with Proxy(service) as proxy:
@@ -404,7 +403,6 @@ if __name__ == "__main__":
         ("a name that always gets 403 ends no whole points",
          on(Ceph, refused_files(("HEAD", "GET", "PUT", "POST", "DELETE"), 403, "AccessDenied"))),
         ("a name that is refused only in an upload ends no whole points", on(Ceph, refused_files(("PUT", "POST"), 400, "Unheard"))),
-        ("a file that is too large ends no whole points", on(Ceph, refused_files(("PUT",), 413, "EntityTooLarge"))),
         ("a whole point waits for a file that is denied or has outgrown its copy", on(Ceph, not_the_name)),
         ("a backslash is escaped, because some services read it as a slash", on(Ceph, backslash)),
         ("a refused HEAD stops no file, and blames no keys", on(Ceph, refused_heads)),
