@@ -187,15 +187,15 @@ stat_remote(struct copy_plan *self, struct copy_item *item, struct knarr_result 
     return result->outcome;
 }
 
-/* Excludes come first, because even a stat() of a dead mount fails or hangs. */
+/* Look only at the names that take part, because even a stat() of a dead mount fails or hangs. */
 static void
 add_local(struct copy_plan *self, DIR *stream, const struct dirent *entry, char *take_path,
-    struct copy_items *into)
+    const struct copy_items *only, struct copy_items *into)
 {
     struct copy_item item = { .path = take_path, .is_directory = entry->d_type == DT_DIR };
     struct stat found;
 
-    if (self->is_upload && is_excluded(self, &item)) {
+    if (only ? !items_find(only, &item) : is_excluded(self, &item)) {
         free(take_path);
         return;
     }
@@ -207,7 +207,8 @@ add_local(struct copy_plan *self, DIR *stream, const struct dirent *entry, char 
 }
 
 static bool
-list_local(struct copy_plan *self, const struct copy_item *directory, struct copy_items *into)
+list_local(struct copy_plan *self, const struct copy_item *directory, const struct copy_items *only,
+    struct copy_items *into)
 {
     char *path = copy_path(self, directory);
     const int fd = nofollow_open(self->top_fd, directory->path, O_RDONLY | O_DIRECTORY);
@@ -223,7 +224,7 @@ list_local(struct copy_plan *self, const struct copy_item *directory, struct cop
         if (!entry)
             break;
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            add_local(self, stream, entry, join(directory->path, entry->d_name), into);
+            add_local(self, stream, entry, join(directory->path, entry->d_name), only, into);
     }
     if (!is_complete && self->is_upload) /* in a target, the files are then copied again */
         copy_report_errno(self, path, "read");
@@ -457,11 +458,13 @@ plan_entry(struct copy_plan *self, struct copy_item *item, const struct copy_ite
     item->path = NULL;
 }
 
+/* With `only`, a local listing leaves out all other names. */
 static bool
 list_sorted(struct copy_plan *self, bool is_local, const struct copy_item *directory,
-    struct copy_items *into)
+    const struct copy_items *only, struct copy_items *into)
 {
-    const bool is_complete = (is_local ? list_local : list_remote)(self, directory, into);
+    const bool is_complete =
+        is_local ? list_local(self, directory, only, into) : list_remote(self, directory, into);
 
     if (into->count > 0)
         qsort(into->at, into->count, sizeof *into->at, by_path);
@@ -475,9 +478,9 @@ compare_directory(struct copy_plan *self, size_t index)
     struct copy_items source = { NULL, 0, 0 }, target = { NULL, 0, 0 };
     bool knows_target = true;
 
-    if (list_sorted(self, self->is_upload, &directory, &source) && source.count > 0 &&
+    if (list_sorted(self, self->is_upload, &directory, NULL, &source) && source.count > 0 &&
         !directory.needs_copy)
-        knows_target = list_sorted(self, !self->is_upload, &directory, &target);
+        knows_target = list_sorted(self, !self->is_upload, &directory, &source, &target);
     for (size_t i = 0; i < source.count; i++) {
         source.at[i].parent = index;
         source.at[i].is_new = knows_target;
@@ -718,8 +721,8 @@ copy_list_differences(struct copy_plan *self, const struct copy_item *directory,
     copy_differs *differs, void *context)
 {
     struct copy_items source = { NULL, 0, 0 }, target = { NULL, 0, 0 };
-    const bool is_complete =
-        list_sorted(self, true, directory, &source) && list_sorted(self, false, directory, &target);
+    const bool is_complete = list_sorted(self, true, directory, NULL, &source) &&
+        list_sorted(self, false, directory, NULL, &target);
 
     self->reads_no_files = true;
     for (size_t i = 0; i < source.count && is_complete; i++)
@@ -738,7 +741,7 @@ visit_included(struct copy_plan *self, bool is_local, char *directory, copy_visi
 {
     struct copy_items items = { NULL, 0, 0 };
     const bool is_complete =
-        list_sorted(self, is_local, &(struct copy_item){ .path = directory }, &items);
+        list_sorted(self, is_local, &(struct copy_item){ .path = directory }, NULL, &items);
 
     for (size_t i = 0; i < items.count; i++)
         if (!is_excluded(self, &items.at[i]))

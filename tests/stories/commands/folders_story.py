@@ -1071,6 +1071,7 @@ def excluded_mount_hangs(site):
             site.knarr("folder", "add", "source", URI, "--exclude", "sshfs/")
             site.in_sync()
             site.knarr("import", "source", "imported", "--exclude", "sshfs/")
+            site.knarr("get", "-r", URI, "source")
         finally:
             disk.answer()
     same(tree(on(site, "b1")), {b"notes": b"n"})
