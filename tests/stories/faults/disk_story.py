@@ -101,6 +101,7 @@ def log_gives_way(site):
     with Mounted(site, "b1", 16 * MIB):
         site.configure([backup("b1", site.path("b1"))])
         site.start()
+        site.in_sync()  # a backup that is still filling starts no log
         site.write(ROOT + "small", "small", "--wait")
         assert os.path.isdir(site.path("b1/.knarr-intake"))
         site.knarr("put", "-", ROOT + "large", stdin=os.urandom(10 * MIB))

@@ -114,8 +114,10 @@ def away_during_a_restore(site, bucket, _):
     has(site.knarr("restore", code=1), "a.zip")
     bucket.choose_fault = working
     site.start()
-    until(lambda: "a.zip" in site.run("verify").stdout.decode(), "the file is reported")
-    site.run("verify", "--repair")
+    until(lambda: "run knarr restore" in site.status("store")["reason"], "the status asks for another restore")
+    same(site.stop(), 0)
+    site.knarr("restore")
+    site.start()
     clients_see(site, **{"a.zip": "only"})
 
 
@@ -231,7 +233,8 @@ def lagging_targets(site):
     worker.stop()
     site.knarr("mv", ROOT + "a.zip", ROOT + "c.zip")
     site.write(ROOT + "b.zip", "new")
-    until(lambda: not site.on_primary() and site.status("disk")["state"] == "idle", "the disk has all")
+    site.knarr("sync", "wait", "--on", "disk")
+    until(lambda: not site.on_primary(), "the primary has given up its copies")
     site.stop(signal.SIGKILL)
     worker.start()
     site.rebuild_catalog()
