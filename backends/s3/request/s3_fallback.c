@@ -361,8 +361,8 @@ explain_denial(struct job *job)
 
     if (s3_request_is_read(request) && request->key && !request->query && serves_other_keys(job))
         snprintf(job->report.text + length, sizeof job->report.text - length,
-            "; the same keys can read other objects, so look for a policy, a firewall or a "
-            "download limit");
+            "; the same keys can read other objects, so look for a policy on s3:GetObject, a "
+            "firewall or a download limit");
     else
         refusal_add_permission(request, &job->report);
 }

@@ -275,7 +275,8 @@ def not_renewed(site):
         time.sleep(SILENT_SECONDS)
         proxy.count()
         has(site.refused("write", ROOT + "a", "--content", "x"), "the lease of the primary is not renewed")
-        same([request for request in proxy.count() if ".knarr-lease" not in request], [])
+        # After a denial, one read of the marker tells whether the keys are at fault.
+        same([request for request in proxy.count() if not re.search(r"\.knarr-lease|^GET .*\.knarr-place$", request)], [])
         site.knarr("sync", "status")
         proxy.choose_fault = lambda method, path: None
         until(lambda: site.run("write", ROOT + "a", "--content", "x").returncode == 0, "the server goes on")
