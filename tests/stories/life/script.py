@@ -29,7 +29,7 @@ TOUR = """
     begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; add_cache;
     mkdir mail/empty; chmod mail 750; chmod mail/1.txt 700; mark; pause a; remove mail; mark_at_once; check; resume a; undo 0;
     save folder/a/1.txt 300; save folder/a/2.txt 10 killed; rename folder/a folder/b; delete folder/b/2.txt;
-    dump dump.sql running; dump dump-2.sql killed; tidy running;
+    dump dump.sql running; dump dump-2.sql killed; tidy running; mount_excluded folder/b/1.txt 10; mount_disk;
     detach b; move home old; kill_server; attach b; kill_worker;
     add_backup c; remove_backup c; damage primary old/1.txt flip; repair; prune a; restart; replace_disk b; lose_catalog;
     promote w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; restore files settled;
@@ -37,8 +37,7 @@ TOUR = """
 """
 TOUR_OF_DISKS = """
     begin az plain images s3; write mail/1.txt 300; begin_upload work/3.zip broken; overwrite; pull a; fill z 3; write mail/2.txt 70000;
-    cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; restore_whole racing; restore all racing;
-    mount_excluded folder/a/1.txt 10; mount_disk
+    cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; restore_whole racing; restore all racing
 """
 
 # Short lives that have failed before.

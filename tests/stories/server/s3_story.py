@@ -712,7 +712,7 @@ def requests_for_an_excluded_file(site, service):
         site.start()
         for name in ("made", "seen"):  # so the directory is known
             site.write(ROOT + name, "before", "--wait")
-        same(requests_of(site, proxy, "write @a.tmp --content x"), "PUT")
+        same(requests_of(site, service, proxy, "write @a.tmp --content x"), "PUT")
 
 
 def file_replaces_directory(site, service):
