@@ -142,14 +142,11 @@ end_segment(struct wal *wal)
     wal->offset = WAL_PAGE_BYTES;
 }
 
-/*
- * The number of pending records from `from` on for this segment. If some do not fit, the answer is
- * 0, and all go to a new segment. Only an empty segment takes a part of the records.
- */
+/* Count the pending records from `from` on that fit into a segment after `offset`. */
 static size_t
-count_fitting(const struct wal *wal, size_t from)
+count_fitting(const struct wal *wal, size_t from, uint64_t offset)
 {
-    const uint64_t capacity = wal->args.segment_bytes - wal->offset;
+    const uint64_t capacity = wal->args.segment_bytes - offset;
     uint64_t bytes = 0;
     size_t count = 0;
 
@@ -159,9 +156,24 @@ count_fitting(const struct wal *wal, size_t from)
             break;
         count++;
     }
-    if (from + count < wal->pending_count && wal->offset > WAL_PAGE_BYTES)
-        return 0;
     return count;
+}
+
+/*
+ * A group that is larger than a segment is written in parts. Allocate the segments for all parts
+ * before the first one, because a full disk could not take the first parts back.
+ */
+static enum outcome
+reserve_segments(struct wal *wal, size_t from, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    for (size_t needed = 1; outcome == DONE && from < wal->pending_count; needed++) {
+        if (wal->spares.count < needed)
+            outcome = wal_prepare_all(wal, report);
+        from += count_fitting(wal, from, WAL_PAGE_BYTES);
+    }
+    return outcome;
 }
 
 static enum outcome
@@ -176,12 +188,14 @@ write_pending(struct wal *wal, struct report *report)
             outcome = begin_segment(wal, report);
         if (outcome != DONE)
             break;
-        count = count_fitting(wal, wal->written_count);
-        if (count == 0) {
-            end_segment(wal);
+        count = count_fitting(wal, wal->written_count, wal->offset);
+        if (wal->written_count + count < wal->pending_count && wal->offset > WAL_PAGE_BYTES) {
+            end_segment(wal); /* only an empty segment takes a part of a group */
             continue;
         }
-        outcome = wal_write_group(wal, wal->written_count, count, report);
+        outcome = reserve_segments(wal, wal->written_count + count, report);
+        if (outcome == DONE)
+            outcome = wal_write_group(wal, wal->written_count, count, report);
         if (outcome == DONE)
             wal->written_count += count;
     }

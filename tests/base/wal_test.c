@@ -405,6 +405,28 @@ a_full_disk_fails_the_group_and_nothing_more(void)
     end();
 }
 
+/* The disk has room for the group's first segments, but not for its last one. */
+static void
+a_full_disk_takes_no_part_of_a_long_group(void)
+{
+    enum { RECORDS = 4 * SMALL / 600 };
+
+    begin(SMALL);
+    put(1, 600);
+    fault_plan("call=allocate,create do=ENOSPC");
+    for (uint64_t seq = 2; seq <= RECORDS; seq++)
+        check(log_dir_append(wal, seq, 600, &report) == DONE);
+    check(wal_commit(wal, &report) == RETRY && report.cause == CAUSE_NO_SPACE);
+    check(!wal_is_broken(wal));
+    fault_plan(NULL);
+    for (uint64_t seq = 2; seq <= RECORDS; seq++)
+        check(log_dir_append(wal, seq, 600, &report) == DONE);
+    check(wal_commit(wal, &report) == DONE);
+    reopen();
+    check(dir.count == RECORDS);
+    end();
+}
+
 static void
 one_commit_is_one_write_and_one_sync(void)
 {
@@ -478,6 +500,7 @@ static const struct test tests[] = {
         a_failure_anywhere_loses_nothing_acknowledged },
     { "a full disk fails the group and nothing more",
         a_full_disk_fails_the_group_and_nothing_more },
+    { "a full disk takes no part of a long group", a_full_disk_takes_no_part_of_a_long_group },
     { "one commit is one write and one sync", one_commit_is_one_write_and_one_sync },
     { "both ways to a checksum agree", both_ways_to_a_checksum_agree },
 };
