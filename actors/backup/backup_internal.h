@@ -170,7 +170,6 @@ struct expiry {
     bool is_due;
     uint64_t next_ms;       /* the earliest time for the next reviews; UINT64_MAX: reviews run */
     uint64_t freed_bytes;   /* since the last line in the log */
-    bool had_secrets;       /* a removed prior is from before the encryption */
     bool has_adopted;       /* in this session */
     bool may_have_unlisted; /* a crash may have come between a prior and its item */
 };

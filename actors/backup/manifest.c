@@ -314,10 +314,11 @@ manifest_wants_save(const struct manifest *self)
 enum outcome
 manifest_save(struct manifest *self, struct report *report)
 {
-    const bool is_rewritten = !self->has_secrets && !self->has_gap && self->sweep.first == 0;
+    const bool has_secrets = self->has_secrets || self->will_have_secrets;
+    const bool is_rewritten = !has_secrets && !self->has_gap && self->sweep.first == 0;
     enum outcome outcome;
 
-    catalog_note_number(self->index, "secrets", self->has_secrets || self->is_erasing);
+    catalog_note_number(self->index, "secrets", has_secrets || self->is_erasing);
     catalog_note_number(self->index, "checksum", manifest_key(content_hash_view(self->checksum)));
     catalog_note_number(self->index, "oldest", self->oldest);
     catalog_note_number(self->index, "bytes", self->bytes);

@@ -42,11 +42,12 @@ struct manifest {
     bool has_segments;
     uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
     uint64_t doubted_until; /* set by the owner: a drill may have met damage in earlier segments */
-    bool has_secrets;     /* set by the owner: old items tell about content that is now encrypted */
-    bool may_be_replaced; /* set by the owner: a late request may have replaced a segment */
-    bool omits_past;      /* set by a reader before the opening: see index_omits() */
-    bool had_plain;       /* at the opening: old items may tell about former plain copies */
-    struct report refusal; /* the place has denied the last check; or an empty text */
+    bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
+    bool will_have_secrets; /* set by the owner: the same, for items that are not written yet */
+    bool may_be_replaced;   /* set by the owner: a late request may have replaced a segment */
+    bool omits_past;        /* set by a reader before the opening: see index_omits() */
+    bool had_plain;         /* at the opening: old items may tell about former plain copies */
+    struct report refusal;  /* the place has denied the last check; or an empty text */
 
     /* Private. */
     uint8_t checksum[CONTENT_HASH_BYTES]; /* of the last segment */

@@ -321,7 +321,7 @@ expiry_free_content(struct job *job, const struct item *prior)
         return false;
     if (!is_passed(self, prior) && expiry_is_needed_by_row(&self->manifest, prior))
         whole_give_up(self);
-    self->expiry.had_secrets |=
+    self->manifest.will_have_secrets |=
         is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
     job_hold_source(job, prior->path);
     outcome = remove_content(job, prior, disposal);
@@ -540,8 +540,8 @@ expiry_job(struct job *job, struct report *report)
         LOG(INFO, "versions_expired", "backup=%s bytes=%" PRIu64,
             log_quote(self->args.backend.name), expiry->freed_bytes);
     expiry->freed_bytes = 0;
-    if (expiry->had_secrets && job_await_flush(job, true, report) == DONE) {
-        expiry->had_secrets = false;
+    if (self->manifest.will_have_secrets && job_await_flush(job, true, report) == DONE) {
+        self->manifest.will_have_secrets = false;
         self->manifest.has_secrets = true; /* even the last item of a prior has the hash */
     }
     expiry->next_ms = clock_ms() + PAUSE_MS;
@@ -563,15 +563,17 @@ expiry_work(struct backup *self)
 {
     const struct retention retention = retention_of(self);
     struct expiry *expiry = &self->expiry;
+    const bool has_task =
+        self->prune.running || target_has_review(self) || self->manifest.will_have_secrets;
     struct item due = { .path = NULL };
 
-    if (!expiry->is_due && !self->prune.running && !target_has_review(self))
+    if (!expiry->is_due && !has_task)
         return UINT64_MAX;
     if (clock_ms() < expiry->next_ms)
         return expiry->next_ms;
     expiry->is_due = false;
-    if (self->prune.running || has_old_series(self) || target_has_review(self) ||
-        expiry->may_have_unlisted || next_due(self, &retention, &due)) {
+    if (has_task || has_old_series(self) || expiry->may_have_unlisted ||
+        next_due(self, &retention, &due)) {
         expiry->next_ms = UINT64_MAX;
         job_start_own(self, expiry_job);
     }
